@@ -12,6 +12,7 @@ target_precompile_headers(leveret_core_headers PRIVATE
 leveret_library(leveret_core CORE_HEADERS
     SOURCES
         agreed_entries.cc
+        basic_methods.cc
         cold_messages.cc
         commit_builder.cc
         consistent_hash.cc
@@ -19,21 +20,14 @@ leveret_library(leveret_core CORE_HEADERS
         consumer_round.cc
         consumers.cc
         core.cc
-        core_basic.cc
-        core_guests.cc
-        core_moves.cc
-        core_peers.cc
-        core_put_off.cc
+        core_dispatch.cc
         core_recovery.cc
-        core_remote.cc
-        core_remote_answers.cc
-        core_remote_publish.cc
-        core_sessions.cc
         dead_letters.cc
         delayed_messages.cc
         direct_replies.cc
         exchange.cc
         guest_publishes.cc
+        guests.cc
         held_publishers.cc
         leases.cc
         message_codec.cc
@@ -48,6 +42,7 @@ leveret_library(leveret_core CORE_HEADERS
         paged_ring.cc
         paging.cc
         peer_item.cc
+        peers.cc
         priority_rings.cc
         publishing.cc
         queue.cc
@@ -57,17 +52,24 @@ leveret_library(leveret_core CORE_HEADERS
         queue_runner.cc
         queue_upkeep.cc
         recovery.cc
+        remote_answers.cc
         remote_hand.cc
+        remote_mover.cc
+        remote_publishes.cc
+        remote_queues.cc
         repeated_publishes.cc
         replication.cc
         route_cache.cc
         seq_set.cc
+        session_methods.cc
+        sessions.cc
         settlement.cc
         shards.cc
         topic_trie.cc
         transactions.cc
         ttl_history.cc
         waiter.cc
+        waiters.cc
     COLD_SOURCES
         administration.cc
         argument_check.cc

@@ -1,9 +1,11 @@
 #include "broker/core/administration.h"
 
-#include "broker/core/core_state.h"
 #include "broker/core/definition_check.h"
 #include "broker/core/definition_size.h"
+#include "broker/core/queue_runner.h"
 #include "broker/core/replicate_parameter.h"
+#include "broker/core/replication.h"
+#include "broker/core/sessions.h"
 #include "broker/core/vhost_parameter.h"
 
 namespace lvt::broker {
@@ -58,7 +60,7 @@ void Administration::make_own(MetadataCommand& command) {
     if (!put || core_.topology.find_entry(put->uid)) return;
     put->uid = {};
     put->exclusive = false;
-    put->home = state_.replication().servers.home_for(*put);
+    put->home = replication_.servers.home_for(*put);
 }
 
 void Administration::administer(AdminId id, ChangeDefinitions& request) {
@@ -173,11 +175,11 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
 void Administration::administer(AdminId id, CloseConnections& request) {
     const std::set<std::uint64_t> numbers(request.numbers.begin(), request.numbers.end());
     AdminReply reply;
-    for (auto& lane : state_.sessions()) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || session->closing || session->internal) continue;
             if (!request.all && !numbers.contains(session->number)) continue;
-            state_.force_close(*session, request.reason);
+            sessions_.force_close(*session, request.reason);
             ++reply.count;
         }
     }
@@ -185,12 +187,12 @@ void Administration::administer(AdminId id, CloseConnections& request) {
 }
 
 void Administration::administer(AdminId id, const HandOverShard& request) {
-    const bool begun = state_.replication().shards.hand_over(request.shard, request.to);
+    const bool begun = replication_.shards.hand_over(request.shard, request.to);
     answer(id, {begun ? AdminOutcome::done : AdminOutcome::not_found, {}, 0});
 }
 
 void Administration::administer(AdminId id, const ShortenShardLog& request) {
-    const bool kept = state_.replication().shards.shorten_log(request.shard);
+    const bool kept = replication_.shards.shorten_log(request.shard);
     answer(id, {kept ? AdminOutcome::done : AdminOutcome::not_found, {}, 0});
 }
 

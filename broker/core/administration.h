@@ -10,16 +10,20 @@
 
 namespace lvt::broker {
 
+struct Replication;
+class Sessions;
+
 class Administration {
 public:
     Administration(
         CoreContext& core, Definitions& definitions, ClusterChanges& changes, QueueRunner& runner,
-        CoreState& state)
+        Sessions& sessions, Replication& replication)
         : core_(core),
           definitions_(definitions),
           changes_(changes),
           runner_(runner),
-          state_(state) {}
+          sessions_(sessions),
+          replication_(replication) {}
 
     // One overload for each AdminRequest; each ends in answer() or answer_when_durable().
     void administer(AdminId id, ChangeDefinitions& request);
@@ -49,7 +53,8 @@ private:
     Definitions& definitions_;
     ClusterChanges& changes_;
     QueueRunner& runner_;
-    CoreState& state_;
+    Sessions& sessions_;
+    Replication& replication_;
     /// The first one is under way.
     std::deque<std::unique_ptr<Import>> imports_;
 };

@@ -10,10 +10,16 @@
 
 namespace lvt::broker {
 
+class Peers;
+struct Replication;
+class Sessions;
+
 class AwaitedServers {
 public:
-    AwaitedServers(CoreContext& core, HeldPublishers& held, CoreState& state)
-        : core_(core), held_(held), state_(state) {}
+    AwaitedServers(
+        CoreContext& core, HeldPublishers& held, Sessions& sessions, Peers& peers,
+        Replication& replication)
+        : core_(core), held_(held), sessions_(sessions), peers_(peers), replication_(replication) {}
 
     bool empty() const { return waiting_.empty(); }
     /// The command, which is about the queue, waits. An error where it cannot: there is none, or it has waited for too long.
@@ -30,7 +36,9 @@ public:
 private:
     CoreContext& core_;
     HeldPublishers& held_;
-    CoreState& state_;
+    Sessions& sessions_;
+    Peers& peers_;
+    Replication& replication_;
     std::vector<ChannelKey> waiting_;
 };
 

@@ -1,6 +1,8 @@
 #include "broker/core/claims.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/basic_methods.h"
+#include "broker/core/replication.h"
+#include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
 namespace lvt::broker {
@@ -20,11 +22,11 @@ void Claims::attach(ChannelState& channel, Attach& command) {
     Queue* const queue = consumer ? consumer->queue : nullptr;
     if (!queue) return;
     const bool all_read = reserve(*queue, command.claims->messages);
-    const bool waits = core_.now.monotonic < queue->claims_until && !state_.is_draining();
+    const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
     if (!all_read && waits) {
         // The same again when they are in memory.
-        state_.pause(channel);
-        queue->waiting_gets.push_back(state_.key_of(channel));
+        sessions_.pause(channel);
+        queue->waiting_gets.push_back(key_of(channel));
         channel.deferred.push_front(std::move(command));
         return paging_.request_page_in(*queue, true);
     }
@@ -39,8 +41,8 @@ bool Claims::begin(ChannelState& channel, Attach& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
     if (!entry || !entry->here) {
         // It is gone, or yet another node serves it by now. A client's own node knows which.
-        if (entry && !state_.is_guest(*channel.session))
-            state_.replication().moving.add(state_.key_of(channel), command.slot);
+        if (entry && !sessions_.is_guest(*channel.session))
+            replication_.moving.add(key_of(channel), command.slot);
         else
             core_.effects(channel.session->lane)
                 .push_back(ConsumerCancelled{channel.session->id, channel.id, command.slot});
@@ -51,9 +53,9 @@ bool Claims::begin(ChannelState& channel, Attach& command) {
         command.channel,
         command.slot,
         std::make_unique<amqp::BasicConsume>(std::move(*method))};
-    const Done done = state_.consume(channel, consume);
+    const Done done = basic_.consume(channel, consume);
     if (done.has_error()) {
-        state_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
+        sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
         return false;
     }
     Consumer& consumer = *channel.consumer(command.slot);
@@ -124,7 +126,7 @@ void Claims::release(Queue& queue, const std::vector<ClaimedMessage>& messages) 
 void Claims::settle_again(ChannelState& channel, const Attach& command) {
     Settle run{channel.session->id, channel.id, command.slot, Outcome::ack, 0, 0};
     const auto end_run = [&] {
-        if (run.count > 0) state_.settle(channel, run);
+        if (run.count > 0) basic_.settle(channel, run);
         run.count = 0;
     };
     for (const ClaimedMessage& one : command.claims->messages) {

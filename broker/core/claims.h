@@ -10,12 +10,21 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class BasicMethods;
+struct Replication;
+class Sessions;
 
 class Claims {
 public:
-    Claims(CoreContext& core, Paging& paging, QueueUpkeep& upkeep, CoreState& state)
-        : core_(core), paging_(paging), upkeep_(upkeep), state_(state) {}
+    Claims(
+        CoreContext& core, Paging& paging, QueueUpkeep& upkeep, Sessions& sessions,
+        BasicMethods& basic, Replication& replication)
+        : core_(core),
+          paging_(paging),
+          upkeep_(upkeep),
+          sessions_(sessions),
+          basic_(basic),
+          replication_(replication) {}
 
     /// Where the channel does not wait.
     void attach(ChannelState& channel, Attach& command);
@@ -33,7 +42,9 @@ private:
     CoreContext& core_;
     Paging& paging_;
     QueueUpkeep& upkeep_;
-    CoreState& state_;
+    Sessions& sessions_;
+    BasicMethods& basic_;
+    Replication& replication_;
 };
 
 }  // namespace lvt::broker

@@ -1,6 +1,7 @@
 #include "broker/core/client_limits.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/peers.h"
+#include "broker/core/sessions.h"
 
 namespace lvt::broker {
 
@@ -18,7 +19,7 @@ LimitCounts ClientLimits::own_counts() {
     }
     LimitCounts counts = limited_;
     if (counts.users.empty() && counts.vhosts.empty()) return counts;
-    for (const auto& lane : state_.sessions()) {
+    for (const auto& lane : sessions_.all()) {
         for (const auto& session : lane) {
             if (!session || session->internal) continue;
             const bool is_open = session->vhost && !session->closing;
@@ -37,13 +38,13 @@ LimitCounts ClientLimits::own_counts() {
 
 std::uint64_t ClientLimits::count_connections(ByteView vhost) {
     std::uint64_t count = own_counts().of_vhost(vhost);
-    for (const auto& [id, peer] : state_.peers()) count += peer->limit_counts.of_vhost(vhost);
+    for (const auto& [id, peer] : peers_.all()) count += peer->limit_counts.of_vhost(vhost);
     return count;
 }
 
 LimitCounts::OfUser ClientLimits::count_of_user(ByteView user) {
     LimitCounts::OfUser count = own_counts().of_user(user);
-    for (const auto& [id, peer] : state_.peers()) {
+    for (const auto& [id, peer] : peers_.all()) {
         const LimitCounts::OfUser theirs = peer->limit_counts.of_user(user);
         count.connections += theirs.connections;
         count.channels += theirs.channels;
@@ -60,7 +61,7 @@ void ClientLimits::tell_peers() {
     told_changes_ = changes;
     const LimitCounts own = own_counts();
     const Bytes counts = own.encode();
-    for (const auto& [id, peer] : state_.peers()) {
+    for (const auto& [id, peer] : peers_.all()) {
         const bool is_news = peer->limit_counts_told != counts &&
                              (own != LimitCounts{} || !peer->limit_counts_told.empty());
         if (!peer->up || !is_news) continue;

@@ -7,14 +7,16 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class Peers;
+class Sessions;
 
 /// The lane is to ask before it opens a channel.
 bool channels_limited(const Topology& topology, const SessionState& session);
 
 class ClientLimits {
 public:
-    ClientLimits(CoreContext& core, CoreState& state) : core_(core), state_(state) {}
+    ClientLimits(CoreContext& core, Sessions& sessions, Peers& peers)
+        : core_(core), sessions_(sessions), peers_(peers) {}
 
     Done check_connection(const SessionState& session, const VirtualHost& vhost);
     Done check_channel(const SessionState& session);
@@ -31,7 +33,8 @@ private:
     LimitCounts::OfUser count_of_user(ByteView user);
 
     CoreContext& core_;
-    CoreState& state_;
+    Sessions& sessions_;
+    Peers& peers_;
     /// Whose limits are to be counted, all 0; looked up anew where they have changed.
     LimitCounts limited_;
     bool changed_ = true;

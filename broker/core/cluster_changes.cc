@@ -1,9 +1,9 @@
 #include "broker/core/cluster_changes.h"
 
 #include "broker/core/cluster_state.h"
-#include "broker/core/core_state.h"
 #include "broker/core/queue_move_in.h"
 #include "broker/core/replicate_parameter.h"
+#include "broker/core/sessions.h"
 #include "protocol/base/byte_writer.h"
 
 namespace lvt::broker {
@@ -99,11 +99,11 @@ void ClusterChanges::run_closes() {
         }
         DeferredClose close = std::move(closes_[i]);
         closes_.erase(closes_.begin() + static_cast<std::ptrdiff_t>(i));
-        SessionState* const session = state_.find_session(close.lane, close.command.session);
+        SessionState* const session = sessions_.find(close.lane, close.command.session);
         if (!session) continue;
         // In time or not, it does not wait again for the same.
         if (session->last_proposal == close.number) session->last_proposal = 0;
-        state_.close(close.lane, close.command);
+        sessions_.perform(close.lane, std::move(close.command));
         i = 0;
     }
 }
@@ -155,7 +155,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         proposal = std::move(proposals_.front());
         proposals_.pop_front();
         if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
-            client = state_.find_session(waiting->channel.lane, waiting->channel.session);
+            client = sessions_.find(waiting->channel.lane, waiting->channel.session);
             tell_before(*waiting);
         }
     }
@@ -182,7 +182,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
 /// As where there is no cluster: the end of a queue's consumers reaches its channel after delete-ok.
 void ClusterChanges::tell_before(Proposal::Client& client) {
     const ChannelKey& key = client.channel;
-    if (client.before && state_.find_channel(key))
+    if (client.before && sessions_.find_channel(key))
         core_.effects(key.lane).push_back(
             Reply{key.session, key.channel, std::move(client.before)});
 }
@@ -198,12 +198,12 @@ void ClusterChanges::finish(Proposal& proposal, AdminReply outcome) {
 }
 
 void ClusterChanges::go_on(Proposal::Client& client, const AdminReply& outcome) {
-    ChannelState* const channel = state_.find_channel(client.channel);
+    ChannelState* const channel = sessions_.find_channel(client.channel);
     if (!channel || channel->session->closing) return;
     channel->waiting = false;
     if (client.after) client.after(*channel, outcome);
-    if (ChannelState* const still = state_.find_channel(client.channel))
-        state_.run_deferred(*still);
+    if (ChannelState* const still = sessions_.find_channel(client.channel))
+        sessions_.run_deferred(*still);
 }
 
 /// A state that came as a whole may hold what was proposed here.
@@ -226,14 +226,14 @@ void ClusterChanges::give_up_overdue() {
         if (proposal.deadline > core_.now.monotonic) break;
         Proposal::Action action = std::exchange(proposal.action, Proposal::Nothing{});
         if (auto* const client = std::get_if<Proposal::Client>(&action)) {
-            ChannelState* const channel = state_.find_channel(client->channel);
+            ChannelState* const channel = sessions_.find_channel(client->channel);
             if (!channel || channel->session->closing) continue;
             if (client->done) {
                 tell_before(*client);
                 go_on(*client, {});
                 continue;
             }
-            state_.fail(
+            sessions_.fail(
                 *channel,
                 amqp::AmqpError{
                     amqp::ReplyCode::precondition_failed,
@@ -247,13 +247,13 @@ void ClusterChanges::give_up_overdue() {
 }
 
 void ClusterChanges::fail(ChannelState& channel, amqp::AmqpError error) {
-    state_.fail(channel, std::move(error));
+    sessions_.fail(channel, std::move(error));
 }
 
 void ClusterChanges::propose_for(
     ChannelState& channel, MetadataCommand command, Proposal::Client client) {
-    state_.pause(channel);
-    client.channel = state_.key_of(channel);
+    sessions_.pause(channel);
+    client.channel = key_of(channel);
     ChangeDefinitions request;
     const Bytes& user = channel.session->user;
     const auto* const queue = std::get_if<PutQueue>(&command);

@@ -13,10 +13,12 @@
 
 namespace lvt::broker {
 
+class Sessions;
+
 class ClusterChanges {
 public:
-    ClusterChanges(CoreContext& core, Definitions& definitions, CoreState& state)
-        : core_(core), definitions_(definitions), state_(state) {}
+    ClusterChanges(CoreContext& core, Definitions& definitions, Sessions& sessions)
+        : core_(core), definitions_(definitions), sessions_(sessions) {}
 
     /// Answers the number of the last proposal that it takes.
     std::uint64_t propose(ChangeDefinitions request, Proposal::Action action);
@@ -52,7 +54,7 @@ private:
 
     CoreContext& core_;
     Definitions& definitions_;
-    CoreState& state_;
+    Sessions& sessions_;
     std::uint64_t last_proposal_ = 0;
     /// What was proposed and has not come back; numbers without gaps.
     std::deque<Proposal> proposals_;

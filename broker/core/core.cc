@@ -86,9 +86,7 @@ std::vector<Bytes> Core::list_vhosts() const {
     for (const auto& [name, vhost] : state_->topology().vhosts()) out.push_back(name);
     return out;
 }
-std::vector<ShardStatus> Core::shard_status() const {
-    return state_->replication().shards.status();
-}
+std::vector<ShardStatus> Core::shard_status() const { return state_->shard_status(); }
 std::vector<UserListing> Core::list_users() const {
     std::vector<UserListing> out;
     for (const auto& [name, user] : state_->topology().users()) out.push_back({name, user.tags});
@@ -96,11 +94,7 @@ std::vector<UserListing> Core::list_users() const {
 }
 
 CoreState::CoreState(CoreOptions options, std::size_t lanes, Random& random, LogSink& log)
-    : core_(std::move(options), random, log),
-      sessions_(lanes + 1),
-      peer_lane_(static_cast<LaneIndex>(lanes)) {
-    core_.output.effects.resize(lanes + 1);
-}
+    : core_(std::move(options), random, log), sessions_(core_, lanes, *this) {}
 
 void CoreState::administer(AdminId id, AdminRequest& request, Time now) {
     core_.now = now;
@@ -132,15 +126,33 @@ ClusterState CoreState::cluster_state() const {
     return {core_.topology.applied().index, encode_cluster_state(core_.topology)};
 }
 
-void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
+void CoreState::note_input(Time now) {
     core_.now = now;
     if (!core_.turn_began) core_.turn_began = now.wall;
-    lane_ = lane;
     sampler_.note_activity(now.monotonic);
-    for (LaneCommand& command : batch) {
-        std::visit([&](auto& c) { perform(c); }, command);
-    }
-    batch.clear();
+}
+
+void CoreState::on_peer_up(cluster::NodeId id, ByteView name, Time now) {
+    core_.now = now;
+    RemoteNode& peer = peers_.begin_stream(id, name);
+    tell(peer, PeerAlarm{held_.own_alarm().memory, held_.own_alarm().disk});
+    client_limits_.on_peer_up();
+    mover_.send_moves(peer);
+    replication_.servers.tell(peer);
+}
+
+void CoreState::on_peer_down(cluster::NodeId id, bool gone, Time now) {
+    core_.now = now;
+    peers_.end_stream(peers_.of(id));
+    if (gone) replication_.shards.on_node_gone(id);
+}
+
+void CoreState::on_stream_ended(RemoteNode& peer) {
+    replication_.servers.lose(peer);
+    guests_.end_guests(peer);
+    answers_.lose_shadows(peer);
+    remote_publishes_.lose_publishes(peer);
+    held_.refresh();
 }
 
 void CoreState::on_durable(storage::Lsn lsn, Time now) {
@@ -160,7 +172,7 @@ void CoreState::on_group_message(cluster::Message message, Time now) {
 
 void CoreState::settle_up_to(storage::Lsn lsn) {
     core_.commits.on_durable(lsn, core_.topology, core_.output.store);
-    run_waiters();
+    core_.waiters.run_due(core_.commits, *this);
     held_.release_if_any();
 }
 
@@ -181,26 +193,31 @@ void CoreState::on_timer(Time now) {
 /// Every event source ends here. Hand-outs come first: what is settled by them need not be written.
 TurnOutput& CoreState::end_turn(Time now) {
     core_.now = now;
-    if (!awaiting_gone_.empty()) answer_gone();
+    if (core_.clustered()) answers_.answer_gone();
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.go_on();
     operations_.go_on();
     replication_.copies.go_on();
-    if (may_go_on()) run_put_off();
+    if (may_go_on()) sessions_.run_put_off();
     do {
         runner_.run_all();
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
             build_commit();
-    } while (run_waiters() || (!core_.to_run.empty() && runner_.turn_has_room()));
+    } while (core_.waiters.run_due(core_.commits, *this) ||
+             (!core_.to_run.empty() && runner_.turn_has_room()));
     if (runner_.take_caught_up()) held_.release_if_any();
     runner_.begin_turn();
     if (core_.commits.enabled()) paging_.page_out_if_needed();
     if (!core_.all_unacked.parked.empty()) consumers_.warn_of_unacked();
     if (core_.stopping && !stop_ticket_) write_clean_stop();
-    failed_channels_.clear();
+    sessions_.end_turn();
     core_.turn_began.reset();
-    if (!peers_.empty()) collect_peer_batches();
+    if (!peers_.all().empty()) {
+        guests_.tell_guests();
+        client_limits_.tell_peers();
+        peers_.end_turn();
+    }
     return core_.output;
 }
 
@@ -208,7 +225,7 @@ TurnOutput& CoreState::end_turn(Time now) {
 void CoreState::arrived_from_disk(Queue* queue) {
     if (!queue) return;
     core_.list_to_run(*queue);
-    resume_gets(*queue);
+    basic_.resume_gets(*queue);
 }
 
 void CoreState::build_commit() {
@@ -239,7 +256,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
 void CoreState::begin_stop(Time now) {
     core_.now = now;
     core_.stopping = true;
-    for (auto& lane : sessions_) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || session->closing) continue;
             core_.effects(session->lane)
@@ -250,7 +267,7 @@ void CoreState::begin_stop(Time now) {
                         "broker forced connection closure with reason 'shutdown'"}});
         }
     }
-    end_guests();
+    guests_.end_guests();
 }
 
 }  // namespace lvt::broker

@@ -85,7 +85,7 @@ public:
     /// Of a shard's group at another node.
     void on_group_message(cluster::Message message, Time now);
 
-    // Queues that live at other nodes (core_peers.cc). TurnOutput::peers goes out on the streams.
+    // Queues that live at other nodes (Peers). TurnOutput::peers goes out on the streams.
 
     /// A stream to the node begins: nothing of an earlier one comes any more. `name`: "rabbit@h".
     void on_peer_up(cluster::NodeId peer, ByteView name, Time now);

@@ -7,7 +7,7 @@
 #include "broker/core/topology.h"
 #include "broker/core/turn.h"
 #include "broker/core/turn_work.h"
-#include "broker/core/waiter.h"
+#include "broker/core/waiters.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
@@ -35,7 +35,7 @@ struct CoreContext {
     /// Wall clock, milliseconds since 1970.
     std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(now.wall.count()); }
     EffectBatch& effects(LaneIndex lane) { return output.effects[lane]; }
-    void wait(Waiter waiter) { waiters.push_back(std::move(waiter)); }
+    void wait(Waiter waiter) { waiters.add(std::move(waiter)); }
     /// The queue has something to hand out or to give up: it has its turn at the end of the core's.
     void list_to_run(Queue& queue) {
         if (queue.listed_to_run) return;
@@ -74,7 +74,7 @@ struct CoreContext {
     /// With the last change of what survives a restart. In a cluster the group has it before it is made.
     Ticket topology_ticket;
     TurnOutput output;
-    Ring<Waiter> waiters;
+    Waiters waiters;
     /// Queues with something to hand out or to give up; some may be gone or done by now.
     Ring<storage::QueueUid> to_run;
     /// What the core does by itself in this turn ...

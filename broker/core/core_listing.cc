@@ -5,7 +5,7 @@ namespace lvt::broker {
 
 CoreStatus CoreState::status() const {
     CoreStatus status;
-    for (const auto& lane : sessions_) {
+    for (const auto& lane : sessions_.all()) {
         for (const auto& session : lane) {
             if (!session || session->internal) continue;
             ++status.connections;
@@ -54,15 +54,6 @@ std::vector<QueueListing> CoreState::list_queues(ByteView vhost_name) const {
             listing.consumers = queue->consumers.size();
         }
         out.push_back(std::move(listing));
-    }
-    return out;
-}
-
-std::unordered_map<std::uint64_t, std::uint64_t> CoreState::unconfirmed() const {
-    std::unordered_map<std::uint64_t, std::uint64_t> out;
-    for (std::size_t i = 0; i < core_.waiters.size(); ++i) {
-        if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&core_.waiters[i].action))
-            out[core_.waiters[i].channel.incarnation] += run->last - run->first + 1;
     }
     return out;
 }

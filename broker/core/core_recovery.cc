@@ -38,7 +38,7 @@ void CoreState::on_want_snapshot() {
 
 /// When the last connection has gone: exactly which of the waiting messages were handed out before.
 void CoreState::write_clean_stop() {
-    for (const auto& lane : sessions_) {
+    for (const auto& lane : sessions_.all()) {
         for (const auto& session : lane) {
             if (session) return;
         }

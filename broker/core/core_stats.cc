@@ -235,22 +235,8 @@ BrokerReading CoreState::stats() const {
 }
 
 void CoreState::take_samples() {
-    if (sampler_.walk(sessions_, core_.topology, core_.now.monotonic))
+    if (sampler_.walk(sessions_.all(), core_.topology, core_.now.monotonic))
         sampler_.finish(stats(), core_.now.monotonic);
-}
-
-void CoreState::join(SessionState& session, VirtualHost& vhost) {
-    session.vhost = &vhost;
-    vhost.sessions.insert(&session);
-    if (!session.internal) session.counted.emplace(core_.stats.connections);
-}
-
-void CoreState::leave(SessionState& session) {
-    VirtualHost* const vhost = std::exchange(session.vhost, nullptr);
-    if (!vhost) return;
-    vhost->sessions.erase(&session);
-    vhost->stats.closed_recv_oct += session.stats->recv_oct.load(std::memory_order_relaxed);
-    vhost->stats.closed_send_oct += session.stats->send_oct.load(std::memory_order_relaxed);
 }
 
 ObjectTotals CoreState::object_totals() const {

@@ -1,8 +1,13 @@
 #include "broker/core/definitions.h"
 
 #include "broker/auth/password_hash.h"
-#include "broker/core/core_state.h"
+#include "broker/core/client_limits.h"
+#include "broker/core/cluster_changes.h"
+#include "broker/core/consumers.h"
 #include "broker/core/definition_check.h"
+#include "broker/core/queue_upkeep.h"
+#include "broker/core/remote_queues.h"
+#include "broker/core/sessions.h"
 
 namespace lvt::broker {
 
@@ -15,7 +20,7 @@ void Definitions::change(const MetadataCommand& command, bool durable) {
     ASSERT(applied.has_value());
     if (std::holds_alternative<PutLimits>(command) || std::holds_alternative<DeleteUser>(command) ||
         std::holds_alternative<DeleteVhost>(command))
-        state_.limits_changed();
+        client_limits_.on_change();
     if ((durable || core_.clustered()) && core_.commits.enabled())
         core_.commits.add_metadata(command);
     if (durable && !core_.clustered()) core_.topology_ticket = core_.commits.ticket();
@@ -66,11 +71,11 @@ void Definitions::carry_out(Command& command) {
 void Definitions::carry_out(DeleteVhost& command) {
     VirtualHost* const vhost = core_.topology.find_vhost(command.name);
     if (!vhost) return;
-    for (auto& lane : state_.sessions()) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || session->vhost != vhost) continue;
-            state_.force_close(*session, fmt::format("vhost '{}' is deleted", command.name));
-            state_.leave(*session);
+            sessions_.force_close(*session, fmt::format("vhost '{}' is deleted", command.name));
+            sessions_.leave(*session);
         }
     }
     while (!vhost->queues().empty()) drop_queue(*vhost->queues().begin()->second);
@@ -80,10 +85,10 @@ void Definitions::carry_out(DeleteVhost& command) {
 }
 
 void Definitions::carry_out(DeleteUser& command) {
-    for (auto& lane : state_.sessions()) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (session && session->user == command.name)
-                state_.force_close(*session, fmt::format("user '{}' is deleted", command.name));
+                sessions_.force_close(*session, fmt::format("user '{}' is deleted", command.name));
         }
     }
     change(command, true);
@@ -92,7 +97,7 @@ void Definitions::carry_out(DeleteUser& command) {
 void Definitions::carry_out(PutLimits& command) {
     change(command, true);
     if (!command.of_user) return;
-    for (auto& lane : state_.sessions()) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || session->user != command.name) continue;
             core_.effects(session->lane)
@@ -227,7 +232,7 @@ std::vector<ChannelKey> Definitions::forget(Queue& queue) {
 
 void Definitions::resume(const std::vector<ChannelKey>& channels) {
     for (const ChannelKey& key : channels) {
-        if (ChannelState* const channel = state_.find_channel(key)) state_.resume(*channel);
+        if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
     }
 }
 
@@ -247,10 +252,10 @@ void Definitions::let_go(cluster::NodeId shard) {
         if (entry.home != shard || !entry.here) return;
         for (Consumer* const consumer : std::vector(entry.here->consumers.all())) {
             const SessionState& session = *consumer->channel->session;
-            if (state_.is_guest(session))
+            if (sessions_.is_guest(session))
                 consumers_.forget_hand(*consumer);
             else if (!session.internal)
-                state_.move_away(*consumer);
+                remote_.move_away(*consumer);
         }
         drop_consumers(*entry.here);
         std::ranges::move(forget(*entry.here), std::back_inserter(waiting));
@@ -270,8 +275,7 @@ void Definitions::drop_consumers(Queue& queue) {
         consumer->leaving = false;
         ConsumerCancelled cancelled{channel.session->id, channel.id, consumer->slot};
         if (core_.commits.keeps(queue))
-            core_.wait(
-                {core_.commits.ticket(), state_.key_of(channel), Waiter::ConsumerGone{cancelled}});
+            core_.wait({core_.commits.ticket(), key_of(channel), Waiter::ConsumerGone{cancelled}});
         else
             core_.effects(channel.session->lane).push_back(cancelled);
     }
@@ -336,7 +340,7 @@ void Definitions::keep(const QueueEntry& queue, MetadataCommand command) {
     if (!queue.replicated) return change(command, true);
     ChangeDefinitions request;
     request.commands.push_back(std::move(command));
-    (void)state_.changes().propose(std::move(request), Proposal::Nothing{});
+    (void)changes_.propose(std::move(request), Proposal::Nothing{});
 }
 
 void Definitions::share_parameters(const QueueEntry& queue) {

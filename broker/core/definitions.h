@@ -7,14 +7,25 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class ClientLimits;
+class ClusterChanges;
+class RemoteQueues;
+class Sessions;
 
 class Definitions {
 public:
     Definitions(
         CoreContext& core, Consumers& consumers, QueueUpkeep& upkeep, QueueRunner& runner,
-        CoreState& state)
-        : core_(core), consumers_(consumers), upkeep_(upkeep), runner_(runner), state_(state) {}
+        Sessions& sessions, RemoteQueues& remote, ClientLimits& client_limits,
+        ClusterChanges& changes)
+        : core_(core),
+          consumers_(consumers),
+          upkeep_(upkeep),
+          runner_(runner),
+          sessions_(sessions),
+          remote_(remote),
+          client_limits_(client_limits),
+          changes_(changes) {}
 
     /// Carries out what was found sound. `client`: who asks for it; null: nobody who is connected here.
     void define(MetadataCommand& command, SessionState* client = nullptr);
@@ -82,7 +93,10 @@ private:
     Consumers& consumers_;
     QueueUpkeep& upkeep_;
     QueueRunner& runner_;
-    CoreState& state_;
+    Sessions& sessions_;
+    RemoteQueues& remote_;
+    ClientLimits& client_limits_;
+    ClusterChanges& changes_;
     /// Of the change that is being made.
     SessionState* client_ = nullptr;
     std::vector<storage::QueueUid> ownerless_;

@@ -1,9 +1,10 @@
 #include "broker/core/direct_replies.h"
 
-#include "broker/core/core_state.h"
 #include "broker/core/message_copy.h"
 #include "broker/core/message_counts.h"
+#include "broker/core/peers.h"
 #include "broker/core/reply_to.h"
+#include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
 #include <algorithm>
@@ -35,12 +36,11 @@ std::optional<Done> DirectReplies::declare(
     const Bytes name = without_line_ends(method.queue);
     if (name != kReplyTo) {
         if (!name.starts_with(kReplyToPrefix)) return std::nullopt;
-        const auto peer =
-            core_.clustered() ? state_.peers().find(node_of(name)) : state_.peers().end();
-        const bool elsewhere = peer != state_.peers().end() && peer->second->up;
+        const auto peer = core_.clustered() ? peers_.all().find(node_of(name)) : peers_.all().end();
+        const bool elsewhere = peer != peers_.all().end() && peer->second->up;
         if (!elsewhere && !find(vhost, name)) return Done(not_found("queue", name, vhost));
     }
-    if (!method.no_wait) state_.reply(channel, amqp::QueueDeclareOk{name, 0, 1});
+    if (!method.no_wait) sessions_.reply(channel, amqp::QueueDeclareOk{name, 0, 1});
     return Done();
 }
 
@@ -55,8 +55,8 @@ Done DirectReplies::consume(ChannelState& channel, const Consume& command) {
     const Bytes node = core_.clustered() ? fmt::format("{:016x}", core_.node.id.value()) : Bytes();
     channel.reply_name =
         Bytes(kReplyToPrefix) + node + core_.random.name() + '.' + core_.random.name() + "==";
-    channels_[channel.reply_name] = state_.key_of(channel);
-    if (!method.no_wait) state_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
+    channels_[channel.reply_name] = key_of(channel);
+    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
     return {};
 }
 
@@ -69,7 +69,7 @@ void DirectReplies::forget(ChannelState& channel) {
 ChannelState* DirectReplies::find(const VirtualHost& vhost, ByteView name) {
     const auto found = channels_.find(name);
     ChannelState* const channel =
-        found == channels_.end() ? nullptr : state_.find_channel(found->second);
+        found == channels_.end() ? nullptr : sessions_.find_channel(found->second);
     return channel && channel->session->vhost == &vhost ? channel : nullptr;
 }
 
@@ -90,8 +90,8 @@ bool DirectReplies::deliver(const VirtualHost& vhost, ByteView name, const Messa
     ChannelState* const channel = find(vhost, name);
     if (!channel) {
         const auto found =
-            core_.clustered() ? state_.peers().find(node_of(name)) : state_.peers().end();
-        if (found == state_.peers().end() || !found->second->up) return false;
+            core_.clustered() ? peers_.all().find(node_of(name)) : peers_.all().end();
+        if (found == peers_.all().end() || !found->second->up) return false;
         tell(*found->second, PeerDirectReply{vhost.name(), Bytes(name), message});
         return true;
     }

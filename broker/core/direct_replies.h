@@ -11,11 +11,13 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class Peers;
+class Sessions;
 
 class DirectReplies {
 public:
-    DirectReplies(CoreContext& core, CoreState& state) : core_(core), state_(state) {}
+    DirectReplies(CoreContext& core, Sessions& sessions, Peers& peers)
+        : core_(core), sessions_(sessions), peers_(peers) {}
 
     /// The answers to queue.declare for the pseudo queue and for the names that lead to its consumers; nothing for other names.
     std::optional<Done> declare(ChannelState& channel, const amqp::QueueDeclare& method);
@@ -30,7 +32,8 @@ private:
     ChannelState* find(const VirtualHost& vhost, ByteView name);
 
     CoreContext& core_;
-    CoreState& state_;
+    Sessions& sessions_;
+    Peers& peers_;
     /// By the name that leads there.
     std::unordered_map<Bytes, ChannelKey, StringHash, std::equal_to<>> channels_;
 };

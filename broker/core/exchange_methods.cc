@@ -2,9 +2,9 @@
 
 #include "broker/core/argument_check.h"
 #include "broker/core/argument_rules.h"
-#include "broker/core/core_state.h"
 #include "broker/core/definition_size.h"
 #include "broker/core/queue_methods.h"
+#include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
 namespace lvt::broker {
@@ -23,7 +23,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
         if (name.empty()) return default_exchange_refused();
         if (!exchange) return not_found("exchange", name, vhost);
         const bool made_durable = exchange->durable && !exchange->predeclared;
-        state_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
+        sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
         return {};
     }
     if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) {
@@ -75,7 +75,7 @@ Done ExchangeMethods::answer(ChannelState& channel, const amqp::ExchangeDeclare&
     const Done same = check_equivalent(*exchange, method, vhost.name());
     if (same.has_error()) return same;
     const bool made_durable = exchange->durable && !exchange->predeclared;
-    state_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
+    sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
     return {};
 }
 
@@ -99,7 +99,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDelete& met
             fmt::format("exchange '{}' in vhost '{}' in use", name, vhost.name())};
     }
     const auto answer = [this, no_wait = method.no_wait](ChannelState& c) -> Done {
-        state_.reply_unchanged(c, true, no_wait, amqp::ExchangeDeleteOk{});
+        sessions_.reply_unchanged(c, true, no_wait, amqp::ExchangeDeleteOk{});
         return {};
     };
     if (!exchange) return answer(channel);
@@ -171,7 +171,7 @@ Done ExchangeMethods::bind(ChannelState& channel, const BindingRequest& request,
     auto command = plan(*channel.session, request);
     if (command.has_error()) return command.error();
     const auto answer = [this, no_wait](ChannelState& c) -> Done {
-        state_.reply_unchanged(c, true, no_wait, Ok{});
+        sessions_.reply_unchanged(c, true, no_wait, Ok{});
         return {};
     };
     if (!*command) return answer(channel);

@@ -6,10 +6,12 @@
 
 namespace lvt::broker {
 
+class Sessions;
+
 class ExchangeMethods {
 public:
-    ExchangeMethods(CoreContext& core, ClusterChanges& changes, CoreState& state)
-        : core_(core), changes_(changes), state_(state) {}
+    ExchangeMethods(CoreContext& core, ClusterChanges& changes, Sessions& sessions)
+        : core_(core), changes_(changes), sessions_(sessions) {}
 
     Done run(ChannelState& channel, const amqp::ExchangeDeclare& method);
     Done run(ChannelState& channel, const amqp::ExchangeDelete& method);
@@ -39,7 +41,7 @@ private:
 
     CoreContext& core_;
     ClusterChanges& changes_;
-    CoreState& state_;
+    Sessions& sessions_;
 };
 
 }  // namespace lvt::broker

@@ -1,4 +1,4 @@
-// What listings know of guests (core_guests.cc): sessions that stand for clients of other nodes.
+// What listings know of guests (Guests): sessions that stand for clients of other nodes.
 #pragma once
 
 #include "protocol/base/bytes.h"

@@ -1,6 +1,8 @@
 #include "broker/core/held_publishers.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/peers.h"
+#include "broker/core/remote_publishes.h"
+#include "broker/core/sessions.h"
 
 #include <algorithm>
 
@@ -26,23 +28,23 @@ const char* reason_of(AlarmState alarm) {
 void HeldPublishers::on_alarm(AlarmState alarm) {
     if (alarm == own_alarm_) return;
     own_alarm_ = alarm;
-    for (const auto& [id, peer] : state_.peers()) tell(*peer, PeerAlarm{alarm.memory, alarm.disk});
+    for (const auto& [id, peer] : peers_.all()) tell(*peer, PeerAlarm{alarm.memory, alarm.disk});
     refresh();
 }
 
 /// Publishers wait for every node of the cluster, as RabbitMQ's do.
 void HeldPublishers::refresh() {
     AlarmState alarm = own_alarm_;
-    for (const auto& [id, peer] : state_.peers()) {
+    for (const auto& [id, peer] : peers_.all()) {
         alarm.memory |= peer->alarm.memory;
         alarm.disk |= peer->alarm.disk;
     }
     // Other nodes tell no more than that they have one.
     alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;
-    for (const auto& [id, peer] : state_.peers()) alarm.spares_small &= !peer->alarm.memory;
+    for (const auto& [id, peer] : peers_.all()) alarm.spares_small &= !peer->alarm.memory;
     if (alarm == core_.alarm) return;
     if (!core_.alarm.any()) {
-        for (const auto& lane : state_.sessions()) {
+        for (const auto& lane : sessions_.all()) {
             for (const auto& session : lane)
                 if (session) session->spared_bytes = 0;
         }
@@ -107,7 +109,7 @@ void HeldPublishers::block(SessionState& session) {
 
 void HeldPublishers::hold_back(ChannelState& channel, Publish& command) {
     SessionState& session = *channel.session;
-    state_.pause(channel);
+    sessions_.pause(channel);
     channel.alarmed = true;
     channel.deferred.push_front(std::move(command));
     if (std::exchange(session.let_in, false) && !session.throttled)
@@ -118,7 +120,7 @@ void HeldPublishers::nack_overdue() {
     if (!next_nacks_ || *next_nacks_ > core_.now.monotonic) return;
     next_nacks_.reset();
     std::vector<ChannelKey> overdue;
-    for (auto& lane : state_.sessions()) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || !session->blocked) continue;
             const Milliseconds due = session->blocked_since + core_.options.blocked_nack_after;
@@ -126,7 +128,7 @@ void HeldPublishers::nack_overdue() {
             next_nacks_ = std::min(next_nacks_.value_or(look), look);
             if (due > core_.now.monotonic) continue;
             for (const auto& [id, channel] : session->channels) {
-                if (channel->alarmed) overdue.push_back(state_.key_of(*channel));
+                if (channel->alarmed) overdue.push_back(key_of(*channel));
             }
         }
     }
@@ -136,7 +138,7 @@ void HeldPublishers::nack_overdue() {
 /// Its publishes that wait for their confirm, up to one that does not. What stands between them is carried out.
 void HeldPublishers::nack_overdue(const ChannelKey& key) {
     for (;;) {
-        ChannelState* const channel = state_.find_channel(key);
+        ChannelState* const channel = sessions_.find_channel(key);
         if (!channel) return;
         SessionState& session = *channel->session;
         if (!channel->alarmed) {
@@ -155,7 +157,7 @@ void HeldPublishers::nack_overdue(const ChannelKey& key) {
         channel->refuses_moves = true;
         channel->deferred.pop_front();
         channel->alarmed = false;
-        state_.resume(*channel);
+        sessions_.resume(*channel);
     }
 }
 
@@ -163,11 +165,11 @@ void HeldPublishers::release() {
     const bool alarm = core_.alarm.any();
     const bool disk_behind =
         core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2 ||
-        state_.peers_behind();
+        remote_publishes_.peers_behind();
     if (alarm && disk_behind) return;
     any_ = false;
     std::vector<ChannelKey> released;
-    for (auto& lane : state_.sessions()) {
+    for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || !(session->blocked || session->throttled)) continue;
             if (session->blocked && !alarm) {
@@ -175,7 +177,7 @@ void HeldPublishers::release() {
                 core_.effects(session->lane).push_back(Blocked{session->id, {}});
                 for (const auto& [id, channel] : session->channels) {
                     if (std::exchange(channel->alarmed, false))
-                        released.push_back(state_.key_of(*channel));
+                        released.push_back(key_of(*channel));
                 }
             }
             const Queue* const queue = core_.topology.find_queue(session->throttled_for);
@@ -191,7 +193,7 @@ void HeldPublishers::release() {
     }
     if (!alarm) next_nacks_.reset();
     for (const ChannelKey& key : released) {
-        if (ChannelState* const channel = state_.find_channel(key)) state_.resume(*channel);
+        if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
     }
 }
 

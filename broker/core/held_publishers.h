@@ -9,11 +9,15 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class Peers;
+class RemotePublishes;
+class Sessions;
 
 class HeldPublishers {
 public:
-    HeldPublishers(CoreContext& core, CoreState& state) : core_(core), state_(state) {}
+    HeldPublishers(
+        CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes)
+        : core_(core), sessions_(sessions), peers_(peers), remote_publishes_(remote_publishes) {}
 
     void on_alarm(AlarmState alarm);
     /// This node's.
@@ -45,7 +49,9 @@ private:
     void nack_overdue(const ChannelKey& key);
 
     CoreContext& core_;
-    CoreState& state_;
+    Sessions& sessions_;
+    Peers& peers_;
+    RemotePublishes& remote_publishes_;
     AlarmState own_alarm_;
     bool any_ = false;
     /// When to look for publishers that have waited too long.

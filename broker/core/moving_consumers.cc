@@ -1,6 +1,7 @@
 #include "broker/core/moving_consumers.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/remote_queues.h"
+#include "broker/core/sessions.h"
 
 #include <algorithm>
 
@@ -23,14 +24,14 @@ std::optional<Milliseconds> MovingConsumers::next_deadline() const {
 }
 
 bool MovingConsumers::move(const Moving& one) {
-    ChannelState* const channel = state_.find_channel(one.channel);
+    ChannelState* const channel = sessions_.find_channel(one.channel);
     RemoteConsumer* const consumer =
         channel && !channel->session->closing ? channel->remote->consumer(one.slot) : nullptr;
     // Its client has cancelled it, or has gone.
     if (!consumer || consumer->peer || !consumer->again) return true;
     const QueueEntry* const queue = core_.topology.find_entry(consumer->queue);
     if (queue && one.until > core_.now.monotonic)
-        return state_.consume_again(*channel, *queue, one.slot);
+        return remote_.consume_again(*channel, *queue, one.slot);
     consumer->again.reset();
     core_.effects(one.channel.lane)
         .push_back(ConsumerCancelled{one.channel.session, one.channel.channel, one.slot});

@@ -10,11 +10,13 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class RemoteQueues;
+class Sessions;
 
 class MovingConsumers {
 public:
-    MovingConsumers(CoreContext& core, CoreState& state) : core_(core), state_(state) {}
+    MovingConsumers(CoreContext& core, Sessions& sessions, RemoteQueues& remote)
+        : core_(core), sessions_(sessions), remote_(remote) {}
 
     /// Nobody serves the consumer in this slot any more.
     void add(const ChannelKey& channel, ConsumerSlot slot);
@@ -32,7 +34,8 @@ private:
     bool move(const Moving& one);
 
     CoreContext& core_;
-    CoreState& state_;
+    Sessions& sessions_;
+    RemoteQueues& remote_;
     std::vector<Moving> moving_;
 };
 

@@ -1,10 +1,14 @@
 #include "broker/core/publishing.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/dead_letters.h"
 #include "broker/core/death_headers.h"
 #include "broker/core/message_copy.h"
 #include "broker/core/message_counts.h"
+#include "broker/core/remote_publishes.h"
+#include "broker/core/replication.h"
 #include "broker/core/reply_to.h"
+#include "broker/core/sessions.h"
+#include "broker/core/transactions.h"
 #include "protocol/amqp/properties.h"
 
 namespace lvt::broker {
@@ -38,10 +42,10 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         command.more_keys ? route_copies(channel, command) : this->route(channel, *command.message);
     if (!route) return;
     if (channel.mode == ChannelMode::transaction)
-        return state_.transactions().add(channel, command, *route);
+        return transactions_.add(channel, command, *route);
     if (runner_.behind() > 0) [[unlikely]]
         held_.hold_back_if_behind(*channel.session, *route);
-    if (!route->elsewhere.empty() && state_.replication().awaited.wait(channel, *route, command))
+    if (!route->elsewhere.empty() && replication_.awaited.wait(channel, *route, command))
         [[unlikely]]
         return;
     publish_to(*route, channel, command);
@@ -69,7 +73,7 @@ bool Publishing::publish_to(
     }
     if (!message.persistent() && core_.commits.enabled() && route.keeps_all()) message.keep();
     if (!route.elsewhere.empty()) [[unlikely]]
-        return state_.publish_across(route, channel, command, transaction);
+        return remote_publishes_.publish(route, channel, command, transaction);
     if (route.queues.size() == 1 && !route.queues.front()->refuses_when_full) [[likely]] {
         publish_to_one(*route.queues.front(), channel, command);
         return true;
@@ -136,12 +140,12 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
         "exchange",
         name.empty() ? "amq.default" : name);
     if (right.has_error()) {
-        state_.fail(channel, publish_error(right.error().code, right.error().text));
+        sessions_.fail(channel, publish_error(right.error().code, right.error().text));
         return nullptr;
     }
     Exchange* const exchange = name.empty() ? nullptr : vhost.find_exchange(name);
     if (!exchange && !name.empty()) {
-        state_.fail(
+        sessions_.fail(
             channel,
             publish_error(
                 ReplyCode::not_found,
@@ -149,7 +153,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
         return nullptr;
     }
     if (exchange && exchange->internal) {
-        state_.fail(
+        sessions_.fail(
             channel,
             publish_error(
                 ReplyCode::access_refused,
@@ -161,7 +165,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
         const auto topic = check_topic_right(
             core_.topology, *channel.session, Right::write, *exchange, message.routing_key());
         if (topic.has_error()) {
-            state_.fail(channel, publish_error(topic.error().code, topic.error().text));
+            sessions_.fail(channel, publish_error(topic.error().code, topic.error().text));
             return nullptr;
         }
     }
@@ -189,7 +193,7 @@ bool Publishing::rewrite(ChannelState& channel, Publish& command) {
     // Whether it may publish there at all comes first.
     if (!route(channel, *command.message)) return false;
     const auto refuse = [&](Bytes text) {
-        state_.fail(channel, publish_error(ReplyCode::precondition_failed, std::move(text)));
+        sessions_.fail(channel, publish_error(ReplyCode::precondition_failed, std::move(text)));
         return false;
     };
     if (asks && !channel.reply_slot) return refuse("fast reply consumer does not exist");
@@ -232,7 +236,7 @@ void Publishing::move_in(ChannelState& channel, Publish& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(channel.last_queue);
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue) {
-        return state_.fail(
+        return sessions_.fail(
             channel,
             AmqpError{
                 ReplyCode::not_found,
@@ -264,19 +268,8 @@ void Publishing::confirm(ChannelState& channel, std::uint64_t seqno, bool when_d
         }
         return;
     }
-    const Ticket ticket = core_.commits.ticket();
     core_.commits.request();
-    if (!core_.waiters.empty()) {
-        Waiter& last = core_.waiters.back();
-        auto* const run = std::get_if<Waiter::ConfirmRun>(&last.action);
-        if (run && last.ticket == ticket && last.channel.lane == session.lane &&
-            last.channel.session == session.id && last.channel.incarnation == channel.incarnation &&
-            run->last + 1 == seqno) {
-            run->last = seqno;
-            return;
-        }
-    }
-    core_.wait({ticket, state_.key_of(channel), Waiter::ConfirmRun{seqno, seqno}});
+    core_.waiters.add_confirm(core_.commits.ticket(), key_of(channel), seqno);
 }
 
 void Publishing::refuse(ChannelState& channel, std::uint64_t seqno) {

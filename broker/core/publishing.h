@@ -9,11 +9,17 @@
 
 namespace lvt::broker {
 
+class RemotePublishes;
+struct Replication;
+class Sessions;
+class Transactions;
+
 class Publishing {
 public:
     Publishing(
         CoreContext& core, Paging& paging, QueueRunner& runner, DeadLetters& dead_letters,
-        HeldPublishers& held, DirectReplies& replies, Tracer& tracer, CoreState& state)
+        HeldPublishers& held, DirectReplies& replies, Tracer& tracer, Sessions& sessions,
+        RemotePublishes& remote_publishes, Transactions& transactions, Replication& replication)
         : core_(core),
           paging_(paging),
           runner_(runner),
@@ -21,7 +27,10 @@ public:
           held_(held),
           replies_(replies),
           tracer_(tracer),
-          state_(state) {}
+          sessions_(sessions),
+          remote_publishes_(remote_publishes),
+          transactions_(transactions),
+          replication_(replication) {}
 
     void publish(ChannelState& channel, Publish& command);
     /// False where a queue refused it. `transaction`: its commit waits for other nodes' answers; null: the publish is of none.
@@ -55,7 +64,10 @@ private:
     HeldPublishers& held_;
     DirectReplies& replies_;
     Tracer& tracer_;
-    CoreState& state_;
+    Sessions& sessions_;
+    RemotePublishes& remote_publishes_;
+    Transactions& transactions_;
+    Replication& replication_;
     /// Reused from publish to publish.
     Route copies_route_;
 };

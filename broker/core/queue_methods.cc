@@ -2,10 +2,14 @@
 
 #include "broker/core/argument_check.h"
 #include "broker/core/argument_rules.h"
-#include "broker/core/core_state.h"
 #include "broker/core/definition_size.h"
 #include "broker/core/queue_arguments.h"
+#include "broker/core/queue_runner.h"
+#include "broker/core/queue_upkeep.h"
+#include "broker/core/remote_queues.h"
+#include "broker/core/replication.h"
 #include "broker/core/reply_to.h"
+#include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
 namespace lvt::broker {
@@ -105,10 +109,10 @@ Done QueueMethods::look(ChannelState& channel, const amqp::QueueDeclare& method)
     const auto found = find_accessible(channel, method.queue);
     if (found.has_error()) return found.error();
     Queue* const queue = (*found)->here.get();
-    if (!queue) return state_.declare_elsewhere(channel, **found, method.no_wait);
+    if (!queue) return remote_.declare(channel, **found, method.no_wait);
     upkeep_.touch(*queue);
     channel.last_queue = method.queue;
-    state_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
+    sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
     return {};
 }
 
@@ -137,7 +141,7 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
         method.exclusive,
         method.arguments,
         {}};
-    put.home = state_.replication().servers.home_for(put);
+    put.home = replication_.servers.home_for(put);
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
@@ -149,26 +153,26 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
     const Done same = check_equivalent(*queue, method, session.vhost->name());
     if (same.has_error()) return same;
-    if (!queue->here) return state_.declare_elsewhere(channel, *queue, method.no_wait);
+    if (!queue->here) return remote_.declare(channel, *queue, method.no_wait);
     ++core_.stats.queues_declared;
     upkeep_.touch(*queue->here);
     channel.last_queue = method.queue;
-    state_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
+    sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
     return {};
 }
 
 Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     const auto found = find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
-    if (!(*found)->here) return state_.purge_elsewhere(channel, **found, method.no_wait);
+    if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     Queue& queue = *(*found)->here;
     const auto count = static_cast<std::uint32_t>(runner_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     if (method.no_wait) return {};
     if (queue.persistent)
-        state_.reply_when_durable(channel, amqp::QueuePurgeOk{count});
+        sessions_.reply_when_durable(channel, amqp::QueuePurgeOk{count});
     else
-        state_.reply(channel, amqp::QueuePurgeOk{count});
+        sessions_.reply(channel, amqp::QueuePurgeOk{count});
     return {};
 }
 
@@ -181,11 +185,11 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (right.has_error()) return right;
     QueueEntry* const entry = session.vhost->find_queue(stripped);
     if (!entry) {
-        state_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
+        sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
         return {};
     }
     if (is_locked(*entry, session)) return locked(*entry);
-    if (!entry->here) return state_.delete_elsewhere(channel, *entry, method);
+    if (!entry->here) return remote_.remove(channel, *entry, method);
     const Queue& queue = *entry->here;
     if (entry->settings.type == QueueType::quorum && (method.if_empty || method.if_unused)) {
         return AmqpError{
@@ -205,11 +209,11 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_unused && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && queue.order.ready() > 0) return refuse("not empty");
     // Of very many bindings, most go before it: nobody sees a queue that is on its way out.
-    if (!core_.clustered() && !state_.is_draining() &&
+    if (!core_.clustered() && !sessions_.is_draining() &&
         core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
         core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
         Perform again{session.id, channel.id, std::make_unique<amqp::Method>(method)};
-        (void)state_.put_off(channel, again);
+        (void)sessions_.put_off(channel, again);
         return {};
     }
     // The answer first: the end of its own consumers reaches the channel after it.
@@ -224,9 +228,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     }
     if (entry->persistent) channel.last_ticket = core_.commits.ticket();
     if (!method.no_wait && entry->persistent)
-        state_.reply_when_durable(channel, ok);
+        sessions_.reply_when_durable(channel, ok);
     else if (!method.no_wait)
-        state_.reply(channel, ok);
+        sessions_.reply(channel, ok);
     definitions_.drop_queue(*entry);
     return {};
 }

@@ -6,6 +6,10 @@
 
 namespace lvt::broker {
 
+class RemoteQueues;
+struct Replication;
+class Sessions;
+
 /// The empty name stands for the queue that the channel declared last.
 amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView name);
 
@@ -13,14 +17,17 @@ class QueueMethods {
 public:
     QueueMethods(
         CoreContext& core, QueueUpkeep& upkeep, QueueRunner& runner, Definitions& definitions,
-        ClusterChanges& changes, DirectReplies& replies, CoreState& state)
+        ClusterChanges& changes, DirectReplies& replies, Sessions& sessions, RemoteQueues& remote,
+        Replication& replication)
         : core_(core),
           upkeep_(upkeep),
           runner_(runner),
           definitions_(definitions),
           changes_(changes),
           replies_(replies),
-          state_(state) {}
+          sessions_(sessions),
+          remote_(remote),
+          replication_(replication) {}
 
     Done run(ChannelState& channel, const amqp::QueueDeclare& method);
     Done run(ChannelState& channel, const amqp::QueueDelete& method);
@@ -42,7 +49,9 @@ private:
     Definitions& definitions_;
     ClusterChanges& changes_;
     DirectReplies& replies_;
-    CoreState& state_;
+    Sessions& sessions_;
+    RemoteQueues& remote_;
+    Replication& replication_;
 };
 
 /// What forwards messages on its own (a dead-letter or alternate exchange) needs the right to read here and to write there.

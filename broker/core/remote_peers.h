@@ -1,4 +1,4 @@
-// What the core knows of the other nodes of its cluster, and of what it has asked of them: see core_remote.cc and core_peers.cc.
+// What the core knows of the other nodes of its cluster, and of what it has asked of them: see Peers and RemoteQueues.
 #pragma once
 
 #include "broker/core/core_options.h"

@@ -1,6 +1,8 @@
 #include "broker/core/repeated_publishes.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/guest_publishes.h"
+#include "broker/core/peers.h"
+#include "broker/core/remote_publishes.h"
 
 #include <algorithm>
 
@@ -53,9 +55,9 @@ void RepeatedPublishes::take_back(RemoteNode& peer, NodeId shard) {
     for (KeptPublish& kept : peer.kept) {
         if (kept.publish.shard != shard) continue;
         std::optional<AwaitedPublish> awaited;
-        if (const auto run = CoreState::take_out(peer, kept.number)) {
+        if (const auto run = RemotePublishes::take_out(peer, kept.number)) {
             awaited = AwaitedPublish{0, *run};
-        } else if (const auto found = CoreState::awaited_at(peer, kept.number);
+        } else if (const auto found = RemotePublishes::awaited_at(peer, kept.number);
                    found != peer.awaited.end() && found->number == kept.number) {
             // Both answers count.
             if (const auto* const wait = std::get_if<RemoteWaitPtr>(&found->what)) {
@@ -84,7 +86,7 @@ void RepeatedPublishes::go_on() {
 bool RepeatedPublishes::go_on(Item& item, std::set<NodeId>& unserved) {
     const NodeId shard = item.publish->shard;
     if (item.until <= core_.now.monotonic) {
-        if (item.awaited) state_.finish_publish(*item.awaited, true);
+        if (item.awaited) remote_publishes_.finish_publish(*item.awaited, true);
         item.awaited.reset();
         return true;
     }
@@ -96,7 +98,7 @@ bool RepeatedPublishes::go_on(Item& item, std::set<NodeId>& unserved) {
 
 /// What waits for all that stood in front of it.
 void RepeatedPublishes::finish(Item& item) {
-    if (told_.empty()) return state_.finish_publish(*item.awaited, false);
+    if (told_.empty()) return remote_publishes_.finish_publish(*item.awaited, false);
     const auto& wait = std::get<RemoteWaitPtr>(item.awaited->what);
     wait->awaited += told_.size() - 1;
     for (RemoteNode* const peer : told_) await(*peer, {0, wait});
@@ -110,19 +112,19 @@ bool RepeatedPublishes::holds(NodeId shard) const {
 bool RepeatedPublishes::repeat(Item& item) {
     const NodeId server = core_.topology.shards().at(item.publish->shard).server;
     if (server == core_.node.id) {
-        const auto here = state_.guest_publishes().publish(*item.publish, core_.node);
+        const auto here = guest_publishes_.publish(*item.publish, core_.node);
         if (!item.awaited) return true;
         if (here.refused)
-            state_.finish_publish(*item.awaited, true);
+            remote_publishes_.finish_publish(*item.awaited, true);
         else
-            state_.finish_when_durable(*item.awaited);
+            remote_publishes_.finish_when_durable(*item.awaited);
         return true;
     }
-    const auto found = state_.peers().find(server);
-    if (found == state_.peers().end() || !found->second->up) return false;
+    const auto found = peers_.all().find(server);
+    if (found == peers_.all().end() || !found->second->up) return false;
     RemoteNode& peer = *found->second;
     told_.insert(&peer);
-    state_.send_to_shard(peer, std::move(*item.publish));
+    remote_publishes_.send_to_shard(peer, std::move(*item.publish));
     if (item.awaited) await(peer, std::move(*item.awaited));
     return true;
 }

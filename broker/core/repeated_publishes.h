@@ -11,11 +11,19 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class GuestPublishes;
+class Peers;
+class RemotePublishes;
 
 class RepeatedPublishes {
 public:
-    RepeatedPublishes(CoreContext& core, CoreState& state) : core_(core), state_(state) {}
+    RepeatedPublishes(
+        CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
+        GuestPublishes& guest_publishes)
+        : core_(core),
+          peers_(peers),
+          remote_publishes_(remote_publishes),
+          guest_publishes_(guest_publishes) {}
 
     /// Of the next publish to the shard.
     std::uint64_t next_mark(cluster::NodeId shard) { return ++marks_[shard]; }
@@ -45,7 +53,9 @@ private:
     void await(RemoteNode& peer, AwaitedPublish awaited);
 
     CoreContext& core_;
-    CoreState& state_;
+    Peers& peers_;
+    RemotePublishes& remote_publishes_;
+    GuestPublishes& guest_publishes_;
     std::map<cluster::NodeId, std::uint64_t> marks_;
     std::deque<Item> items_;
     /// Who was told some of them, since there were any.

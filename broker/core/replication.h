@@ -17,12 +17,16 @@ struct Replication {
     Replication(
         CoreContext& core, Paging& paging, QueueLogReader& reader, HeldPublishers& held,
         Definitions& definitions, Transactions& transactions, ClusterChanges& changes,
-        QueueUpkeep& upkeep, CoreState& state)
-        : awaited(core, held, state),
-          repeated(core, state),
-          moving(core, state),
-          claims(core, paging, upkeep, state),
-          servers(core, shards, copies, definitions, transactions, changes, *this, state),
+        QueueUpkeep& upkeep, Sessions& sessions, Peers& peers, BasicMethods& basic,
+        RemoteMover& mover, RemoteQueues& remote, RemoteAnswers& answers,
+        RemotePublishes& remote_publishes, GuestPublishes& guest_publishes)
+        : awaited(core, held, sessions, peers, *this),
+          repeated(core, peers, remote_publishes, guest_publishes),
+          moving(core, sessions, remote),
+          claims(core, paging, upkeep, sessions, basic, *this),
+          servers(
+              core, shards, copies, definitions, transactions, changes, *this, sessions, peers,
+              basic, mover, answers),
           shards(core, reader, servers),
           copies(core, paging, shards, reader) {}
 

@@ -69,7 +69,7 @@ struct ChannelState {
     Ticket last_ticket;
     /// The empty queue name stands for it.
     Bytes last_queue;
-    /// See CoreState::move_in.
+    /// See Publishing::move_in.
     bool refuses_moves = false;
     RouteCache route_cache;
 
@@ -119,7 +119,7 @@ struct SessionState {
     std::shared_ptr<const TlsPeer> tls;
     /// Wall time.
     Milliseconds connected_at{0};
-    /// See CoreState::join.
+    /// See Sessions::join.
     VirtualHost* vhost = nullptr;
     std::optional<Counted> counted;
     /// Never null; its lane counts in it.
@@ -165,7 +165,7 @@ struct SessionState {
     bool internal = false;
     bool owner = false;
 
-    /// Its publishes go into the queue that their channel declared last: see CoreState::move_in.
+    /// Its publishes go into the queue that their channel declared last: see Publishing::move_in.
     bool moves_in() const { return owner && !internal; }
 
     void take_out(const Message& message) {
@@ -178,6 +178,10 @@ struct SessionState {
         return last_channel = found->second.get();
     }
 };
+
+inline ChannelKey key_of(const ChannelState& channel) {
+    return {channel.session->lane, channel.session->id, channel.id, channel.incarnation};
+}
 
 /// The publish of this number is not taken.
 inline Confirm nack(const ChannelState& channel, std::uint64_t seqno) {

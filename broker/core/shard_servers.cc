@@ -1,8 +1,14 @@
 #include "broker/core/shard_servers.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/basic_methods.h"
+#include "broker/core/cluster_changes.h"
+#include "broker/core/peers.h"
 #include "broker/core/queue_move_in.h"
+#include "broker/core/remote_answers.h"
+#include "broker/core/remote_mover.h"
 #include "broker/core/replicate_parameter.h"
+#include "broker/core/replication.h"
+#include "broker/core/sessions.h"
 
 #include <algorithm>
 
@@ -46,7 +52,7 @@ void ShardServers::look() {
 }
 
 void ShardServers::note_members() {
-    for (const auto& [id, peer] : state_.peers())
+    for (const auto& [id, peer] : peers_.all())
         core_.topology.note_member(id, peer->name, peer->up);
 }
 
@@ -66,21 +72,21 @@ void ShardServers::set_server(NodeId shard, NodeId node) {
         definitions_.take_over(shard);
     else
         core_.topology.set_server(shard, node);
-    if (node != NodeId{} && before) state_.leave_server(shard, *before);
+    if (node != NodeId{} && before) answers_.leave_server(shard, *before);
     copies_.end(shard);
-    state_.forward_moves(shard);
+    mover_.forward_moves(shard);
     if (node == NodeId{}) return;
     replication_.repeated.go_on();
     replication_.moving.go_on();
-    const auto server = state_.peers().find(node);
-    if (server != state_.peers().end() && takes_claims(*server->second))
+    const auto server = peers_.all().find(node);
+    if (server != peers_.all().end() && takes_claims(*server->second))
         broker::tell(*server->second, PeerAttached{shard, servers_[shard].term.value()});
     replication_.awaited.wake();
 }
 
 void ShardServers::await_consumers(NodeId shard, cluster::Term term) {
     Attaching attaching{term, {}, core_.now.monotonic + kAttachPatience};
-    for (const auto& [id, peer] : state_.peers())
+    for (const auto& [id, peer] : peers_.all())
         if (peer->up && takes_claims(*peer)) attaching.awaited.insert(id);
     core_.topology.note_attaching(shard, !attaching.awaited.empty());
     if (!attaching.awaited.empty()) attaching_[shard] = std::move(attaching);
@@ -115,8 +121,8 @@ void ShardServers::end_attaching(std::map<NodeId, Attaching>::iterator which) {
 }
 
 RemoteNode* ShardServers::server_of(NodeId shard) const {
-    const auto found = state_.peers().find(core_.topology.shards().at(shard).server);
-    return found == state_.peers().end() ? nullptr : found->second.get();
+    const auto found = peers_.all().find(core_.topology.shards().at(shard).server);
+    return found == peers_.all().end() ? nullptr : found->second.get();
 }
 
 Result<void> ShardServers::take(RemoteNode& peer, const PeerServes& item) {
@@ -158,7 +164,7 @@ void ShardServers::on_shard_gained(NodeId shard, cluster::Term term) {
     servers_[shard] = {term, core_.node.id};
     // Its messages are in the journal, where so far nobody had to look for them.
     core_.output.store.push_back(FollowJournalRequest{});
-    for (const auto& [id, peer] : state_.peers())
+    for (const auto& [id, peer] : peers_.all())
         broker::tell(*peer, PeerServes{shard, term.value(), true});
     await_consumers(shard, term);
     set_server(shard, core_.node.id);
@@ -174,7 +180,7 @@ void ShardServers::on_shard_lost(NodeId shard) {
     core_.topology.note_attaching(shard, false);
     refuse_waiting();
     disown(shard);
-    for (const auto& [id, peer] : state_.peers()) broker::tell(*peer, PeerServes{shard, 0, false});
+    for (const auto& [id, peer] : peers_.all()) broker::tell(*peer, PeerServes{shard, 0, false});
     definitions_.let_go(shard);
     look();
 }
@@ -183,7 +189,7 @@ void ShardServers::let_run(NodeId shard) {
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard || !entry.here) return;
         core_.list_to_run(*entry.here);
-        state_.resume_gets(*entry.here);
+        basic_.resume_gets(*entry.here);
     });
 }
 
@@ -195,26 +201,14 @@ void ShardServers::on_member_left(NodeId shard, NodeId node) {
 
 void ShardServers::refuse_waiting() {
     core_.commits.give_up();
-    std::vector<ChannelKey> transactions;
-    for (std::size_t i = 0; i < core_.waiters.size(); ++i) {
-        Waiter& waiter = core_.waiters[i];
-        const ChannelKey& key = waiter.channel;
-        if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&waiter.action)) {
-            if (state_.find_channel(key))
-                core_.effects(key.lane).push_back(
-                    Confirm{key.session, key.channel, true, run->first, run->last});
-            waiter.action = Waiter::Nothing{};
-        } else if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
-            published->refused = true;
-        } else if (auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
-            leased->answer.nack = true;
-        } else if (const auto* const held = std::get_if<Waiter::HeldReply>(&waiter.action)) {
-            if (held->method && std::holds_alternative<amqp::TxCommitOk>(*held->method))
-                transactions.push_back(key);
-        }
+    const Waiters::Refused refused = core_.waiters.refuse_all();
+    for (const auto& [key, run] : refused.publishes) {
+        if (sessions_.find_channel(key))
+            core_.effects(key.lane).push_back(
+                Confirm{key.session, key.channel, true, run.first, run.last});
     }
-    for (const ChannelKey& key : transactions) {
-        if (ChannelState* const channel = state_.find_channel(key))
+    for (const ChannelKey& key : refused.transactions) {
+        if (ChannelState* const channel = sessions_.find_channel(key))
             transactions_.fail_partial(*channel);
     }
 }
@@ -224,16 +218,11 @@ void ShardServers::disown(NodeId shard) {
         const QueueEntry* const queue = core_.topology.find_entry(unacked.queue);
         if (queue && queue->home == shard) unacked.queue = {};
     };
-    for (const auto& lane : state_.sessions()) {
-        for (const auto& session : lane) {
-            if (!session) continue;
-            for (const auto& [id, channel] : session->channels) {
-                channel->gets.for_each(forget);
-                for (const auto& consumer : channel->consumers)
-                    if (consumer) consumer->unacked.for_each(forget);
-            }
-        }
-    }
+    sessions_.for_each_channel([&](ChannelState& channel) {
+        channel.gets.for_each(forget);
+        for (const auto& consumer : channel.consumers)
+            if (consumer) consumer->unacked.for_each(forget);
+    });
 }
 
 std::vector<storage::DeliveredAtStopEntry> ShardServers::handed_out(NodeId shard) {

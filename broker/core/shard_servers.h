@@ -12,6 +12,11 @@
 
 namespace lvt::broker {
 
+class BasicMethods;
+class Peers;
+class RemoteAnswers;
+class RemoteMover;
+class Sessions;
 class ClusterChanges;
 struct Replication;
 
@@ -21,7 +26,8 @@ public:
     ShardServers(
         CoreContext& core, Shards& shards, ShardCopies& copies, Definitions& definitions,
         Transactions& transactions, ClusterChanges& changes, Replication& replication,
-        CoreState& state)
+        Sessions& sessions, Peers& peers, BasicMethods& basic, RemoteMover& mover,
+        RemoteAnswers& answers)
         : core_(core),
           shards_(shards),
           copies_(copies),
@@ -29,7 +35,11 @@ public:
           transactions_(transactions),
           changes_(changes),
           replication_(replication),
-          state_(state) {}
+          sessions_(sessions),
+          peers_(peers),
+          basic_(basic),
+          mover_(mover),
+          answers_(answers) {}
 
     /// Where a new queue is to have its messages.
     cluster::NodeId home_for(const PutQueue& queue);
@@ -89,7 +99,11 @@ private:
     Transactions& transactions_;
     ClusterChanges& changes_;
     Replication& replication_;
-    CoreState& state_;
+    Sessions& sessions_;
+    Peers& peers_;
+    BasicMethods& basic_;
+    RemoteMover& mover_;
+    RemoteAnswers& answers_;
     std::map<cluster::NodeId, Server> servers_;
     std::map<cluster::NodeId, Attaching> attaching_;
 };

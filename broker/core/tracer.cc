@@ -1,7 +1,8 @@
 #include "broker/core/tracer.h"
 
-#include "broker/core/core_state.h"
 #include "broker/core/message_copy.h"
+#include "broker/core/peers.h"
+#include "broker/core/remote_publishes.h"
 #include "protocol/amqp/properties.h"
 
 namespace lvt::broker {
@@ -109,14 +110,14 @@ void Tracer::trace(ChannelState& channel, Bytes key, const amqp::Table& headers,
     for (Queue* const queue : route.queues) core_.enqueue(*queue, MessagePtr(message), placement);
     std::vector<RemoteNode*> homes;
     for (const QueueEntry* const queue : route.elsewhere) {
-        RemoteNode* const home = state_.reachable_home(*queue);
+        RemoteNode* const home = peers_.reachable_home(*queue);
         if (!home || home->unanswered_bytes > kUnansweredBytesMax) continue;
         if (home->item.queues.empty()) homes.push_back(home);
         home->item.queues.push_back(queue->uid);
     }
     for (RemoteNode* const home : homes) {
-        state_.send_publish(*home, message, false);
-        state_.note_published(channel, *home);
+        remote_publishes_.send_publish(*home, message, false);
+        remote_publishes_.note_published(channel, *home);
     }
 }
 

@@ -6,11 +6,13 @@
 
 namespace lvt::broker {
 
-class CoreState;
+class Peers;
+class RemotePublishes;
 
 class Tracer {
 public:
-    Tracer(CoreContext& core, CoreState& state) : core_(core), state_(state) {}
+    Tracer(CoreContext& core, Peers& peers, RemotePublishes& remote_publishes)
+        : core_(core), peers_(peers), remote_publishes_(remote_publishes) {}
 
     /// False where there is no such virtual host.
     bool set(ByteView vhost, bool on);
@@ -22,7 +24,8 @@ private:
     void trace(ChannelState& channel, Bytes key, const amqp::Table& headers, ByteView body);
 
     CoreContext& core_;
-    CoreState& state_;
+    Peers& peers_;
+    RemotePublishes& remote_publishes_;
 };
 
 }  // namespace lvt::broker

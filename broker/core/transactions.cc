@@ -1,6 +1,7 @@
 #include "broker/core/transactions.h"
 
-#include "broker/core/core_state.h"
+#include "broker/core/basic_methods.h"
+#include "broker/core/sessions.h"
 
 #include <algorithm>
 
@@ -39,7 +40,7 @@ void Transactions::add(ChannelState& channel, Publish& command, const Route& rou
 
 void Transactions::end_largest() {
     ChannelState* largest = nullptr;
-    for (const auto& lane : state_.sessions()) {
+    for (const auto& lane : sessions_.all()) {
         for (const auto& session : lane) {
             if (!session || session->closing) continue;
             for (const auto& [id, channel] : session->channels) {
@@ -50,7 +51,7 @@ void Transactions::end_largest() {
         }
     }
     if (!largest) return;
-    state_.fail(
+    sessions_.fail(
         *largest,
         {amqp::ReplyCode::resource_error,
          fmt::format(
@@ -70,7 +71,7 @@ void Transactions::commit(ChannelState& channel) {
     if (!done) {
         Perform again{
             channel.session->id, channel.id, std::make_unique<amqp::Method>(amqp::TxCommit{})};
-        (void)state_.put_off(channel, again);
+        (void)sessions_.put_off(channel, again);
         return;
     }
     const bool refused = channel.transaction.refused;
@@ -78,23 +79,23 @@ void Transactions::commit(ChannelState& channel) {
     if (refused) return fail_partial(channel);
     if (elsewhere && elsewhere->awaited > 0) {
         core_.commits.request();
-        state_.pause(channel);
+        sessions_.pause(channel);
         elsewhere->then = Waiter{
             channel.last_ticket,
-            state_.key_of(channel),
+            key_of(channel),
             Waiter::HeldReply{std::make_unique<amqp::Method>(amqp::TxCommitOk{})}};
         return;
     }
     if (core_.commits.durable(channel.last_ticket))
-        return state_.reply(channel, amqp::TxCommitOk{});
-    state_.reply_when_durable(channel, amqp::TxCommitOk{});
+        return sessions_.reply(channel, amqp::TxCommitOk{});
+    sessions_.reply_when_durable(channel, amqp::TxCommitOk{});
 }
 
 /// One with many publishes takes several turns, in which no commit is written. Such ones come one after the other, with a commit between
 /// them, so that nobody waits for the disk longer than that.
 bool Transactions::publish(ChannelState& channel, const RemoteWaitPtr& elsewhere) {
     Transaction& transaction = channel.transaction;
-    const bool in_turns = !state_.is_draining() && !core_.clustered() &&
+    const bool in_turns = !sessions_.is_draining() && !core_.clustered() &&
                           transaction.publishes.size() > kPublishedAtOnce;
     if (in_turns && !transaction.under_way) {
         if (under_way_ || unwritten_) return false;
@@ -132,7 +133,7 @@ bool Transactions::publish(ChannelState& channel, const RemoteWaitPtr& elsewhere
 
 void Transactions::finish(ChannelState& channel) {
     Transaction transaction = std::exchange(channel.transaction, {});
-    for (Settle& command : transaction.settles) state_.settle(channel, command);
+    for (Settle& command : transaction.settles) basic_.settle(channel, command);
     if (!transaction.under_way) return;
     under_way_ = false;
     if (!core_.commits.enabled()) return;
@@ -141,7 +142,7 @@ void Transactions::finish(ChannelState& channel) {
 }
 
 void Transactions::fail_partial(ChannelState& channel) {
-    state_.fail(
+    sessions_.fail(
         channel,
         {amqp::ReplyCode::precondition_failed,
          "partial tx completion",

@@ -6,10 +6,13 @@
 
 namespace lvt::broker {
 
+class BasicMethods;
+class Sessions;
+
 class Transactions {
 public:
-    Transactions(CoreContext& core, Publishing& publishing, CoreState& state)
-        : core_(core), publishing_(publishing), state_(state) {}
+    Transactions(CoreContext& core, Publishing& publishing, Sessions& sessions, BasicMethods& basic)
+        : core_(core), publishing_(publishing), sessions_(sessions), basic_(basic) {}
 
     void add(ChannelState& channel, Publish& command, const Route& route);
     void commit(ChannelState& channel);
@@ -34,7 +37,8 @@ private:
 
     CoreContext& core_;
     Publishing& publishing_;
-    CoreState& state_;
+    Sessions& sessions_;
+    BasicMethods& basic_;
     /// Of all that await their commit.
     std::uint64_t bytes_ = 0;
     bool under_way_ = false;

@@ -1,8 +1,16 @@
-// Publishes to queues of other nodes: routed here, counted here, and held by the queue's home, whose answer is what confirms, tx.commit-ok
-// and close-ok wait for.
-#include "broker/core/core_state.h"
+#include "broker/core/remote_publishes.h"
+
+#include "broker/core/dead_letters.h"
+#include "broker/core/held_publishers.h"
 #include "broker/core/message_copy.h"
 #include "broker/core/message_counts.h"
+#include "broker/core/peers.h"
+#include "broker/core/publishing.h"
+#include "broker/core/queue_runner.h"
+#include "broker/core/remote_mover.h"
+#include "broker/core/replication.h"
+#include "broker/core/sessions.h"
+#include "broker/core/transactions.h"
 
 #include <algorithm>
 
@@ -10,8 +18,24 @@ namespace lvt::broker {
 
 using amqp::ReplyCode;
 
-/// The rest of publishing_.publish_to(), where some of the queues have another home. Each home gets the message once.
-bool CoreState::publish_across(
+void RemotePublishes::answered(const RemoteWaitPtr& wait, bool refused) {
+    wait->refused |= refused;
+    if (--wait->awaited > 0 || !wait->then) return;
+    Waiter then = *std::exchange(wait->then, std::nullopt);
+    then.ticket = std::max(then.ticket, wait->at_least);
+    if (wait->refused || core_.commits.is_given_up(then.ticket)) {
+        ChannelState* const channel = sessions_.find_channel(then.channel);
+        if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&then.action))
+            return channel ? publishing_.refuse(*channel, run->first) : void();
+        if (std::holds_alternative<Waiter::HeldReply>(then.action))
+            return channel ? transactions_.fail_partial(*channel) : void();
+    }
+    if (core_.commits.durable(then.ticket)) return listener_.on_due(then);
+    core_.commits.request();
+    core_.wait(std::move(then));
+}
+
+bool RemotePublishes::publish(
     const Route& route, ChannelState& channel, Publish& command, const RemoteWaitPtr* transaction) {
     const MessagePtr message = std::move(command.message);
     const Refusals refusals = runner_.find(route.queues, *message);
@@ -23,7 +47,7 @@ bool CoreState::publish_across(
     for (Queue* const queue : route.queues)
         refused |= !offer(core_, *queue, MessagePtr(message), placement, refusals);
     for (const QueueEntry* const queue : route.elsewhere) {
-        RemoteNode* const peer = reachable_home(*queue);
+        RemoteNode* const peer = peers_.reachable_home(*queue);
         // What was published before comes first.
         const bool waits = queue->replicated && replication_.repeated.holds(queue->home);
         if (!peer || waits) {
@@ -54,7 +78,7 @@ bool CoreState::publish_across(
         wait = confirm_when_all(channel, command.publish_seqno, stored);
     for (ShardPublish& publish : to_shards) {
         publish.mark = replication_.repeated.next_mark(publish.shard);
-        RemoteNode& peer = *peers_.at(core_.topology.shards().at(publish.shard).server);
+        RemoteNode& peer = *peers_.all().at(core_.topology.shards().at(publish.shard).server);
         send_to_shard(peer, std::move(publish));
         if (wait) await_number(peer, wait);
     }
@@ -77,7 +101,7 @@ bool CoreState::publish_across(
     return !refused;
 }
 
-void CoreState::return_unreached(
+void RemotePublishes::return_unreached(
     ChannelState& channel, const Publish& command, const MessagePtr& message) {
     count_unroutable(channel, command.mandatory);
     if (!command.mandatory) return;
@@ -87,7 +111,7 @@ void CoreState::return_unreached(
 }
 
 /// When all parts of the publish are answered, and what this node stores of it is durable.
-RemoteWaitPtr CoreState::confirm_when_all(
+RemoteWaitPtr RemotePublishes::confirm_when_all(
     const ChannelState& channel, std::uint64_t seqno, bool stored) {
     auto wait = std::make_shared<RemoteWait>();
     wait->then = Waiter{
@@ -99,7 +123,7 @@ RemoteWaitPtr CoreState::confirm_when_all(
 }
 
 /// With the answer to the last publish to that node.
-void CoreState::confirm_across(
+void RemotePublishes::confirm_across(
     const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer) const {
     const ChannelKey key = key_of(channel);
     if (!peer.awaited.empty()) {
@@ -115,8 +139,7 @@ void CoreState::confirm_across(
     peer.awaited.push_back({peer.published, AwaitedPublish::Run{key, {seqno, seqno}}});
 }
 
-/// The queues are in peer.item.
-void CoreState::send_publish(RemoteNode& peer, const MessagePtr& message, bool awaited) {
+void RemotePublishes::send_publish(RemoteNode& peer, const MessagePtr& message, bool awaited) {
     peer.item.message = message;
     peer.item.awaited = awaited;
     tell(peer, peer.item);
@@ -125,13 +148,13 @@ void CoreState::send_publish(RemoteNode& peer, const MessagePtr& message, bool a
     count_sent(peer, *message);
 }
 
-void CoreState::send_to_shard(RemoteNode& peer, ShardPublish publish) {
+void RemotePublishes::send_to_shard(RemoteNode& peer, ShardPublish publish) {
     tell(peer, publish);
     count_sent(peer, *publish.message);
     peer.kept.push_back({peer.published, std::move(publish)});
 }
 
-void CoreState::count_sent(RemoteNode& peer, const Message& message) {
+void RemotePublishes::count_sent(RemoteNode& peer, const Message& message) {
     ++peer.published;
     const std::uint64_t bytes = message.charge();
     peer.unanswered_bytes += bytes;
@@ -143,8 +166,7 @@ void CoreState::count_sent(RemoteNode& peer, const Message& message) {
     }
 }
 
-/// What the channel's end waits for; and its connection is not read while too much is on its way.
-void CoreState::note_published(ChannelState& channel, RemoteNode& peer) {
+void RemotePublishes::note_published(ChannelState& channel, RemoteNode& peer) {
     if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
     auto& published = channel.remote->published;
     const auto found = std::find_if(
@@ -157,23 +179,22 @@ void CoreState::note_published(ChannelState& channel, RemoteNode& peer) {
     if (peer.unanswered_bytes > kPeerUnansweredBytesMax) held_.throttle(session);
 }
 
-bool CoreState::peers_behind() const {
+bool RemotePublishes::peers_behind() const {
     return std::any_of(
-               peers_.begin(),
-               peers_.end(),
+               peers_.all().begin(),
+               peers_.all().end(),
                [](const auto& entry) {
                    return entry.second->unanswered_bytes > kPeerUnansweredBytesMax / 2;
                }) ||
            !replication_.awaited.empty();
 }
 
-void CoreState::await_number(RemoteNode& peer, const RemoteWaitPtr& wait) {
+void RemotePublishes::await_number(RemoteNode& peer, const RemoteWaitPtr& wait) {
     ++wait->awaited;
     peer.awaited.push_back({peer.published, wait});
 }
 
-/// All that the channel published is to be answered first.
-void CoreState::await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait) {
+void RemotePublishes::await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait) {
     for (const auto& [peer, number] : remote.published) {
         // A number of an earlier stream has had all the answers that it gets.
         if (peer->up && number > peer->answered && number <= peer->published)
@@ -181,7 +202,7 @@ void CoreState::await_publishes(const RemoteChannel& remote, const RemoteWaitPtr
     }
 }
 
-Result<void> CoreState::take(RemoteNode& peer, PeerPublished& item) {
+Result<void> RemotePublishes::take(RemoteNode& peer, PeerPublished& item) {
     if (item.up_to > peer.published)
         return Error{ErrorKind::corrupt, "it answers what was not asked"};
     // An answer that waited for the disk may be overtaken by a later one that had not to.
@@ -212,27 +233,16 @@ Result<void> CoreState::take(RemoteNode& peer, PeerPublished& item) {
     return {};
 }
 
-void CoreState::finish_publish(AwaitedPublish& done, bool lost) {
+void RemotePublishes::finish_publish(AwaitedPublish& done, bool lost) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
         tell_confirm(run->channel, run->seqnos, lost);
     else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
         answered(*wait, lost);
     else
-        finish_move(std::get<RemoteMove>(done.what));
+        mover_.finish_move(std::get<RemoteMove>(done.what));
 }
 
-/// A queue without room has refused it for good. Where another node may serve the queue by now, that one is asked.
-void CoreState::finish_move(RemoteMove& move) {
-    // What has to arrive has its time for another try.
-    const bool waits = move.original && move.original->death;
-    if (!move.refused || waits || move.unserved.empty()) return settle_move(move);
-    move.queues = std::exchange(move.unserved, {});
-    move.refused = false;
-    forward_move(std::move(move));
-}
-
-/// When this node's disk, or the shard's nodes, have all up to now.
-void CoreState::finish_when_durable(AwaitedPublish& done) {
+void RemotePublishes::finish_when_durable(AwaitedPublish& done) {
     const Ticket ticket = core_.commits.ticket();
     core_.commits.request();
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
@@ -242,20 +252,20 @@ void CoreState::finish_when_durable(AwaitedPublish& done) {
     answered(wait, false);
 }
 
-void CoreState::tell_confirm(const ChannelKey& key, Waiter::ConfirmRun run, bool nack) {
-    ChannelState* const channel = find_channel(key);
+void RemotePublishes::tell_confirm(const ChannelKey& key, Waiter::ConfirmRun run, bool nack) {
+    ChannelState* const channel = sessions_.find_channel(key);
     if (!channel) return;
     if (!nack) count_confirmed(*channel, run.last - run.first + 1);
     core_.effects(key.lane).push_back(Confirm{key.session, key.channel, nack, run.first, run.last});
 }
 
-/// What awaits the answer to this publish, or to a later one.
-std::deque<AwaitedPublish>::iterator CoreState::awaited_at(RemoteNode& peer, std::uint64_t number) {
+std::deque<AwaitedPublish>::iterator RemotePublishes::awaited_at(
+    RemoteNode& peer, std::uint64_t number) {
     return std::ranges::lower_bound(peer.awaited, number, {}, &AwaitedPublish::number);
 }
 
-/// Takes the publish out of its run. The others go on waiting.
-std::optional<AwaitedPublish::Run> CoreState::take_out(RemoteNode& peer, std::uint64_t number) {
+std::optional<AwaitedPublish::Run> RemotePublishes::take_out(
+    RemoteNode& peer, std::uint64_t number) {
     auto found = awaited_at(peer, number);
     const bool is_there = found != peer.awaited.end();
     auto* const run = is_there ? std::get_if<AwaitedPublish::Run>(&found->what) : nullptr;
@@ -270,7 +280,7 @@ std::optional<AwaitedPublish::Run> CoreState::take_out(RemoteNode& peer, std::ui
     return AwaitedPublish::Run{key, {seqno, seqno}};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, PeerRefused& item) {
+Result<void> RemotePublishes::take(RemoteNode& peer, PeerRefused& item) {
     if (const auto run = take_out(peer, item.number)) {
         tell_confirm(run->channel, run->seqnos, true);
         return {};
@@ -284,15 +294,14 @@ Result<void> CoreState::take(RemoteNode& peer, PeerRefused& item) {
     return {};
 }
 
-/// What has no answer is refused, for all that is known here.
-void CoreState::lose_publishes(RemoteNode& peer) {
+void RemotePublishes::lose_publishes(RemoteNode& peer) {
     std::deque<AwaitedPublish> all = replication_.repeated.take(peer);
     peer.published = peer.answered = 0;
     peer.unanswered.clear();
     peer.unanswered_bytes = 0;
     for (AwaitedPublish& lost : all) {
         if (auto* const move = std::get_if<RemoteMove>(&lost.what))
-            forward_move(std::move(*move));
+            mover_.forward_move(std::move(*move));
         else
             finish_publish(lost, true);
     }

@@ -1,6 +1,10 @@
-// Queues of other nodes as clients of this one use them: their commands go to the queue's home, to a shadow of their session there.
-// Slots, delivery indexes and consumer tags are the client's own, so they are passed on as they are.
-#include "broker/core/core_state.h"
+#include "broker/core/remote_queues.h"
+
+#include "broker/core/consumers.h"
+#include "broker/core/peers.h"
+#include "broker/core/remote_publishes.h"
+#include "broker/core/replication.h"
+#include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
 #include <algorithm>
@@ -11,20 +15,7 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
-AmqpError CoreState::unreachable(const QueueEntry& queue) const {
-    if (queue.replicated) return not_served(queue);
-    const auto found = peers_.find(queue.home);
-    if (found != peers_.end() && !found->second->name.empty())
-        return home_is_down(queue, found->second->name);
-    return home_is_down(queue, fmt::format("{:016x}", queue.home.value()));
-}
-
-RemoteNode* CoreState::reachable_home(const QueueEntry& queue) {
-    const auto found = peers_.find(queue.server);
-    return found != peers_.end() && found->second->up ? found->second.get() : nullptr;
-}
-
-Shadow& CoreState::open_shadow(SessionState& session, RemoteNode& peer) {
+Shadow& RemoteQueues::open_shadow(SessionState& session, RemoteNode& peer) {
     if (!session.remote) session.remote = std::make_unique<RemoteSession>();
     for (const auto& [at, shadow] : session.remote->shadows) {
         if (at == &peer) return *shadow;
@@ -47,10 +38,10 @@ Shadow& CoreState::open_shadow(SessionState& session, RemoteNode& peer) {
 }
 
 /// Null where the home cannot be reached.
-RemoteChannel::Place* CoreState::reach(ChannelState& channel, const QueueEntry& queue) {
-    RemoteNode* const peer = reachable_home(queue);
+RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntry& queue) {
+    RemoteNode* const peer = peers_.reachable_home(queue);
     // Another node's client is told so there.
-    if (!peer || is_guest(*channel.session)) return nullptr;
+    if (!peer || sessions_.is_guest(*channel.session)) return nullptr;
     if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
     if (RemoteChannel::Place* const there = channel.remote->place(peer)) return there;
     Shadow& shadow = open_shadow(*channel.session, *peer);
@@ -70,7 +61,7 @@ RemoteChannel::Place* CoreState::reach(ChannelState& channel, const QueueEntry& 
     return &place;
 }
 
-void CoreState::tell_method(const RemoteChannel::Place& place, amqp::Method method) {
+void RemoteQueues::tell_method(const RemoteChannel::Place& place, amqp::Method method) {
     tell(
         *place.peer,
         Perform{
@@ -79,7 +70,7 @@ void CoreState::tell_method(const RemoteChannel::Place& place, amqp::Method meth
 
 /// The channel does nothing else until the answer has come.
 template <class M>
-void CoreState::await_answer(
+void RemoteQueues::await_answer(
     ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent) {
     RemoteChannel& remote = *channel.remote;
     remote.asked = &peer;
@@ -90,11 +81,11 @@ void CoreState::await_answer(
     remote.if_lost.reset();
     remote.again.reset();
     remote.when_gone.reset();
-    pause(channel);
+    sessions_.pause(channel);
 }
 
 template <class M>
-Done CoreState::ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
+Done RemoteQueues::ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;
     if (queue.replicated) {
@@ -110,7 +101,7 @@ Done CoreState::ask_home(ChannelState& channel, const QueueEntry& queue, M metho
     return {};
 }
 
-Done CoreState::declare_elsewhere(ChannelState& channel, const QueueEntry& queue, bool silent) {
+Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool silent) {
     amqp::QueueDeclare passive;
     passive.queue = queue.name;
     passive.passive = true;
@@ -119,13 +110,13 @@ Done CoreState::declare_elsewhere(ChannelState& channel, const QueueEntry& queue
     return asked;
 }
 
-Done CoreState::purge_elsewhere(ChannelState& channel, const QueueEntry& queue, bool silent) {
+Done RemoteQueues::purge(ChannelState& channel, const QueueEntry& queue, bool silent) {
     amqp::QueuePurge purge;
     purge.queue = queue.name;
     return ask_home(channel, queue, std::move(purge), silent);
 }
 
-Done CoreState::delete_elsewhere(
+Done RemoteQueues::remove(
     ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method) {
     amqp::QueueDelete there = method;
     there.queue = queue.name;
@@ -133,15 +124,14 @@ Done CoreState::delete_elsewhere(
     return ask_home(channel, queue, std::move(there), method.no_wait);
 }
 
-Done CoreState::get_elsewhere(
+Done RemoteQueues::get(
     ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method) {
     amqp::BasicGet there = method;
     there.queue = queue.name;
     return ask_home(channel, queue, std::move(there), false);
 }
 
-Done CoreState::consume_elsewhere(
-    ChannelState& channel, const QueueEntry& queue, const Consume& command) {
+Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const Consume& command) {
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;
     if (queue.replicated) {
@@ -171,8 +161,8 @@ Done CoreState::consume_elsewhere(
     return {};
 }
 
-/// False where nobody serves the queue.
-bool CoreState::consume_again(ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot) {
+bool RemoteQueues::consume_again(
+    ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot) {
     RemoteConsumer& consumer = *channel.remote->consumer(slot);
     auto method = std::make_unique<amqp::BasicConsume>(*consumer.again);
     method->queue = queue.name;
@@ -182,7 +172,7 @@ bool CoreState::consume_again(ChannelState& channel, const QueueEntry& queue, Co
     Attach command{channel.session->id, channel.id, slot, std::move(method), std::move(claims)};
     if (queue.here) {
         channel.deferred.push_back(std::move(command));
-        run_deferred(channel);
+        sessions_.run_deferred(channel);
         return true;
     }
     const RemoteChannel::Place* const place = reach(channel, queue);
@@ -203,8 +193,7 @@ bool CoreState::consume_again(ChannelState& channel, const QueueEntry& queue, Co
     return true;
 }
 
-/// Another node comes to serve the queue of a client here: its consumer goes on there.
-void CoreState::move_away(Consumer& consumer) {
+void RemoteQueues::move_away(Consumer& consumer) {
     ChannelState& channel = *consumer.channel;
     const ConsumerSlot slot = consumer.slot;
     if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
@@ -228,14 +217,13 @@ void CoreState::move_away(Consumer& consumer) {
 }
 
 /// As the node counts them that the consumer is at: what came from others before is none of its.
-DeliveryIndex CoreState::index_there(
+DeliveryIndex RemoteQueues::index_there(
     const RemoteChannel& remote, ConsumerSlot slot, DeliveryIndex index) {
     const DeliveryIndex first = slot < remote.consumers.size() ? remote.consumers[slot].first : 0;
     return std::max(index, first) - first;
 }
 
-/// False where it does not consume elsewhere.
-bool CoreState::cancel_elsewhere(ChannelState& channel, Cancel& command) {
+bool RemoteQueues::cancel(ChannelState& channel, Cancel& command) {
     RemoteNode* const peer = channel.remote->consumes_at(command.slot);
     const RemoteChannel::Place* const place = peer ? channel.remote->place(peer) : nullptr;
     if (RemoteConsumer* const consumer = channel.remote->consumer(command.slot))
@@ -253,13 +241,11 @@ bool CoreState::cancel_elsewhere(ChannelState& channel, Cancel& command) {
     return true;
 }
 
-/// What a consumer here in a slot that was one elsewhere has to forget.
-void CoreState::consumes_here(ChannelState& channel, ConsumerSlot slot) {
+void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
     if (RemoteConsumer* const consumer = channel.remote->consumer(slot)) *consumer = {};
 }
 
-/// True where all of it is done with. What basic.get brought may be from here and from elsewhere.
-bool CoreState::settle_elsewhere(ChannelState& channel, const Settle& command) {
+bool RemoteQueues::settle(ChannelState& channel, const Settle& command) {
     RemoteChannel& remote = *channel.remote;
     if (command.slot) {
         RemoteConsumer* const consumer = remote.consumer(command.slot);
@@ -296,13 +282,12 @@ bool CoreState::settle_elsewhere(ChannelState& channel, const Settle& command) {
     return false;
 }
 
-/// In a transaction what it is to settle stays where it is, so ranges go back one by one.
-void CoreState::recover_elsewhere(ChannelState& channel, const Recover& command) {
+void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
     RemoteChannel& remote = *channel.remote;
     if (channel.mode == ChannelMode::transaction) {
         const auto give_back = [&](ConsumerSlot slot, DeliveryIndex end) {
             for (const DeliveryRange range : outside_transaction(channel, slot, end)) {
-                (void)settle_elsewhere(
+                (void)settle(
                     channel,
                     {channel.session->id,
                      channel.id,
@@ -334,7 +319,7 @@ void CoreState::recover_elsewhere(ChannelState& channel, const Recover& command)
     }
 }
 
-std::vector<SlotProgress> CoreState::progress_at(
+std::vector<SlotProgress> RemoteQueues::progress_at(
     const RemoteChannel& remote, const RemoteChannel::Place& place,
     const std::vector<SlotProgress>& all) {
     std::vector<SlotProgress> out;
@@ -345,12 +330,11 @@ std::vector<SlotProgress> CoreState::progress_at(
     return out;
 }
 
-void CoreState::qos_elsewhere(ChannelState& channel, const amqp::BasicQos& method) {
+void RemoteQueues::qos(ChannelState& channel, const amqp::BasicQos& method) {
     for (const RemoteChannel::Place& place : channel.remote->places) tell_method(place, method);
 }
 
-/// What its client has taken is credit again where it came from.
-void CoreState::grant_elsewhere(SessionState& session, std::uint64_t bytes) {
+void RemoteQueues::grant(SessionState& session, std::uint64_t bytes) {
     for (const auto& [peer, shadow] : session.remote->shadows) {
         const std::uint64_t part = std::min(bytes, shadow->outstanding);
         if (part == 0) continue;
@@ -360,8 +344,7 @@ void CoreState::grant_elsewhere(SessionState& session, std::uint64_t bytes) {
     }
 }
 
-/// The channel ends here, so it does elsewhere.
-void CoreState::close_elsewhere(ChannelState& channel, const std::vector<SlotProgress>& progress) {
+void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>& progress) {
     RemoteChannel& remote = *channel.remote;
     remote.gets.clear();
     remote.asked = nullptr;
@@ -378,20 +361,19 @@ void CoreState::close_elsewhere(ChannelState& channel, const std::vector<SlotPro
     }
 }
 
-/// True where other nodes have to answer first: then `then` happens when they have.
-bool CoreState::ends_elsewhere(ChannelState& channel, Waiter then) {
+bool RemoteQueues::ends_elsewhere(ChannelState& channel, Waiter then) {
     RemoteChannel& remote = *channel.remote;
     const RemoteWaitPtr wait = remote.end ? remote.end : std::make_shared<RemoteWait>();
-    await_publishes(remote, wait);
+    RemotePublishes::await_publishes(remote, wait);
     if (wait->awaited == 0) return false;
     wait->then = std::move(then);
     return true;
 }
 
-bool CoreState::ends_elsewhere(SessionState& session, Ticket ticket) {
+bool RemoteQueues::ends_elsewhere(SessionState& session, Ticket ticket) {
     const auto wait = std::make_shared<RemoteWait>();
     for (const auto& [id, channel] : session.channels) {
-        if (channel->remote) await_publishes(*channel->remote, wait);
+        if (channel->remote) RemotePublishes::await_publishes(*channel->remote, wait);
     }
     if (session.remote) {
         for (const auto& [peer, shadow] : std::exchange(session.remote->shadows, {})) {
@@ -404,24 +386,6 @@ bool CoreState::ends_elsewhere(SessionState& session, Ticket ticket) {
     if (wait->awaited == 0) return false;
     wait->then = Waiter{ticket, {session.lane, session.id, {}}, Waiter::SessionDone{}};
     return true;
-}
-
-/// One of the answers has come.
-void CoreState::answered(const RemoteWaitPtr& wait, bool refused) {
-    wait->refused |= refused;
-    if (--wait->awaited > 0 || !wait->then) return;
-    Waiter then = *std::exchange(wait->then, std::nullopt);
-    then.ticket = std::max(then.ticket, wait->at_least);
-    if (wait->refused || core_.commits.is_given_up(then.ticket)) {
-        ChannelState* const channel = find_channel(then.channel);
-        if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&then.action))
-            return channel ? publishing_.refuse(*channel, run->first) : void();
-        if (std::holds_alternative<Waiter::HeldReply>(then.action))
-            return channel ? transactions_.fail_partial(*channel) : void();
-    }
-    if (core_.commits.durable(then.ticket)) return run(then);
-    core_.commits.request();
-    core_.wait(std::move(then));
 }
 
 }  // namespace lvt::broker

@@ -1,14 +1,16 @@
-// Dead letters and delayed messages whose queue is at another node. The original is settled when that node has the copy, so that a crash
-// of either may double it and loses nothing; while the node is away they wait, here and in the journal.
-#include "broker/core/core_state.h"
+#include "broker/core/remote_mover.h"
+
+#include "broker/core/dead_letters.h"
+#include "broker/core/guest_publishes.h"
+#include "broker/core/peers.h"
+#include "broker/core/remote_publishes.h"
 
 #include <algorithm>
 #include <iterator>
 
 namespace lvt::broker {
 
-/// True where the original, which stood there, is settled later: copies of it are on their way. No message: there is none to settle.
-bool CoreState::move(
+bool RemoteMover::move(
     RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) {
     if (moves.empty()) return false;
     std::shared_ptr<RemoteMove::Original> original;
@@ -18,7 +20,7 @@ bool CoreState::move(
     }
     for (auto& [home, move] : moves) {
         if (original) move.original = original;
-        RemoteNode& peer = peer_of(home);
+        RemoteNode& peer = peers_.of(home);
         if (peer.up)
             send_move(peer, std::move(move));
         else
@@ -27,13 +29,13 @@ bool CoreState::move(
     return true;
 }
 
-void CoreState::send_move(RemoteNode& peer, RemoteMove move) {
+void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
     peer.item.queues = move.queues;
-    send_publish(peer, move.copy, true);
+    remote_publishes_.send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});
 }
 
-void CoreState::keep_move(RemoteNode& peer, RemoteMove move) {
+void RemoteMover::keep_move(RemoteNode& peer, RemoteMove move) {
     if (peer.moves_bytes > kPeerMovesBytesMax) {
         move.refused = true;
         return settle_move(move);
@@ -42,30 +44,28 @@ void CoreState::keep_move(RemoteNode& peer, RemoteMove move) {
     peer.moves.push_back(std::move(move));
 }
 
-void CoreState::send_moves(RemoteNode& peer) {
+void RemoteMover::send_moves(RemoteNode& peer) {
     peer.moves_bytes = 0;
     for (RemoteMove& move : std::exchange(peer.moves, {})) send_move(peer, std::move(move));
 }
 
-/// Another node serves the shard, or none does. Whom it was told before refuses it perhaps for that alone.
-void CoreState::forward_moves(cluster::NodeId shard) {
+void RemoteMover::forward_moves(cluster::NodeId shard) {
     const auto is_of_shard = [&](storage::QueueUid uid) {
         const QueueEntry* const queue = core_.topology.find_entry(uid);
         return queue && queue->home == shard;
     };
-    for (const auto& [id, peer] : peers_) {
+    for (const auto& [id, peer] : peers_.all()) {
         for (AwaitedPublish& awaited : peer->awaited) {
             if (auto* const move = std::get_if<RemoteMove>(&awaited.what))
                 std::ranges::copy_if(move->queues, std::back_inserter(move->unserved), is_of_shard);
         }
     }
-    RemoteNode& waiting = peer_of(shard);
+    RemoteNode& waiting = peers_.of(shard);
     waiting.moves_bytes = 0;
     for (RemoteMove& move : std::exchange(waiting.moves, {})) forward_move(std::move(move));
 }
 
-/// To where its queues are served by now. For those that cannot be reached it waits.
-void CoreState::forward_move(RemoteMove move) {
+void RemoteMover::forward_move(RemoteMove move) {
     RemoteMoves parts;
     for (const storage::QueueUid uid : move.queues) {
         const QueueEntry* const queue = core_.topology.find_entry(uid);
@@ -84,7 +84,7 @@ void CoreState::forward_move(RemoteMove move) {
         if (node == core_.node.id) {
             part.refused = guest_publishes_.publish(part.queues, part.copy).refused;
             settle_move(part);
-        } else if (RemoteNode& peer = peer_of(node); peer.up) {
+        } else if (RemoteNode& peer = peers_.of(node); peer.up) {
             send_move(peer, std::move(part));
         } else {
             keep_move(peer, std::move(part));
@@ -92,7 +92,7 @@ void CoreState::forward_move(RemoteMove move) {
     }
 }
 
-void CoreState::settle_move(const RemoteMove& move) {
+void RemoteMover::settle_move(const RemoteMove& move) {
     if (!move.original) return;
     RemoteMove::Original& original = *move.original;
     if (move.refused)
@@ -108,6 +108,15 @@ void CoreState::settle_move(const RemoteMove& move) {
         return dead_letters_.give_back(*queue, std::move(*original.sent));
     if (original.death) ++core_.stats.deaths_arrived;
     core_.settle(*queue, original.seq, *original.message);
+}
+
+void RemoteMover::finish_move(RemoteMove& move) {
+    // What has to arrive has its time for another try.
+    const bool waits = move.original && move.original->death;
+    if (!move.refused || waits || move.unserved.empty()) return settle_move(move);
+    move.queues = std::exchange(move.unserved, {});
+    move.refused = false;
+    forward_move(std::move(move));
 }
 
 }  // namespace lvt::broker

@@ -1,7 +1,8 @@
-// The sessions of other nodes' clients that want something of queues of this one. A guest is a session like any other, in a lane of its
-// own, with every right: what its client may was looked at where the client is.
-#include "broker/core/core_state.h"
+#include "broker/core/guests.h"
+
+#include "broker/core/direct_replies.h"
 #include "broker/core/guest.h"
+#include "broker/core/sessions.h"
 
 #include <algorithm>
 #include <charconv>
@@ -38,40 +39,38 @@ Result<void> check_slot(SessionState* guest, ChannelId id, ConsumerSlot slot) {
 
 }  // namespace
 
-SessionState* CoreState::find_guest(const RemoteNode& peer, SessionId theirs) {
+SessionState* Guests::find_guest(const RemoteNode& peer, SessionId theirs) {
     const auto found = peer.guests.find(theirs.slot);
-    if (found == peer.guests.end() || guests_[found->second.slot].theirs != theirs) return nullptr;
-    return find_session(peer_lane_, found->second);
+    if (found == peer.guests.end() || slots_[found->second.slot].theirs != theirs) return nullptr;
+    return sessions_.find(sessions_.guest_lane(), found->second);
 }
 
-Result<void> CoreState::take(RemoteNode& peer, OpenShadow& item) {
+Result<void> Guests::take(RemoteNode& peer, OpenShadow& item) {
     if (peer.guests.contains(item.session.slot))
         return Error{ErrorKind::corrupt, "it opens a session twice"};
     std::uint32_t slot = 0;
-    if (free_guests_.empty()) {
-        slot = static_cast<std::uint32_t>(guests_.size());
-        guests_.emplace_back();
+    if (free_slots_.empty()) {
+        slot = static_cast<std::uint32_t>(slots_.size());
+        slots_.emplace_back();
     } else {
-        slot = free_guests_.back();
-        free_guests_.pop_back();
+        slot = free_slots_.back();
+        free_slots_.pop_back();
     }
-    guests_[slot] = {&peer, item.session, ++last_guest_epoch_};
-    const SessionId id{slot, last_guest_epoch_};
+    slots_[slot] = {&peer, item.session, ++last_epoch_};
+    const SessionId id{slot, last_epoch_};
     peer.guests[item.session.slot] = id;
     LoginRequest request;
     request.user = std::move(item.user);
     request.peer = std::move(item.peer);
     request.local = std::move(item.local);
     request.internal = request.owner = true;
-    Login login{id, std::move(request)};
-    perform(login);
+    sessions_.perform(sessions_.guest_lane(), Login{id, std::move(request)});
     VhostRequest vhost;
     vhost.vhost = std::move(item.vhost);
     // For listings: whose client it is.
     vhost.client_properties.add_string(kGuestNode, peer.name);
-    OpenVhost open{id, std::move(vhost)};
-    perform(open);
-    if (SessionState* const guest = find_session(peer_lane_, id)) {
+    sessions_.perform(sessions_.guest_lane(), OpenVhost{id, std::move(vhost)});
+    if (SessionState* const guest = sessions_.find(sessions_.guest_lane(), id)) {
         guest->delivery_credit.limit = std::clamp(
             kGuestWindowsBytes / peer.guests.size(), kDeliveryWindowBytes, kGuestWindowBytesMax);
     }
@@ -79,46 +78,47 @@ Result<void> CoreState::take(RemoteNode& peer, OpenShadow& item) {
 }
 
 template <class Command>
-Result<void> CoreState::take_command(RemoteNode& peer, Command& command) {
+Result<void> Guests::take_command(RemoteNode& peer, Command& command) {
     const SessionState* const guest = find_guest(peer, command.session);
     // It was closed here, and the other node does not know yet.
     if (!guest) return {};
     command.session = guest->id;
-    perform(command);
+    sessions_.perform(sessions_.guest_lane(), std::move(command));
     return {};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, OpenChannel& item) {
-    return take_command(peer, item);
-}
-Result<void> CoreState::take(RemoteNode& peer, CloseChannel& item) {
-    return take_command(peer, item);
-}
-Result<void> CoreState::take(RemoteNode& peer, Perform& item) { return take_command(peer, item); }
-Result<void> CoreState::take(RemoteNode& peer, Cancel& item) { return take_command(peer, item); }
-Result<void> CoreState::take(RemoteNode& peer, Recover& item) { return take_command(peer, item); }
-Result<void> CoreState::take(RemoteNode& peer, Settle& item) { return take_command(peer, item); }
-Result<void> CoreState::take(RemoteNode& peer, DeliveriesTaken& item) {
+Result<void> Guests::take(RemoteNode& peer, OpenChannel& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, CloseChannel& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Perform& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Cancel& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Recover& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Settle& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, DeliveriesTaken& item) {
     return take_command(peer, item);
 }
 
-Result<void> CoreState::take(RemoteNode& peer, CloseSession& item) {
+Result<void> Guests::take(RemoteNode& peer, CloseSession& item) {
     if (const SessionState* const guest = find_guest(peer, item.session)) end_guest(guest->id);
     return {};
 }
 
-void CoreState::end_guest(SessionId id) {
-    if (std::exchange(guests_[id.slot].ended, true)) return;
-    CloseSession command{id, {}};
-    close(peer_lane_, command);
+void Guests::end_guest(SessionId id) {
+    if (std::exchange(slots_[id.slot].ended, true)) return;
+    sessions_.perform(sessions_.guest_lane(), CloseSession{id, {}});
 }
 
-Result<void> CoreState::take(RemoteNode& peer, Consume& item) {
+Result<void> Guests::take(RemoteNode& peer, Consume& item) {
     LVT_TRY(check_slot(find_guest(peer, item.session), item.channel, item.slot));
     return take_command(peer, item);
 }
 
-Result<void> CoreState::take(RemoteNode& peer, Attach& item) {
+Result<void> Guests::take(RemoteNode& peer, Attach& item) {
     LVT_TRY(check_slot(find_guest(peer, item.session), item.channel, item.slot));
     DeliveryIndex end = 0;
     for (const ClaimedMessage& one : item.claims->messages) {
@@ -129,7 +129,7 @@ Result<void> CoreState::take(RemoteNode& peer, Attach& item) {
     return take_command(peer, item);
 }
 
-Result<void> CoreState::take(RemoteNode& peer, PeerDirectReply& item) {
+Result<void> Guests::take(RemoteNode& peer, PeerDirectReply& item) {
     if (item.name == kItemsKnown) {
         (void)std::from_chars(
             item.vhost.data(), item.vhost.data() + item.vhost.size(), peer.items_known);
@@ -146,24 +146,23 @@ Result<void> CoreState::take(RemoteNode& peer, PeerDirectReply& item) {
     return {};
 }
 
-/// What the turn had for guests.
-void CoreState::tell_guests() {
-    EffectBatch& batch = core_.effects(peer_lane_);
+void Guests::tell_guests() {
+    EffectBatch& batch = core_.effects(sessions_.guest_lane());
     for (LaneEffect& effect : batch) {
         const SessionId id = session_of(effect);
-        Guest& guest = guests_[id.slot];
+        Guest& guest = slots_[id.slot];
         if (guest.epoch != id.epoch) continue;
         if (guest.peer) std::visit([&](auto& one) { tell_guest(guest, one); }, effect);
         if (!std::holds_alternative<SessionClosed>(effect)) continue;
         if (guest.peer) guest.peer->guests.erase(guest.theirs.slot);
         guest = {};
-        free_guests_.push_back(id.slot);
+        free_slots_.push_back(id.slot);
     }
     batch.clear();
 }
 
 template <class Effect>
-void CoreState::tell_guest(const Guest& guest, Effect& effect) {
+void Guests::tell_guest(const Guest& guest, Effect& effect) {
     constexpr bool kOfNoConcern =
         std::is_same_v<Effect, Confirm> || std::is_same_v<Effect, ReturnMessage> ||
         std::is_same_v<Effect, LoginDecided> || std::is_same_v<Effect, VhostOpened> ||
@@ -173,7 +172,7 @@ void CoreState::tell_guest(const Guest& guest, Effect& effect) {
         [[maybe_unused]] std::optional<storage::Seq> seq;
         if constexpr (std::is_same_v<Effect, Deliver>)
             if (!effect.no_ack && takes_claims(*guest.peer))
-                seq = seq_of(find_session(peer_lane_, effect.session), effect);
+                seq = seq_of(sessions_.find(sessions_.guest_lane(), effect.session), effect);
         effect.session = guest.theirs;
         if constexpr (std::is_same_v<Effect, Deliver>)
             if (seq) return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
@@ -181,19 +180,17 @@ void CoreState::tell_guest(const Guest& guest, Effect& effect) {
     }
 }
 
-/// Its node is gone.
-void CoreState::end_guests(RemoteNode& peer) {
+void Guests::end_guests(RemoteNode& peer) {
     for (const auto& [slot, id] : std::exchange(peer.guests, {})) {
-        guests_[id.slot].peer = nullptr;
+        slots_[id.slot].peer = nullptr;
         end_guest(id);
     }
 }
 
-/// This node is about to be gone.
-void CoreState::end_guests() {
-    for (std::uint32_t slot = 0; slot < guests_.size(); ++slot) {
-        const SessionId id{slot, guests_[slot].epoch};
-        if (find_session(peer_lane_, id)) end_guest(id);
+void Guests::end_guests() {
+    for (std::uint32_t slot = 0; slot < slots_.size(); ++slot) {
+        const SessionId id{slot, slots_[slot].epoch};
+        if (sessions_.find(sessions_.guest_lane(), id)) end_guest(id);
     }
 }
 

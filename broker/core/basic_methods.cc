@@ -1,10 +1,23 @@
-// Consume, cancel, get, qos, recover, and the methods that need no room of their own.
+#include "broker/core/basic_methods.h"
+
 #include "broker/core/argument_rules.h"
-#include "broker/core/core_state.h"
+#include "broker/core/cluster_changes.h"
+#include "broker/core/consumers.h"
+#include "broker/core/direct_replies.h"
 #include "broker/core/leases.h"
 #include "broker/core/message_copy.h"
 #include "broker/core/message_counts.h"
+#include "broker/core/message_returns.h"
+#include "broker/core/paging.h"
+#include "broker/core/queue_methods.h"
+#include "broker/core/queue_runner.h"
+#include "broker/core/queue_upkeep.h"
+#include "broker/core/remote_queues.h"
 #include "broker/core/reply_to.h"
+#include "broker/core/sessions.h"
+#include "broker/core/settlement.h"
+#include "broker/core/tracer.h"
+#include "broker/core/transactions.h"
 
 namespace lvt::broker {
 
@@ -13,9 +26,8 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// The flags of a content header without any.
-constexpr ByteView kNoProperties("\0\0", 2);
-
+/// Of one ack for many; the rest has its turn later. What is dead-lettered or returned costs more: an eighth.
+constexpr std::uint64_t kSettledAtOnce = 20'000;
 /// What clients may hold by basic.get, in what they may hold as consumers.
 constexpr std::uint64_t kGotShare = 2;
 /// Messages of one consumer; the rest has its turn later.
@@ -25,67 +37,56 @@ AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, st
 
 }  // namespace
 
-void CoreState::perform(Perform& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (!channel || deferred(*channel, command)) return;
-    if (!std::holds_alternative<amqp::BasicGet>(*command.method)) {
-        if (core_.client_work.is_over() && put_off(*channel, command)) return;
-        core_.client_work.add_method();
+void BasicMethods::perform(ChannelState& channel, Settle& command) {
+    if (channel.mode == ChannelMode::transaction) {
+        channel.transaction.settles.push_back(command);
+        return;
     }
-    const auto run = [&]<class M>(const M& method) {
-        Done done;
-        if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
-            // A publish that its lane refuses, as what it would be answered with. What publishing_.route() looks at comes first.
-            const MessageParts parts{method.exchange, method.routing_key, kNoProperties};
-            if (!publishing_.route(*channel, *MessageBuilder::build(core_.pool, parts, {}))) return;
-            done = AmqpError{
-                static_cast<ReplyCode>(method.reply_code),
-                method.reply_text,
-                amqp::BasicPublish::kClassId,
-                amqp::BasicPublish::kMethodId};
-        } else if constexpr (requires { exchange_methods_.run(*channel, method); })
-            done = exchange_methods_.run(*channel, method);
-        else if constexpr (requires { queue_methods_.run(*channel, method); })
-            done = queue_methods_.run(*channel, method);
-        else if constexpr (requires { basic(*channel, method); })
-            done = basic(*channel, method);
-        else
-            done = AmqpError{ReplyCode::command_invalid, "unimplemented method"};
-        if (done.has_error()) fail(*channel, caused_by<M>(std::move(done).error()));
-    };
-    std::visit(run, *command.method);
+    if (command.count > kSettledAtOnce / 8) [[unlikely]] {
+        const std::uint64_t most =
+            command.outcome == Outcome::ack ? kSettledAtOnce : kSettledAtOnce / 8;
+        if (command.count <= most) return settle(channel, command);
+        Settle first = command;
+        first.count = most;
+        command.first += most;
+        command.count -= most;
+        core_.client_work.add_settles(kSettledAtOnce);
+        if (sessions_.put_off(channel, command)) return settle(channel, first);
+        settle(channel, first);
+    }
+    settle(channel, command);
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::ChannelFlow& method) {
+Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
     if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
-    reply(channel, amqp::ChannelFlowOk{true});
+    sessions_.reply(channel, amqp::ChannelFlowOk{true});
     return {};
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::AccessRequest&) {
-    reply(channel, amqp::AccessRequestOk{1});
+Done BasicMethods::run(ChannelState& channel, const amqp::AccessRequest&) {
+    sessions_.reply(channel, amqp::AccessRequestOk{1});
     return {};
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::ConfirmSelect& method) {
+Done BasicMethods::run(ChannelState& channel, const amqp::ConfirmSelect& method) {
     if (channel.mode == ChannelMode::transaction) {
         return basic_refused("cannot switch from tx to confirm mode");
     }
     channel.mode = ChannelMode::confirm;
-    if (!method.nowait) reply(channel, amqp::ConfirmSelectOk{});
+    if (!method.nowait) sessions_.reply(channel, amqp::ConfirmSelectOk{});
     return {};
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::TxSelect&) {
+Done BasicMethods::run(ChannelState& channel, const amqp::TxSelect&) {
     if (channel.mode == ChannelMode::confirm) {
         return basic_refused("cannot switch from confirm to tx mode");
     }
     channel.mode = ChannelMode::transaction;
-    reply(channel, amqp::TxSelectOk{});
+    sessions_.reply(channel, amqp::TxSelectOk{});
     return {};
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::TxCommit&) {
+Done BasicMethods::run(ChannelState& channel, const amqp::TxCommit&) {
     if (channel.mode != ChannelMode::transaction) {
         return basic_refused("channel is not transactional");
     }
@@ -93,16 +94,16 @@ Done CoreState::basic(ChannelState& channel, const amqp::TxCommit&) {
     return {};
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::TxRollback&) {
+Done BasicMethods::run(ChannelState& channel, const amqp::TxRollback&) {
     if (channel.mode != ChannelMode::transaction) {
         return basic_refused("channel is not transactional");
     }
     channel.transaction = {};
-    reply(channel, amqp::TxRollbackOk{});
+    sessions_.reply(channel, amqp::TxRollbackOk{});
     return {};
 }
 
-Done CoreState::basic(ChannelState& channel, const amqp::BasicQos& method) {
+Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
     if (method.prefetch_size != 0) {
         return AmqpError{
             ReplyCode::not_implemented, fmt::format("prefetch_size!=0 ({})", method.prefetch_size)};
@@ -113,25 +114,23 @@ Done CoreState::basic(ChannelState& channel, const amqp::BasicQos& method) {
     } else {
         channel.prefetch = method.prefetch_count;
     }
-    if (channel.remote) qos_elsewhere(channel, method);
-    reply(channel, amqp::BasicQosOk{});
+    if (channel.remote) remote_.qos(channel, method);
+    sessions_.reply(channel, amqp::BasicQosOk{});
     return {};
 }
 
-void CoreState::perform(Consume& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (!channel || deferred(*channel, command)) return;
-    const Done done = consume(*channel, command);
-    if (done.has_error()) fail(*channel, caused_by<amqp::BasicConsume>(done.error()));
+void BasicMethods::perform(ChannelState& channel, Consume& command) {
+    const Done done = consume(channel, command);
+    if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
 }
 
-Done CoreState::consume(ChannelState& channel, Consume& command) {
+Done BasicMethods::consume(ChannelState& channel, Consume& command) {
     const amqp::BasicConsume& method = *command.method;
-    if (channel.remote) consumes_here(channel, command.slot);
+    if (channel.remote) RemoteQueues::consumes_here(channel, command.slot);
     if (method.queue == kReplyTo) return replies_.consume(channel, command);
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
-    if (!(*found)->here) return consume_elsewhere(channel, **found, command);
+    if (!(*found)->here) return remote_.consume(channel, **found, command);
     Queue& queue = *(*found)->here;
     if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
         return AmqpError{
@@ -176,19 +175,17 @@ Done CoreState::consume(ChannelState& channel, Consume& command) {
     queue.had_consumer = true;
     queue.has_exclusive_consumer = method.exclusive;
     consumers_.add(added);
-    if (!method.no_wait) reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
+    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
     runner_.open(queue);
     core_.list_to_run(queue);
     return {};
 }
 
-void CoreState::perform(Cancel& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (!channel || deferred(*channel, command)) return;
-    if (channel->remote && cancel_elsewhere(*channel, command)) return;
-    Consumer* const consumer = command.slot ? channel->consumer(command.slot) : nullptr;
-    Queue* const queue = consumer ? cancel(*channel, *consumer, command) : nullptr;
-    if (command.slot && command.slot == channel->reply_slot) replies_.forget(*channel);
+void BasicMethods::perform(ChannelState& channel, Cancel& command) {
+    if (channel.remote && remote_.cancel(channel, command)) return;
+    Consumer* const consumer = command.slot ? channel.consumer(command.slot) : nullptr;
+    Queue* const queue = consumer ? cancel(channel, *consumer, command) : nullptr;
+    if (command.slot && command.slot == channel.reply_slot) replies_.forget(channel);
     amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
     if (queue && core_.clustered() && is_done_with(*queue) && !queue->entry.going) {
         // The cluster is to delete the queue: the client does not meet it again.
@@ -198,15 +195,15 @@ void CoreState::perform(Cancel& command) {
         if (!command.no_wait) client.before = std::make_unique<amqp::Method>(std::move(ok));
         const QueueEntry& entry = queue->entry;
         changes_.propose_for(
-            *channel, DeleteQueue{entry.vhost->name(), entry.name, entry.uid}, std::move(client));
+            channel, DeleteQueue{entry.vhost->name(), entry.name, entry.uid}, std::move(client));
         return;
     }
     if (queue) queue_lost_consumer(*queue);
-    if (!command.no_wait) reply(*channel, std::move(ok));
+    if (!command.no_wait) sessions_.reply(channel, std::move(ok));
 }
 
 /// Answers its queue; null where that is gone.
-Queue* CoreState::cancel(ChannelState& channel, Consumer& consumer, const Cancel& command) {
+Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Cancel& command) {
     // What came before the cancel is its own: messages, and room in its window.
     if (command.keep && consumer.queue && consumer.queue->listed_to_run)
         runner_.run(*consumer.queue);
@@ -230,19 +227,17 @@ Queue* CoreState::cancel(ChannelState& channel, Consumer& consumer, const Cancel
     return queue;
 }
 
-bool CoreState::is_done_with(const Queue& queue) {
+bool BasicMethods::is_done_with(const Queue& queue) {
     return queue.entry.auto_delete && queue.had_consumer && queue.consumers.empty();
 }
 
-void CoreState::queue_lost_consumer(Queue& queue) {
+void BasicMethods::queue_lost_consumer(Queue& queue) {
     if (is_done_with(queue)) return changes_.delete_queue(queue.entry);
     upkeep_.touch(queue);
     core_.list_to_run(queue);
 }
 
-void CoreState::perform(Recover& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (!channel || deferred(*channel, command)) return;
+void BasicMethods::perform(ChannelState& channel, Recover& command) {
     const auto encoded = [&](ConsumerSlot slot) -> DeliveryIndex {
         for (const SlotProgress& entry : command.progress) {
             if (entry.slot == slot) return entry.encoded;
@@ -254,61 +249,49 @@ void CoreState::perform(Recover& command) {
     const auto return_up_to = [&](ConsumerSlot slot, UnackedList& list, DeliveryIndex end) {
         const std::uint64_t before = list.count();
         const auto return_some = [&](DeliveryIndex to) {
-            for (const DeliveryRange range : outside_transaction(*channel, slot, to))
+            for (const DeliveryRange range : outside_transaction(channel, slot, to))
                 returns_.return_range(list, range);
             return before != list.count();
         };
         const DeliveryIndex first = list.end_of_first(kRecoveredAtOnce);
-        if (!draining_ && first < end && return_some(first))
+        if (!sessions_.is_draining() && first < end && return_some(first))
             all = false;
         else
             (void)return_some(end);
         return before - list.count();
     };
-    for (auto& consumer : channel->consumers) {
+    for (auto& consumer : channel.consumers) {
         if (!consumer) continue;
         const std::uint64_t count =
             return_up_to(consumer->slot, consumer->unacked, encoded(consumer->slot));
         consumers_.release(consumer->prefetch, count);
-        consumers_.release(channel->credit, count);
+        consumers_.release(channel.credit, count);
     }
-    return_up_to(0, channel->gets, channel->gets.next_index());
+    return_up_to(0, channel.gets, channel.gets.next_index());
     if (!all) {
         core_.client_work.add_settles(kRecoveredAtOnce);
-        if (put_off(*channel, command)) return;
+        if (sessions_.put_off(channel, command)) return;
     }
-    if (channel->remote) recover_elsewhere(*channel, command);
-    if (!command.no_wait) reply(*channel, amqp::BasicRecoverOk{});
+    if (channel.remote) remote_.recover(channel, command);
+    if (!command.no_wait) sessions_.reply(channel, amqp::BasicRecoverOk{});
 }
 
-void CoreState::perform(Lease& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (channel && !deferred(*channel, command)) lease(core_, *channel, key_of(*channel), command);
-}
-
-void CoreState::perform(TakeHeld& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (!channel || deferred(*channel, command)) return;
-    const QueueEntry* const entry = channel->session->vhost->find_queue(*command.queue);
+void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
+    const QueueEntry* const entry = channel.session->vhost->find_queue(*command.queue);
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue || !queue->held || !queue->held->awaits())
-        return take_held(core_, *channel, queue, command);
+        return take_held(core_, channel, queue, command);
     // The same again when they are in memory.
-    pause(*channel);
-    channel->deferred.push_front(std::move(command));
-    queue->waiting_gets.push_back(key_of(*channel));
+    sessions_.pause(channel);
+    channel.deferred.push_front(std::move(command));
+    queue->waiting_gets.push_back(key_of(channel));
     paging_.request_page_in(*queue, true);
 }
 
-void CoreState::perform(Attach& command) {
-    ChannelState* const channel = addressed(command.session, command.channel);
-    if (channel && !deferred(*channel, command)) replication_.claims.attach(*channel, command);
-}
-
-Done CoreState::basic(ChannelState& channel, const amqp::BasicGet& method) {
+Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
-    if (!(*found)->here) return get_elsewhere(channel, **found, method);
+    if (!(*found)->here) return remote_.get(channel, **found, method);
     Queue& queue = *(*found)->here;
     if (queue.entry.settings.type == QueueType::quorum &&
         queue.entry.settings.single_active_consumer) {
@@ -323,16 +306,17 @@ Done CoreState::basic(ChannelState& channel, const amqp::BasicGet& method) {
     upkeep_.touch(queue);
     if (queue.order.ready() == 0) {
         count_get_empty(queue, channel);
-        reply(channel, amqp::BasicGetEmpty{});
+        sessions_.reply(channel, amqp::BasicGetEmpty{});
         return {};
     }
     // An answer that waits for an ack would wait for ever.
     const std::uint64_t most = kGotShare * core_.options.unacked_bytes_max;
-    if (!method.no_ack && most != 0 && got_bytes_ >= most && channel.gets.count() >= kUnackedFree) {
+    if (!method.no_ack && most != 0 && sessions_.got_bytes() >= most &&
+        channel.gets.count() >= kUnackedFree) {
         return basic_refused(fmt::format(
             "clients hold {} bytes by basic.get without an ack, and may hold {} (twice what "
             "unacked_memory_ratio leaves for consumers)",
-            got_bytes_,
+            sessions_.got_bytes(),
             most));
     }
     const bool held_back = runner_.is_held_back(queue);
@@ -340,7 +324,7 @@ Done CoreState::basic(ChannelState& channel, const amqp::BasicGet& method) {
                                        (queue.order.has_first() && !queue.is_first_agreed()));
     if (held_back || closed || queue.behind || !queue.order.has_first()) {
         // The same method again when the queue is ready for it.
-        pause(channel);
+        sessions_.pause(channel);
         channel.deferred.push_front(
             Perform{channel.session->id, channel.id, std::make_unique<amqp::Method>(method)});
         if (closed) {
@@ -357,13 +341,13 @@ Done CoreState::basic(ChannelState& channel, const amqp::BasicGet& method) {
     return {};
 }
 
-void CoreState::resume_gets(Queue& queue) {
+void BasicMethods::resume_gets(Queue& queue) {
     for (const ChannelKey& key : std::exchange(queue.waiting_gets, {})) {
-        if (ChannelState* const channel = find_channel(key)) resume(*channel);
+        if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
     }
 }
 
-void CoreState::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack) {
+void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack) {
     QueuedMessage entry = *queue.order.take();
     count_got(queue, channel, no_ack, entry.delivered);
     GotMessage got{channel.session->id, channel.id, entry.delivered, no_ack, 0, 0, MessagePtr{}};
@@ -390,6 +374,10 @@ void CoreState::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack) {
             {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
     }
     core_.effects(channel.session->lane).push_back(std::move(got));
+}
+
+void BasicMethods::settle(ChannelState& channel, const Settle& command) {
+    if (!channel.remote || !remote_.settle(channel, command)) settlement_.settle(channel, command);
 }
 
 }  // namespace lvt::broker

@@ -1,5 +1,9 @@
-// What shadows at other nodes answer, for the clients of this one; and what becomes of them when their node goes down.
-#include "broker/core/core_state.h"
+#include "broker/core/remote_answers.h"
+
+#include "broker/core/peers.h"
+#include "broker/core/remote_publishes.h"
+#include "broker/core/replication.h"
+#include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
 #include <algorithm>
@@ -9,20 +13,20 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
-Shadow* CoreState::find_shadow(RemoteNode& peer, SessionId id) {
+Shadow* RemoteAnswers::find_shadow(RemoteNode& peer, SessionId id) {
     Shadow* const shadow = id.slot < peer.shadows.size() ? peer.shadows[id.slot].get() : nullptr;
     return shadow && shadow->id == id ? shadow : nullptr;
 }
 
 /// The client's channel; null where it is gone.
-ChannelState* CoreState::client_of(RemoteNode& peer, SessionId session, ChannelId channel) {
+ChannelState* RemoteAnswers::client_of(RemoteNode& peer, SessionId session, ChannelId channel) {
     Shadow* const shadow = find_shadow(peer, session);
     if (!shadow) return nullptr;
     const auto found = shadow->channels.find(channel);
-    return found == shadow->channels.end() ? nullptr : find_channel(found->second.key);
+    return found == shadow->channels.end() ? nullptr : sessions_.find_channel(found->second.key);
 }
 
-Result<void> CoreState::take(RemoteNode& peer, Deliver& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
     if (!shadow) return {};
     const std::uint64_t bytes = item.message->charge();
@@ -55,7 +59,7 @@ Result<void> CoreState::take(RemoteNode& peer, Deliver& item) {
     return {};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, ShardDeliver& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
     const Deliver& deliver = item.deliver;
     ChannelState* const channel = client_of(peer, deliver.session, deliver.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(deliver.slot) : nullptr;
@@ -67,7 +71,7 @@ Result<void> CoreState::take(RemoteNode& peer, ShardDeliver& item) {
 }
 
 /// Its index there is not the one that the client's lane counts with.
-Result<void> CoreState::take(RemoteNode& peer, GotMessage& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
     if (!item.no_ack) {
@@ -79,11 +83,11 @@ Result<void> CoreState::take(RemoteNode& peer, GotMessage& item) {
     item.session = channel->session->id;
     item.channel = channel->id;
     core_.effects(channel->session->lane).push_back(std::move(item));
-    resume(*channel);
+    sessions_.resume(*channel);
     return {};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, Reply& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, Reply& item) {
     // The client has had its own answer.
     if (std::holds_alternative<amqp::BasicQosOk>(*item.method)) return {};
     ChannelState* const channel = client_of(peer, item.session, item.channel);
@@ -100,18 +104,17 @@ Result<void> CoreState::take(RemoteNode& peer, Reply& item) {
     return {};
 }
 
-void CoreState::answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method) {
+void RemoteAnswers::answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method) {
     SessionState& session = *channel.session;
     channel.remote->asked = nullptr;
     if (!channel.remote->silent)
         core_.effects(session.lane).push_back(Reply{session.id, channel.id, std::move(method)});
-    resume(channel);
+    sessions_.resume(channel);
 }
 
-/// Queues that were deleted elsewhere may be gone here by now.
-void CoreState::answer_gone() {
+void RemoteAnswers::answer_gone() {
     for (const ChannelKey& key : std::exchange(awaiting_gone_, {})) {
-        ChannelState* const channel = find_channel(key);
+        ChannelState* const channel = sessions_.find_channel(key);
         if (!channel || !channel->remote->when_gone) continue;
         if (core_.topology.find_entry(channel->remote->asked_queue))
             awaiting_gone_.push_back(key);
@@ -120,23 +123,23 @@ void CoreState::answer_gone() {
     }
 }
 
-Result<void> CoreState::take(RemoteNode& peer, ChannelFailed& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelFailed& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
     const auto found = shadow ? shadow->channels.find(item.channel)
                               : std::map<ChannelId, ShadowChannel>::iterator();
     if (!shadow || found == shadow->channels.end() || found->second.closing) return {};
-    ChannelState* const channel = find_channel(found->second.key);
+    ChannelState* const channel = sessions_.find_channel(found->second.key);
     shadow->channels.erase(found);
     if (!channel) return {};
     std::erase_if(channel->remote->places, [&](const auto& place) { return place.peer == &peer; });
-    if (!channel->session->closing) fail(*channel, std::move(*item.error));
+    if (!channel->session->closing) sessions_.fail(*channel, std::move(*item.error));
     return {};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, SessionFailed& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
     if (!shadow || shadow->closing) return {};
-    SessionState* const session = find_session(shadow->lane, shadow->client);
+    SessionState* const session = sessions_.find(shadow->lane, shadow->client);
     // It shuts down, else it is the client's own fault.
     if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
         session->closing = true;
@@ -149,18 +152,18 @@ Result<void> CoreState::take(RemoteNode& peer, SessionFailed& item) {
     return {};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, ChannelClosed& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelClosed& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
     if (!shadow) return {};
     const auto found = shadow->channels.find(item.channel);
     if (found == shadow->channels.end()) return {};
     const RemoteWaitPtr wait = std::move(found->second.wait);
     shadow->channels.erase(found);
-    if (wait) answered(wait, false);
+    if (wait) remote_publishes_.answered(wait, false);
     return {};
 }
 
-Result<void> CoreState::take(RemoteNode& peer, SessionClosed& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, SessionClosed& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
     if (!shadow) return {};
     const std::unique_ptr<Shadow> gone = std::move(peer.shadows[item.session.slot]);
@@ -170,8 +173,8 @@ Result<void> CoreState::take(RemoteNode& peer, SessionClosed& item) {
 }
 
 /// Another node has come to serve its queue, or will: the consumer is nowhere until then. False: the queue has gone.
-bool CoreState::goes_on(const RemoteNode& peer, const ChannelKey& key, ConsumerSlot slot) {
-    RemoteConsumer& consumer = *find_channel(key)->remote->consumer(slot);
+bool RemoteAnswers::goes_on(const RemoteNode& peer, const ChannelKey& key, ConsumerSlot slot) {
+    RemoteConsumer& consumer = *sessions_.find_channel(key)->remote->consumer(slot);
     const QueueEntry* const queue =
         consumer.again ? core_.topology.find_entry(consumer.queue) : nullptr;
     if (!queue || !queue->replicated || (queue->server == peer.id && peer.up)) return false;
@@ -180,12 +183,11 @@ bool CoreState::goes_on(const RemoteNode& peer, const ChannelKey& key, ConsumerS
     return true;
 }
 
-/// Another node serves the shard: consumers go on there, whether that one answers or hangs.
-void CoreState::leave_server(cluster::NodeId shard, const RemoteNode& before) {
+void RemoteAnswers::leave_server(cluster::NodeId shard, const RemoteNode& before) {
     for (const auto& place : before.shadows) {
         if (!place) continue;
         for (const auto& [id, there] : place->channels) {
-            const ChannelState* const channel = find_channel(there.key);
+            const ChannelState* const channel = sessions_.find_channel(there.key);
             if (!channel) continue;
             const RemoteChannel& remote = *channel->remote;
             for (ConsumerSlot slot = 0; slot < remote.consumers.size(); ++slot) {
@@ -198,7 +200,7 @@ void CoreState::leave_server(cluster::NodeId shard, const RemoteNode& before) {
     }
 }
 
-Result<void> CoreState::take(RemoteNode& peer, ConsumerCancelled& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
     const ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->consumes_at(item.slot) != &peer) return {};
     if (goes_on(peer, key_of(*channel), item.slot)) return {};
@@ -208,23 +210,31 @@ Result<void> CoreState::take(RemoteNode& peer, ConsumerCancelled& item) {
     return {};
 }
 
-/// It answers nothing any more.
-void CoreState::lose_shadow(RemoteNode& peer, Shadow& shadow) {
-    SessionState* const session = find_session(shadow.lane, shadow.client);
+void RemoteAnswers::lose_shadows(RemoteNode& peer) {
+    const auto shadows = std::exchange(peer.shadows, {});
+    peer.free_shadows.clear();
+    for (const auto& shadow : shadows) {
+        if (shadow) lose_shadow(peer, *shadow);
+    }
+}
+
+void RemoteAnswers::lose_shadow(RemoteNode& peer, Shadow& shadow) {
+    SessionState* const session = sessions_.find(shadow.lane, shadow.client);
     if (session && session->remote) {
         std::erase_if(
             session->remote->shadows, [&](const auto& one) { return one.second == &shadow; });
     }
     for (auto& [id, channel] : std::exchange(shadow.channels, {})) {
         lose_place(peer, channel.key);
-        if (channel.wait) answered(channel.wait, false);
+        if (channel.wait) remote_publishes_.answered(channel.wait, false);
     }
-    if (const RemoteWaitPtr wait = std::exchange(shadow.wait, nullptr)) answered(wait, false);
+    if (const RemoteWaitPtr wait = std::exchange(shadow.wait, nullptr))
+        remote_publishes_.answered(wait, false);
 }
 
 /// As RabbitMQ, whose clients learn that a node of their queues is down.
-void CoreState::lose_place(RemoteNode& peer, const ChannelKey& key) {
-    ChannelState* const channel = find_channel(key);
+void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
+    ChannelState* const channel = sessions_.find_channel(key);
     if (!channel) return;
     RemoteChannel& remote = *channel->remote;
     const auto places =
@@ -248,11 +258,11 @@ void CoreState::lose_place(RemoteNode& peer, const ChannelKey& key) {
     }
     const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
     AmqpError error =
-        queue ? unreachable(*queue) : AmqpError{ReplyCode::not_found, "the queue is gone"};
+        queue ? peers_.unreachable(*queue) : AmqpError{ReplyCode::not_found, "the queue is gone"};
     error.class_id = remote.asked_class;
     error.method_id = remote.asked_method;
     remote.asked = nullptr;
-    if (!channel->session->closing) fail(*channel, std::move(error));
+    if (!channel->session->closing) sessions_.fail(*channel, std::move(error));
 }
 
 }  // namespace lvt::broker

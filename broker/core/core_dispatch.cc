@@ -1,0 +1,163 @@
+// Which room gets a lane's command, another node's item, and what has waited for a commit.
+#include "broker/core/core_state.h"
+#include "broker/core/leases.h"
+#include "broker/core/message_counts.h"
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+namespace {
+
+/// The flags of a content header without any.
+constexpr ByteView kNoProperties("\0\0", 2);
+constexpr std::size_t kFewQueues = 16;
+
+}  // namespace
+
+template <class Command>
+void CoreState::dispatch(LaneIndex lane, Command& command) {
+    if constexpr (requires { session_methods_.perform(lane, command); }) {
+        session_methods_.perform(lane, command);
+    } else {
+        ChannelState* const channel = sessions_.addressed(lane, command.session, command.channel);
+        if (!channel || sessions_.deferred(*channel, command)) return;
+        if constexpr (requires { basic_.perform(*channel, command); })
+            basic_.perform(*channel, command);
+        else if constexpr (std::is_same_v<Command, Lease>)
+            lease(core_, *channel, key_of(*channel), command);
+        else if constexpr (std::is_same_v<Command, Attach>)
+            replication_.claims.attach(*channel, command);
+        else
+            perform(*channel, command);
+    }
+}
+
+void CoreState::perform(LaneIndex lane, LaneCommand& command) {
+    std::visit([this, lane](auto& one) { dispatch(lane, one); }, command);
+}
+
+void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
+    note_input(now);
+    for (LaneCommand& command : batch) {
+        if (auto* const publish = std::get_if<Publish>(&command))
+            dispatch(lane, *publish);
+        else
+            perform(lane, command);
+    }
+    batch.clear();
+}
+
+void CoreState::perform(ChannelState& channel, Publish& command) {
+    if (core_.client_work.is_over()) [[unlikely]] {
+        if (may_take_long(channel, command) && sessions_.put_off(channel, command)) return;
+    }
+    publishing_.publish(channel, command);
+}
+
+bool CoreState::may_take_long(ChannelState& channel, const Publish& command) const {
+    const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
+    return !known || known->size() > kFewQueues;
+}
+
+void CoreState::perform(ChannelState& channel, Perform& command) {
+    if (!std::holds_alternative<amqp::BasicGet>(*command.method)) {
+        if (core_.client_work.is_over() && sessions_.put_off(channel, command)) return;
+        core_.client_work.add_method();
+    }
+    const auto visit = [&]<class M>(const M& method) {
+        Done done;
+        if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
+            // A publish that its lane refuses, as what it would be answered with. What publishing_.route() looks at comes first.
+            const MessageParts parts{method.exchange, method.routing_key, kNoProperties};
+            if (!publishing_.route(channel, *MessageBuilder::build(core_.pool, parts, {}))) return;
+            done = AmqpError{
+                static_cast<ReplyCode>(method.reply_code),
+                method.reply_text,
+                amqp::BasicPublish::kClassId,
+                amqp::BasicPublish::kMethodId};
+        } else if constexpr (requires { exchange_methods_.run(channel, method); })
+            done = exchange_methods_.run(channel, method);
+        else if constexpr (requires { queue_methods_.run(channel, method); })
+            done = queue_methods_.run(channel, method);
+        else if constexpr (requires { basic_.run(channel, method); })
+            done = basic_.run(channel, method);
+        else
+            done = AmqpError{ReplyCode::command_invalid, "unimplemented method"};
+        if (done.has_error()) sessions_.fail(channel, caused_by<M>(std::move(done).error()));
+    };
+    std::visit(visit, *command.method);
+}
+
+void CoreState::on_due(Waiter& waiter) {
+    const ChannelKey& key = waiter.channel;
+    if (auto* const run = std::get_if<Waiter::ConfirmRun>(&waiter.action)) {
+        ChannelState* const channel = sessions_.find_channel(key);
+        if (!channel) return;
+        count_confirmed(*channel, run->last - run->first + 1);
+        core_.effects(key.lane).push_back(
+            Confirm{key.session, key.channel, false, run->first, run->last});
+    } else if (auto* const held = std::get_if<Waiter::HeldReply>(&waiter.action)) {
+        ChannelState* const channel = sessions_.find_channel(key);
+        if (!channel) return;
+        if (held->method) {
+            core_.effects(key.lane).push_back(
+                Reply{key.session, key.channel, std::move(held->method)});
+        }
+        sessions_.resume(*channel);
+    } else if (std::holds_alternative<Waiter::ChannelDone>(waiter.action)) {
+        sessions_.finish_channel(key);
+    } else if (std::holds_alternative<Waiter::SessionDone>(waiter.action)) {
+        sessions_.forget_session(key);
+    } else if (auto* const opened = std::get_if<Waiter::QueueOpened>(&waiter.action)) {
+        Queue* const queue = core_.topology.find_queue(opened->queue);
+        if (!queue) return;
+        core_.list_to_run(*queue);
+        if (!queue->entry.replicated || queue->record.delivering()) return;
+        // It was agreed on.
+        replication_.shards.hurry_records(queue->entry.home);
+        core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue->uid}});
+    } else if (auto* const gone = std::get_if<Waiter::ConsumerGone>(&waiter.action)) {
+        if (sessions_.find_channel(key)) core_.effects(key.lane).push_back(gone->effect);
+    } else if (auto* const done = std::get_if<Waiter::Administered>(&waiter.action)) {
+        core_.output.answers.push_back(std::move(done->answer));
+    } else if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
+        GuestPublishes::tell_answer(peers_.of(published->peer), *published);
+    } else if (const auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
+        if (sessions_.find_channel(key)) core_.effects(key.lane).push_back(leased->answer);
+    } else if (const auto* const stored = std::get_if<Waiter::GroupStored>(&waiter.action)) {
+        core_.output.group_stored = stored->ticket;
+    } else if (const auto* const shard = std::get_if<Waiter::ShardOpened>(&waiter.action)) {
+        replication_.shards.open(shard->shard, shard->term);
+    } else if (std::holds_alternative<Waiter::SnapshotWanted>(waiter.action)) {
+        core_.output.store.push_back(
+            SnapshotRequest{make_snapshot(core_.topology, core_.commits, core_.clustered())});
+    }
+}
+
+Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
+    const auto visit = [&]<class Item>(Item& one) -> Result<void> {
+        if constexpr (requires { guests_.take(peer, one); }) {
+            return guests_.take(peer, one);
+        } else if constexpr (requires { answers_.take(peer, one); }) {
+            return answers_.take(peer, one);
+        } else if constexpr (requires { remote_publishes_.take(peer, one); }) {
+            return remote_publishes_.take(peer, one);
+        } else if constexpr (requires { replication_.take(peer, one); }) {
+            return replication_.take(peer, one);
+        } else if constexpr (requires { guest_publishes_.take(peer, one); }) {
+            guest_publishes_.take(peer, one);
+        } else if constexpr (std::is_same_v<Item, PeerAlarm>) {
+            peer.alarm = {one.memory, one.disk};
+            held_.refresh();
+        } else {
+            // Peers keeps these to itself.
+            static_assert(std::is_same_v<Item, PeerHello> || std::is_same_v<Item, PeerNeeds>);
+        }
+        return {};
+    };
+    return std::visit(visit, item);
+}
+
+}  // namespace lvt::broker
