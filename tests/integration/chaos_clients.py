@@ -1,5 +1,5 @@
 """Clients of a cluster that comes apart, and the ledger that knows what they were told: what is confirmed is there, once unless it says redelivered, in
-order; what was declared is there, and what was deleted is not."""
+order; what was acknowledged with an answer stays away; what was declared is there, and what was deleted is not."""
 
 import collections
 import contextlib
@@ -15,6 +15,7 @@ import pika
 AMQP_PORT = 28672  # of every node, on its own address
 EVERYWHERE = "chaos.all"  # a fanout to all of the fixed queues
 DEAD = "dead"  # where these put what is rejected
+SINGLE = "q0.1"  # has a single active consumer
 BROKEN = (OSError, EOFError, amqp.exceptions.AMQPError, pika.exceptions.AMQPError)
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
@@ -52,6 +53,8 @@ class Ledger:
         self.seen = collections.defaultdict(collections.Counter)
         self._last = {}  # queue, publisher -> number of the last one that was not redelivered
         self._rejected = set()  # queue, message: not seen there since
+        self._first = {}  # queue, message -> the subscription that got it without the flag
+        self._answered = {}  # queue, message -> when its ack was answered
         self.dead = set()
         self.counts = collections.Counter()
         # (what, name) -> "there", "gone", or "either" where the answer never came or was no.
@@ -72,21 +75,46 @@ class Ledger:
             for queue in queues:
                 self.confirmed[queue].add(message)
 
-    def arrive(self, queue, message, redelivered, where):
+    def arrive(self, queue, message, redelivered, where, since):
+        """`since`: when its subscription began, which also names that."""
         self.note(f"{where} got {queue} {message}{' redelivered' if redelivered else ''}")
         publisher, number = message.rsplit(":", 1)
         with self._lock:
             self.counts["redelivered" if redelivered else "delivered"] += 1
             self._rejected.discard((queue, message))
-            times = self.seen[queue][message]
+            again = self.seen[queue][message] > 0
+            reader = queue
+            if queue == SINGLE:
+                # Its consumers read what they have got at their own pace.
+                again, reader = (queue, message) in self._first, since
+            answered = self._answered.get((queue, message), since)
             self.seen[queue][message] += 1
-            last = self._last.get((queue, publisher), -1)
+            last = self._last.get((reader, publisher), -1)
             if not redelivered:
-                self._last[queue, publisher] = int(number)
-        if not redelivered and times:
+                self._last[reader, publisher] = int(number)
+                self._first[queue, message] = since
+        if answered < since:
+            self.fault(f"{queue}: {message} came again after its ack was answered")
+        elif not redelivered and again:
             self.fault(f"{queue}: {message} came again, and is not marked redelivered")
         elif not redelivered and int(number) < last:
             self.fault(f"{queue}: {message} came after {publisher}:{last}")
+
+    def answer_acks(self, queue, messages):
+        """By tx.commit-ok or channel.close-ok."""
+        with self._lock:
+            self.counts["answered acks"] += len(messages)
+            for message in messages:
+                self._answered.setdefault((queue, message), time.monotonic())
+
+    def comebacks(self):
+        """How often a consumer of SINGLE got messages again after another one had been active. Among two active ones that is every other message."""
+        with self._lock:
+            got = sorted((publisher, int(number), since)
+                         for (queue, message), since in self._first.items() if queue == SINGLE
+                         for publisher, number in [message.rsplit(":", 1)])
+        turns = [turn for turn, _ in itertools.groupby(got, lambda one: (one[0], one[2]))]
+        return len(turns) - len(set(turns))
 
     def reject(self, queue, message):
         with self._lock:
@@ -205,11 +233,14 @@ class Publisher(Client):
 
 
 class Consumer(Client):
-    """The only one of its queue."""
+    """The only active one of its queue. `replicated`: answers to its acks are held against the cluster."""
 
-    def __init__(self, name, ledger, nodes, seed, queue):
+    def __init__(self, name, ledger, nodes, seed, queue, replicated):
         super().__init__(name, ledger, nodes, seed)
         self.queue = queue
+        self.replicated = replicated
+        self.since = 0
+        self.acked = []
 
     def session(self, node):
         with connected(node) as connection:
@@ -217,7 +248,11 @@ class Consumer(Client):
 
     def consume(self, connection, channel):
         channel.basic_qos(prefetch_count=self.choice.randrange(1, 30))
-        left = self.choice.randrange(20, 2000)
+        left = self.choice.randrange(20, self.choice.choice((100, 2000)))
+        transacted = self.choice.random() < 0.3
+        if transacted:
+            channel.tx_select()
+        self.since, self.acked = time.monotonic(), []
         for method, properties, body in channel.consume(self.queue, inactivity_timeout=0.1):
             if self.ending.is_set() or left == 0:
                 break
@@ -225,12 +260,25 @@ class Consumer(Client):
                 continue
             left -= 1
             self.take(connection, channel, method, properties, body.decode().rstrip())
+            if transacted:
+                channel.tx_commit()
+                self.answered()
+        channel.close()
+        # pika also returns where the connection has ended instead.
+        if isinstance(channel._impl._closing_reason,  # pylint: disable=protected-access
+                      pika.exceptions.ChannelClosedByClient) and connection.is_open:
+            self.answered()
+
+    def answered(self):
+        if self.replicated:
+            self.ledger.answer_acks(self.queue, self.acked)
+        self.acked = []
 
     def take(self, connection, channel, method, properties, message):
         if self.queue == DEAD:
             self.ledger.bury(properties.headers["x-death"][0]["queue"], message)
             return channel.basic_ack(method.delivery_tag)
-        self.ledger.arrive(self.queue, message, method.redelivered, self.where)
+        self.ledger.arrive(self.queue, message, method.redelivered, self.where, self.since)
         fate = self.choice.random()
         if fate < 0.02:
             channel.basic_nack(method.delivery_tag, requeue=True)
@@ -241,6 +289,7 @@ class Consumer(Client):
             hang_up(connection)
         else:
             channel.basic_ack(method.delivery_tag)
+            self.acked.append(message)
 
 
 class Declarer(Client):

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A cluster of three whose nodes are killed, stopped and cut off while clients use it; fails when anything that a client was told turns out false.
+"""A cluster of three whose nodes are killed, stopped and cut off, and lose their power or their disk, while clients use it. It fails when
+anything that a client was told turns out false.
 
     LEVERET=build/release/bin/leveret /usr/bin/python3 tests/integration/cluster_chaos.py [--minutes 10] [--seed N]
 
@@ -21,10 +22,11 @@ import tempfile
 import time
 from pathlib import Path
 
+import durable_files
 import leveret_broker
 import node_network
 from chaos_clients import (AMQP_PORT, BROKEN, DEAD, EVERYWHERE, Consumer, Declarer, Ledger,
-                           PERSISTENT, Publisher, connected)
+                           PERSISTENT, SINGLE, Publisher, connected)
 from cluster_nodes import await_true
 from discovered_cluster import DiscoveredCluster
 from discovery_services import ClassicConfig
@@ -41,6 +43,8 @@ class Round:
     def __init__(self, network, seed, directory, replicate=None):
         self.seed = seed
         self.replicate = replicate
+        self.replicated = replicate == "durable"
+        self.power = {}  # by node, where it may fail
         self.choice = random.Random(seed)
         self.directory = Path(directory)
         self.network = network
@@ -50,8 +54,9 @@ class Round:
         self.ledger = Ledger()
         self.publishers = [Publisher(f"p{i}", self.ledger, self.nodes, seed, QUEUES)
                            for i in range(3)]
-        self.consumers = [Consumer(f"c-{queue}", self.ledger, self.nodes, seed, queue)
-                          for queue in (*QUEUES, DEAD)]
+        self.consumers = [
+            Consumer(f"c{i}-{queue}", self.ledger, self.nodes, seed, queue, self.replicated)
+            for i, queue in enumerate((*QUEUES, SINGLE, DEAD))]
         self.declarers = [Declarer(f"d{i}", self.ledger, self.nodes, seed) for i in range(3)]
 
     def begin(self):
@@ -64,6 +69,11 @@ class Round:
             client.start()
 
     def play(self, misfortunes):
+        library = durable_files.compile_library(self.directory)
+        for node in self.nodes:
+            node.directory.mkdir()
+            self.power[node] = durable_files.PowerCut(
+                library, node.data, node.directory / "durable", self.seed)
         self.begin()
         # What has begun and not ended, and the nodes that it hits: two at once at most.
         pending = None
@@ -84,6 +94,10 @@ class Round:
         next(pending, None)
         self.heal()
         self.verify()
+        # A misfortune and its end may each make another consumer the active one.
+        comebacks = self.ledger.counts["comebacks"] = self.ledger.comebacks()
+        if comebacks > 2 * misfortunes:
+            raise AssertionError(f"{SINGLE} had two active consumers: {comebacks} turns")
 
     def pause(self):
         time.sleep(self.choice.choice((0.05, 0.3, 1, 3, 6)) * self.choice.random())
@@ -94,13 +108,16 @@ class Round:
         """Of nodes that none is under way for, and those."""
         free = [node for node in self.nodes if node not in hit]
         node, other = self.choice.sample(free, 2)
-        kinds = [self.kill, self.kill, self.hang]
+        kinds = [self.kill, self.lose_power, self.hang, self.restart]
         if self.network.has_namespaces:
             kinds += [self.wall_off, self.cut, self.pull, self.reset, self.reset]
         if not hit:
-            kinds.append(self.kill_all)
+            kinds += [self.kill_all, self.black_out]
+        if not hit and self.replicated:
+            kinds += [self.lose_disk, self.rebalance]
         kind = self.choice.choice(kinds)
-        hit = {self.kill_all: self.nodes, self.cut: [node, other],
+        hit = {self.kill_all: self.nodes, self.black_out: self.nodes,
+               self.lose_disk: self.nodes, self.cut: [node, other],
                self.reset: [node, other]}.get(kind, [node])
         self.ledger.counts[kind.__name__] += 1
         return kind(*hit), hit
@@ -111,6 +128,11 @@ class Round:
         # Released versions do not know it.
         if self.replicate:
             settings.append(f"cluster.replicate={self.replicate}")
+        if node in self.power:
+            self.power[node].begin()
+            node.environment = self.power[node].environment
+            # Little to copy, and it is retired in a round.
+            settings.append("journal.size=8MB")
         self.cluster.launch([node], settings)
 
     def kill(self, node):
@@ -129,6 +151,51 @@ class Round:
         yield
         for node in nodes:
             self.launch(node)
+
+    def restart(self, node):
+        self.ledger.note(f"node {node.number} is stopped")
+        node.process.terminate()
+        if node.process.wait() not in (0, -signal.SIGTERM):
+            raise AssertionError(f"node {node.number} ended with {node.process.returncode}")
+        self.launch(node)
+        yield
+
+    def lose_power(self, *nodes):
+        """What was not synced is undone or torn."""
+        for node in nodes:
+            self.ledger.note(f"node {node.number} loses its power")
+            node.process.kill()
+        for node in nodes:
+            node.process.wait()
+            self.power[node].strike(torn=self.choice.random() < 0.5)
+        yield
+        for node in nodes:
+            self.launch(node)
+
+    def black_out(self, *nodes):
+        return self.lose_power(*nodes)
+
+    def lose_disk(self, *nodes):
+        """An operator replaces the node. Nothing else goes wrong until the new one has all messages."""
+        node, other = self.choice.sample(nodes, 2)
+        self.await_whole()
+        self.ledger.note(f"node {node.number} loses its disk")
+        node.process.kill()
+        node.process.wait()
+        shutil.rmtree(node.data)
+        yield
+        name = self.cluster.service.node_name(node.number)
+        until(lambda: self.ctl(other, "forget_cluster_node", name).returncode == 0,
+              f"{name} is forgotten")
+        self.launch(node)
+        self.await_whole()
+        for one in nodes:
+            until(lambda one=one: self.ctl(one, "check_if_node_is_quorum_critical").returncode == 0,
+                  f"the others can do without node {one.number}")
+
+    def rebalance(self, node):
+        self.ledger.note(f"rebalance: {self.ctl(node, 'rebalance', 'all').returncode}")
+        yield
 
     def hang(self, node):
         self.ledger.note(f"node {node.number} hangs")
@@ -206,6 +273,7 @@ class Round:
                 for queue in QUEUES:
                     if queue.startswith(f"q{node.number}."):
                         channel.queue_declare(queue, durable=True, arguments={
+                            "x-single-active-consumer": queue == SINGLE,
                             "x-dead-letter-exchange": "",
                             "x-dead-letter-routing-key": DEAD})
                         channel.queue_bind(queue, EVERYWHERE)
@@ -315,7 +383,8 @@ class Round:
                     break
                 # Left over: what was published and never confirmed.
                 self.ledger.arrive(
-                    queue, body.decode().rstrip(), method.redelivered, "in the end")
+                    queue, body.decode().rstrip(), method.redelivered, "in the end",
+                    time.monotonic())
 
     def close(self):
         for client in (*self.publishers, *self.consumers, *self.declarers):
@@ -329,6 +398,10 @@ class Round:
 
 def in_order(value):
     return sorted(value, key=json.dumps) if isinstance(value, list) else value
+
+
+def in_words(counts):
+    return ", ".join(f"{number} {what}" for what, number in sorted(counts.items()))
 
 
 def play_round(network, seed, misfortunes, replicate):
@@ -354,7 +427,7 @@ def main():
     parser.add_argument("--minutes", type=float, default=10)
     parser.add_argument("--misfortunes", type=int, default=12)
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(2 ** 32))
-    parser.add_argument("--replicate", help="cluster.replicate")
+    parser.add_argument("--replicate", default="durable", help="cluster.replicate")
     options = parser.parse_args()
     network = node_network.make(NODES)
     if not network.has_namespaces:
@@ -365,13 +438,13 @@ def main():
     while True:
         print(f"--seed {seed}", flush=True)
         counts = play_round(network, seed, options.misfortunes, options.replicate)
-        print("  " + ", ".join(f"{number} {what}" for what, number in sorted(counts.items())),
-              flush=True)
+        print("  " + in_words(counts), flush=True)
         total += counts
         seed += 1
         if time.monotonic() > ends:
             break
     print(f"{seed - options.seed} rounds: {total['confirmed']} confirmed, none lost")
+    print("  " + in_words(total))
     return 0
 
 

@@ -36,6 +36,7 @@ class Node:
         self.data = self.directory / "data"
         self.process = None
         self.binary = None  # another one than LEVERET
+        self.environment = {}
 
     def launch(self, settings):
         self.directory.mkdir(exist_ok=True)
@@ -52,7 +53,7 @@ class Node:
             self.process = leveret_broker.spawn(
                 command, stdout=log, stderr=log,
                 env={**clean, "RABBITMQ_NODENAME": self.service.node_name(self.number),
-                     **self.service.environment(self)})
+                     **self.service.environment(self), **self.environment})
 
     def end(self):
         """As a crash does; what it has logged is put away."""

@@ -203,10 +203,11 @@ static void remember_file(int fd, const struct file *taken) {
     snprintf(source_path, sizeof source_path, "/proc/self/fd/%d", fd);
     int source = real_open(source_path, O_RDONLY | O_CLOEXEC);
     if (image < 0 || source < 0) give_up(path);
+    int has_data = lseek(source, 0, SEEK_DATA) >= 0 || errno != ENXIO; /* or space is only reserved */
     if (is_new || (!taken->range_count && status.st_size <= 1 << 20)) { /* stdio's writes are not seen */
-        copy_out(source, image, 0, status.st_size);
+        if (!is_new || has_data) copy_out(source, image, 0, status.st_size);
     }
-    for (int i = 0; i < taken->range_count; i++) {
+    for (int i = 0; (has_data || !is_new) && i < taken->range_count; i++) {
         off_t end = taken->ranges[i].end < status.st_size ? taken->ranges[i].end : status.st_size;
         copy_out(source, image, taken->ranges[i].begin, end);
     }
