@@ -47,6 +47,7 @@ public:
     void crash(std::size_t kept = 0);
 
     Lsn durable() const { return durable_; }
+    std::uint64_t journal_bytes() const { return journal_bytes_; }
     std::size_t unsynced() const { return unsynced_.size(); }
     std::size_t events() const { return events_queued_.size(); }
     /// Messages that were retired and not dropped since.

@@ -68,6 +68,7 @@ leveret_library(leveret_core CORE_HEADERS
         topic_trie.cc
         transactions.cc
         ttl_history.cc
+        unreceipted.cc
         waiter.cc
         waiters.cc
     COLD_SOURCES
@@ -90,6 +91,7 @@ leveret_library(leveret_core CORE_HEADERS
         exchange_methods.cc
         held_messages.cc
         import_check.cc
+        late_acks.cc
         limit_counts.cc
         metadata_command.cc
         move_job.cc
@@ -111,6 +113,7 @@ leveret_library(leveret_core CORE_HEADERS
         shard_operations.cc
         shard_place.cc
         shard_placement.cc
+        shard_receipts.cc
         shard_servers.cc
         stats_curve.cc
         stats_history.cc

@@ -1,5 +1,6 @@
 #include "broker/core/awaited_servers.h"
 
+#include "broker/core/guests.h"
 #include "broker/core/peers.h"
 #include "broker/core/replication.h"
 #include "broker/core/sessions.h"
@@ -17,6 +18,8 @@ constexpr Milliseconds kLook{250};
 
 Done AwaitedServers::wait(
     ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command) {
+    if (command && sessions_.is_guest(*channel.session) && guests_.tell_not_served(channel))
+        return {};
     if (!command || channel.server_given_up || sessions_.is_guest(*channel.session))
         return peers_.unreachable(queue);
     wait(channel, std::move(*command));
@@ -31,13 +34,44 @@ void AwaitedServers::wait(ChannelState& channel, LaneCommand command) {
     waiting_.push_back(key_of(channel));
 }
 
+bool AwaitedServers::takes_publishes(const QueueEntry* queue) const {
+    if (!queue || !queue->replicated || queue->here) return true;
+    return peers_.reachable_home(*queue) && !replication_.repeated.holds(queue->home);
+}
+
+bool AwaitedServers::wait_with_commit(ChannelState& channel) {
+    const auto served = [&](storage::QueueUid uid) {
+        return takes_publishes(core_.topology.find_entry(uid));
+    };
+    if (channel.server_given_up || std::ranges::all_of(channel.transaction.replicated, served))
+        return false;
+    wait(
+        channel,
+        Perform{channel.session->id, channel.id, std::make_unique<amqp::Method>(amqp::TxCommit{})});
+    return true;
+}
+
+bool AwaitedServers::wait_with_close(const SessionState& session, CloseSession& command) {
+    const auto publishes = [](const auto& one) {
+        return one.second->server_awaited_until &&
+               std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
+                   return std::holds_alternative<Publish>(next);
+               });
+    };
+    if (core_.stopping || session.closing || std::ranges::none_of(session.channels, publishes))
+        return false;
+    closes_.emplace_back(session.lane, std::move(command));
+    return true;
+}
+
+void AwaitedServers::run_closes() {
+    for (auto& [lane, command] : std::exchange(closes_, {}))
+        sessions_.perform(lane, std::move(command));
+}
+
 bool AwaitedServers::wait(ChannelState& channel, const Route& route, Publish& command) {
-    if (channel.server_given_up) return false;
-    const bool served = std::ranges::none_of(route.elsewhere, [&](const QueueEntry* queue) {
-        return queue->replicated &&
-               (!peers_.reachable_home(*queue) || replication_.repeated.holds(queue->home));
-    });
-    if (served) return false;
+    const auto served = [&](const QueueEntry* queue) { return takes_publishes(queue); };
+    if (channel.server_given_up || std::ranges::all_of(route.elsewhere, served)) return false;
     held_.throttle(*channel.session);
     wait(channel, std::move(command));
     return true;
@@ -53,10 +87,12 @@ void AwaitedServers::wake() {
         ChannelState* const still = sessions_.find_channel(key);
         if (still && !waits) still->server_awaited_until.reset();
     }
+    run_closes();
     held_.release_if_any();
 }
 
-void AwaitedServers::give_up_overdue() {
+void AwaitedServers::on_timer() {
+    if (std::exchange(wakes_, false)) wake();
     const auto late =
         std::stable_partition(waiting_.begin(), waiting_.end(), [&](const ChannelKey& key) {
             const ChannelState* const channel = sessions_.find_channel(key);
@@ -74,11 +110,13 @@ void AwaitedServers::give_up_overdue() {
         still->server_given_up = false;
         still->server_awaited_until.reset();
     }
+    run_closes();
+    if (!given_up.empty()) held_.release_if_any();
 }
 
 std::optional<Milliseconds> AwaitedServers::next_deadline() const {
-    if (waiting_.empty()) return std::nullopt;
-    return core_.now.monotonic + kLook;
+    if (waiting_.empty() && closes_.empty()) return std::nullopt;
+    return wakes_ ? core_.now.monotonic : core_.now.monotonic + kLook;
 }
 
 }  // namespace lvt::broker

@@ -120,6 +120,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
 }
 
 void BasicMethods::perform(ChannelState& channel, Consume& command) {
+    if (channel.remote) channel.remote->unreceipted.forget_slot(command.slot);
     const Done done = consume(channel, command);
     if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
 }

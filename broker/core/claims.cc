@@ -61,7 +61,7 @@ bool Claims::begin(ChannelState& channel, Attach& command) {
     Consumer& consumer = *channel.consumer(command.slot);
     consumer.unacked.begin_at(command.claims->next);
     // The single active consumer is the one that has worked on the queue.
-    if (!command.claims->messages.empty()) consumer.queue->consumers.prefer(consumer);
+    if (command.claims->next > 0) consumer.queue->consumers.prefer(consumer);
     return true;
 }
 
@@ -124,21 +124,12 @@ void Claims::release(Queue& queue, const std::vector<ClaimedMessage>& messages) 
 
 /// The node before may not have been able to tell what became of them.
 void Claims::settle_again(ChannelState& channel, const Attach& command) {
-    Settle run{channel.session->id, channel.id, command.slot, Outcome::ack, 0, 0};
-    const auto end_run = [&] {
-        if (run.count > 0) basic_.settle(channel, run);
-        run.count = 0;
-    };
     for (const ClaimedMessage& one : command.claims->messages) {
-        const Outcome outcome =
-            one.state == ClaimState::discarded ? Outcome::discard : Outcome::ack;
-        const bool goes_on = run.count > 0 && one.state != ClaimState::held &&
-                             one.index == run.first + run.count && outcome == run.outcome;
-        if (!goes_on) end_run();
-        if (one.state == ClaimState::held) continue;
-        if (run.count++ == 0) run.first = one.index, run.outcome = outcome;
+        if (one.state == ClaimState::discarded)
+            basic_.settle(
+                channel,
+                {channel.session->id, channel.id, command.slot, Outcome::discard, one.index, 1});
     }
-    end_run();
 }
 
 }  // namespace lvt::broker

@@ -28,12 +28,12 @@ public:
 
     /// Where the channel does not wait.
     void attach(ChannelState& channel, Attach& command);
+    /// Nobody else is to get them. False: some have to be read first.
+    bool reserve(Queue& queue, const std::vector<ClaimedMessage>& messages);
 
 private:
     /// False: the client does not consume here.
     bool begin(ChannelState& channel, Attach& command);
-    /// Nobody else is to get them. False: some have to be read first.
-    bool reserve(Queue& queue, const std::vector<ClaimedMessage>& messages);
     void hand_back(ChannelState& channel, Consumer& consumer, const ClaimList& claims);
     /// What its consumer has not got is anybody's.
     void release(Queue& queue, const std::vector<ClaimedMessage>& messages);

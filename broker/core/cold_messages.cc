@@ -46,6 +46,12 @@ void ColdMessages::take(const QueuedMessage& entry, Recount& recount) {
     range_.body_bytes -= body_bytes;
 }
 
+bool ColdMessages::drop(Seq seq) {
+    if (seq < left_.end) return take_out(1, left_.count, range_.count) == 0;
+    --range_.count;
+    return true;
+}
+
 void ColdMessages::pass(Seq covered, Recount& recount) {
     range_.from = std::max(range_.from, covered);
     if (range_.from >= left_.end) {

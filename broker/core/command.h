@@ -205,7 +205,7 @@ struct TakeHeld {
     Boxed<Bytes> queue;
 };
 
-enum class ClaimState : std::uint8_t { held, acked, discarded };
+enum class ClaimState : std::uint8_t { held, discarded };
 
 /// A message that a client got from another node.
 struct ClaimedMessage {

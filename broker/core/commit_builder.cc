@@ -49,6 +49,7 @@ private:
 void CommitBuilder::add_message(
     const MessagePtr& message, const Placement& placement, Milliseconds deadline) {
     Pending& pending = pending_.emplace_back();
+    ++messages_added_;
     pending.message = message;
     pending.deadline = deadline;
     pending.published_at_ms = message->published_at_ms();
@@ -335,7 +336,9 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
         const QueueEntry& entry = queues.find(target.queue)->entry;
         return entry.replicated ? entry.home : cluster::NodeId{};
     };
+    std::uint64_t next = messages_added_ - pending_.size();
     for (Pending& pending : pending_) {
+        const std::uint64_t written = next++;
         if (!find_live_targets(pending, queues)) continue;
         for (;;) {
             const auto first = std::ranges::find_if(live_targets_, [&](const Target& target) {
@@ -345,7 +348,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
             const cluster::NodeId shard = shard_of(*first);
             const auto of_shard = std::ranges::stable_partition(
                 live_targets_, [&](const Target& target) { return shard_of(target) != shard; });
-            write_to_shard(log, shard, pending, of_shard);
+            write_to_shard(log, shard, written, pending, of_shard);
             live_targets_.erase(of_shard.begin(), of_shard.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
@@ -353,7 +356,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     }
     std::erase_if(dirty_.queues, [&](Queue* queue) {
         if (!queue->entry.replicated) return false;
-        storage::RecordWriter& record = log.writer(queue->entry.home);
+        storage::RecordWriter& record = log.writer(queue->entry.home, messages_added_);
         if (queue->changes.take_delivering()) record.delivering(queue->uid);
         write_changes(record, *queue, nullptr);
         return true;
@@ -361,9 +364,10 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
 }
 
 void CommitBuilder::write_to_shard(
-    ShardLog& log, cluster::NodeId shard, const Pending& pending, std::span<const Target> targets) {
+    ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
+    std::span<const Target> targets) {
     write_whole(
-        [&]() -> storage::RecordWriter& { return log.writer(shard); },
+        [&]() -> storage::RecordWriter& { return log.writer(shard, written); },
         *pending.message,
         targets,
         header_of(pending),

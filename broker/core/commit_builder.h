@@ -76,6 +76,8 @@ public:
 
     // Replicated queues: what becomes of them is agreed on first, and stands in a commit then.
 
+    /// Since the start.
+    std::uint64_t messages_added() const { return messages_added_; }
     /// Takes out what the next commit would say of them.
     void take_replicated(const Topology& topology, ShardLog& log);
     /// A shard's nodes have agreed on this payload, which says `said`. It goes with the next commit, whatever that is made for.
@@ -152,7 +154,7 @@ private:
         storage::RecordWriter& record, Queue& queue, std::vector<QueueLogEntry>* said);
     static storage::MessageHeader header_of(const Pending& pending);
     static void write_to_shard(
-        ShardLog& log, cluster::NodeId shard, const Pending& pending,
+        ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
         std::span<const storage::Target> targets);
     /// Those of its targets that are not settled, in live_targets_.
     bool find_live_targets(const Pending& pending, Queues& queues);
@@ -181,6 +183,7 @@ private:
     std::map<cluster::NodeId, std::uint64_t> recorded_;
     std::vector<std::pair<Ticket, Ticket>> given_up_;
     std::vector<Pending> pending_;
+    std::uint64_t messages_added_ = 0;
     std::vector<storage::Target> targets_;
     std::vector<storage::Target> live_targets_;  // reused
     /// What the commit that grows says of queues.

@@ -130,6 +130,10 @@ void CoreState::on_due(Waiter& waiter) {
         core_.output.group_stored = stored->ticket;
     } else if (const auto* const shard = std::get_if<Waiter::ShardOpened>(&waiter.action)) {
         replication_.shards.open(shard->shard, shard->term);
+    } else if (const auto* const receipt = std::get_if<Waiter::Receipt>(&waiter.action)) {
+        replication_.receipts.give(*receipt);
+    } else if (std::holds_alternative<Waiter::MovedHere>(waiter.action)) {
+        mover_.on_moved_here(waiter.ticket);
     } else if (std::holds_alternative<Waiter::SnapshotWanted>(waiter.action)) {
         core_.output.store.push_back(
             SnapshotRequest{make_snapshot(core_.topology, core_.commits, core_.clustered())});

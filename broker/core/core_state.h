@@ -195,7 +195,7 @@ private:
         remote_publishes_,
         transactions_,
         replication_};
-    Transactions transactions_{core_, publishing_, sessions_, basic_};
+    Transactions transactions_{core_, publishing_, sessions_, replication_, basic_};
     Definitions definitions_{
         core_, consumers_, upkeep_, runner_, sessions_, remote_, client_limits_, changes_};
     ClusterChanges changes_{core_, definitions_, sessions_};
@@ -222,8 +222,10 @@ private:
         transactions_,
         changes_,
         upkeep_,
+        settlement_,
         sessions_,
         peers_,
+        guests_,
         basic_,
         mover_,
         remote_,
@@ -234,6 +236,7 @@ private:
     SessionMethods session_methods_{
         core_,
         sessions_,
+        replication_.awaited,
         basic_,
         remote_,
         consumers_,

@@ -29,6 +29,17 @@ const char* name_of(DeathReason reason) {
     return "";
 }
 
+/// A copy and the settle of its original are agreed on together only within one log. Queues of another one count as elsewhere.
+void set_apart(Route& route, const QueueEntry& from) {
+    std::erase_if(route.queues, [&](Queue* target) {
+        QueueEntry& to = target->entry;
+        const bool is_apart =
+            (to.replicated || from.replicated) && to.home != from.home && !target->delayed;
+        if (is_apart) route.elsewhere.push_back(&to);
+        return is_apart;
+    });
+}
+
 }  // namespace
 
 void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason) {
@@ -126,6 +137,7 @@ RemoteMoves DeadLetters::forward(
     Arrivals* arrivals) {
     Route route;
     from.entry.vhost->route(exchange, *message, route, copy_keys(*message));
+    set_apart(route, from.entry);
     const auto goes_round = [&](const QueueEntry& target) {
         return deaths && deaths->goes_round(target.name);
     };
@@ -174,6 +186,7 @@ void DeadLetters::send(
     Queue& from, const QueuedMessage& original, MessagePtr copy, QueueEntry& to) {
     Route route;
     route.add(to);
+    set_apart(route, from.entry);
     RemoteMoves moves = put(route, std::move(copy));
     if (moves.empty()) return core_.settle(from, original.seq, *original.message);
     RemoteMove::Original sent{from.uid, original.seq, original.message, moves.size()};

@@ -241,6 +241,7 @@ void Definitions::take_over(cluster::NodeId shard) {
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard) return;
         upkeep_.restore(*entry.here);
+        entry.here->served_since = core_.commits.ticket().value();
         upkeep_.apply_settings(entry);
     });
     restore_queue_parameters();

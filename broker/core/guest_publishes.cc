@@ -25,7 +25,14 @@ GuestPublishes::Published GuestPublishes::publish(
 
 GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, ClusterNode from) {
     // What is there already may be on its way to the other nodes still.
-    if (!shards_.is_news(item.shard, from, item.mark)) return {false, true};
+    if (!shards_.is_news(item.shard, from, item.mark)) {
+        // The log does not tell whether a queue had room for it.
+        const auto may_have_refused = [&](storage::QueueUid uid) {
+            const Queue* const queue = core_.topology.find_queue(uid);
+            return queue && queue->refuses_when_full;
+        };
+        return {std::ranges::any_of(item.queues, may_have_refused), true};
+    }
     MessagePtr(item.message).mutable_get()->set_published_at_ms(core_.wall_ms());
     return publish(item.queues, item.message);
 }
@@ -36,6 +43,9 @@ void GuestPublishes::take(RemoteNode& peer, const PeerPublish& item) {
 }
 
 void GuestPublishes::take(RemoteNode& peer, const ShardPublish& item) {
+    // Its mark would stand for earlier ones too, which were lost while this node did not serve the shard. The node tells them all again.
+    if (takes_claims(peer) && !peer.follows.contains(item.shard))
+        return note(peer, {true, false}, item.awaited);
     note(peer, publish(item, {peer.id, peer.starts}), item.awaited);
 }
 

@@ -19,13 +19,16 @@ constexpr std::uint64_t kGuestWindowBytesMax = 4 * 1024 * 1024;
 /// What the clients of one node share of that, about; each has at least a lane's window.
 constexpr std::uint64_t kGuestWindowsBytes = 64 * 1024 * 1024;
 
-/// Where the message stands in its replicated queue. Nothing: the client does not have it in hand.
-std::optional<storage::Seq> seq_of(SessionState* session, const Deliver& deliver) {
-    ChannelState* const channel = session ? session->channel(deliver.channel) : nullptr;
-    Consumer* const consumer = channel ? channel->consumer(deliver.slot) : nullptr;
-    if (!consumer || !consumer->queue || !consumer->queue->entry.replicated) return std::nullopt;
-    const Unacked* const unacked = consumer->unacked.find(deliver.index);
-    return unacked ? std::optional(unacked->entry.seq) : std::nullopt;
+/// Where the message stands in its replicated queue. Nothing: the client does not have it in hand, or no other node has it.
+std::optional<storage::Seq> seq_of(
+    const Topology& topology, ChannelState* channel, ConsumerSlot slot, DeliveryIndex index) {
+    Consumer* const consumer = channel ? channel->consumer(slot) : nullptr;
+    if (!channel || (slot != 0 && !consumer)) return std::nullopt;
+    if (consumer && consumer->queue && !consumer->queue->entry.replicated) return std::nullopt;
+    const Unacked* const unacked = (consumer ? consumer->unacked : channel->gets).find(index);
+    if (!unacked || !unacked->entry.message->persistent()) return std::nullopt;
+    const QueueEntry* const queue = topology.find_entry(unacked->queue);
+    return queue && queue->replicated ? std::optional(unacked->entry.seq) : std::nullopt;
 }
 
 /// Of a consumer that is to begin.
@@ -146,6 +149,13 @@ Result<void> Guests::take(RemoteNode& peer, PeerDirectReply& item) {
     return {};
 }
 
+bool Guests::tell_not_served(const ChannelState& channel) {
+    const Guest& guest = slots_[channel.session->id.slot];
+    if (!guest.peer || !takes_claims(*guest.peer)) return false;
+    tell(*guest.peer, NotServed{guest.theirs, channel.id});
+    return true;
+}
+
 void Guests::tell_guests() {
     EffectBatch& batch = core_.effects(sessions_.guest_lane());
     for (LaneEffect& effect : batch) {
@@ -169,13 +179,19 @@ void Guests::tell_guest(const Guest& guest, Effect& effect) {
         std::is_same_v<Effect, LimitChannels> || std::is_same_v<Effect, Throttle> ||
         std::is_same_v<Effect, Blocked>;
     if constexpr (!kOfNoConcern) {
-        [[maybe_unused]] std::optional<storage::Seq> seq;
-        if constexpr (std::is_same_v<Effect, Deliver>)
-            if (!effect.no_ack && takes_claims(*guest.peer))
-                seq = seq_of(sessions_.find(sessions_.guest_lane(), effect.session), effect);
-        effect.session = guest.theirs;
-        if constexpr (std::is_same_v<Effect, Deliver>)
-            if (seq) return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
+        [[maybe_unused]] const SessionId own = std::exchange(effect.session, guest.theirs);
+        if constexpr (std::is_same_v<Effect, Deliver> || std::is_same_v<Effect, GotMessage>) {
+            ChannelState* const channel =
+                effect.no_ack || !takes_claims(*guest.peer)
+                    ? nullptr
+                    : sessions_.addressed(sessions_.guest_lane(), own, effect.channel);
+            if constexpr (std::is_same_v<Effect, Deliver>) {
+                if (const auto seq = seq_of(core_.topology, channel, effect.slot, effect.index))
+                    return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
+            } else if (const auto seq = seq_of(core_.topology, channel, 0, effect.index)) {
+                return tell(*guest.peer, ShardGot{*seq, std::move(effect)});
+            }
+        }
         tell(*guest.peer, effect);
     }
 }

@@ -29,6 +29,8 @@ public:
     Result<void> take(RemoteNode& peer, PeerDirectReply& item);
     /// What the turn had for guests.
     void tell_guests();
+    /// The guest's node is to ask whoever serves the queue next. False where it is of a version that cannot.
+    bool tell_not_served(const ChannelState& channel);
     /// Its node is gone.
     void end_guests(RemoteNode& peer);
     /// This node is about to be gone.

@@ -42,6 +42,9 @@ public:
         (*this)(value.index), (*this)(value.seq);
         out_.u8(static_cast<std::uint8_t>(value.state));
     }
+    void operator()(const AckedRun& value) {
+        (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
+    }
     void operator()(const ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
     template <class T>
     void operator()(const std::vector<T>& values) {
@@ -108,6 +111,10 @@ public:
         (*this)(value.index), (*this)(value.seq);
         value.state = static_cast<ClaimState>(in_.u8());
         sound_ = sound_ && value.state <= ClaimState::discarded;
+    }
+    void operator()(AckedRun& value) {
+        (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
+        sound_ = sound_ && value.run.end() > value.run.first;
     }
     void operator()(ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
     template <class T>
@@ -178,7 +185,18 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.queue, item.covered, item.messages);
     else if constexpr (std::is_same_v<T, PeerAttached>)
         all(item.shard, item.term);
-    else {
+    else if constexpr (std::is_same_v<T, PeerFollows>)
+        all(item.shard);
+    else if constexpr (std::is_same_v<T, NotServed>)
+        all(item.session, item.channel);
+    else if constexpr (std::is_same_v<T, PeerAsksReceipt>)
+        all(item.shard, item.number, item.acked);
+    else if constexpr (std::is_same_v<T, PeerReceipt>)
+        all(item.number, item.refused);
+    else if constexpr (std::is_same_v<T, ShardGot>) {
+        all(item.seq);
+        item_fields(item.got, archive);
+    } else {
         static_assert(std::is_same_v<T, ShardDeliver>);
         all(item.seq);
         item_fields(item.deliver, archive);
@@ -335,5 +353,10 @@ template void append_peer_item(Bytes&, const PeerNeeds&);
 template void append_peer_item(Bytes&, const ShardDeliver&);
 template void append_peer_item(Bytes&, const Attach&);
 template void append_peer_item(Bytes&, const PeerAttached&);
+template void append_peer_item(Bytes&, const ShardGot&);
+template void append_peer_item(Bytes&, const PeerFollows&);
+template void append_peer_item(Bytes&, const NotServed&);
+template void append_peer_item(Bytes&, const PeerAsksReceipt&);
+template void append_peer_item(Bytes&, const PeerReceipt&);
 
 }  // namespace lvt::broker

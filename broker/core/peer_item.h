@@ -132,6 +132,38 @@ struct PeerAttached {
     std::uint64_t term = 0;
 };
 
+/// As ShardDeliver, for basic.get.
+struct ShardGot {
+    storage::Seq seq = 0;
+    GotMessage got;
+};
+/// The node has heard that the other one serves the shard, and tells it from here on all that has no answer. What it has sent before may have gaps.
+struct PeerFollows {
+    cluster::NodeId shard;
+};
+/// The answer to a method about a replicated queue that another node serves by now, or none does.
+struct NotServed {
+    SessionId session;
+    ChannelId channel;
+};
+
+/// Messages of a replicated queue that a client has acknowledged.
+struct AckedRun {
+    storage::QueueUid queue;
+    storage::SeqRun run;
+};
+/// These are to be settled, if they are not. Answer: PeerReceipt, when the shard has agreed on that and on the node's publishes before.
+struct PeerAsksReceipt {
+    cluster::NodeId shard;
+    std::uint64_t number = 0;
+    std::vector<AckedRun> acked;
+};
+struct PeerReceipt {
+    std::uint64_t number = 0;
+    /// Some of the messages stay in their queue.
+    bool refused = false;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -143,7 +175,8 @@ using PeerItem = std::variant<
     Recover, Settle, DeliveriesTaken, PeerPublish, PeerPublished, PeerRefused, Deliver, GotMessage,
     Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
     PeerDirectReply, PeerServes, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
-    ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached>;
+    ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotServed,
+    PeerAsksReceipt, PeerReceipt>;
 
 /// Begins a batch in `out`, which is empty.
 void begin_peer_batch(Bytes& out, std::uint64_t number);

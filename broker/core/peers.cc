@@ -50,6 +50,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.fault.reset();
     peer.received = peer.settled = 0;
     peer.ticket = {};
+    peer.follows.clear();
     peer.alarm = {};
     peer.limit_counts = {};
     peer.limit_counts_told.clear();

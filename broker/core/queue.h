@@ -128,6 +128,8 @@ struct Queue {
     /// Of a replicated queue: persistent messages below are agreed on. Others are not handed out: the next node to serve the queue would do
     /// so as if for the first time.
     storage::Seq agreed_end = 1;
+    /// The Ticket with which this node came to serve it.
+    std::uint64_t served_since = 0;
     /// Null: none.
     std::unique_ptr<const HandedOutBefore> handed_out_before;
     /// Null: none. They count as unacked.

@@ -86,6 +86,12 @@ Recount QueueOrder::take_cold(const QueuedMessage& entry) {
     return recount;
 }
 
+bool QueueOrder::drop_cold(Seq seq) {
+    const bool counted = cold_.drop(seq);
+    if (counted) --ready_total_;
+    return counted;
+}
+
 void QueueOrder::release_memory() {
     for_each_resident([&](const QueuedMessage& entry) { resident_.remove(*entry.message); });
 }

@@ -120,6 +120,8 @@ public:
     Recount page_in(std::vector<QueuedMessage> entries, storage::Seq covered);
     /// This one of them, which was read, is done with.
     Recount take_cold(const QueuedMessage& entry);
+    /// See ColdMessages::drop.
+    bool drop_cold(storage::Seq seq);
     /// ... or in somebody's hands, from where it may come back.
     Recount hand_out_cold(const QueuedMessage& entry) {
         handed_out_end_ = std::max(handed_out_end_, entry.seq + 1);

@@ -87,6 +87,31 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
     return {};
 }
 
+Result<void> RemoteAnswers::take(RemoteNode& peer, ShardGot& item) {
+    ChannelState* const channel = client_of(peer, item.got.session, item.got.channel);
+    if (channel && channel->remote->asked == &peer)
+        channel->remote->unreceipted.in_hand[{0, channel->gets.next_index()}] = {
+            channel->remote->asked_queue, item.seq};
+    return take(peer, item.got);
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, NotServed& item) {
+    ChannelState* const channel = client_of(peer, item.session, item.channel);
+    if (!channel || channel->remote->asked != &peer) return {};
+    RemoteChannel& remote = *channel->remote;
+    if (!remote.again) return fail_asked(*channel), Result<void>();
+    if (const auto* const consume = std::get_if<Consume>(&*remote.again))
+        remote.consumers[consume->slot] = {};
+    ask_next_server(*channel);
+    return {};
+}
+
+void RemoteAnswers::ask_next_server(ChannelState& channel) {
+    channel.remote->asked = nullptr;
+    replication_.awaited.wait(channel, *std::exchange(channel.remote->again, std::nullopt));
+    replication_.awaited.wake_soon();
+}
+
 Result<void> RemoteAnswers::take(RemoteNode& peer, Reply& item) {
     // The client has had its own answer.
     if (std::holds_alternative<amqp::BasicQosOk>(*item.method)) return {};
@@ -146,9 +171,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
         core_.effects(session->lane).push_back(SessionFailed{session->id, std::move(item.error)});
         return {};
     }
-    shadow->closing = true;
-    tell(peer, CloseSession{shadow->id, {}});
-    lose_shadow(peer, *shadow);
+    abandon(peer, *shadow);
     return {};
 }
 
@@ -183,7 +206,25 @@ bool RemoteAnswers::goes_on(const RemoteNode& peer, const ChannelKey& key, Consu
     return true;
 }
 
-void RemoteAnswers::leave_server(cluster::NodeId shard, const RemoteNode& before) {
+void RemoteAnswers::leave_server(RemoteNode& before) {
+    const auto is_served_there = [&](cluster::NodeId home) {
+        const auto place = core_.topology.shards().find(home);
+        return place == core_.topology.shards().end() || place->second.server == before.id;
+    };
+    // Channels go on meanwhile, and may add shadows.
+    for (std::size_t slot = 0; slot < before.shadows.size(); ++slot) {
+        Shadow* const shadow = before.shadows[slot].get();
+        if (shadow && std::ranges::none_of(shadow->homes, is_served_there))
+            abandon(before, *shadow);
+    }
+}
+
+void RemoteAnswers::abandon(RemoteNode& peer, Shadow& shadow) {
+    if (!std::exchange(shadow.closing, true)) tell(peer, CloseSession{shadow.id, {}});
+    lose_shadow(peer, shadow);
+}
+
+void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& before) {
     for (const auto& place : before.shadows) {
         if (!place) continue;
         for (const auto& [id, there] : place->channels) {
@@ -246,23 +287,27 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
         if (remote.consumers[slot].peer != &peer) continue;
         const bool is_asked = remote.asks_to_consume(&peer, slot);
         if (!is_asked && goes_on(peer, key, slot)) continue;
-        remote.consumers[slot] = {};
+        // What it has in hand may still be acknowledged.
+        remote.consumers[slot].peer = nullptr;
+        remote.consumers[slot].again.reset();
         if (!is_asked) out.push_back(ConsumerCancelled{key.session, key.channel, slot});
     }
     // The queue is gone there, so it will be here.
     if (remote.asked != &peer || remote.when_gone) return;
     if (remote.if_lost) return answer_asked(*channel, std::move(remote.if_lost));
-    if (remote.again && !channel->session->closing) {
-        remote.asked = nullptr;
-        return replication_.awaited.wait(*channel, *std::exchange(remote.again, std::nullopt));
-    }
+    if (remote.again && !channel->session->closing) return ask_next_server(*channel);
+    fail_asked(*channel);
+}
+
+void RemoteAnswers::fail_asked(ChannelState& channel) {
+    RemoteChannel& remote = *channel.remote;
     const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
     AmqpError error =
         queue ? peers_.unreachable(*queue) : AmqpError{ReplyCode::not_found, "the queue is gone"};
     error.class_id = remote.asked_class;
     error.method_id = remote.asked_method;
     remote.asked = nullptr;
-    if (!channel->session->closing) sessions_.fail(*channel, std::move(error));
+    if (!channel.session->closing) sessions_.fail(channel, std::move(error));
 }
 
 }  // namespace lvt::broker

@@ -25,6 +25,8 @@ public:
     Result<void> take(RemoteNode& peer, Deliver& item);
     Result<void> take(RemoteNode& peer, ShardDeliver& item);
     Result<void> take(RemoteNode& peer, GotMessage& item);
+    Result<void> take(RemoteNode& peer, ShardGot& item);
+    Result<void> take(RemoteNode& peer, NotServed& item);
     Result<void> take(RemoteNode& peer, Reply& item);
     /// Queues that were deleted elsewhere may be gone here by now.
     void answer_gone();
@@ -32,8 +34,10 @@ public:
     Result<void> take(RemoteNode& peer, SessionFailed& item);
     Result<void> take(RemoteNode& peer, ChannelClosed& item);
     Result<void> take(RemoteNode& peer, SessionClosed& item);
-    /// Another node serves the shard: consumers go on there, whether that one answers or hangs.
-    void leave_server(cluster::NodeId shard, const RemoteNode& before);
+    /// The node serves the shard no more: consumers go on at the next one.
+    void detach_consumers(cluster::NodeId shard, const RemoteNode& before);
+    /// Another node has taken over without its word, so it may hang. Clients that want nothing else of it do not wait for its answers.
+    void leave_server(RemoteNode& before);
     Result<void> take(RemoteNode& peer, ConsumerCancelled& item);
     /// The stream to the node has ended.
     void lose_shadows(RemoteNode& peer);
@@ -42,6 +46,9 @@ private:
     static Shadow* find_shadow(RemoteNode& peer, SessionId id);
     ChannelState* client_of(RemoteNode& peer, SessionId session, ChannelId channel);
     void answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method);
+    void ask_next_server(ChannelState& channel);
+    void fail_asked(ChannelState& channel);
+    void abandon(RemoteNode& peer, Shadow& shadow);
     bool goes_on(const RemoteNode& peer, const ChannelKey& key, ConsumerSlot slot);
     /// It answers nothing any more.
     void lose_shadow(RemoteNode& peer, Shadow& shadow);

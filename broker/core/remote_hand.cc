@@ -19,14 +19,11 @@ void RemoteHand::add(DeliveryIndex index, storage::Seq seq) {
     open_.push(std::move(unacked));
 }
 
-void RemoteHand::settle(
-    DeliveryIndex first, DeliveryIndex end, Outcome outcome, Milliseconds now) {
+void RemoteHand::reject(DeliveryIndex first, DeliveryIndex end, Outcome outcome, Milliseconds now) {
     open_.take_range(first, end, [&](Unacked&& one) {
         // Whoever has got it since will speak for it.
         if (outcome == Outcome::requeue) return;
-        const ClaimState state =
-            outcome == Outcome::ack ? ClaimState::acked : ClaimState::discarded;
-        settled_.push_back({{one.index, one.entry.seq, state}, now});
+        settled_.push_back({{one.index, one.entry.seq, ClaimState::discarded}, now});
     });
     while (!settled_.empty() &&
            (settled_.size() > kSettledMax || settled_.front().at + kSettledLately < now))
@@ -37,8 +34,9 @@ std::vector<ClaimedMessage> RemoteHand::claims() const {
     std::vector<ClaimedMessage> out;
     out.reserve(settled_.size() + open_.count());
     for (const Settled& one : settled_) out.push_back(one.message);
-    open_.for_each(
-        [&](const Unacked& one) { out.push_back({one.index, one.entry.seq, ClaimState::held}); });
+    open_.for_each([&](const Unacked& one) {
+        out.push_back({one.index, one.entry.seq, ClaimState::held});
+    });
     std::ranges::sort(out, {}, &ClaimedMessage::index);
     return out;
 }

@@ -4,6 +4,7 @@
 
 #include "broker/core/command.h"
 #include "broker/core/consumer.h"
+#include "broker/core/unreceipted.h"
 
 #include <deque>
 
@@ -13,9 +14,14 @@ class RemoteHand {
 public:
     /// Ascending by index.
     void add(DeliveryIndex index, storage::Seq seq);
-    /// The client has settled [first, end). The node may be gone before all members of the shard know, so the next one hears of what was settled
+    /// The client has rejected [first, end). The node may be gone before all members of the shard know, so the next one hears of what was rejected
     /// lately.
-    void settle(DeliveryIndex first, DeliveryIndex end, Outcome outcome, Milliseconds now);
+    void reject(DeliveryIndex first, DeliveryIndex end, Outcome outcome, Milliseconds now);
+    /// The client has acknowledged [first, end), of this queue.
+    void ack(
+        DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue, Unreceipted::OfShard& to) {
+        open_.take_range(first, end, [&](Unacked&& one) { to.add(queue, one.entry.seq); });
+    }
     /// Ascending by index.
     std::vector<ClaimedMessage> claims() const;
 

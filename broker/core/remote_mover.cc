@@ -20,13 +20,28 @@ bool RemoteMover::move(
     }
     for (auto& [home, move] : moves) {
         if (original) move.original = original;
-        RemoteNode& peer = peers_.of(home);
-        if (peer.up)
-            send_move(peer, std::move(move));
-        else
-            keep_move(peer, std::move(move));
+        if (move.original) move.original->began = core_.commits.ticket();
+        move_to(home, std::move(move));
     }
     return true;
+}
+
+void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
+    if (node != core_.node.id) {
+        RemoteNode& peer = peers_.of(node);
+        return peer.up ? send_move(peer, std::move(move)) : keep_move(peer, std::move(move));
+    }
+    move.refused = guest_publishes_.publish(move.queues, move.copy).refused;
+    moved_here_.push_back(std::move(move));
+    core_.commits.request();
+    core_.wait({core_.commits.ticket(), {}, Waiter::MovedHere{}});
+}
+
+void RemoteMover::on_moved_here(Ticket ticket) {
+    RemoteMove move = std::move(moved_here_.front());
+    moved_here_.pop_front();
+    if (!core_.commits.is_given_up(ticket)) return settle_move(move);
+    forward_move(std::move(move));
 }
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
@@ -80,16 +95,7 @@ void RemoteMover::forward_move(RemoteMove move) {
         return settle_move(move);
     }
     if (move.original) move.original->awaited += parts.size() - 1;
-    for (auto& [node, part] : parts) {
-        if (node == core_.node.id) {
-            part.refused = guest_publishes_.publish(part.queues, part.copy).refused;
-            settle_move(part);
-        } else if (RemoteNode& peer = peers_.of(node); peer.up) {
-            send_move(peer, std::move(part));
-        } else {
-            keep_move(peer, std::move(part));
-        }
-    }
+    for (auto& [node, part] : parts) move_to(node, std::move(part));
 }
 
 void RemoteMover::settle_move(const RemoteMove& move) {
@@ -101,7 +107,8 @@ void RemoteMover::settle_move(const RemoteMove& move) {
         std::ranges::copy(move.queues, std::back_inserter(original.death->arrived));
     if (--original.awaited > 0) return;
     Queue* const queue = core_.topology.find_queue(original.queue);
-    if (!queue) return;
+    // A queue that was made anew meanwhile has the message again, or another one in its place.
+    if (!queue || original.began.value() < queue->served_since) return;
     if (original.death && original.misses)
         return dead_letters_.hold(*queue, std::move(*original.death));
     if (original.sent && original.misses)

@@ -33,8 +33,11 @@ public:
     void forward_move(RemoteMove move);
     /// A queue without room has refused it for good. Where another node may serve the queue by now, that one is asked.
     void finish_move(RemoteMove& move);
+    /// Waiter::MovedHere.
+    void on_moved_here(Ticket ticket);
 
 private:
+    void move_to(cluster::NodeId node, RemoteMove move);
     void send_move(RemoteNode& peer, RemoteMove move);
     void keep_move(RemoteNode& peer, RemoteMove move);
     void settle_move(const RemoteMove& move);
@@ -44,6 +47,8 @@ private:
     RemotePublishes& remote_publishes_;
     DeadLetters& dead_letters_;
     GuestPublishes& guest_publishes_;
+    /// To queues of this node, and not agreed on yet.
+    std::deque<RemoteMove> moved_here_;
 };
 
 }  // namespace lvt::broker

@@ -6,12 +6,14 @@
 #include "broker/core/limit_counts.h"
 #include "broker/core/peer_item.h"
 #include "broker/core/remote_hand.h"
+#include "broker/core/unreceipted.h"
 #include "broker/core/waiter.h"
 
 #include <deque>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -29,10 +31,12 @@ struct RemoteWait {
     std::size_t awaited = 0;
     /// Of a publish: a queue refused it, or its node is gone.
     bool refused = false;
+    /// A message may come again although the client has acknowledged it.
+    bool acks_in_doubt = false;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;
-    /// ... and so much of this node's own.
-    Ticket at_least;
+    /// ... and these: of publishes to shards that this node has come to serve meanwhile.
+    std::set<Ticket> tickets;
 };
 using RemoteWaitPtr = std::shared_ptr<RemoteWait>;
 
@@ -50,6 +54,7 @@ struct RemoteMove {
         std::unique_ptr<QueuedMessage> sent = {};
         /// Somebody who was to have one has none.
         bool misses = false;
+        Ticket began = {};
     };
     /// Null: there is nothing to settle.
     std::shared_ptr<Original> original;
@@ -101,6 +106,8 @@ struct Shadow {
     std::uint64_t outstanding = 0;
     std::uint16_t last_channel = 0;
     std::map<ChannelId, ShadowChannel> channels;
+    /// Of the queues that it has used: shards, or its node.
+    std::set<cluster::NodeId> homes;
     bool closing = false;
     RemoteWaitPtr wait;
 };
@@ -163,6 +170,8 @@ struct RemoteNode {
     // What it asks of this node.
     /// Its sessions' shadows here, by its slots.
     std::unordered_map<std::uint32_t, SessionId> guests;
+    /// Shards that this node serves, and of which it has said PeerFollows.
+    std::set<cluster::NodeId> follows;
     std::uint64_t received = 0;
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;
@@ -188,7 +197,7 @@ inline void tell_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes
         PeerDirectReply{std::move(text), Bytes(name), MessageBuilder::build(pool, nothing, {})});
 }
 
-/// It knows how consumers come from one node to the next with what they have in hand.
+/// It knows how consumers come from one node to the next with what they have in hand, and gives receipts.
 inline bool takes_claims(const RemoteNode& peer) { return peer.items_known > kFirstItems; }
 
 /// Whose shadow a session of the peers' lane is, by its slot.
@@ -238,6 +247,7 @@ struct RemoteChannel {
     std::map<DeliveryIndex, Got> gets;
     /// The last publish to each node.
     std::vector<std::pair<RemoteNode*, std::uint64_t>> published;
+    Unreceipted unreceipted;
 
     /// Whose answer it waits for; null: nobody's.
     RemoteNode* asked = nullptr;

@@ -22,8 +22,19 @@ void RemotePublishes::answered(const RemoteWaitPtr& wait, bool refused) {
     wait->refused |= refused;
     if (--wait->awaited > 0 || !wait->then) return;
     Waiter then = *std::exchange(wait->then, std::nullopt);
-    then.ticket = std::max(then.ticket, wait->at_least);
-    if (wait->refused || core_.commits.is_given_up(then.ticket)) {
+    wait->refused |= core_.commits.is_given_up(then.ticket);
+    for (const Ticket ticket : wait->tickets) {
+        wait->refused |= core_.commits.is_given_up(ticket);
+        then.ticket = std::max(then.ticket, ticket);
+    }
+    if (wait->acks_in_doubt && std::holds_alternative<Waiter::ChannelDone>(then.action)) {
+        // AMQP has no other way to deny a channel.close.
+        if (SessionState* const session = sessions_.find(then.channel.lane, then.channel.session))
+            sessions_.force_close(
+                *session, "acknowledged messages of a replicated queue may be delivered again");
+        return;
+    }
+    if (wait->refused) {
         ChannelState* const channel = sessions_.find_channel(then.channel);
         if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&then.action))
             return channel ? publishing_.refuse(*channel, run->first) : void();
@@ -79,15 +90,17 @@ bool RemotePublishes::publish(
     for (ShardPublish& publish : to_shards) {
         publish.mark = replication_.repeated.next_mark(publish.shard);
         RemoteNode& peer = *peers_.all().at(core_.topology.shards().at(publish.shard).server);
+        (void)await_receipt(core_, channel, publish.shard);
         send_to_shard(peer, std::move(publish));
         if (wait) await_number(peer, wait);
     }
     for (RemoteNode* const peer : peers) {
-        if (!peer->item.queues.empty()) {
+        const bool has_own = !peer->item.queues.empty();
+        if (has_own) {
             send_publish(*peer, message, command.publish_seqno || transaction);
             if (wait) await_number(*peer, wait);
         }
-        note_published(channel, *peer);
+        note_published(channel, *peer, !has_own && takes_claims(*peer));
     }
     if (!transaction && command.publish_seqno) {
         if (refused)
@@ -166,17 +179,16 @@ void RemotePublishes::count_sent(RemoteNode& peer, const Message& message) {
     }
 }
 
-void RemotePublishes::note_published(ChannelState& channel, RemoteNode& peer) {
-    if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
-    auto& published = channel.remote->published;
+void RemotePublishes::note_published(ChannelState& channel, RemoteNode& peer, bool with_receipt) {
+    if (peer.unanswered_bytes > kPeerUnansweredBytesMax) held_.throttle(*channel.session);
+    if (with_receipt) return;
+    auto& published = remote_of(channel).published;
     const auto found = std::find_if(
         published.begin(), published.end(), [&](const auto& one) { return one.first == &peer; });
     if (found == published.end())
         published.emplace_back(&peer, peer.published);
     else
         found->second = peer.published;
-    SessionState& session = *channel.session;
-    if (peer.unanswered_bytes > kPeerUnansweredBytesMax) held_.throttle(session);
 }
 
 bool RemotePublishes::peers_behind() const {
@@ -248,7 +260,7 @@ void RemotePublishes::finish_when_durable(AwaitedPublish& done) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
         return core_.wait({ticket, run->channel, run->seqnos});
     const auto& wait = std::get<RemoteWaitPtr>(done.what);
-    wait->at_least = ticket;
+    wait->tickets.insert(ticket);
     answered(wait, false);
 }
 
@@ -280,6 +292,20 @@ std::optional<AwaitedPublish::Run> RemotePublishes::take_out(
     return AwaitedPublish::Run{key, {seqno, seqno}};
 }
 
+std::optional<AwaitedPublish> RemotePublishes::withdraw(RemoteNode& peer, const KeptPublish& kept) {
+    const std::uint64_t bytes = kept.publish.message->charge();
+    std::ranges::lower_bound(peer.unanswered, kept.number, {}, &RemoteNode::Unanswered::number)
+        ->bytes -= bytes;
+    peer.unanswered_bytes -= bytes;
+    if (const auto run = take_out(peer, kept.number)) return AwaitedPublish{0, *run};
+    const auto found = awaited_at(peer, kept.number);
+    if (found == peer.awaited.end() || found->number != kept.number || !kept.publish.awaited)
+        return std::nullopt;
+    AwaitedPublish awaited = std::move(*found);
+    peer.awaited.erase(found);
+    return awaited;
+}
+
 Result<void> RemotePublishes::take(RemoteNode& peer, PeerRefused& item) {
     if (const auto run = take_out(peer, item.number)) {
         tell_confirm(run->channel, run->seqnos, true);
@@ -295,7 +321,7 @@ Result<void> RemotePublishes::take(RemoteNode& peer, PeerRefused& item) {
 }
 
 void RemotePublishes::lose_publishes(RemoteNode& peer) {
-    std::deque<AwaitedPublish> all = replication_.repeated.take(peer);
+    std::deque<AwaitedPublish> all = std::exchange(peer.awaited, {});
     peer.published = peer.answered = 0;
     peer.unanswered.clear();
     peer.unanswered_bytes = 0;

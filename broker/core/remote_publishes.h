@@ -45,8 +45,8 @@ public:
     /// The queues are in peer.item.
     void send_publish(RemoteNode& peer, const MessagePtr& message, bool awaited);
     void send_to_shard(RemoteNode& peer, ShardPublish publish);
-    /// What the channel's end waits for; and its connection is not read while too much is on its way.
-    void note_published(ChannelState& channel, RemoteNode& peer);
+    /// The channel's end waits for the node's answer, unless it does for a receipt. Its connection is not read while too much is on its way.
+    void note_published(ChannelState& channel, RemoteNode& peer, bool with_receipt = false);
     bool peers_behind() const;
     /// All that the channel published is to be answered first.
     static void await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait);
@@ -54,15 +54,17 @@ public:
     void finish_publish(AwaitedPublish& done, bool lost);
     /// When this node's disk, or the shard's nodes, have all up to now.
     void finish_when_durable(AwaitedPublish& done);
-    /// What awaits the answer to this publish, or to a later one.
-    static std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number);
-    /// Takes the publish out of its run. The others go on waiting.
-    static std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t number);
+    /// Another node is to answer this publish. Answers what waits for that.
+    static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
     Result<void> take(RemoteNode& peer, PeerRefused& item);
     /// What has no answer is refused, for all that is known here.
     void lose_publishes(RemoteNode& peer);
 
 private:
+    /// What awaits the answer to this publish, or to a later one.
+    static std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number);
+    /// Takes the publish out of its run. The others go on waiting.
+    static std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t number);
     void return_unreached(ChannelState& channel, const Publish& command, const MessagePtr& message);
     RemoteWaitPtr confirm_when_all(const ChannelState& channel, std::uint64_t seqno, bool stored);
     void confirm_across(const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer) const;

@@ -42,9 +42,9 @@ RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntr
     RemoteNode* const peer = peers_.reachable_home(queue);
     // Another node's client is told so there.
     if (!peer || sessions_.is_guest(*channel.session)) return nullptr;
-    if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
-    if (RemoteChannel::Place* const there = channel.remote->place(peer)) return there;
     Shadow& shadow = open_shadow(*channel.session, *peer);
+    shadow.homes.insert(queue.home);
+    if (RemoteChannel::Place* const there = remote_of(channel).place(peer)) return there;
     // The client's number, as listings show it, or another: one that is about to end may still be spoken of.
     if (shadow.channels.size() == std::numeric_limits<std::uint16_t>::max()) return nullptr;
     ChannelId id = channel.id;
@@ -171,7 +171,14 @@ bool RemoteQueues::consume_again(
     if (consumer.hand) claims.messages = consumer.hand->claims();
     Attach command{channel.session->id, channel.id, slot, std::move(method), std::move(claims)};
     if (queue.here) {
-        channel.deferred.push_back(std::move(command));
+        for (const ClaimedMessage& one : command.claims->messages) {
+            if (one.state == ClaimState::held)
+                channel.remote->unreceipted.in_hand[{slot, one.index}] = {queue.uid, one.seq};
+        }
+        (void)replication_.claims.reserve(*queue.here, command.claims->messages);
+        // Before what the client has said of these messages while its channel waited.
+        channel.deferred.insert(
+            channel.deferred.begin() + (channel.alarmed ? 1 : 0), std::move(command));
         sessions_.run_deferred(channel);
         return true;
     }
@@ -196,8 +203,7 @@ bool RemoteQueues::consume_again(
 void RemoteQueues::move_away(Consumer& consumer) {
     ChannelState& channel = *consumer.channel;
     const ConsumerSlot slot = consumer.slot;
-    if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
-    std::vector<RemoteConsumer>& consumers = channel.remote->consumers;
+    std::vector<RemoteConsumer>& consumers = remote_of(channel).consumers;
     if (consumers.size() <= slot) consumers.resize(slot + 1);
     RemoteConsumer& there = consumers[slot] = {};
     there.again = std::make_unique<amqp::BasicConsume>();
@@ -208,8 +214,9 @@ void RemoteQueues::move_away(Consumer& consumer) {
     there.queue = consumer.queue->uid;
     there.next = consumer.unacked.next_index();
     there.hand = std::make_unique<RemoteHand>();
-    consumer.unacked.for_each(
-        [&](const Unacked& one) { there.hand->add(one.index, one.entry.seq); });
+    consumer.unacked.for_each([&](const Unacked& one) {
+        if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
+    });
     consumers_.forget_hand(consumer);
     (void)consumers_.remove(consumer);
     channel.consumers[slot].reset();
@@ -245,13 +252,34 @@ void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
     if (RemoteConsumer* const consumer = channel.remote->consumer(slot)) *consumer = {};
 }
 
+/// For the next node to serve a replicated queue.
+void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
+    const DeliveryIndex end = command.first + command.count;
+    const auto acked_in = [&](storage::QueueUid uid) {
+        const QueueEntry* const queue =
+            command.outcome == Outcome::ack ? core_.topology.find_entry(uid) : nullptr;
+        return queue && queue->replicated ? &await_receipt(core_, channel, queue->home) : nullptr;
+    };
+    auto& in_hand = channel.remote->unreceipted.in_hand;
+    for (auto at = in_hand.lower_bound({command.slot, command.first});
+         at != in_hand.end() && at->first < std::pair(command.slot, end);
+         at = in_hand.erase(at)) {
+        if (auto* const open = acked_in(at->second.queue))
+            open->add(at->second.queue, at->second.seq);
+    }
+    const RemoteConsumer* const consumer = channel.remote->consumer(command.slot);
+    if (!consumer || !consumer->hand) return;
+    if (auto* const open = acked_in(consumer->queue))
+        consumer->hand->ack(command.first, end, consumer->queue, *open);
+    else
+        consumer->hand->reject(command.first, end, command.outcome, core_.now.monotonic);
+}
+
 bool RemoteQueues::settle(ChannelState& channel, const Settle& command) {
     RemoteChannel& remote = *channel.remote;
+    note_settled(channel, command);
     if (command.slot) {
-        RemoteConsumer* const consumer = remote.consumer(command.slot);
-        if (consumer && consumer->hand)
-            consumer->hand->settle(
-                command.first, command.first + command.count, command.outcome, core_.now.monotonic);
+        const RemoteConsumer* const consumer = remote.consumer(command.slot);
         // Nobody serves its queue: the next node to do so is told.
         if (consumer && !consumer->peer && consumer->again) return true;
         RemoteNode* const peer = remote.consumes_at(command.slot);
@@ -303,10 +331,11 @@ void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
         return give_back(0, channel.gets.next_index());
     }
     remote.gets.clear();
+    remote.unreceipted.in_hand.clear();
     for (const SlotProgress& slot : command.progress) {
         const RemoteConsumer* const consumer = remote.consumer(slot.slot);
         if (consumer && consumer->hand)
-            consumer->hand->settle(0, slot.encoded, Outcome::requeue, core_.now.monotonic);
+            consumer->hand->reject(0, slot.encoded, Outcome::requeue, core_.now.monotonic);
     }
     for (const RemoteChannel::Place& place : remote.places) {
         tell(
@@ -348,8 +377,10 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
     RemoteChannel& remote = *channel.remote;
     remote.gets.clear();
     remote.asked = nullptr;
-    if (remote.places.empty()) return;
+    // Those on their way to another node do not go on there.
+    for (RemoteConsumer& consumer : remote.consumers) consumer.again.reset();
     if (!remote.end) remote.end = std::make_shared<RemoteWait>();
+    replication_.receipts.ask(channel, core_.options.close_barrier ? remote.end : nullptr);
     for (const RemoteChannel::Place& place : std::exchange(remote.places, {})) {
         tell(
             *place.peer,
@@ -363,7 +394,7 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
 
 bool RemoteQueues::ends_elsewhere(ChannelState& channel, Waiter then) {
     RemoteChannel& remote = *channel.remote;
-    const RemoteWaitPtr wait = remote.end ? remote.end : std::make_shared<RemoteWait>();
+    const RemoteWaitPtr wait = remote.end;
     RemotePublishes::await_publishes(remote, wait);
     if (wait->awaited == 0) return false;
     wait->then = std::move(then);
@@ -374,6 +405,7 @@ bool RemoteQueues::ends_elsewhere(SessionState& session, Ticket ticket) {
     const auto wait = std::make_shared<RemoteWait>();
     for (const auto& [id, channel] : session.channels) {
         if (channel->remote) RemotePublishes::await_publishes(*channel->remote, wait);
+        if (core_.options.close_barrier) replication_.receipts.ask(*channel, wait);
     }
     if (session.remote) {
         for (const auto& [peer, shadow] : std::exchange(session.remote->shadows, {})) {

@@ -64,6 +64,7 @@ private:
     /// Its shadow at the queue's home carries it out. `silent`: the client wants no answer.
     template <class M>
     Done ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent);
+    void note_settled(ChannelState& channel, const Settle& command);
     static DeliveryIndex index_there(
         const RemoteChannel& remote, ConsumerSlot slot, DeliveryIndex index);
     static std::vector<SlotProgress> progress_at(

@@ -7,7 +7,6 @@
 
 #include <deque>
 #include <map>
-#include <set>
 
 namespace lvt::broker {
 
@@ -27,39 +26,33 @@ public:
 
     /// Of the next publish to the shard.
     std::uint64_t next_mark(cluster::NodeId shard) { return ++marks_[shard]; }
-    /// The stream to the node has ended. Answers what nobody else can answer, in its order.
-    std::deque<AwaitedPublish> take(RemoteNode& lost);
     /// The node, which may go on, does not serve the shard any more.
     void take_back(RemoteNode& peer, cluster::NodeId shard);
-    /// Somebody may serve what nobody did.
+    /// Somebody may serve what nobody did, or the time of some is over: these are nacked.
     void go_on();
     /// Others to the shard have to wait: some here come first.
-    bool holds(cluster::NodeId shard) const;
+    bool holds(cluster::NodeId shard) const { return items_.contains(shard); }
+    std::optional<Milliseconds> next_deadline() const;
 
 private:
-    /// A publish, what waits for its answer, or both.
+    /// A publish, and what waits for its answer.
     struct Item {
-        std::optional<ShardPublish> publish;
+        ShardPublish publish;
         std::optional<AwaitedPublish> awaited;
         /// Monotonic: it is given up then.
         Milliseconds until{0};
     };
 
-    void add(std::optional<ShardPublish> publish, std::optional<AwaitedPublish> awaited);
-    bool go_on(Item& item, std::set<cluster::NodeId>& unserved);
-    void finish(Item& item);
-    /// False where nobody serves the shard.
-    bool repeat(Item& item);
-    void await(RemoteNode& peer, AwaitedPublish awaited);
+    void repeat(RemoteNode& peer, Item& item);
+    void repeat_here(Item& item);
 
     CoreContext& core_;
     Peers& peers_;
     RemotePublishes& remote_publishes_;
     GuestPublishes& guest_publishes_;
     std::map<cluster::NodeId, std::uint64_t> marks_;
-    std::deque<Item> items_;
-    /// Who was told some of them, since there were any.
-    std::set<RemoteNode*> told_;
+    /// By shard.
+    std::map<cluster::NodeId, std::deque<Item>> items_;
 };
 
 }  // namespace lvt::broker

@@ -5,9 +5,10 @@
 namespace lvt::broker {
 
 void Replication::on_timer() {
-    awaited.give_up_overdue();
+    awaited.on_timer();
     repeated.go_on();
     moving.go_on();
+    receipts.on_timer();
     servers.on_timer();
     shards.on_timer();
 }
@@ -17,6 +18,8 @@ std::optional<Milliseconds> Replication::next_deadline() const {
     for (const auto& one :
          {awaited.next_deadline(),
           moving.next_deadline(),
+          repeated.next_deadline(),
+          receipts.next_deadline(),
           servers.next_deadline(),
           shards.next_deadline()}) {
         if (one) out = std::min(out.value_or(*one), *one);

@@ -3,9 +3,11 @@
 
 #include "broker/core/awaited_servers.h"
 #include "broker/core/claims.h"
+#include "broker/core/late_acks.h"
 #include "broker/core/moving_consumers.h"
 #include "broker/core/repeated_publishes.h"
 #include "broker/core/shard_copies.h"
+#include "broker/core/shard_receipts.h"
 #include "broker/core/shard_servers.h"
 #include "broker/core/shards.h"
 
@@ -17,18 +19,20 @@ struct Replication {
     Replication(
         CoreContext& core, Paging& paging, QueueLogReader& reader, HeldPublishers& held,
         Definitions& definitions, Transactions& transactions, ClusterChanges& changes,
-        QueueUpkeep& upkeep, Sessions& sessions, Peers& peers, BasicMethods& basic,
-        RemoteMover& mover, RemoteQueues& remote, RemoteAnswers& answers,
-        RemotePublishes& remote_publishes, GuestPublishes& guest_publishes)
-        : awaited(core, held, sessions, peers, *this),
+        QueueUpkeep& upkeep, Settlement& settlement, Sessions& sessions, Peers& peers,
+        Guests& guests, BasicMethods& basic, RemoteMover& mover, RemoteQueues& remote,
+        RemoteAnswers& answers, RemotePublishes& remote_publishes, GuestPublishes& guest_publishes)
+        : awaited(core, held, sessions, peers, guests, *this),
           repeated(core, peers, remote_publishes, guest_publishes),
           moving(core, sessions, remote),
           claims(core, paging, upkeep, sessions, basic, *this),
           servers(
               core, shards, copies, definitions, transactions, changes, *this, sessions, peers,
-              basic, mover, answers),
+              guests, basic, mover, answers),
           shards(core, reader, servers),
-          copies(core, paging, shards, reader) {}
+          copies(core, paging, shards, reader),
+          late_acks(core, sessions, settlement),
+          receipts(core, sessions, peers, remote_publishes, shards, late_acks) {}
 
     /// The metadata group's log has come further.
     void on_definitions() {
@@ -45,6 +49,16 @@ struct Replication {
     Result<void> take(RemoteNode& peer, const PeerServes& item) { return servers.take(peer, item); }
     Result<void> take(RemoteNode& peer, const PeerAttached& item) {
         return servers.take(peer, item), Result<void>();
+    }
+    Result<void> take(RemoteNode& peer, const PeerFollows& item) {
+        if (shards.serves_in(item.shard)) peer.follows.insert(item.shard);
+        return {};
+    }
+    Result<void> take(RemoteNode& peer, const PeerAsksReceipt& item) {
+        return receipts.take(peer, item), Result<void>();
+    }
+    Result<void> take(RemoteNode&, const PeerReceipt& item) {
+        return receipts.take(item), Result<void>();
     }
     Result<void> take(RemoteNode& peer, const PeerAsksShard& item) {
         return copies.take(peer, item), Result<void>();
@@ -67,6 +81,8 @@ struct Replication {
     ShardServers servers;
     Shards shards;
     ShardCopies copies;
+    LateAcks late_acks;
+    ShardReceipts receipts;
 };
 
 }  // namespace lvt::broker

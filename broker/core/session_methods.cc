@@ -1,6 +1,7 @@
 #include "broker/core/session_methods.h"
 
 #include "broker/auth/password_hash.h"
+#include "broker/core/awaited_servers.h"
 #include "broker/core/basic_methods.h"
 #include "broker/core/client_limits.h"
 #include "broker/core/cluster_changes.h"
@@ -148,7 +149,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
         return;
     }
     if (session->waits_for_turn) return sessions_.put_off_close(*session, std::move(command));
-    if (changes_.put_off(*session, command)) return;
+    if (changes_.put_off(*session, command) || awaited_.wait_with_close(*session, command)) return;
     if (core_.client_work.is_over()) return sessions_.put_off_close(*session, std::move(command));
     core_.client_work.add_end();
     std::vector<ChannelId> ids;

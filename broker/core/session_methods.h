@@ -13,17 +13,19 @@ class Consumers;
 class DirectReplies;
 class MessageReturns;
 class RemoteQueues;
+class AwaitedServers;
 class Sessions;
 class Transactions;
 
 class SessionMethods {
 public:
     SessionMethods(
-        CoreContext& core, Sessions& sessions, BasicMethods& basic, RemoteQueues& remote,
-        Consumers& consumers, MessageReturns& returns, DirectReplies& replies,
+        CoreContext& core, Sessions& sessions, AwaitedServers& awaited, BasicMethods& basic,
+        RemoteQueues& remote, Consumers& consumers, MessageReturns& returns, DirectReplies& replies,
         ClientLimits& client_limits, Transactions& transactions, ClusterChanges& changes)
         : core_(core),
           sessions_(sessions),
+          awaited_(awaited),
           basic_(basic),
           remote_(remote),
           consumers_(consumers),
@@ -46,6 +48,7 @@ private:
 
     CoreContext& core_;
     Sessions& sessions_;
+    AwaitedServers& awaited_;
     BasicMethods& basic_;
     RemoteQueues& remote_;
     Consumers& consumers_;

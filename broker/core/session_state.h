@@ -33,6 +33,8 @@ struct Transaction {
     MemoryShare memory;
     std::vector<TransactedPublish> publishes;
     std::vector<Settle> settles;
+    /// Replicated queues that it publishes to: its commit waits until they are served.
+    std::set<storage::QueueUid> replicated;
     /// Its commit takes several turns, and so many of its publishes are done.
     bool under_way = false;
     std::size_t published = 0;
@@ -181,6 +183,11 @@ struct SessionState {
 
 inline ChannelKey key_of(const ChannelState& channel) {
     return {channel.session->lane, channel.session->id, channel.id, channel.incarnation};
+}
+
+inline RemoteChannel& remote_of(ChannelState& channel) {
+    if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
+    return *channel.remote;
 }
 
 /// The publish of this number is not taken.

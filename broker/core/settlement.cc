@@ -16,6 +16,14 @@ constexpr std::uint64_t kFramingBytes = 96;
 constexpr std::size_t kReadBytesMin = 16 * 1024;
 constexpr Milliseconds kBehindFor{20};
 
+/// For the next node to serve the queue. A guest's own node does that, and a transaction fails instead.
+void keep_ack(
+    CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry) {
+    if (channel.session->internal || channel.mode == ChannelMode::transaction) return;
+    if (entry.message->persistent())
+        await_receipt(core, channel, queue.entry.home).add(queue.uid, entry.seq);
+}
+
 }  // namespace
 
 void Settlement::settle(ChannelState& channel, const Settle& command) {
@@ -56,6 +64,8 @@ void Settlement::settle(ChannelState& channel, const Settle& command) {
             ++acked;
             queue->uncount_unacked(*unacked.entry.message);
             core_.settle(*queue, unacked.entry.seq, *unacked.entry.message);
+            if (queue->entry.replicated) [[unlikely]]
+                keep_ack(core_, channel, *queue, unacked.entry);
         }
         if (queue->persistent) channel.last_ticket = core_.commits.ticket();
     });

@@ -130,7 +130,11 @@ bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
 
 bool ShardCopies::go_on(Read& read) {
     Queue* const queue = core_.topology.find_queue(read.asked.queue);
-    if (!queue || !read.asker.is_there()) return true;
+    if (!read.asker.is_there()) return true;
+    // It was deleted meanwhile. The member goes on with the next one.
+    if (!core_.topology.find_entry(read.asked.queue))
+        tell(*read.asker.member, PeerMessages{read.asked.queue, read.asked.to, {}});
+    if (!queue) return true;
     if (read.look) {
         if (read.look->covered == 0) return false;
         answer(read);

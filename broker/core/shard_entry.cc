@@ -42,4 +42,20 @@ ShardEntry::ShardEntry(ByteView data) {
     marks = data.substr(payload.size(), marks_bytes);
 }
 
+bool TakenPublishes::take(cluster::NodeId node, AppliedLog::Mark mark, std::uint64_t position) {
+    AppliedLog::Mark& known = taken_[node];
+    if (known.starts == mark.starts && mark.number <= known.number) return false;
+    known = mark;
+    // The one before was transient or refused: no entry will have it.
+    if (!unwritten_.empty() && unwritten_.back().position == position) unwritten_.pop_back();
+    unwritten_.push_back({node, mark, position});
+    return true;
+}
+
+const PublishMarks& TakenPublishes::marks_before(std::uint64_t position) {
+    for (; !unwritten_.empty() && unwritten_.front().position < position; unwritten_.pop_front())
+        written_[unwritten_.front().node] = unwritten_.front().mark;
+    return written_;
+}
+
 }  // namespace lvt::broker

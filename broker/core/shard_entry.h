@@ -8,6 +8,7 @@
 #include "broker/core/topology.h"
 #include "protocol/base/bytes.h"
 
+#include <deque>
 #include <map>
 
 namespace lvt::broker {
@@ -27,6 +28,29 @@ struct ShardEntry {
     ByteView payload;
     ByteView marks;
     std::uint64_t index = 0;
+};
+
+/// The publishes that the node which serves a shard has taken. A commit may need several entries, of which only the first ones may be agreed on:
+/// each has the marks of what is whole in it and before it.
+class TakenPublishes {
+public:
+    explicit TakenPublishes(const PublishMarks& agreed = {}) : taken_(agreed), written_(agreed) {}
+
+    /// False where it was taken before. `position`: how many messages were added to commits before it.
+    bool take(cluster::NodeId node, AppliedLog::Mark mark, std::uint64_t position);
+    /// Of those before this position.
+    const PublishMarks& marks_before(std::uint64_t position);
+
+private:
+    struct Unwritten {
+        cluster::NodeId node;
+        AppliedLog::Mark mark;
+        std::uint64_t position = 0;
+    };
+
+    PublishMarks taken_;
+    PublishMarks written_;
+    std::deque<Unwritten> unwritten_;
 };
 
 }  // namespace lvt::broker

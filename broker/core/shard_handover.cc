@@ -26,7 +26,6 @@ void Shards::tell_handed_out(Shard& shard) {
     std::vector<Bytes> entries;
     storage::RecordWriter said;
     const auto end_one = [&] {
-        // Publishes that were taken since the last entry are in none: their nodes tell the next one again, and it has to let them in.
         if (!said.empty())
             entries.push_back(make_shard_entry(said.take(), {}, core_.topology.applied().index));
     };
@@ -44,6 +43,8 @@ void Shards::tell_handed_out(Shard& shard) {
 void Shards::stop_serving(Shard& shard) {
     shard.opens.reset();
     if (shard.serves) {
+        // Nobody would tell the next node what clients here have published without confirms.
+        submit();
         tell_handed_out(shard);
         lose(shard);
     }

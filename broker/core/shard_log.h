@@ -10,8 +10,8 @@ namespace lvt::broker {
 
 class ShardLog {
 public:
-    /// For what the shard's nodes are to agree on next.
-    virtual storage::RecordWriter& writer(cluster::NodeId shard) = 0;
+    /// For what the shard's nodes are to agree on next. The first `written` of CommitBuilder::messages_added() are written whole, or need not be.
+    virtual storage::RecordWriter& writer(cluster::NodeId shard, std::uint64_t written) = 0;
     /// Of a content in pieces: no other one has it, at no node.
     virtual std::uint64_t new_body_id() = 0;
 

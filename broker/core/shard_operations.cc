@@ -28,7 +28,9 @@ std::vector<ShardStatus> Shards::status() const {
              group.commit_index(),
              shard->applied,
              group.log().snapshot_index(),
-             shard->commit_time});
+             shard->commit_time,
+             group.log().bytes(),
+             cluster::LogIndex{core_.commits.recorded(id)}});
     }
     return out;
 }

@@ -2,6 +2,7 @@
 
 #include "broker/core/basic_methods.h"
 #include "broker/core/cluster_changes.h"
+#include "broker/core/guests.h"
 #include "broker/core/peers.h"
 #include "broker/core/queue_move_in.h"
 #include "broker/core/remote_answers.h"
@@ -72,15 +73,19 @@ void ShardServers::set_server(NodeId shard, NodeId node) {
         definitions_.take_over(shard);
     else
         core_.topology.set_server(shard, node);
-    if (node != NodeId{} && before) answers_.leave_server(shard, *before);
     copies_.end(shard);
     mover_.forward_moves(shard);
     if (node == NodeId{}) return;
+    RemoteNode* const server = server_of(shard);
+    const bool is_told = server && takes_claims(*server);
+    if (is_told) broker::tell(*server, PeerFollows{shard});
     replication_.repeated.go_on();
+    replication_.receipts.ask_again(shard);
+    for (const auto& [id, peer] : peers_.all())
+        if (id != node) answers_.detach_consumers(shard, *peer);
+    if (before) answers_.leave_server(*before);
     replication_.moving.go_on();
-    const auto server = peers_.all().find(node);
-    if (server != peers_.all().end() && takes_claims(*server->second))
-        broker::tell(*server->second, PeerAttached{shard, servers_[shard].term.value()});
+    if (is_told) broker::tell(*server, PeerAttached{shard, servers_[shard].term.value()});
     replication_.awaited.wake();
 }
 
@@ -178,9 +183,15 @@ void ShardServers::on_shard_lost(NodeId shard) {
     if (servers_[shard].node == core_.node.id) servers_[shard].node = {};
     attaching_.erase(shard);
     core_.topology.note_attaching(shard, false);
+    // While it is known which messages they are.
+    guests_.tell_guests();
     refuse_waiting();
+    replication_.receipts.on_shard_lost(shard);
     disown(shard);
-    for (const auto& [id, peer] : peers_.all()) broker::tell(*peer, PeerServes{shard, 0, false});
+    for (const auto& [id, peer] : peers_.all()) {
+        peer->follows.erase(shard);
+        broker::tell(*peer, PeerServes{shard, 0, false});
+    }
     definitions_.let_go(shard);
     look();
 }
@@ -214,14 +225,20 @@ void ShardServers::refuse_waiting() {
 }
 
 void ShardServers::disown(NodeId shard) {
-    const auto forget = [&](Unacked& unacked) {
-        const QueueEntry* const queue = core_.topology.find_entry(unacked.queue);
-        if (queue && queue->home == shard) unacked.queue = {};
+    const auto forget = [&](ChannelState& channel, ConsumerSlot slot, UnackedList& list) {
+        list.for_each([&](Unacked& one) {
+            const QueueEntry* const queue = core_.topology.find_entry(one.queue);
+            if (!queue || queue->home != shard) return;
+            if (!channel.session->internal && one.entry.message->persistent())
+                remote_of(channel).unreceipted.in_hand[{slot, one.index}] = {
+                    one.queue, one.entry.seq};
+            one.queue = {};
+        });
     };
     sessions_.for_each_channel([&](ChannelState& channel) {
-        channel.gets.for_each(forget);
+        forget(channel, 0, channel.gets);
         for (const auto& consumer : channel.consumers)
-            if (consumer) consumer->unacked.for_each(forget);
+            if (consumer) forget(channel, consumer->slot, consumer->unacked);
     });
 }
 

@@ -13,6 +13,7 @@
 namespace lvt::broker {
 
 class BasicMethods;
+class Guests;
 class Peers;
 class RemoteAnswers;
 class RemoteMover;
@@ -26,7 +27,7 @@ public:
     ShardServers(
         CoreContext& core, Shards& shards, ShardCopies& copies, Definitions& definitions,
         Transactions& transactions, ClusterChanges& changes, Replication& replication,
-        Sessions& sessions, Peers& peers, BasicMethods& basic, RemoteMover& mover,
+        Sessions& sessions, Peers& peers, Guests& guests, BasicMethods& basic, RemoteMover& mover,
         RemoteAnswers& answers)
         : core_(core),
           shards_(shards),
@@ -37,6 +38,7 @@ public:
           replication_(replication),
           sessions_(sessions),
           peers_(peers),
+          guests_(guests),
           basic_(basic),
           mover_(mover),
           answers_(answers) {}
@@ -101,6 +103,7 @@ private:
     Replication& replication_;
     Sessions& sessions_;
     Peers& peers_;
+    Guests& guests_;
     BasicMethods& basic_;
     RemoteMover& mover_;
     RemoteAnswers& answers_;

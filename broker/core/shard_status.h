@@ -27,6 +27,10 @@ struct ShardStatus {
     cluster::LogIndex snapshot;
     /// From an entry's making to its agreement, the last one that was measured. Nothing: this node made none.
     std::optional<Milliseconds> commit_time;
+    /// Of the log in memory.
+    std::size_t log_bytes = 0;
+    /// Up to here the log stands in the records of the shard's queues.
+    cluster::LogIndex recorded;
 };
 
 }  // namespace lvt::broker

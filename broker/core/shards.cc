@@ -29,6 +29,11 @@ std::uint64_t Shards::now_ms(const Shard& shard) const {
     return static_cast<std::uint64_t>(core_.now.monotonic.count()) + shard.ahead_ms;
 }
 
+Milliseconds Shards::monotonic_of(const Shard& shard, std::uint64_t group_ms) {
+    if (group_ms == std::numeric_limits<std::uint64_t>::max()) return Milliseconds::max();
+    return Milliseconds(static_cast<std::int64_t>(group_ms - std::min(group_ms, shard.ahead_ms)));
+}
+
 Result<void> Shards::restore(GroupLogs logs, Lsn last) {
     durable_ = last;
     for (const auto& [id, place] : core_.topology.shards()) {
@@ -85,9 +90,9 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     shards_[id] = std::move(shard);
 }
 
-storage::RecordWriter& Shards::writer(NodeId id) {
+storage::RecordWriter& Shards::writer(NodeId id, std::uint64_t written) {
     Shard& shard = *shards_.at(id);
-    if (shard.writer.size() >= kEntryBytes) end_entry(shard);
+    if (shard.writer.size() >= kEntryBytes) end_entry(shard, written);
     // The next entry may be like the last one. One that grows is copied again and again.
     if (shard.writer.empty()) shard.writer.reserve(shard.last_entry_bytes);
     return shard.writer;
@@ -98,10 +103,11 @@ std::uint64_t Shards::new_body_id() {
     return core_.random.next() | std::uint64_t{1} << 63;
 }
 
-void Shards::end_entry(Shard& shard) {
+void Shards::end_entry(Shard& shard, std::uint64_t written) {
+    const PublishMarks& marks = shard.taken.marks_before(written);
     if (shard.writer.empty()) return;
     shard.entries.push_back(
-        make_shard_entry(shard.writer.take(), shard.taken, core_.topology.applied().index));
+        make_shard_entry(shard.writer.take(), marks, core_.topology.applied().index));
     shard.last_entry_bytes = shard.entries.back().size();
 }
 
@@ -115,7 +121,7 @@ void Shards::submit() {
     if (served_ == 0) return;
     core_.commits.take_replicated(core_.topology, *this);
     for (const auto& [id, shard] : shards_) {
-        end_entry(*shard);
+        end_entry(*shard, core_.commits.messages_added());
         if (shard->entries.empty()) continue;
         const std::size_t count = shard->entries.size();
         const auto first = shard->group.submit(now_ms(*shard), std::exchange(shard->entries, {}));
@@ -186,6 +192,10 @@ void Shards::receive(cluster::Message message) {
 void Shards::on_timer() {
     for (const auto& [id, shard] : shards_) {
         if (is_out(id)) continue;
+        if (shard->hands_out_from && *shard->hands_out_from <= core_.now.monotonic) {
+            shard->hands_out_from.reset();
+            note_lease(*shard);
+        }
         if (shard->elects_at && *shard->elects_at <= core_.now.monotonic) {
             shard->elects_at.reset();
             const std::uint64_t deadline = shard->group.deadline_ms();
@@ -205,9 +215,9 @@ std::optional<Milliseconds> Shards::next_deadline() const {
     for (const auto& [id, shard] : shards_) {
         if (shard->is_behind() || is_out(id)) continue;
         if (shard->elects_at) take_in(*shard->elects_at);
-        const std::uint64_t deadline = std::max(shard->group.deadline_ms(), shard->ahead_ms);
-        if (deadline != std::numeric_limits<std::uint64_t>::max())
-            take_in(Milliseconds(static_cast<std::int64_t>(deadline - shard->ahead_ms)));
+        if (shard->hands_out_from) take_in(*shard->hands_out_from);
+        const Milliseconds deadline = monotonic_of(*shard, shard->group.deadline_ms());
+        if (deadline != Milliseconds::max()) take_in(deadline);
     }
     return out;
 }
@@ -268,10 +278,7 @@ void Shards::note_marks(Shard& shard) {
 bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark) {
     const auto found = shards_.find(id);
     if (found == shards_.end() || !found->second->serves) return true;
-    AppliedLog::Mark& known = found->second->taken[from.id];
-    if (known.starts == from.starts && mark <= known.number) return false;
-    known = {from.starts, mark};
-    return true;
+    return found->second->taken.take(from.id, {from.starts, mark}, core_.commits.messages_added());
 }
 
 void Shards::apply(Shard& shard) {
@@ -395,19 +402,19 @@ void Shards::open(NodeId id, cluster::Term term) {
     if (shard.opens != term || shard.group.term() != term) return;
     shard.opens.reset();
     shard.serves = term;
-    shard.taken = shard.marks;
+    shard.taken = TakenPublishes(shard.marks);
     ++served_;
+    // Nobody has led before where the log has its founding and one barrier alone.
+    if (shard.group.log().last() > LogIndex{2} && shard.group.configuration().voters() > 1)
+        shard.hands_out_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
     listener_.on_shard_gained(id, term);
     note_lease(shard);
 }
 
 void Shards::note_lease(const Shard& shard) {
     if (!shard.serves) return;
-    const std::uint64_t until_ms = shard.group.leads_surely_until_ms();
-    Milliseconds until = Milliseconds::max();
-    if (until_ms != std::numeric_limits<std::uint64_t>::max())
-        until =
-            Milliseconds(static_cast<std::int64_t>(until_ms - std::min(until_ms, shard.ahead_ms)));
+    const bool waits = shard.hands_out_from > core_.now.monotonic;
+    const Milliseconds until = monotonic_of(shard, waits ? 0 : shard.group.leads_surely_until_ms());
     if (core_.topology.note_surely_served(shard.id, until, core_.now.monotonic))
         listener_.on_shard_sure(shard.id);
 }

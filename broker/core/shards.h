@@ -62,6 +62,11 @@ public:
     std::uint64_t new_body_id() override;
     /// Of one that this node is a member of.
     cluster::Term term_of(cluster::NodeId shard) const { return shards_.at(shard)->group.term(); }
+    /// Nothing: this node does not serve it.
+    std::optional<cluster::Term> serves_in(cluster::NodeId shard) const {
+        const auto found = shards_.find(shard);
+        return found == shards_.end() ? std::nullopt : found->second->serves;
+    }
     std::vector<ShardStatus> status() const;
 
     // Events, each with the time in the context.
@@ -111,13 +116,15 @@ private:
         /// The term in which this node serves it, or will as soon as the disk has all.
         std::optional<cluster::Term> serves;
         std::optional<cluster::Term> opens;
+        /// It serves, and the lease of the node before may last until then.
+        std::optional<Milliseconds> hands_out_from;
         /// For its log, at the end of the turn.
         storage::RecordWriter writer;
         std::vector<Bytes> entries;
         std::size_t last_entry_bytes = 0;
         /// Publishes that are agreed on, and those that were taken since this node serves.
         PublishMarks marks;
-        PublishMarks taken;
+        TakenPublishes taken;
         /// Up to here they are in `marks`.
         cluster::LogIndex marked;
         /// Time runs ahead for the group by so much: its leader was seen to go.
@@ -154,11 +161,12 @@ private:
         cluster::LogIndex index;
     };
 
-    storage::RecordWriter& writer(cluster::NodeId shard) override;
+    storage::RecordWriter& writer(cluster::NodeId shard, std::uint64_t written) override;
 
     std::uint64_t now_ms(const Shard& shard) const;
+    static Milliseconds monotonic_of(const Shard& shard, std::uint64_t group_ms);
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);
-    void end_entry(Shard& shard);
+    void end_entry(Shard& shard, std::uint64_t written);
     void note_marks(Shard& shard);
     /// Carries out what the group wants.
     void serve(Shard& shard);

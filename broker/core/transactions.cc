@@ -1,6 +1,7 @@
 #include "broker/core/transactions.h"
 
 #include "broker/core/basic_methods.h"
+#include "broker/core/replication.h"
 #include "broker/core/sessions.h"
 
 #include <algorithm>
@@ -33,6 +34,10 @@ void Transactions::add(ChannelState& channel, Publish& command, const Route& rou
         }
         for (const QueueEntry* const queue : route.elsewhere) add_name(*queue);
     }
+    for (const Queue* const queue : route.queues)
+        if (queue->entry.replicated) channel.transaction.replicated.insert(queue->uid);
+    for (const QueueEntry* const queue : route.elsewhere)
+        if (queue->replicated) channel.transaction.replicated.insert(queue->uid);
     channel.transaction.memory.add(bytes_, size);
     const std::uint64_t limit = core_.options.transaction_bytes_max;
     if (limit != 0 && bytes_ > limit) end_largest();
@@ -66,6 +71,9 @@ void Transactions::end_largest() {
 /// All of it in one record: atomic over its queues. Only a full queue that rejects publishes takes no part in it; RabbitMQ
 /// tells the client so after the rest is done.
 void Transactions::commit(ChannelState& channel) {
+    if (replication_.awaited.wait_with_commit(channel)) return;
+    // Its acknowledgements must not count without its publishes.
+    if (channel.server_given_up) return fail_partial(channel);
     const RemoteWaitPtr elsewhere = core_.clustered() ? std::make_shared<RemoteWait>() : nullptr;
     const bool done = publish(channel, elsewhere);
     if (!done) {
@@ -77,6 +85,7 @@ void Transactions::commit(ChannelState& channel) {
     const bool refused = channel.transaction.refused;
     finish(channel);
     if (refused) return fail_partial(channel);
+    replication_.receipts.ask(channel, elsewhere);
     if (elsewhere && elsewhere->awaited > 0) {
         core_.commits.request();
         sessions_.pause(channel);

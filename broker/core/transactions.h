@@ -7,12 +7,19 @@
 namespace lvt::broker {
 
 class BasicMethods;
+struct Replication;
 class Sessions;
 
 class Transactions {
 public:
-    Transactions(CoreContext& core, Publishing& publishing, Sessions& sessions, BasicMethods& basic)
-        : core_(core), publishing_(publishing), sessions_(sessions), basic_(basic) {}
+    Transactions(
+        CoreContext& core, Publishing& publishing, Sessions& sessions, Replication& replication,
+        BasicMethods& basic)
+        : core_(core),
+          publishing_(publishing),
+          sessions_(sessions),
+          replication_(replication),
+          basic_(basic) {}
 
     void add(ChannelState& channel, Publish& command, const Route& route);
     void commit(ChannelState& channel);
@@ -38,6 +45,7 @@ private:
     CoreContext& core_;
     Publishing& publishing_;
     Sessions& sessions_;
+    Replication& replication_;
     BasicMethods& basic_;
     /// Of all that await their commit.
     std::uint64_t bytes_ = 0;

@@ -58,11 +58,23 @@ struct Waiter {
         cluster::NodeId shard;
         cluster::Term term;
     };
+    /// That node, which may be this one, gets a PeerReceipt, if this one has served the shard since that term.
+    struct Receipt {
+        cluster::NodeId peer;
+        std::uint64_t stream = 0;
+        cluster::NodeId shard;
+        cluster::Term term;
+        std::uint64_t number = 0;
+        bool refused = false;
+    };
+    /// A queue of another log has a dead letter, whose original may go.
+    struct MovedHere {};
     /// It was told otherwise before.
     struct Nothing {};
     using ActionVariant = std::variant<
         ConfirmRun, HeldReply, ChannelDone, SessionDone, QueueOpened, ConsumerGone, Administered,
-        PublishedFor, GroupStored, SnapshotWanted, ShardOpened, Leased, Nothing>;
+        PublishedFor, GroupStored, SnapshotWanted, ShardOpened, Leased, Receipt, MovedHere,
+        Nothing>;
     /// What moves and destroys it is compiled once, not in each file that does so.
     class Action : public ActionVariant {
     public:

@@ -16,7 +16,7 @@ constexpr std::uint64_t kForEver = std::numeric_limits<std::uint64_t>::max();
 
 /// 0: none.
 std::uint64_t time_in(const EngineWords& words) {
-    return std::uint64_t{words.features & kTimeBits} << 15 | words.capacity;
+    return (std::uint64_t{words.features} & kTimeBits) << 15 | words.capacity;
 }
 
 }  // namespace

@@ -17,9 +17,7 @@ namespace lvt::cluster {
 
 class LeaderLease {
 public:
-    explicit LeaderLease(unsigned election_timeout_ms)
-        // Clocks differ, and what is decided at the last moment takes its time.
-        : length_ms_(election_timeout_ms * 4 / 5) {}
+    explicit LeaderLease(unsigned election_timeout_ms) : length_ms_(election_timeout_ms / 2) {}
 
     std::uint64_t length_ms() const { return length_ms_; }
 
@@ -27,6 +25,10 @@ public:
 
     /// From here on this node leads.
     void begin(std::uint64_t now_ms);
+    /// The leases of earlier leaders have ended by then, also if a follower took its leader for gone and voted early. Clocks may differ by a tenth.
+    std::uint64_t earlier_ones_end_ms() const {
+        return leads_since_ms_ + length_ms_ + length_ms_ / 9;
+    }
     /// Into an AppendEntries or a TimeoutNow.
     static void stamp(EngineWords& words, std::uint64_t now_ms);
     /// An answer of this term. The words are the engine's alone after that.

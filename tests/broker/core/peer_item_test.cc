@@ -77,6 +77,12 @@ Bytes every_item(MessagePool& pool) {
             std::make_unique<amqp::BasicConsume>(),
             ClaimList{20, {{18, 1, ClaimState::held}, {19, 2, ClaimState::discarded}}}});
     append_peer_item(out, PeerAttached{cluster::NodeId{9}, 4});
+    append_peer_item(
+        out, ShardGot{7, GotMessage{id, channel, true, false, 3, 9, message(pool, "six")}});
+    append_peer_item(out, PeerFollows{cluster::NodeId{9}});
+    append_peer_item(out, NotServed{id, channel});
+    append_peer_item(out, PeerAsksReceipt{cluster::NodeId{9}, 4, {{storage::QueueUid{3}, {5, 2}}}});
+    append_peer_item(out, PeerReceipt{4, true});
     return out;
 }
 

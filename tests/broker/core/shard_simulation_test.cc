@@ -1,5 +1,17 @@
 // Nodes that keep each other's queues, with clients at all of them, while nodes crash, lose sight of each other and are replaced. Each run is its seed's.
+//
+//   1  what was confirmed and not acknowledged is there at the end             ShardLedger
+//   2  a message comes again only flagged, and never after an answered ack     ShardLedger
+//   3  a channel's publishes come once and in order                            ShardLedger
+//   4  one node hands out a queue, to one active consumer                      expect_one_server
+//   5  all is answered, and channels work after an outage                      expect_channels_work
+//   6  records at one index are the same; no count exceeds the hand-outs       expect_same_at_same_index
+//   7  log and journal stay short beside a message that is never acknowledged  expect_short_logs
+//   8  a start comes to the same records                                       expect_same_at_same_index
+#include "broker/core/peer_item.h"
 #include "broker/core/topology.h"
+#include "protocol/amqp/properties.h"
+#include "tests/broker/core/shard_clients.h"
 #include "tests/broker/core/sim_cluster.h"
 
 #include <gtest/gtest.h>
@@ -24,6 +36,10 @@ SimClusterOptions options_of(std::uint64_t seed) {
     options.shards = true;
     options.link_frames = seed % 3 == 0 ? 20 : 0;
     options.core.replicate = Replicate::durable;
+    options.drift = seed % 7 < 3;
+    options.exact_timers = true;
+    // Messages keep their places, so that their order can be told.
+    options.core.poison_returns_max = 0;
     // Most are behind after a while, and copy.
     if (seed % 2 == 0) options.core.shard_log_bytes_max = 2000;
     if (seed % 4 < 2) options.journal_bytes_max = 20'000;
@@ -36,11 +52,23 @@ class ShardSimulation {
 public:
     explicit ShardSimulation(std::uint64_t seed)
         : random_(seed),
-          count_(options_of(seed).nodes),
-          nodes_(options_of(seed)),
+          options_(options_of(seed)),
+          count_(options_.nodes),
+          nodes_(options_),
           clients_(count_) {
-        for (std::size_t i = 0; i < kQueues; ++i)
-            nodes_.client(i % count_).declare_queue(1, queue_name(i));
+        for (std::size_t i = 0; i < kQueues; ++i) {
+            amqp::QueueDeclare declare;
+            declare.queue = queue_name(i);
+            declare.durable = true;
+            if (i == 0) declare.arguments.add_bool("x-single-active-consumer", true);
+            // Its deliveries are counted on disk.
+            if (i == 1) declare.arguments.add_string("x-queue-type", "quorum");
+            nodes_.client(i).call<amqp::QueueDeclareOk>(1, declare);
+        }
+        for (std::size_t node = 0; node < count_; ++node)
+            nodes_.node(node).on_turn = [this](const TurnOutput& output) {
+                count_hand_outs(output);
+            };
         SimClient& first = nodes_.client(0);
         amqp::ExchangeDeclare all;
         all.exchange = kAll;
@@ -60,79 +88,154 @@ public:
         while (steps-- > 0) act();
     }
     void finish() {
-        for (std::size_t i = 0; i < count_; ++i) nodes_.wake(i);
-        for (std::size_t i = 0; i < count_; ++i) {
-            for (std::size_t j = i + 1; j < count_; ++j)
-                if (!nodes_.joined(i, j)) nodes_.join(i, j);
-        }
-        for (std::size_t i = 0; i < count_; ++i) look(i);
-        nodes_.advance(Milliseconds{replaced_ ? 8000 : 3000});
+        heal();
+        await_rest();
         if (taken_away_) bring_back();
-        for (std::size_t i = 0; i < count_; ++i) look(i);
-        for (auto& client : clients_)
-            if (client) client->client->drop();
-        nodes_.advance(Milliseconds{1000});
+        expect_channels_work();
+        for (std::size_t node = 0; node < count_; ++node) end_client(node);
+        await_rest();
         expect_same_records();
+        crash_all();
+        expect_same_records();
+        heal();
+        await_rest();
         for (std::size_t i = 0; i < kQueues; ++i) expect_all_there(queue_name(i));
+        if (options_.seed % 4 == 0) expect_short_logs();
     }
 
 private:
-    struct Client {
-        SimClient* client = nullptr;
-        std::uint64_t published = 0;
-        /// By their numbers: what has no answer.
-        std::map<std::uint64_t, Bytes> open;
-        /// By basic.get, without an answer.
-        std::deque<Bytes> asked;
-        std::set<Bytes> consumed;
-        /// By delivery tag: queue and body.
-        std::vector<std::pair<std::uint64_t, std::pair<Bytes, Bytes>>> held;
-    };
-
     std::size_t pick(std::size_t below) { return static_cast<std::size_t>(random_() % below); }
-
-    Client& client(std::size_t node) {
-        if (!clients_[node]) {
-            clients_[node] = std::make_unique<Client>();
-            clients_[node]->client = &nodes_.client(node);
-            clients_[node]->client->call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
-        }
-        return *clients_[node];
+    const Topology& topology(std::size_t node) { return nodes_.node(node).core().topology(); }
+    const QueueEntry& entry(std::size_t node, std::size_t queue) {
+        return *topology(node).find_vhost("/")->find_queue(queue_name(queue));
     }
 
     void act() {
-        expect_one_server();
         const std::size_t node = pick(count_);
-        if (nodes_.is_frozen(node)) {
-            if (pick(3) == 0) return nodes_.wake(node);
-            return nodes_.advance(Milliseconds(static_cast<std::int64_t>(pick(700))));
-        }
+        if (nodes_.is_frozen(node)) return pick(3) == 0 ? nodes_.wake(node) : pass_time();
         if (count_ > kFounders && !replaced_ && pick(40) == 0) return replace(pick(kFounders));
         if (count_ == kFounders && pick(40) == 0) return change_member(node);
-        switch (pick(22)) {
-            case 21:
-                return consume(node);
-            case 20:
-                return nodes_.freeze(node);
+        if (pick(10) < 4)
+            disturb(node, (node + 1 + pick(count_ - 1)) % count_);
+        else
+            use(node);
+        expect_one_server();
+        expect_same_at_same_index();
+    }
+
+    void disturb(std::size_t node, std::size_t other) {
+        switch (pick(16)) {
             case 0:
-                // Now and then all at once.
-                if (pick(4) == 0) return crash_all();
-                return crash(node);
+                return nodes_.freeze(node);
             case 1:
-                return cut(node, (node + 1) % count_);
+                return pick(4) == 0 ? crash_all() : crash(node);
             case 2:
+                // Now and then with a wrong suspicion.
+                if (nodes_.joined(node, other)) nodes_.cut(node, other, pick(2) == 0);
+                return;
             case 3:
-                return join(node, (node + 1) % count_);
+                return nodes_.mute(node, other);
             case 4:
-                return nodes_.advance(Milliseconds(static_cast<std::int64_t>(pick(700))));
+                return nodes_.node(node).set_auto_sync(false);
             case 5:
             case 6:
+                return nodes_.node(node).begin(
+                    HandOverShard{entry(node, pick(kQueues)).home, cluster::NodeId(other + 1)});
             case 7:
-                return get(node);
             case 8:
-                return nodes_.run(pick(200));
+                return heal();
+            case 9:
+            case 10:
+                return join(node, other);
             default:
-                return publish(node);
+                return pass_time();
+        }
+    }
+
+    void use(std::size_t node) {
+        look(node);
+        if (!clients_[node])
+            clients_[node].emplace(nodes_.client(node), ledger_, random_, pick(3) == 0);
+        ShardClient& client = *clients_[node];
+        if (client.is_closing()) return;
+        const std::size_t what = pick(14);
+        if (what == 0)
+            client.close();
+        else if (what < 3)
+            client.toggle_consumer(queue_name(pick(kQueues)));
+        else if (what < 6)
+            client.get(queue_name(pick(kQueues)));
+        else
+            publish(client, pick(kQueues + 1));
+        if (what > 0 && pick(2) == 0) client.commit();
+        nodes_.run(pick(120));
+        look(node);
+    }
+
+    /// kQueues: all.
+    void publish(ShardClient& client, std::size_t queue) {
+        for (std::size_t count = 1 + pick(5); count > 0; --count) {
+            if (queue == kQueues)
+                client.publish(kAll, "", {queue_name(0), queue_name(1), queue_name(2)});
+            else
+                client.publish("", queue_name(queue), {queue_name(queue)});
+        }
+    }
+
+    void look(std::size_t node) {
+        if (clients_[node] && !clients_[node]->look()) end_client(node);
+    }
+    void end_client(std::size_t node) {
+        if (clients_[node]) clients_[node]->drop();
+        clients_[node].reset();
+    }
+
+    /// Now and then for longer than clients wait.
+    void pass_time() {
+        for (std::size_t left = pick(150) == 0 ? 550 : pick(35); left > 0; --left) {
+            nodes_.advance(Milliseconds{20});
+            expect_one_server();
+        }
+    }
+
+    /// Each shard has a server that all know, and its members have all of its log in their records.
+    bool is_at_rest() {
+        std::map<cluster::NodeId, cluster::LogIndex> ends;
+        for (std::size_t node = 0; node < count_; ++node) {
+            for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
+                if (ends.emplace(shard.shard, shard.last).first->second != shard.recorded ||
+                    shard.last != shard.recorded)
+                    return false;
+            for (const auto& [id, place] : topology(node).shards()) {
+                if (place.server == cluster::NodeId{} ||
+                    place.server != topology(0).shards().at(id).server)
+                    return false;
+                if (place.server != cluster::NodeId(node + 1)) continue;
+                const auto changes = [](const ShardPlace::Member& member) {
+                    return member.part == ShardPart::leaves ||
+                           member.votes != (member.part == ShardPart::keeps);
+                };
+                if (std::ranges::any_of(place.members, changes) ||
+                    place.surely_until <= nodes_.node(node).clock().now().monotonic)
+                    return false;
+            }
+        }
+        return true;
+    }
+    void await_rest() {
+        for (int looks = 0; looks < 100; ++looks) {
+            nodes_.advance(Milliseconds{250});
+            if (is_at_rest()) return;
+        }
+        ADD_FAILURE() << "the shards do not come to rest";
+    }
+
+    void heal() {
+        nodes_.unmute_all();
+        for (std::size_t node = 0; node < count_; ++node) {
+            nodes_.wake(node);
+            nodes_.node(node).set_auto_sync(true);
+            for (std::size_t other = 0; other < node; ++other) join(other, node);
         }
     }
 
@@ -163,131 +266,133 @@ private:
         nodes_.run(pick(50));
     }
     void bring_back() {
-        nodes_.advance(Milliseconds{5000});
         for (const auto& [id, place] : nodes_.node(0).core().topology().shards())
             for (std::size_t i = 0; i < place.members.size(); ++i)
                 change(0, {id, place.members[i].id, ShardPart::keeps});
-        nodes_.advance(Milliseconds{5000});
+        await_rest();
     }
 
     void crash(std::size_t node) {
+        look(node);
         clients_[node].reset();
         nodes_.wake(node);
-        nodes_.crash(node);
+        nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
     }
     void crash_all() {
         for (std::size_t node = 0; node < count_; ++node) crash(node);
-    }
-    void cut(std::size_t one, std::size_t other) {
-        if (nodes_.joined(one, other)) nodes_.cut(one, other);
     }
     void join(std::size_t one, std::size_t other) {
         if (!nodes_.joined(one, other)) nodes_.join(one, other);
     }
 
-    void publish(std::size_t node) {
-        Client& from = client(node);
-        const std::size_t queue = pick(kQueues + 1);
-        const bool all = queue == kQueues;
-        for (std::size_t count = 1 + pick(5); count > 0; --count) {
-            const Bytes body = std::to_string(++last_body_);
-            queue_of_[body] = queue;
-            from.open[++from.published] = body;
-            from.client->publish(1, all ? kAll : "", all ? "" : queue_name(queue), body);
-        }
-        nodes_.run(pick(50));
-        look(node);
-    }
-
-    /// For as long as the client lives.
-    void consume(std::size_t node) {
-        Client& to = client(node);
-        amqp::BasicConsume consume;
-        consume.queue = queue_name(pick(kQueues));
-        consume.consumer_tag = consume.queue;
-        if (!to.consumed.insert(consume.queue).second) return;
-        to.client->send(1, consume);
-        nodes_.run(pick(100));
-        look(node);
-    }
-
-    /// Takes one message and acknowledges it; whether that comes through is open.
-    void get(std::size_t node) {
-        Client& to = client(node);
-        amqp::BasicGet get;
-        to.asked.push_back(get.queue = queue_name(pick(kQueues)));
-        to.client->send(1, get);
-        nodes_.run();
-        look(node);
-    }
-
-    void answered(Client& client, std::uint64_t tag, bool multiple, bool acked) {
-        const auto end = client.open.upper_bound(tag);
-        for (auto at = multiple ? client.open.begin() : client.open.find(tag); at != end;
-             at = client.open.erase(at)) {
-            if (acked) confirmed_.insert(at->second);
-        }
-    }
-
-    /// Of all deliveries of a message, one at most is the first.
-    void expect_flagged(const Bytes& queue, const Bytes& body, bool redelivered) {
-        EXPECT_TRUE(redelivered || delivered_.insert({queue, body}).second)
-            << body << " came again as if for the first time";
-    }
-
-    /// Most messages are acknowledged at once, some later, some never.
-    void take(
-        Client& client, const Bytes& queue, const Bytes& body, std::uint64_t tag,
-        bool redelivered) {
-        expect_flagged(queue, body, redelivered);
-        client.held.emplace_back(tag, std::pair(queue, body));
-        while (!client.held.empty() && pick(5) > 0) {
-            const std::size_t at = pick(client.held.size());
-            acked_.insert(client.held[at].second);
-            client.client->ack(1, client.held[at].first);
-            client.held.erase(client.held.begin() + static_cast<std::ptrdiff_t>(at));
-        }
-    }
-
-    /// What has come for the node's client.
-    void look(std::size_t node) {
-        if (!clients_[node]) return;
-        Client& client = *clients_[node];
-        for (const Received& one : client.client->poll()) {
-            if (const auto* const ack = std::get_if<amqp::BasicAck>(&one.method)) {
-                answered(client, ack->delivery_tag, ack->multiple, true);
-            } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&one.method)) {
-                answered(client, nack->delivery_tag, nack->multiple, false);
-            } else if (const auto* const got = std::get_if<amqp::BasicGetOk>(&one.method)) {
-                take(client, client.asked.front(), one.body, got->delivery_tag, got->redelivered);
-                client.asked.pop_front();
-            } else if (const auto* const deliver = std::get_if<amqp::BasicDeliver>(&one.method)) {
-                const Bytes& queue = deliver->consumer_tag;
-                take(client, queue, one.body, deliver->delivery_tag, deliver->redelivered);
-            } else if (std::holds_alternative<amqp::BasicGetEmpty>(one.method)) {
-                client.asked.pop_front();
-            } else if (
-                std::holds_alternative<amqp::ChannelClose>(one.method) ||
-                std::holds_alternative<amqp::ConnectionClose>(one.method)) {
-                client.client->drop();
-                clients_[node].reset();
-                return;
+    /// At each node that they pass, also those that never reach a client. The header of a delivery tells how often the cluster has counted the message.
+    void count_hand_outs(const TurnOutput& output) {
+        std::vector<MessagePtr> messages;
+        const auto count = [&](const MessagePtr& message) {
+            messages.push_back(message);
+            ++hand_outs_[Bytes(message->body())];
+        };
+        for (const PeerBatch& batch : output.peers) {
+            PeerBatchReader reader(batch.bytes, pool_);
+            (void)reader.number();
+            while (const auto item = reader.next().value()) {
+                if (const auto* const one = std::get_if<ShardDeliver>(&*item))
+                    count(one->deliver.message);
+                if (const auto* const one = std::get_if<ShardGot>(&*item)) count(one->got.message);
+                if (const auto* const one = std::get_if<Deliver>(&*item)) count(one->message);
+                if (const auto* const one = std::get_if<GotMessage>(&*item)) count(one->message);
             }
         }
+        for (const LaneEffect& effect : output.effects.front()) {
+            if (const auto* const one = std::get_if<Deliver>(&effect)) count(one->message);
+            if (const auto* const one = std::get_if<GotMessage>(&effect)) count(one->message);
+        }
+        for (const MessagePtr& message : messages) {
+            const amqp::TableView headers(
+                amqp::Properties(message->properties()).headers().value_or(ByteView()));
+            const auto counted = headers.find("x-delivery-count");
+            EXPECT_LT(
+                counted ? counted->integer().value_or(0) : 0, hand_outs_[Bytes(message->body())])
+                << message->body();
+        }
     }
 
-    /// At most one node hands out messages of a shard.
     void expect_one_server() {
-        std::map<cluster::NodeId, std::size_t> servers;
-        for (std::size_t node = 0; node < count_; ++node) {
-            if (nodes_.is_frozen(node)) continue;
-            const Milliseconds now = nodes_.node(node).clock().now().monotonic;
-            for (const auto& [shard, place] : nodes_.node(node).core().topology().shards())
-                servers[shard] +=
-                    place.server == cluster::NodeId(node + 1) && place.surely_until > now;
+        for (std::size_t queue = 0; queue < kQueues; ++queue) {
+            std::size_t servers = 0;
+            for (std::size_t node = 0; node < count_; ++node) {
+                const QueueEntry& one = entry(node, queue);
+                if (!one.here ||
+                    one.shard->surely_until <= nodes_.node(node).clock().now().monotonic)
+                    continue;
+                ++servers;
+                const auto active =
+                    std::ranges::count_if(one.here->consumers.all(), [](const Consumer* consumer) {
+                        return consumer->state != ConsumerState::waiting;
+                    });
+                EXPECT_TRUE(active <= 1 || !one.settings.single_active_consumer);
+            }
+            EXPECT_LE(servers, 1u) << queue_name(queue);
         }
-        for (const auto& [shard, count] : servers)
-            EXPECT_LE(count, 1u) << "shard " << shard.value();
+    }
+
+    void expect_channels_work() {
+        for (std::size_t node = 0; node < count_; ++node) {
+            look(node);
+            if (!clients_[node]) continue;
+            ShardClient& client = *clients_[node];
+            ASSERT_TRUE(client.has_all_answers()) << "node " << node;
+            const std::uint64_t nacks = client.nacks();
+            publish(client, kQueues);
+            client.commit();
+            nodes_.advance(Milliseconds{200});
+            EXPECT_TRUE(client.look() && client.has_all_answers()) << "node " << node;
+            EXPECT_EQ(client.nacks(), nacks) << "node " << node;
+        }
+    }
+
+    void expect_short_logs() {
+        SimClient& client = nodes_.client(pick(count_));
+        const Bytes queue = queue_name(2);
+        client.publish(1, "", queue, "never acknowledged");
+        ASSERT_TRUE(client.get(1, queue, false).has_value());
+        client.consume(1, queue, true);
+        const Bytes body(options_.journal_bytes_max / 10, 'x');
+        for (int count = 0; count < 40; ++count) {
+            client.publish(1, "", queue, body);
+            nodes_.advance(Milliseconds{20});
+        }
+        nodes_.advance(Milliseconds{500});
+        EXPECT_EQ(client.take_bodies().size(), 40u);
+        for (std::size_t node = 0; node < count_; ++node) {
+            EXPECT_LE(nodes_.node(node).store().journal_bytes(), options_.journal_bytes_max);
+            EXPECT_LE(topology(node).resident_bytes(), body.size());
+            for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
+                EXPECT_LE(shard.log_bytes, options_.core.shard_log_bytes_max + 2 * body.size());
+        }
+    }
+
+    /// Of any node and time, before and after its starts.
+    void expect_same_at_same_index() {
+        for (std::size_t node = 0; node < count_; ++node) {
+            for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
+                longest_[shard.shard] = std::max(longest_[shard.shard], shard.last);
+        }
+        for (std::size_t node = 0; node < count_; ++node) {
+            for (const ShardStatus& shard : nodes_.node(node).core().shard_status()) {
+                // A record leaves out messages that later entries settle, and has parts of a copy.
+                if (shard.is_behind || shard.recorded != longest_[shard.shard]) continue;
+                for (std::size_t queue = 0; queue < kQueues; ++queue) {
+                    const QueueEntry& one = entry(node, queue);
+                    if (one.home != shard.shard || !one.record()) continue;
+                    const storage::QueueState state = without_sizes(one.record()->state(one.uid));
+                    const auto known = states_.try_emplace({queue, shard.recorded}, state).first;
+                    EXPECT_TRUE(known->second == state)
+                        << one.name << " at index " << shard.recorded.value() << " of node "
+                        << node;
+                }
+            }
+        }
     }
 
     void expect_same_records() {
@@ -295,8 +400,7 @@ private:
             SCOPED_TRACE(queue_name(i));
             std::optional<storage::QueueState> first;
             for (std::size_t node = 0; node < count_; ++node) {
-                const auto& topology = nodes_.node(node).core().topology();
-                const QueueEntry& entry = *topology.find_vhost("/")->find_queue(queue_name(i));
+                const QueueEntry& entry = this->entry(node, i);
                 const ShardPlace::Member* const member =
                     entry.shard->find(cluster::NodeId(node + 1));
                 if (!member || member->part == ShardPart::left) continue;
@@ -336,47 +440,40 @@ private:
     void expect_all_there(const Bytes& queue) {
         SCOPED_TRACE(queue);
         SimClient& client = nodes_.client(pick(count_));
-        std::set<Bytes> found;
-        while (const auto one = next(client, queue)) {
-            EXPECT_TRUE(found.insert(one->body).second) << one->body << " is there twice";
-            expect_flagged(queue, one->body, std::get<amqp::BasicGetOk>(one->method).redelivered);
-        }
-        for (const Bytes& body : confirmed_) {
-            const std::size_t to = queue_of_[body];
-            if ((to != kQueues && queue_name(to) != queue) || acked_.contains({queue, body}))
-                continue;
-            EXPECT_TRUE(found.contains(body)) << body << " was confirmed and is lost";
-        }
+        std::vector<Received> rest;
+        while (auto one = next(client, queue)) rest.push_back(std::move(*one));
+        ledger_.expect_rest(queue, rest);
     }
 
     std::mt19937_64 random_;
+    SimClusterOptions options_;
     /// Of all nodes.
     std::size_t count_;
     /// A node was removed, and the newcomer has its share.
     bool replaced_ = false;
     bool taken_away_ = false;
     SimCluster nodes_;
-    std::vector<std::unique_ptr<Client>> clients_;
-    std::uint64_t last_body_ = 0;
-    /// kQueues: all.
-    std::map<Bytes, std::size_t> queue_of_;
-    std::set<Bytes> confirmed_;
-    /// By queue: somebody has got it for the first time.
-    std::set<std::pair<Bytes, Bytes>> delivered_;
-    /// By queue: somebody has had it, and said so.
-    std::set<std::pair<Bytes, Bytes>> acked_;
+    ShardLedger ledger_{queue_name(0)};
+    MessagePool pool_;
+    /// By body.
+    std::map<Bytes, std::int64_t> hand_outs_;
+    std::vector<std::optional<ShardClient>> clients_;
+    /// By queue and index of its shard's log.
+    std::map<std::pair<std::size_t, cluster::LogIndex>, storage::QueueState> states_;
+    /// Of the logs of each shard.
+    std::map<cluster::NodeId, cluster::LogIndex> longest_;
 };
 
-TEST(ShardSimulation, NothingConfirmedIsLost) {
+TEST(ShardSimulation, KeepsItsPromises) {
     const char* const said = std::getenv("LEVERET_SEEDS");
     const char* const from = std::getenv("LEVERET_SEED");
     const std::uint64_t first = from ? std::strtoull(from, nullptr, 10) : 1;
-    const std::uint64_t seeds = from ? 1 : said ? std::strtoull(said, nullptr, 10) : 100;
+    const std::uint64_t seeds = said ? std::strtoull(said, nullptr, 10) : from ? 1 : 100;
     for (std::uint64_t seed = first; seed < first + seeds && !HasFailure(); ++seed) {
         SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
         ShardSimulation simulation(seed);
-        simulation.run(120);
-        simulation.finish();
+        ASSERT_NO_THROW(simulation.run(120));
+        ASSERT_NO_THROW(simulation.finish());
     }
 }
 

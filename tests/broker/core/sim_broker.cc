@@ -288,14 +288,18 @@ void SimBroker::advance(Milliseconds by) {
     constexpr Milliseconds kTick{10};
     for (Milliseconds passed{0}; passed < by; passed += kTick) {
         clock_.advance(kTick);
-        core_->on_timer(clock_.now());
-        end_core_turn();
-        for (auto& client : clients_) {
-            client->connection_->on_timer(clock_.now());
-            end_lane_turn(*lanes_[client->lane_], *client);
-        }
-        run();
+        run_timers();
     }
+}
+
+void SimBroker::run_timers() {
+    core_->on_timer(clock_.now());
+    end_core_turn();
+    for (auto& client : clients_) {
+        client->connection_->on_timer(clock_.now());
+        end_lane_turn(*lanes_[client->lane_], *client);
+    }
+    run();
 }
 
 void SimBroker::crash(std::size_t kept) {
@@ -363,6 +367,7 @@ void SimBroker::deliver(std::size_t lane, EffectBatch& batch) {
 
 void SimBroker::end_core_turn() {
     TurnOutput& output = core_->end_turn(clock_.now());
+    if (on_turn) on_turn(output);
     for (std::size_t lane = 0; lane < lanes_.size(); ++lane) {
         if (output.effects[lane].empty()) continue;
         lanes_[lane]->to_lane.push_back(std::move(output.effects[lane]));

@@ -155,6 +155,8 @@ public:
     std::uint64_t group_stored() const { return group_stored_; }
     /// All of the group, where the journal wants to forget; a group that has nothing, unless the test has one.
     std::function<GroupRecord()> checkpoint;
+    /// Sees each turn's output before it is carried out.
+    std::function<void(const TurnOutput&)> on_turn;
     storage::MemoryStore& store() { return store_; }
     ManualClock& clock() { return clock_; }
     QueueListing queue(ByteView name);
@@ -173,6 +175,7 @@ private:
     };
 
     void start();
+    void run_timers();
     /// One thing happens; false if there is nothing.
     bool step();
     void feed(SimClient& client, std::size_t bytes);

@@ -95,19 +95,18 @@ SimClient& SimCluster::client(std::size_t index) {
 }
 
 void SimCluster::advance(Milliseconds by) {
-    for (Milliseconds passed{0}; passed < by; passed += kTick)
+    if (options_.exact_timers) run();
+    for (Milliseconds passed{0}; passed < by; passed += kTick) {
         for (Node& node : nodes_) {
-            if (node.frozen)
-                node.slept += kTick;
-            else
-                node.broker->advance(kTick);
+            const bool is_slow = options_.drift && &node == &nodes_.front();
+            node.broker->clock().advance(is_slow ? kTick * 9 / 10 : kTick);
         }
-}
-
-void SimCluster::wake(std::size_t index) {
-    Node& node = nodes_[index];
-    if (!std::exchange(node.frozen, false)) return;
-    node.broker->clock().advance(std::exchange(node.slept, Milliseconds{0}));
+        for (Node& node : nodes_)
+            if (!node.frozen && (!options_.exact_timers ||
+                                 node.broker->core().next_deadline().value_or(
+                                     Milliseconds::max()) <= node.broker->clock().now().monotonic))
+                node.broker->run_timers();
+    }
 }
 
 void SimCluster::join(std::size_t one, std::size_t other) {
@@ -169,12 +168,12 @@ void SimCluster::end(std::size_t at, std::size_t other, bool gone) {
     node(at).end_core_turn();
 }
 
-void SimCluster::cut(std::size_t one, std::size_t other) {
-    end(one, other, false);
-    end(other, one, false);
+void SimCluster::cut(std::size_t one, std::size_t other, bool refused) {
+    end(one, other, refused);
+    end(other, one, refused);
 }
 
-void SimCluster::crash(std::size_t index) {
+void SimCluster::crash(std::size_t index, std::size_t kept) {
     for (std::size_t other = 0; other < nodes_.size(); ++other) {
         if (nodes_[index].sides.erase(other)) end(other, index, true);
     }
@@ -182,7 +181,7 @@ void SimCluster::crash(std::size_t index) {
     broker.peer_batches_.clear();
     broker.group_messages_.clear();
     nodes_[index].told = 0;
-    broker.crash();
+    broker.crash(kept);
 }
 
 Result<void> SimCluster::feed(std::size_t to, std::size_t from, ByteView bytes) {
@@ -207,7 +206,8 @@ void SimCluster::collect(std::size_t index) {
     }
     for (GroupMessage& message : std::exchange(from.broker->group_messages_, {})) {
         const std::size_t to = index_of(message.to);
-        if (from.sides.contains(to)) packets_.push_back({index, to, std::move(message.bytes)});
+        if (from.sides.contains(to) && !muted_.contains({index, to}))
+            packets_.push_back({index, to, std::move(message.bytes)});
     }
     for (ProposalRequest& one : std::exchange(from.broker->proposals_, {})) {
         log_.push_back(

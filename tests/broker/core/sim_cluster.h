@@ -6,6 +6,7 @@
 #include "tests/broker/core/sim_broker.h"
 
 #include <map>
+#include <set>
 
 namespace lvt::broker {
 
@@ -30,6 +31,10 @@ struct SimClusterOptions {
     std::size_t without_shards = 0;
     /// SimOptions::journal_bytes_max.
     std::uint64_t journal_bytes_max = 0;
+    /// The first node's clock is slower by a tenth.
+    bool drift = false;
+    /// A node has its timer only where its core has asked for it, not with each tick.
+    bool exact_timers = false;
     CoreOptions core;
 };
 
@@ -52,8 +57,11 @@ public:
     }
     /// Time passes for all.
     void advance(Milliseconds by);
-    /// Both see the end of their stream; what was on its way is lost.
-    void cut(std::size_t one, std::size_t other);
+    /// Both see the end of their stream; what was on its way is lost. `refused`: each takes the other's process for gone.
+    void cut(std::size_t one, std::size_t other, bool refused = false);
+    /// Messages of shards' groups are lost in this direction alone.
+    void mute(std::size_t from, std::size_t to) { muted_.emplace(from, to); }
+    void unmute_all() { muted_.clear(); }
     /// How often a link was cut and its stream went on.
     std::size_t links_lost() const { return links_lost_; }
     /// A new stream begins.
@@ -61,15 +69,15 @@ public:
     bool joined(std::size_t one, std::size_t other) const {
         return nodes_[one].sides.contains(other);
     }
-    /// kill -9: its streams end. They begin again with join().
-    void crash(std::size_t index);
+    /// kill -9: its streams end. They begin again with join(). `kept`: commits that reach the disk without a sync.
+    void crash(std::size_t index, std::size_t kept = 0);
     /// The cluster is to have these nodes alone: each shard is given to as many of them as it needs.
     void place_shards(const std::vector<std::size_t>& nodes);
     /// What the leader of a cluster that wants replicated queues does again and again: founds shards, has old queues move in, and lets shards grow.
     void look_after_shards();
     /// SIGSTOP: nothing happens there, and what comes waits, until it wakes and finds that time has passed. Its clients must be left alone.
     void freeze(std::size_t index) { nodes_[index].frozen = true; }
-    void wake(std::size_t index);
+    void wake(std::size_t index) { nodes_[index].frozen = false; }
     bool is_frozen(std::size_t index) const { return nodes_[index].frozen; }
     /// Bytes as they came from the other node, in place of what it said.
     Result<void> feed(std::size_t to, std::size_t from, ByteView bytes);
@@ -89,8 +97,6 @@ private:
         /// By the other node.
         std::map<std::size_t, Side> sides;
         bool frozen = false;
-        /// While it was.
-        Milliseconds slept{0};
     };
 
     bool step();
@@ -113,6 +119,7 @@ private:
         Bytes bytes;
     };
     std::deque<Packet> packets_;
+    std::set<std::pair<std::size_t, std::size_t>> muted_;
     std::uint64_t last_stream_ = 0;
     std::size_t links_lost_ = 0;
 };

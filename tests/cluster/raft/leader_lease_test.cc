@@ -43,11 +43,11 @@ protected:
 TEST_F(LeaderLeaseTest, CountsFromWhatAMajorityHasAnswered) {
     EXPECT_EQ(end(5), 0u);
     answer(2, kBegin + 10);
-    EXPECT_EQ(end(3), kBegin + 410);
+    EXPECT_EQ(end(3), kBegin + 260);
     EXPECT_EQ(end(5), 0u);
     answer(4, kBegin + 30);
     answer(2, kBegin + 50);
-    EXPECT_EQ(end(5), kBegin + 430);
+    EXPECT_EQ(end(5), kBegin + 280);
 }
 
 TEST_F(LeaderLeaseTest, OneThatIsAloneLeadsForEver) { EXPECT_EQ(end(1), kForEver); }

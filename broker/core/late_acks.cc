@@ -1,0 +1,65 @@
+#include "broker/core/late_acks.h"
+
+#include "broker/core/sessions.h"
+#include "broker/core/settlement.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using storage::Seq;
+
+bool LateAcks::settle(const std::vector<AckedRun>& acked) {
+    Messages rest;
+    for (const AckedRun& one : acked) {
+        Queue* const queue = core_.topology.find_queue(one.queue);
+        if (!queue) continue;
+        for (const storage::SeqRun& run : queue->record.settled().missing(one.run)) {
+            const Seq end = std::min(run.end(), queue->agreed_end);
+            for (Seq seq = std::max(run.first, queue->changes.floor()); seq < end; ++seq) {
+                if (!queue->changes.is_settled(seq) && !settle_in_queue(*queue, seq))
+                    rest.emplace(one.queue, seq);
+            }
+        }
+    }
+    if (!rest.empty()) settle_in_hand(rest);
+    return rest.empty();
+}
+
+bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
+    core_.list_to_run(queue);
+    std::optional<QueuedMessage> entry = queue.order.take_at(seq);
+    for (HeldMessages* const held : {queue.claimed.get(), queue.held.get()}) {
+        if (entry || !held) continue;
+        entry = held->take(seq);
+        if (entry) queue.uncount_unacked(*entry->message);
+    }
+    if (entry) {
+        core_.settle(queue, seq, *entry->message);
+        return true;
+    }
+    const ColdRange& cold = queue.order.cold();
+    if (seq < cold.from || seq >= cold.to) return false;
+    queue.persistents.remove(queue.order.drop_cold(seq) ? 1 : 0, 0, 0);
+    core_.commits.settle_lost(queue, {seq, 1}, core_.now.monotonic);
+    return true;
+}
+
+void LateAcks::settle_in_hand(Messages& messages) {
+    sessions_.for_each_channel([&](ChannelState& channel) {
+        std::vector<Settle> found;
+        const auto search = [&](ConsumerSlot slot, const UnackedList& list) {
+            list.for_each([&](const Unacked& one) {
+                if (messages.erase({one.queue, one.entry.seq}) > 0)
+                    found.push_back(
+                        {channel.session->id, channel.id, slot, Outcome::ack, one.index, 1});
+            });
+        };
+        search(0, channel.gets);
+        for (const auto& consumer : channel.consumers)
+            if (consumer) search(consumer->slot, consumer->unacked);
+        for (const Settle& command : found) settlement_.settle(channel, command);
+    });
+}
+
+}  // namespace lvt::broker
