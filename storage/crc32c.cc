@@ -7,6 +7,7 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#include <wmmintrin.h>
 #elif defined(__aarch64__)
 #include <asm/hwcap.h>
 #include <sys/auxv.h>
@@ -150,10 +151,80 @@ LEVERET_CRC32C_TARGET std::uint32_t crc32c_by_instructions(std::uint32_t crc, By
     return ~state;
 }
 
+#if defined(__x86_64__)
+
+/// x to this power, modulo the polynomial; reflected.
+constexpr std::int64_t power_of_x(std::size_t exponent) {
+    std::uint32_t power = 0x80000000u;
+    while (exponent-- > 0) power = (power >> 1) ^ ((power & 1) != 0 ? kPolynomial : 0);
+    return power;
+}
+
+/// Carry-less multiplication has a unit of its own in the processor. It folds four more streams into 64 octets with the same check sum, while the
+/// three streams behind them run as above.
+__attribute__((target("sse4.2,pclmul"))) std::uint32_t crc32c_by_folding(
+    std::uint32_t crc, ByteView bytes) {
+    constexpr std::size_t kLanes = 4;
+    constexpr std::size_t kLaneBytes = sizeof(__m128i);
+    constexpr std::size_t kBlockBytes = (kLanes + 3) * kStreamBytes;
+    constexpr std::size_t kFoldBits = 8 * kLanes * kLaneBytes;
+    constexpr std::int64_t kLow = power_of_x(kFoldBits + 31);
+    constexpr std::int64_t kHigh = power_of_x(kFoldBits - 33);
+    const __m128i factors = _mm_set_epi64x(kHigh, kLow);
+    for (; bytes.size() >= kBlockBytes; bytes.remove_prefix(kBlockBytes)) {
+        const char* const streams = bytes.data() + kLanes * kStreamBytes;
+        const char* const next = bytes.data() + (bytes.size() >= 2 * kBlockBytes ? kBlockBytes : 0);
+        __m128i lanes[kLanes]{};
+        std::array<std::uint64_t, 3> states{};
+#pragma GCC unroll 16
+        for (std::size_t i = 0; i < kStreamBytes; i += kLaneBytes) {
+            // The processor does not foresee so many short streams.
+            __builtin_prefetch(next + 7 * i);
+            __builtin_prefetch(next + 7 * i + 56);
+            for (std::size_t k = 0; k < kLanes; ++k) {
+                __m128i more;
+                std::memcpy(&more, bytes.data() + kLanes * i + k * kLaneBytes, sizeof more);
+                if (i > 0)
+                    more ^= _mm_clmulepi64_si128(lanes[k], factors, 0x00) ^
+                            _mm_clmulepi64_si128(lanes[k], factors, 0x11);
+                lanes[k] = more;
+            }
+            if (i == 0) lanes[0] ^= _mm_cvtsi32_si128(static_cast<int>(~crc));
+            for (std::size_t k = 0; k < states.size(); ++k) {
+                const char* const at = streams + k * kStreamBytes + i;
+                states[k] = _mm_crc32_u64(_mm_crc32_u64(states[k], word_at(at)), word_at(at + 8));
+            }
+        }
+        std::uint32_t state = 0;
+        for (const __m128i lane : lanes)
+            state = step(
+                step(state, static_cast<std::uint64_t>(lane[0])),
+                static_cast<std::uint64_t>(lane[1]));
+        for (const std::uint64_t stream : states)
+            state = skip(state) ^ static_cast<std::uint32_t>(stream);
+        crc = ~state;
+    }
+    return crc32c_by_instructions(crc, bytes);
+}
+
+constexpr std::array<Crc32cMethod, 3> kMethods{
+    {{"pclmul", crc32c_by_folding},
+     {kInstructions, crc32c_by_instructions},
+     {"tables", crc32c_by_tables}}};
+
+std::size_t first_method() {
+    if (!has_instructions()) return 2;
+    return __builtin_cpu_supports("pclmul") != 0 ? 0 : 1;
+}
+
+#else
+
 constexpr std::array<Crc32cMethod, 2> kMethods{
     {{kInstructions, crc32c_by_instructions}, {"tables", crc32c_by_tables}}};
 
 std::size_t first_method() { return has_instructions() ? 0 : 1; }
+
+#endif
 
 #else
 

@@ -51,7 +51,8 @@ TEST(Crc32c, EachMethodIsRightAtEveryLengthAndAlignment) {
 TEST(Crc32c, TakesTheProcessorsInstructions) {
 #if defined(__x86_64__)
     const bool has_instructions = __builtin_cpu_supports("sse4.2") != 0;
-    EXPECT_STREQ(crc32c_methods().front().name, has_instructions ? "sse4.2" : "tables");
+    const char* const best = __builtin_cpu_supports("pclmul") != 0 ? "pclmul" : "sse4.2";
+    EXPECT_STREQ(crc32c_methods().front().name, has_instructions ? best : "tables");
 #elif defined(__aarch64__)
     // Each processor since ARMv8.1 has them, and qemu's.
     EXPECT_STREQ(crc32c_methods().front().name, "armv8-crc");
