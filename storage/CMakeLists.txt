@@ -11,6 +11,7 @@ leveret_library(leveret_storage
         journal.cc
         journal_index.cc
         journal_reader.cc
+        large_commits.cc
         live_index.cc
         memory_store.cc
         posix_fs.cc

@@ -268,6 +268,13 @@ void RecordWriter::group(std::uint64_t group, ByteView record) {
     ++entries_;
 }
 
+void RecordWriter::lend_group(std::uint64_t group, ByteView record) {
+    this->group(group, {});
+    ByteWriter(bytes_).patch_u32(
+        bytes_.size() - sizeof(std::uint32_t), static_cast<std::uint32_t>(record.size()));
+    lent_.push_back({bytes_.size(), record});
+}
+
 bool RecordWriter::empty() const { return entries_ == 0; }
 
 void RecordWriter::append(const RecordWriter& more) {

@@ -57,6 +57,8 @@ public:
     void metadata(std::uint64_t version, ByteView command);
     /// What a replicated group (cluster/raft) keeps, opaque.
     void group(std::uint64_t group, ByteView record);
+    /// The same, but the record stays where it is: for take_spread().
+    void lend_group(std::uint64_t group, ByteView record);
 
     /// What another one holds, behind what is here.
     void append(const RecordWriter& more);

@@ -43,6 +43,8 @@ public:
 
     /// In order. `corrupt` where it makes no sense.
     Result<void> take_in(Lsn lsn, ByteView record);
+    /// The commits up to here have nothing more that lives.
+    void pass_over(Lsn last) { last_ = last; }
     /// Octets that the next batch will have, about.
     std::size_t pending_bytes() const { return pending_bytes_ + batch_.size(); }
     /// Everything taken in since the last one.

@@ -154,8 +154,10 @@ JournalReader::Sources RocksStore::sources() {
         return std::optional<Bytes>(Bytes(body->bytes));
     };
     return {
-        [this](Lsn after, Lsn last, const JournalReader::Visit& visit) {
-            return journal_.log().read(after, last, visit);
+        [this](Lsn after, Lsn last, const JournalReader::Visit& visit) -> Result<void> {
+            for (const LargeCommits::Range& range : large_commits_.with_messages({after, last}))
+                LVT_TRY(journal_.log().read(range.after, range.last, visit));
+            return {};
         },
         retired_piece};
 }
@@ -227,6 +229,7 @@ void RocksStore::copy_to(Path target, std::function<void(Result<void>)> done) {
 
 void RocksStore::append(Lsn lsn, Draft record) {
     appended_.store(lsn.value(), std::memory_order_relaxed);
+    large_commits_.note(lsn, record);
     journal_.append(lsn, std::move(record));
 }
 
@@ -248,6 +251,9 @@ void RocksStore::read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) {
 
 void RocksStore::follow_journal() {
     followed_.store(journal_.durable().value(), std::memory_order_relaxed);
+    const Lock lock(mutex_);
+    to_follow_ = true;
+    reader_wake_.notify_one();
 }
 
 void RocksStore::provide_snapshot(StateSnapshot snapshot) {

@@ -11,6 +11,7 @@
 #include "storage/ballast.h"
 #include "storage/cold_reader.h"
 #include "storage/journal.h"
+#include "storage/large_commits.h"
 #include "storage/scratch.h"
 #include "storage/store_options.h"
 
@@ -120,6 +121,7 @@ private:
     /// Tells that db_ is there, to threads that did not open it.
     std::atomic<ChunkDb*> cold_{nullptr};
     LaneTable lanes_;
+    LargeCommits large_commits_;
     Journal journal_;
     Scratch scratch_;
 
@@ -127,6 +129,8 @@ private:
     std::mutex recovered_mutex_;
     /// Commits up to this one are to be read from the journal too.
     std::atomic<std::uint64_t> followed_{0};
+    /// The reader is to look through them before anybody asks. Guarded by mutex_.
+    bool to_follow_ = false;
     /// What recover() found in the journal, or follow_journal() asked for, until it is retired. Guarded by recovered_mutex_.
     JournalReader recovered_;
 

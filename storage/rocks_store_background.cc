@@ -2,6 +2,7 @@
 
 #include "protocol/base/clock.h"
 #include "storage/rocks_store.h"
+#include "storage/store_copy.h"
 
 #include <algorithm>
 #include <chrono>
@@ -191,10 +192,13 @@ Result<void> RocksStore::write_chunks(Lsn target, const StateSnapshot& snapshot)
         db_->let_compact_itself(compaction_fits(cold_bytes()));
         return db_->write(batch);
     };
-    LVT_TRY(journal_.log().read(applied_, target, [&](Lsn lsn, ByteView record) -> Result<void> {
+    const auto take_in = [&](Lsn lsn, ByteView record) -> Result<void> {
         LVT_TRY(retirement.take_in(lsn, record));
         return retirement.pending_bytes() < kStepBytes ? Result<void>() : write();
-    }));
+    };
+    for (const auto& [after, last] : large_commits_.take_needed({applied_, target}, *live))
+        LVT_TRY(journal_.log().read(after, last, take_in));
+    retirement.pass_over(target);
     return write();
 }
 
@@ -273,8 +277,14 @@ std::shared_ptr<const LiveIndex> RocksStore::live() const {
 Result<void> RocksStore::run_reader() {
     for (;;) {
         Lock lock(mutex_);
-        reader_wake_.wait(lock, [this] { return stopping_ || !reads_.empty(); });
+        reader_wake_.wait(lock, [this] { return stopping_ || to_follow_ || !reads_.empty(); });
         if (stopping_) return {};
+        if (std::exchange(to_follow_, false)) {
+            lock.unlock();
+            const std::lock_guard no_retirement(recovered_mutex_);
+            LVT_TRY(recovered_.follow(sources(), Lsn{followed_.load(std::memory_order_relaxed)}));
+            continue;
+        }
         const ColdRead read = reads_.front();
         reads_.pop_front();
         lock.unlock();

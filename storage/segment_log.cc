@@ -21,7 +21,7 @@ Result<void> SegmentLog::write(std::span<const Commit> commits, Lsn synced) {
         const std::uint64_t room = record_room(commit.record.size());
         const bool fits = active_ != nullptr && end_offset() + room <= active_->size;
         if (!fits) LVT_TRY(roll(commit.lsn, room));
-        note_place(*active_, {commit.lsn, end_offset()});
+        note_place(*active_, {commit.lsn, end_offset()}, room);
         RecordHeader header;
         header.generation = active_->header.generation;
         header.lsn = commit.lsn;
@@ -156,11 +156,12 @@ Result<SegmentLog::SegmentPtr> SegmentLog::create(std::uint64_t size) {
     return segment;
 }
 
-void SegmentLog::note_place(Segment& segment, Place place) {
+void SegmentLog::note_place(Segment& segment, Place place, std::uint64_t room) {
     // Only the caller's thread adds to them.
     const bool near =
         !segment.places.empty() && place.offset - segment.places.back().offset < kPlaceBytes;
-    if (near) return;
+    // A read of what stands before a large record ends there.
+    if (near && room < kPlaceBytes) return;
     const std::lock_guard lock(mutex_);
     segment.places.push_back(place);
 }

@@ -129,8 +129,7 @@ private:
     void use(const SegmentPtr& segment, Lsn last);
     Result<void> go_on(const Found& found, Lsn expected);
     Result<std::vector<Commit>> read_doubtful(const Segment& segment, const SegmentEnd& end);
-    Result<void> move_on(
-        const SegmentPtr& last, SegmentPtr next, std::span<const Commit> doubtful);
+    Result<void> move_on(const SegmentPtr& last, SegmentPtr next, std::span<const Commit> doubtful);
     Result<void> write_anew(
         const Segment& segment, const SegmentEnd& end, std::span<const Commit> doubtful);
     Result<void> clear(const Segment& segment, std::uint64_t offset);
@@ -164,7 +163,7 @@ private:
         const Segment& segment, std::uint64_t offset, std::span<const ByteView> parts);
     bool can_try_again(const Error& error) const;
     void give_back(SegmentPtr segment);
-    void note_place(Segment& segment, Place place);
+    void note_place(Segment& segment, Place place, std::uint64_t room = 0);
     std::vector<Extent> find_extents(Lsn after, Lsn last) const;
 
     Fs& fs_;
