@@ -38,6 +38,7 @@ leveret_library(leveret_core CORE_HEADERS
         message_returns.cc
         message_tail.cc
         moving_consumers.cc
+        pacing.cc
         page_codec.cc
         paged_ring.cc
         paging.cc

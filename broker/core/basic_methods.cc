@@ -209,6 +209,7 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
     if (command.keep && consumer.queue && consumer.queue->listed_to_run)
         runner_.run(*consumer.queue);
     Queue* const queue = consumers_.remove(consumer);
+    consumer.id = 0;
     // What never went out is taken back; what is in the client's hands stays there.
     std::vector<QueuedMessage> taken_back;
     std::uint64_t count = 0;

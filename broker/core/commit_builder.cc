@@ -2,6 +2,7 @@
 
 #include "broker/core/message_record.h"
 #include "broker/core/queue_log.h"
+#include "storage/large_commits.h"
 
 #include <algorithm>
 
@@ -20,6 +21,8 @@ constexpr std::size_t kCommitMessages = 2000;
 constexpr std::uint64_t kEntryOverhead = 64;
 /// More are put together elsewhere: worth a way through shared memory.
 constexpr std::size_t kMessagesAtOnce = 20'000;
+/// A smaller record of a group is copied.
+constexpr std::size_t kLentBytesMin = 32 * 1024;
 /// Of one large content in one commit.
 constexpr std::size_t kPiecesBytes = kCommitBytes / storage::kPieceBytes * storage::kPieceBytes;
 
@@ -69,6 +72,12 @@ void CommitBuilder::add_moved(
 
 void CommitBuilder::add_metadata(const MetadataCommand& command) {
     record_.metadata(++metadata_version_, encode_metadata(command));
+}
+
+void CommitBuilder::add_group(cluster::GroupId group, Bytes record) {
+    if (record.size() < kLentBytesMin) return record_.group(group.value(), record);
+    if (!lent_) lent_ = std::make_shared<std::deque<Bytes>>();
+    record_.lend_group(group.value(), lent_->emplace_back(std::move(record)));
 }
 
 void CommitBuilder::add_delivering(Queue& queue, Milliseconds deadline) {
@@ -164,6 +173,7 @@ void CommitBuilder::forget_settled(const Topology& topology) {
 
 storage::Lsn CommitBuilder::build(std::vector<StoreRequest>& out, const Topology& topology) {
     const std::uint64_t bytes = std::exchange(collected_bytes_, 0);
+    const bool has_agreed = std::exchange(agreed_has_messages_, false);
     if (!agreed_.empty()) {
         record_.append(agreed_);
         (void)agreed_.take();
@@ -184,7 +194,13 @@ storage::Lsn CommitBuilder::build(std::vector<StoreRequest>& out, const Topology
         if (!pending_.empty()) record_.reserve(record_bytes);
         write_messages(record_, pending_, targets_);
         write_dirty_queues(record_);
-        if (!record_.empty()) emit(record_.take(), out);
+        if (!record_.empty()) {
+            storage::Draft record(record_.take_spread(std::exchange(lent_, nullptr)));
+            if (!has_agreed &&
+                storage::LargeCommits::is_worth_noting(record.size(), targets_.size()))
+                record.only_for = targets_;
+            emit(std::move(record), out);
+        }
     }
     pending_.clear();
     targets_.clear();
@@ -278,11 +294,11 @@ void CommitBuilder::emit_elsewhere(std::size_t size, std::vector<StoreRequest>& 
     write_dirty_queues(parts->dirty);
     emit(
         {size,
-         [parts, size] {
+         [parts, size, lent = std::exchange(lent_, nullptr)] {
              parts->record.reserve(size);
              write_messages(parts->record, parts->messages, parts->targets);
              parts->record.append(parts->dirty);
-             return parts->record.take();
+             return parts->record.take_spread(lent);
          }},
         out);
 }
@@ -297,7 +313,9 @@ void CommitBuilder::write_pieces(Pending& pending, std::vector<StoreRequest>& ou
         const auto record = [message = pending.message, targets, body_id, begin, end] {
             return pieces_record(message, *targets, body_id, begin, end);
         };
-        emit({end - begin, record}, out);
+        storage::Draft draft(end - begin, record);
+        draft.only_for = *targets;
+        emit(std::move(draft), out);
     }
 }
 
@@ -376,6 +394,7 @@ void CommitBuilder::write_to_shard(
 
 void CommitBuilder::add_agreed(ByteView payload, std::vector<QueueLogEntry> said) {
     agreed_.append(payload);
+    agreed_has_messages_ = true;
     collected_bytes_ += payload.size();
     std::ranges::move(said, std::back_inserter(said_));
 }

@@ -47,9 +47,7 @@ public:
     /// A message that gets another place in its queue; its counts go along.
     void add_moved(const QueuedMessage& entry, storage::QueueUid queue, Milliseconds deadline);
     void add_metadata(const MetadataCommand& command);
-    void add_group(cluster::GroupId group, ByteView record) {
-        record_.group(group.value(), record);
-    }
+    void add_group(cluster::GroupId group, Bytes record);
     /// From here on its messages may be handed out.
     void add_delivering(Queue& queue, Milliseconds deadline);
     void add_delivered_at_stop(storage::QueueUid queue, const std::vector<storage::SeqRun>& runs) {
@@ -177,9 +175,12 @@ private:
     } durable_;
 
     storage::RecordWriter record_;
+    /// Large records of groups, which it has borrowed. Null: none.
+    std::shared_ptr<std::deque<Bytes>> lent_;
     /// Of shards, and up to where that is their logs.
     storage::RecordWriter agreed_;
     std::vector<NoteApplied> marks_;
+    bool agreed_has_messages_ = false;
     std::map<cluster::NodeId, std::uint64_t> recorded_;
     std::vector<std::pair<Ticket, Ticket>> given_up_;
     std::vector<Pending> pending_;

@@ -215,7 +215,7 @@ struct Consumer {
     std::uint64_t served_at = 0;
     /// The credit that it is parked on, if any.
     Credit* parked_on = nullptr;
-    /// Never reused in a process; timers hold it.
+    /// Never reused in a process; timers hold it. 0 once its client has cancelled it.
     std::uint64_t id = 0;
 };
 

@@ -114,7 +114,7 @@ void CoreState::administer(AdminId id, AdminRequest& request, Time now) {
 
 void CoreState::store_group(GroupRecord record, Time now) {
     core_.now = now;
-    core_.commits.add_group(record.group, record.bytes);
+    core_.commits.add_group(record.group, std::move(record.bytes));
     core_.wait({core_.commits.ticket(), {}, Waiter::GroupStored{record.ticket}});
     // A group may wait for this one, and the commit under way for that group.
     if (replication_.shards.any()) core_.commits.hurry();
@@ -197,7 +197,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.go_on();
     operations_.go_on();
-    replication_.copies.go_on();
+    if (core_.clustered()) replication_.copies.go_on();
     if (may_go_on()) sessions_.run_put_off();
     do {
         runner_.run_all();
@@ -208,6 +208,7 @@ TurnOutput& CoreState::end_turn(Time now) {
              (!core_.to_run.empty() && runner_.turn_has_room()));
     if (runner_.take_caught_up()) held_.release_if_any();
     runner_.begin_turn();
+    pacing_.end_turn();
     if (core_.commits.enabled()) paging_.page_out_if_needed();
     if (!core_.all_unacked.parked.empty()) consumers_.warn_of_unacked();
     if (core_.stopping && !stop_ticket_) write_clean_stop();
@@ -243,10 +244,11 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
          {core_.commits.deadline(),
           consumers_.next_slow_start(),
           upkeep_.next_timer(),
-          changes_.next_deadline(),
+          core_.clustered() ? changes_.next_deadline() : std::nullopt,
           paging_.next_page_out(),
           held_.next_nacks(),
-          replication_.next_deadline(),
+          pacing_.next_deadline(),
+          core_.clustered() ? replication_.next_deadline() : std::nullopt,
           sampler_.next()}) {
         if (one) deadline = std::min(deadline.value_or(*one), *one);
     }

@@ -38,9 +38,22 @@ void CoreState::perform(LaneIndex lane, LaneCommand& command) {
     std::visit([this, lane](auto& one) { dispatch(lane, one); }, command);
 }
 
+void CoreState::pace(LaneIndex lane, const LaneCommand& last) {
+    const auto* const publish = std::get_if<Publish>(&last);
+    ChannelState* const channel =
+        publish ? sessions_.addressed(lane, publish->session, publish->channel) : nullptr;
+    if (!channel || channel->session->internal) return;
+    const Route* const route = channel->route_cache.find(*publish->message, core_.topology.epoch());
+    if (route && route->queues.size() == 1)
+        pacing_.on_flood(*channel->session, *route->queues.front());
+}
+
 void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
     note_input(now);
+    const LaneCommand* const last = batch.size() < Pacing::kFloodCommands ? nullptr : &batch.back();
     for (LaneCommand& command : batch) {
+        if (&command == last) [[unlikely]]
+            pace(lane, command);
         if (auto* const publish = std::get_if<Publish>(&command))
             dispatch(lane, *publish);
         else
@@ -119,7 +132,10 @@ void CoreState::on_due(Waiter& waiter) {
         replication_.shards.hurry_records(queue->entry.home);
         core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue->uid}});
     } else if (auto* const gone = std::get_if<Waiter::ConsumerGone>(&waiter.action)) {
-        if (sessions_.find_channel(key)) core_.effects(key.lane).push_back(gone->effect);
+        const ChannelState* const channel = sessions_.find_channel(key);
+        const Consumer* const consumer = channel ? channel->consumer(gone->effect.slot) : nullptr;
+        if (consumer && consumer->id == gone->consumer)
+            core_.effects(key.lane).push_back(gone->effect);
     } else if (auto* const done = std::get_if<Waiter::Administered>(&waiter.action)) {
         core_.output.answers.push_back(std::move(done->answer));
     } else if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {

@@ -69,6 +69,8 @@ struct CoreOptions {
     Milliseconds publish_interval{25};
     /// Settled runs reach the journal at the latest after this.
     Milliseconds state_interval{200};
+    /// See Pacing; 0: none.
+    Milliseconds pacing_pause{4};
     /// Messages held in memory, by Message::charge(), before what the store has is dropped from memory.
     std::uint64_t resident_bytes_max = 32 * 1024 * 1024;
     /// What clients may have in hand, by what it takes of memory, before those with most get nothing more; 0 = no limit.

@@ -13,6 +13,7 @@
 #include "broker/core/exchange_methods.h"
 #include "broker/core/guest_publishes.h"
 #include "broker/core/guests.h"
+#include "broker/core/pacing.h"
 #include "broker/core/peers.h"
 #include "broker/core/queue_methods.h"
 #include "broker/core/queue_operations.h"
@@ -29,6 +30,7 @@
 #include "broker/core/transactions.h"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <memory>
 #include <optional>
@@ -71,7 +73,10 @@ public:
     void on_timer(Time now);
     TurnOutput& end_turn(Time now);
     std::optional<Milliseconds> next_deadline() const;
-    std::size_t read_bytes_max() const { return settlement_.read_bytes_max(); }
+    std::size_t read_bytes_max() const {
+        return pacing_.works() ? std::numeric_limits<std::size_t>::max()
+                               : settlement_.read_bytes_max();
+    }
     bool has_work_left() const {
         return !core_.to_run.empty() || may_go_on() || administration_.is_importing() ||
                operations_.has_work();
@@ -145,6 +150,8 @@ private:
     void dispatch(LaneIndex lane, Command& command);
     void perform(ChannelState& channel, Publish& command);
     void perform(ChannelState& channel, Perform& command);
+    /// `last`: of many commands in one batch.
+    void pace(LaneIndex lane, const LaneCommand& last);
     /// Its route is not known, or leads to many queues.
     bool may_take_long(ChannelState& channel, const Publish& command) const;
 
@@ -275,6 +282,7 @@ private:
         transactions_,
         replication_,
         *this};
+    Pacing pacing_{core_, sessions_};
     StatsSampler sampler_;
     /// Behind the rooms: channels count in them.
     Sessions sessions_;

@@ -276,7 +276,10 @@ void Definitions::drop_consumers(Queue& queue) {
         consumer->leaving = false;
         ConsumerCancelled cancelled{channel.session->id, channel.id, consumer->slot};
         if (core_.commits.keeps(queue))
-            core_.wait({core_.commits.ticket(), key_of(channel), Waiter::ConsumerGone{cancelled}});
+            core_.wait(
+                {core_.commits.ticket(),
+                 key_of(channel),
+                 Waiter::ConsumerGone{cancelled, consumer->id}});
         else
             core_.effects(channel.session->lane).push_back(cancelled);
     }

@@ -32,7 +32,7 @@ bool MovingConsumers::move(const Moving& one) {
     const QueueEntry* const queue = core_.topology.find_entry(consumer->queue);
     if (queue && one.until > core_.now.monotonic)
         return remote_.consume_again(*channel, *queue, one.slot);
-    consumer->again.reset();
+    consumer->cancel();
     core_.effects(one.channel.lane)
         .push_back(ConsumerCancelled{one.channel.session, one.channel.channel, one.slot});
     return true;

@@ -245,6 +245,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
     const ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->consumes_at(item.slot) != &peer) return {};
     if (goes_on(peer, key_of(*channel), item.slot)) return {};
+    if (!channel->remote->consumer(item.slot)->cancel()) return {};
     item.session = channel->session->id;
     item.channel = channel->id;
     core_.effects(channel->session->lane).push_back(item);
@@ -289,8 +290,8 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
         if (!is_asked && goes_on(peer, key, slot)) continue;
         // What it has in hand may still be acknowledged.
         remote.consumers[slot].peer = nullptr;
-        remote.consumers[slot].again.reset();
-        if (!is_asked) out.push_back(ConsumerCancelled{key.session, key.channel, slot});
+        if (remote.consumers[slot].cancel() && !is_asked)
+            out.push_back(ConsumerCancelled{key.session, key.channel, slot});
     }
     // The queue is gone there, so it will be here.
     if (remote.asked != &peer || remote.when_gone) return;

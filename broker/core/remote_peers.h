@@ -227,6 +227,14 @@ struct RemoteConsumer {
     DeliveryIndex first = 0;
     /// Null: nothing is known of it.
     std::unique_ptr<RemoteHand> hand;
+    /// Its lane may have given the slot to another consumer, and must not hear of this one again.
+    bool cancelled = false;
+
+    /// False where it was cancelled before.
+    bool cancel() {
+        again.reset();
+        return !std::exchange(cancelled, true);
+    }
 };
 
 /// A client's channel: what of it is elsewhere.

@@ -233,8 +233,7 @@ DeliveryIndex RemoteQueues::index_there(
 bool RemoteQueues::cancel(ChannelState& channel, Cancel& command) {
     RemoteNode* const peer = channel.remote->consumes_at(command.slot);
     const RemoteChannel::Place* const place = peer ? channel.remote->place(peer) : nullptr;
-    if (RemoteConsumer* const consumer = channel.remote->consumer(command.slot))
-        consumer->again.reset();
+    if (RemoteConsumer* const consumer = channel.remote->consumer(command.slot)) consumer->cancel();
     if (!place) return false;
     Bytes tag = *command.consumer_tag;
     const bool silent = command.no_wait;
@@ -378,7 +377,7 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
     remote.gets.clear();
     remote.asked = nullptr;
     // Those on their way to another node do not go on there.
-    for (RemoteConsumer& consumer : remote.consumers) consumer.again.reset();
+    for (RemoteConsumer& consumer : remote.consumers) consumer.cancel();
     if (!remote.end) remote.end = std::make_shared<RemoteWait>();
     replication_.receipts.ask(channel, core_.options.close_barrier ? remote.end : nullptr);
     for (const RemoteChannel::Place& place : std::exchange(remote.places, {})) {

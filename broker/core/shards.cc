@@ -21,6 +21,9 @@ constexpr Milliseconds kElectionStep{40};
 /// Of the log that grows while a member that is behind copies the queues.
 constexpr std::size_t kBytesWhileBehind = 64 * 1024 * 1024;
 
+/// A node that takes over has to look through so much of its journal at most, before it finds the messages there.
+constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
+
 cluster::GroupId group_of(NodeId shard) { return cluster::GroupId{shard.value()}; }
 
 }  // namespace
@@ -74,6 +77,7 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     options.log_bytes_max = core_.options.shard_log_bytes_max;
     options.trailing_bytes = trailing_bytes();
     options.lease = true;
+    options.tells_commit = false;
     options.seed = static_cast<std::uint32_t>(core_.random.next());
     const bool is_new = log->last() == LogIndex{1};
     auto shard = std::make_unique<Shard>(id, options, std::move(*log));
@@ -94,7 +98,7 @@ storage::RecordWriter& Shards::writer(NodeId id, std::uint64_t written) {
     Shard& shard = *shards_.at(id);
     if (shard.writer.size() >= kEntryBytes) end_entry(shard, written);
     // The next entry may be like the last one. One that grows is copied again and again.
-    if (shard.writer.empty()) shard.writer.reserve(shard.last_entry_bytes);
+    if (shard.writer.empty()) shard.writer.reserve(shard.last_entry_bytes * 5 / 4);
     return shard.writer;
 }
 
@@ -243,7 +247,12 @@ void Shards::serve(Shard& shard) {
 void Shards::take(Shard& shard) {
     cluster::GroupOutput out = shard.group.take();
     if (!out.record.empty()) {
-        core_.commits.add_group(group_of(shard.id), out.record);
+        unfollowed_bytes_ += out.record.size();
+        if (unfollowed_bytes_ > kUnfollowedBytesMax) {
+            unfollowed_bytes_ = 0;
+            core_.output.store.push_back(FollowJournalRequest{});
+        }
+        core_.commits.add_group(group_of(shard.id), std::move(out.record));
         core_.commits.hurry();
         unstored_.push_back({Lsn{}, &shard, out.ticket});
     }

@@ -208,6 +208,8 @@ private:
     ShardListener& listener_;
     std::map<cluster::NodeId, std::unique_ptr<Shard>> shards_;
     std::size_t served_ = 0;
+    /// Of all logs, since the last FollowJournalRequest.
+    std::size_t unfollowed_bytes_ = 0;
     std::deque<Unstored> unstored_;
     std::deque<Awaited> awaited_;
     storage::Lsn durable_;

@@ -36,6 +36,8 @@ struct Waiter {
     /// Its consumer learns that the queue has gone.
     struct ConsumerGone {
         ConsumerCancelled effect;
+        /// Consumer::id. If the client has cancelled it meanwhile, its slot may be another one's.
+        std::uint64_t consumer = 0;
     };
     /// The node that published up to here hears so.
     struct PublishedFor {

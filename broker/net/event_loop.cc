@@ -319,7 +319,8 @@ void EventLoop::Impl::arm(Timer& timer) {
 }
 
 void EventLoop::Impl::run_timers() {
-    alarm_at.reset();
+    // Handlers that arm a timer leave the alarm to the end of this.
+    alarm_at = Milliseconds::min();
     const Milliseconds at = now();
     // Each may arm, or destroy, any of them. One that is due again at once waits for its turn.
     for (std::size_t left = timers.size(); left > 0; --left) {
@@ -332,6 +333,7 @@ void EventLoop::Impl::run_timers() {
         timer.handler();
         if (stopped) return;
     }
+    alarm_at.reset();
     if (!timers.empty()) set_alarm(now());
 }
 

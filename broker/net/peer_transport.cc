@@ -20,7 +20,7 @@ using cluster::PeerLink;
 /// What waits for a connection that is being made.
 constexpr std::size_t kWaitingMax = 64;
 /// Read at once.
-constexpr std::size_t kReadBytes = 64 * 1024;
+constexpr std::size_t kReadBytes = 128 * 1024;
 constexpr Milliseconds kPeerLookInterval{500};
 constexpr std::size_t kComplaintsMax = 200;
 constexpr Milliseconds kComplaintInterval{60'000};
@@ -89,7 +89,7 @@ struct PeerTransport::Connection final : SocketEvents, std::enable_shared_from_t
         flush();
     }
     void send(FrameType type, ByteView payload) {
-        if (link.output().size() + payload.size() <= kOutputBytesMax) write(type, payload, {});
+        if (link.output().size() + payload.size() <= kOutputBytesMax) write(type, {}, payload);
     }
     void write(FrameType type, ByteView payload, ByteView rest) {
         if (!link.ready()) return;

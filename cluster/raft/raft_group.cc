@@ -316,7 +316,7 @@ void RaftGroup::advance() {
         if (entry.type == EntryType::change)
             commit_change(applied_, *Configuration::decode(entry.data));
     }
-    tell_commit();
+    if (options_.tells_commit) tell_commit();
 }
 
 void RaftGroup::tell_commit() {

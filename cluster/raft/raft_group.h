@@ -68,6 +68,8 @@ public:
         std::size_t log_bytes_max = 16u << 20;
         /// leads_surely_until_ms() is to be relied on: a node that has just started, and knows no leader, lets others wait for its vote.
         bool lease = false;
+        /// Followers hear at once what is committed. Otherwise they do with the next entry or heartbeat, which halves the messages of a lonely entry.
+        bool tells_commit = true;
     };
 
     /// How often what the engine does not guard against was met.

@@ -178,18 +178,21 @@ class Round:
     def lose_disk(self, *nodes):
         """An operator replaces the node. Nothing else goes wrong until the new one has all messages."""
         node, other = self.choice.sample(nodes, 2)
-        self.await_whole()
+        self.await_three_copies()
         self.ledger.note(f"node {node.number} loses its disk")
         node.process.kill()
         node.process.wait()
         shutil.rmtree(node.data)
         yield
-        name = self.cluster.service.node_name(node.number)
+        name = f"rabbit@{node.host}:{node.port}"
         until(lambda: self.ctl(other, "forget_cluster_node", name).returncode == 0,
               f"{name} is forgotten")
         self.launch(node)
+        self.await_three_copies()
+
+    def await_three_copies(self):
         self.await_whole()
-        for one in nodes:
+        for one in self.nodes:
             until(lambda one=one: self.ctl(one, "check_if_node_is_quorum_critical").returncode == 0,
                   f"the others can do without node {one.number}")
 

@@ -36,15 +36,16 @@ class Node:
         self.data = self.directory / "data"
         self.process = None
         self.binary = None  # another one than LEVERET
-        self.environment = {}
+        self.environment = {}  # of the broker alone, not of what puts it into its namespace
 
     def launch(self, settings):
         self.directory.mkdir(exist_ok=True)
         given = [f"cluster.listener={self.service.listener(self)}", f"cluster.secret={SECRET}",
                  "listeners.tcp.default=127.0.0.1:0", "log.console.level=debug",
                  *self.service.settings(self), *settings]
-        command = [*self.network.prefix(self.number), self.binary or LEVERET, "serve",
-                   "--data-dir", str(self.data)]
+        command = [*self.network.prefix(self.number),
+                   "env", *map("=".join, self.environment.items()),
+                   self.binary or LEVERET, "serve", "--data-dir", str(self.data)]
         for line in given:
             command += ["--set", line]
         clean = {name: value for name, value in os.environ.items()
@@ -53,7 +54,7 @@ class Node:
             self.process = leveret_broker.spawn(
                 command, stdout=log, stderr=log,
                 env={**clean, "RABBITMQ_NODENAME": self.service.node_name(self.number),
-                     **self.service.environment(self), **self.environment})
+                     **self.service.environment(self)})
 
     def end(self):
         """As a crash does; what it has logged is put away."""

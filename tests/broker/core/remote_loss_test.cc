@@ -202,5 +202,21 @@ TEST_P(RemoteLoss, AlarmsHoldPublishersEverywhere) {
     away.expect<amqp::ConnectionUnblocked>();
 }
 
+TEST_P(RemoteLoss, ALateCancelOfTheBrokerDoesNotHitTheNextConsumer) {
+    SimClient& client = cluster.client(0);
+    SimClient& other = cluster.client(0);
+    client.declare_queue(1, "gone");
+    client.declare_queue(1, "next", false);
+    client.consume(1, "gone");
+    cluster.node(0).set_auto_sync(false);
+    other.send(1, amqp::QueueDelete{.queue = "gone"});
+    cluster.run();
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    client.consume(1, "next");
+    cluster.node(0).set_auto_sync(true);
+    cluster.advance(Milliseconds{300});
+    EXPECT_TRUE(client.take_all().empty());
+}
+
 }  // namespace
 }  // namespace lvt::broker

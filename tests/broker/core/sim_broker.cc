@@ -200,6 +200,8 @@ SimBroker::SimBroker(
       random_engine_(options_.seed),
       store_(disk ? std::move(*disk) : storage::MemoryStore(options_.journal_bytes_max)) {
     options_.core.durable = options_.durable;
+    // Time stands still while it runs, so no pause would end.
+    options_.core.pacing_pause = Milliseconds(0);
     start();
 }
 
