@@ -11,7 +11,8 @@ message, and the time until a lonely publish is confirmed. Then a client at one
 node publishes with a confirm for each message, and one at another node
 consumes, while the node that serves the queue gets SIGKILL: the longest wait
 for a confirm, and the longest pause of deliveries, in each round. Then the
-same with SIGSTOP: the node hangs.
+same with SIGSTOP: the node hangs. Before all that, one message stays
+unacknowledged while 40,000 of 32 KB pass: what each node has on disk then.
 
 `--rabbitmq` does all of it with three nodes of the installed RabbitMQ and a
 quorum queue, too. `--data-dir` is where all data lies. All nodes share one
@@ -40,6 +41,9 @@ sys.path.insert(0, str(HERE.parent / "tests" / "integration"))
 CASES = {
     "1 KB persistent, confirm 1000":
         ["--size", "1024", "--persistent", "--confirm", "1000"],
+    "the same, ack every 100":
+        ["--size", "1024", "--persistent", "--confirm", "1000",
+         "--ack", "100", "--prefetch", "1000"],
     "24 B persistent, window 1":
         ["--size", "24", "--persistent", "--confirm", "1"],
 }
@@ -64,18 +68,23 @@ def written_bytes(pids: list[int]) -> int:
     return total
 
 
+def bench(leveret: str, nodes: Any, options: list[str]) -> Any:
+    """At the node that serves the queue."""
+    port = nodes.ports()[nodes.server_of_queue()]
+    done = subprocess.run(
+        [leveret, "bench", "--url", f"amqp://guest:guest@127.0.0.1:{port}",
+         "--json", "--declare", "none", "--keep", "--queue-prefix", "q",
+         "--drain", *options],
+        capture_output=True, text=True, check=True)
+    return json.loads(done.stdout)
+
+
 def load(leveret: str, nodes: Any, case: list[str], seconds: int) -> str:
     """The queue is the nodes' own."""
     nodes.make_queue()
     pids = nodes.pids()
-    port = nodes.ports()[nodes.server_of_queue()]
     before, written = cpu_s(pids), written_bytes(pids)
-    done = subprocess.run(
-        [leveret, "bench", "--url", f"amqp://guest:guest@127.0.0.1:{port}",
-         "--json", "--seconds", str(seconds), "--declare", "none", "--keep",
-         "--queue-prefix", "q", "--drain", *case],
-        capture_output=True, text=True, check=True)
-    said = json.loads(done.stdout)
+    said = bench(leveret, nodes, ["--seconds", str(seconds), *case])
     cost = (cpu_s(pids) - before) * 1e6 / said["consumed"]
     octets = (written_bytes(pids) - written) / said["consumed"]
     return (f"{said['consume_rate']:8.0f}/s, {cost:7.2f} us CPU a message, "
@@ -83,12 +92,31 @@ def load(leveret: str, nodes: Any, case: list[str], seconds: int) -> str:
             f"confirm p50 {said['confirm_us']['p50']:.0f} us")
 
 
+def hold_one(leveret: str, nodes: Any) -> None:
+    """Without the ballast, which is there from the start."""
+    nodes.make_queue()
+    with nodes.connect(0) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.basic_publish("", "q-0", b"held", nodes.persistent)
+        channel.basic_get("q-0")
+        bench(leveret, nodes, [
+            "--size", "32768", "--persistent", "--confirm", "100",
+            "--ack", "10", "--prefetch", "100", "--messages", "40000"])
+        sizes = [sum(file.stat().st_blocks for file in node.data.rglob("*")
+                     if file.name != "ballast") // 2048
+                 for node in nodes.cluster.nodes]
+    print(f"{nodes.name:10} one unacknowledged, 40,000 of 32 KB passed: "
+          f"{sizes} MiB on disk", flush=True)
+
+
 class Client(threading.Thread):
     """Notes the time of each message until it is told to end."""
 
-    def __init__(self, connection: Any) -> None:
+    def __init__(self, nodes: Any, place: int) -> None:
         super().__init__(daemon=True)
-        self.channel = connection.channel()
+        self.channel = nodes.connect(place).channel()
+        self.properties = nodes.persistent
         self.times: list[float] = []
         self.ending = threading.Event()
 
@@ -99,7 +127,7 @@ class Publisher(Client):
     def run(self) -> None:
         self.channel.confirm_delivery()
         while not self.ending.is_set():
-            self.channel.basic_publish("", "q-0", b"x" * 1024)
+            self.channel.basic_publish("", "q-0", b"x" * 1024, self.properties)
             self.times.append(time.monotonic())
 
 
@@ -126,8 +154,8 @@ def lose_servers(nodes: Any, how: signal.Signals, rounds: int) -> None:
         nodes.make_queue()
         server = nodes.server_of_queue()
         left = [i for i in range(3) if i != server]
-        clients: list[Client] = [Publisher(nodes.connect(left[0])),
-                                 Consumer(nodes.connect(left[1]))]
+        clients: list[Client] = [Publisher(nodes, left[0]),
+                                 Consumer(nodes, left[1])]
         for client in clients:
             client.start()
         time.sleep(1)
@@ -175,6 +203,7 @@ def main() -> None:
         try:
             for nodes in contenders:
                 nodes.start()
+            hold_one(options.leveret, contenders[1])
             for name, case in CASES.items():
                 for nodes in contenders:
                     said = load(options.leveret, nodes, case, options.seconds)

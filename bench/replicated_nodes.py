@@ -33,6 +33,7 @@ class Nodes:
     """Of one cluster; its queue belongs to the client that comes."""
 
     name = ""
+    persistent = pika.BasicProperties(delivery_mode=2)
     queue_arguments: dict[str, Any] = {}
     # For so long clients are watched after a node was lost that way.
     patience_s = {signal.SIGKILL: 4, signal.SIGSTOP: 4}
