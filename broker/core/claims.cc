@@ -28,7 +28,7 @@ void Claims::attach(ChannelState& channel, Attach& command) {
         sessions_.pause(channel);
         queue->waiting_gets.push_back(key_of(channel));
         channel.deferred.push_front(std::move(command));
-        return paging_.request_page_in(*queue, true);
+        return;
     }
     hand_back(channel, *consumer, *command.claims);
     settle_again(channel, command);
@@ -86,7 +86,9 @@ bool Claims::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) 
             queue.claimed->hold(std::move(*entry), until_ms);
         }
     }
-    return !queue.claimed->awaits();
+    if (!queue.claimed->awaits()) return true;
+    paging_.request_page_in(queue, true);
+    return false;
 }
 
 void Claims::hand_back(ChannelState& channel, Consumer& consumer, const ClaimList& claims) {

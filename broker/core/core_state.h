@@ -59,7 +59,10 @@ public:
     void on_durable(storage::Lsn lsn, Time now);
     void on_want_snapshot();
     void on_retired(storage::Lsn last) { paging_.on_retired(last); }
-    void on_read(LoadedBatch batch) { arrived_from_disk(paging_.on_read(std::move(batch))); }
+    void on_read(LoadedBatch batch) {
+        if (!replication_.copies.on_read(batch))
+            arrived_from_disk(paging_.on_read(std::move(batch)));
+    }
     void on_page(LoadedPage page, Time now) {
         core_.now = now;
         arrived_from_disk(paging_.on_page(std::move(page)));

@@ -32,6 +32,8 @@ struct LoadedBatch {
     storage::QueueUid queue;
     std::vector<Stored> messages;
     storage::Seq covered = 0;
+    /// As it was asked for.
+    storage::Seq from = 0;
 };
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch);
 

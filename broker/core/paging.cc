@@ -83,17 +83,6 @@ std::shared_ptr<const PagedLook> Paging::look(
     return look;
 }
 
-std::shared_ptr<const PagedLook> Paging::look_at_stored(
-    Queue& queue, storage::SeqRun run, std::size_t bytes_max) {
-    queue.reading = true;
-    auto look = std::make_shared<PagedLook>();
-    look->by_record = true;
-    looks_[queue.uid] = look;
-    core_.output.store.push_back(FollowJournalRequest{});
-    core_.output.store.push_back(ReadRequest{queue.uid, run.first, run.end(), bytes_max});
-    return look;
-}
-
 /// After a start every queue is looked at.
 std::size_t Paging::peek_bytes() const {
     return std::clamp<std::uint64_t>(share_of_queue(core_.topology, kAllPeeksBytes), 1, kPeekBytes);
@@ -107,7 +96,7 @@ Queue* Paging::on_read(LoadedBatch batch) {
     core_.stats.disk_reads += batch.messages.size();
     if (look) {
         PagedLook& seen = *look.mapped();
-        seen.entries = entries_of(*queue, batch, seen.by_record);
+        seen.entries = entries_of(*queue, batch);
         seen.covered = batch.covered;
         return queue;
     }
@@ -143,11 +132,10 @@ void Paging::keep_held(Queue& queue, HeldMessages& held, std::vector<QueuedMessa
     entries = std::move(others);
 }
 
-std::vector<QueuedMessage> Paging::entries_of(
-    const Queue& queue, LoadedBatch& batch, bool by_record) {
+std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& batch) {
     std::vector<QueuedMessage> entries;
     for (LoadedBatch::Stored& stored : batch.messages) {
-        if (by_record ? !queue.record.lives(stored.seq) : queue.is_settled(stored.seq)) continue;
+        if (queue.is_settled(stored.seq)) continue;
         if (stored.message.has_error()) {
             core_.log.log(
                 LogLevel::critical,

@@ -16,8 +16,6 @@ struct PagedLook {
     std::vector<QueuedMessage> entries;
     /// All in front of it has been read.
     storage::Seq covered = 0;
-    /// What is settled, and not durably so, is among them.
-    bool by_record = false;
 };
 
 class Paging {
@@ -46,9 +44,6 @@ public:
     /// At what is cold from there on.
     std::shared_ptr<const PagedLook> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
     std::shared_ptr<const PagedLook> look(Queue& queue, const QueuePage& page);
-    /// At all that the store has from there on and that lives by the queue's record, for a node that keeps the queue too.
-    std::shared_ptr<const PagedLook> look_at_stored(
-        Queue& queue, storage::SeqRun run, std::size_t bytes_max);
     void load_page(Queue& queue, std::optional<storage::PageId> page);
     /// Brings these messages of any page back, `positions` ascending.
     void load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions);
@@ -64,8 +59,7 @@ public:
 private:
     std::size_t peek_bytes() const;
     /// Without what is settled or unreadable.
-    std::vector<QueuedMessage> entries_of(
-        const Queue& queue, LoadedBatch& batch, bool by_record = false);
+    std::vector<QueuedMessage> entries_of(const Queue& queue, LoadedBatch& batch);
     void settle_missing(Queue& queue, const LoadedBatch& batch);
     /// Takes out what clients have held since before the start.
     static void keep_held(Queue& queue, HeldMessages& held, std::vector<QueuedMessage>& entries);

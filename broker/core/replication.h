@@ -30,7 +30,7 @@ struct Replication {
               core, shards, copies, definitions, transactions, changes, *this, sessions, peers,
               guests, basic, mover, answers),
           shards(core, reader, servers),
-          copies(core, paging, shards, reader),
+          copies(core, shards, reader),
           late_acks(core, sessions, settlement),
           receipts(core, sessions, peers, remote_publishes, shards, late_acks) {}
 

@@ -30,7 +30,8 @@ void write_state(storage::RecordWriter& out, const storage::QueueState& state) {
 }  // namespace
 
 void ShardCopies::begin(NodeId shard, RemoteNode& server) {
-    if (!copies_.try_emplace(shard).second) return;
+    Copy& copy = copies_[shard];
+    if (copy.state || !copy.asked.insert(server.id).second) return;
     core_.log.log(
         LogLevel::info,
         "cluster: this node copies the queues of shard {:016x} from {}",
@@ -43,6 +44,7 @@ Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
     const auto found = copies_.find(item.shard);
     if (found == copies_.end() || found->second.state) return {};
     Copy& copy = found->second;
+    copy.asked = {server.id};
     for (const PeerShardState::End& end : item.ends) {
         const QueueRecord* const record = core_.topology.find_record(end.queue);
         if (record && record->next_seq() < end.next)
@@ -55,7 +57,8 @@ Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
 Result<void> ShardCopies::take(RemoteNode& server, const PeerMessages& item) {
     const auto found = std::ranges::find_if(copies_, [&](const auto& copy) {
         const auto& wanted = copy.second.wanted;
-        return !wanted.empty() && wanted.front().queue == item.queue;
+        return copy.second.asked.contains(server.id) && !wanted.empty() &&
+               wanted.front().queue == item.queue;
     });
     if (found == copies_.end()) return {};
     auto& [shard, copy] = *found;
@@ -90,12 +93,21 @@ Result<void> ShardCopies::ask_next(NodeId shard, Copy& copy, RemoteNode& server)
 }
 
 void ShardCopies::take(RemoteNode& member, const PeerAsksShard& item) {
+    // It begins anew, and would take answers to earlier questions for those to the next ones.
+    std::erase_if(states_, [&](const auto& one) {
+        return one.first.member == &member && one.second.shard == item.shard;
+    });
+    for (Read& read : reads_) {
+        const QueueEntry* const queue = core_.topology.find_entry(read.asked.queue);
+        if (read.asker.member == &member && queue && queue->home == item.shard)
+            read.asker.stream = 0;
+    }
     core_.commits.request();
     states_.push_back({{&member, member.stream, core_.commits.ticket()}, item});
 }
 
 void ShardCopies::take(RemoteNode& member, const PeerAsksMessages& item) {
-    reads_.push_back({{&member, member.stream, {}}, item, nullptr});
+    reads_.push_back({{&member, member.stream, {}}, item});
 }
 
 void ShardCopies::go_on() {
@@ -104,11 +116,8 @@ void ShardCopies::go_on() {
 }
 
 bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
-    const auto place = core_.topology.shards().find(asked.shard);
-    const bool serves =
-        place != core_.topology.shards().end() && place->second.server == core_.node.id;
-    if (!serves || !asker.is_there()) return true;
-    if (!core_.commits.durable(asker.ticket)) return false;
+    if (!asker.is_there()) return true;
+    if (!core_.commits.durable(asker.ticket) || shards_.is_behind(asked.shard)) return false;
     PeerShardState state;
     state.shard = asked.shard;
     state.index = core_.commits.recorded(asked.shard);
@@ -119,7 +128,7 @@ bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
     storage::RecordWriter said;
     core_.topology.for_each_entry([&](const QueueEntry& entry) {
         if (entry.home != asked.shard) return;
-        const storage::QueueState queue = entry.here->record.state(entry.uid);
+        const storage::QueueState queue = core_.topology.find_record(entry.uid)->state(entry.uid);
         state.ends.push_back({entry.uid, queue.next_seq});
         write_state(said, queue);
     });
@@ -129,41 +138,54 @@ bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
 }
 
 bool ShardCopies::go_on(Read& read) {
-    Queue* const queue = core_.topology.find_queue(read.asked.queue);
+    if (read.begun) return false;
     if (!read.asker.is_there()) return true;
-    // It was deleted meanwhile. The member goes on with the next one.
-    if (!core_.topology.find_entry(read.asked.queue))
-        tell(*read.asker.member, PeerMessages{read.asked.queue, read.asked.to, {}});
-    if (!queue) return true;
-    if (read.look) {
-        if (read.look->covered == 0) return false;
-        answer(read);
-        return true;
-    }
-    if (queue->reading) return false;
-    const storage::SeqRun run{read.asked.from, read.asked.to - read.asked.from};
-    read.look = paging_.look_at_stored(*queue, run, kAnswerBytes);
+    const PeerAsksMessages& asked = read.asked;
+    // Batches of a queue come in the order in which they were asked for.
+    const Queue* const queue = core_.topology.find_queue(asked.queue);
+    if (queue && queue->reading) return false;
+    read.begun = true;
+    core_.output.store.push_back(FollowJournalRequest{});
+    core_.output.store.push_back(ReadRequest{asked.queue, asked.from, asked.to, kAnswerBytes});
     return false;
 }
 
-void ShardCopies::answer(const Read& read) {
+bool ShardCopies::on_read(const LoadedBatch& batch) {
+    if (reads_.empty()) return false;
+    const Read& read = reads_.front();
+    if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
+        return false;
+    core_.stats.disk_reads += batch.messages.size();
+    if (read.asker.is_there()) answer(read, batch);
+    reads_.pop_front();
+    return true;
+}
+
+/// Counts that have changed since are in the state.
+void ShardCopies::answer(const Read& read, const LoadedBatch& batch) {
+    // Null: it was deleted meanwhile.
+    const QueueRecord* const record = core_.topology.find_record(batch.queue);
     storage::RecordWriter out;
-    for (const QueuedMessage& entry : read.look->entries) {
-        const storage::Target target{read.asked.queue, entry.seq};
-        const Message& message = *entry.message;
-        storage::MessageHeader header;
-        header.published_at_ms = message.published_at_ms();
-        header.delivery_count = entry.delivery_count;
-        header.return_count = entry.return_count;
+    for (const LoadedBatch::Stored& stored : batch.messages) {
+        if (!record || !record->lives(stored.seq)) continue;
+        if (stored.message.has_error()) {
+            core_.log.log(
+                LogLevel::critical,
+                "cluster: a stored message cannot be copied: {}",
+                stored.message.error().message);
+            continue;
+        }
+        const storage::Target target{batch.queue, stored.seq};
+        const Message& message = **stored.message;
         const std::uint64_t body_id = is_in_pieces(message) ? shards_.new_body_id() : 0;
         write_whole(
             [&out]() -> storage::RecordWriter& { return out; },
             message,
             {&target, 1},
-            header,
+            stored.header,
             body_id);
     }
-    PeerMessages item{read.asked.queue, read.look->covered, {}};
+    PeerMessages item{read.asked.queue, record ? batch.covered : read.asked.to, {}};
     if (!out.empty()) item.messages = out.take();
     tell(*read.asker.member, item);
 }

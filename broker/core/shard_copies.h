@@ -1,41 +1,51 @@
 // ShardCopies: how a member of a shard comes by what its log does not have any more. It asks the node that serves the shard what the records of its
 // queues say, then for the messages that it lacks, queue by queue, and writes both into commits of its own. Messages never change, so
 // what has come once need not come again, whatever breaks off.
+//
+// Where nobody serves the shard, any member answers: the one that is behind may have the longest log, so that no other one can be elected.
 #pragma once
 
-#include "broker/core/paging.h"
+#include "broker/core/page_codec.h"
 #include "broker/core/remote_peers.h"
 #include "broker/core/shards.h"
 
 #include <deque>
 #include <map>
-#include <memory>
+#include <set>
 
 namespace lvt::broker {
 
 class ShardCopies {
 public:
-    ShardCopies(CoreContext& core, Paging& paging, Shards& shards, QueueLogReader& reader)
-        : core_(core), paging_(paging), shards_(shards), reader_(reader) {}
+    ShardCopies(CoreContext& core, Shards& shards, QueueLogReader& reader)
+        : core_(core), shards_(shards), reader_(reader) {}
 
     // A member that is behind.
 
-    /// Asks the node that serves the shard, unless it has been.
+    /// Asks the node, unless it has been asked or another one has answered.
     void begin(cluster::NodeId shard, RemoteNode& server);
     Result<void> take(RemoteNode& server, PeerShardState& item);
     Result<void> take(RemoteNode& server, const PeerMessages& item);
-    /// It serves the shard no more, or cannot be reached.
+    /// Another node serves the shard, or none does.
     void end(cluster::NodeId shard) { copies_.erase(shard); }
+    /// The stream to the node has ended.
+    void lose(const RemoteNode& node) {
+        std::erase_if(copies_, [&](const auto& one) { return one.second.asked.contains(node.id); });
+    }
 
-    // The node that serves.
+    // The node that is asked.
 
     void take(RemoteNode& member, const PeerAsksShard& item);
     void take(RemoteNode& member, const PeerAsksMessages& item);
-    /// At the end of a turn: something may have come from the store.
+    /// False: the store was asked by somebody else.
+    bool on_read(const LoadedBatch& batch);
+    /// At the end of a turn.
     void go_on();
 
 private:
     struct Copy {
+        /// Once the state has come: its sender alone.
+        std::set<cluster::NodeId> asked;
         /// Nothing: the state has not come.
         std::optional<PeerShardState> state;
         /// What is missing.
@@ -53,8 +63,8 @@ private:
     struct Read {
         Asker asker;
         PeerAsksMessages asked;
-        /// Null: the store has not been asked.
-        std::shared_ptr<const PagedLook> look;
+        /// The store has been asked.
+        bool begun = false;
     };
 
     Result<void> keep(ByteView payload);
@@ -62,10 +72,9 @@ private:
     /// True: there is nothing more to do for it.
     bool go_on(const Asker& asker, const PeerAsksShard& asked);
     bool go_on(Read& read);
-    void answer(const Read& read);
+    void answer(const Read& read, const LoadedBatch& batch);
 
     CoreContext& core_;
-    Paging& paging_;
     Shards& shards_;
     QueueLogReader& reader_;
     std::map<cluster::NodeId, Copy> copies_;

@@ -60,8 +60,12 @@ void ShardServers::note_members() {
 void ShardServers::begin_copies() {
     for (const auto& [shard, place] : core_.topology.shards()) {
         if (!shards_.is_behind(shard)) continue;
-        RemoteNode* const server = server_of(shard);
-        if (server && server->up) copies_.begin(shard, *server);
+        for (const ShardPlace::Member& member : place.members) {
+            const bool may_answer = place.server == member.id ||
+                                    (place.server == NodeId{} && member.part != ShardPart::left);
+            RemoteNode* const node = may_answer ? peers_.reachable(member.id) : nullptr;
+            if (node) copies_.begin(shard, *node);
+        }
     }
 }
 
@@ -150,6 +154,7 @@ void ShardServers::tell(RemoteNode& peer) {
 }
 
 void ShardServers::lose(const RemoteNode& peer) {
+    copies_.lose(peer);
     note_members();
     for (auto& [shard, server] : servers_)
         if (server.node == peer.id) server.node = {};

@@ -54,6 +54,8 @@ void Shards::on_definitions() {
         if (!shards_.contains(id)) join(id, place, std::nullopt);
     }
     for (const auto& [id, shard] : shards_) {
+        // The topology may know more members than before.
+        shard->noted.reset();
         // Who is alone has no heartbeat that would look at it.
         if (shard->group.state() == GroupState::leader) change_members(*shard);
         serve(*shard);
@@ -158,6 +160,10 @@ void Shards::on_durable(Lsn lsn) {
         const Unstored stored = unstored_.front();
         unstored_.pop_front();
         stored.shard->group.persisted(now_ms(*stored.shard), stored.ticket);
+        // Who is alone has no heartbeat that would tell of the last one's leaving.
+        if (stored.shard->group.state() == GroupState::leader &&
+            stored.shard->group.configuration().members().size() == 1)
+            change_members(*stored.shard);
         serve(*stored.shard);
     }
 }
@@ -293,6 +299,7 @@ bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark) {
 void Shards::apply(Shard& shard) {
     const cluster::LogStore& log = shard.group.log();
     if (shard.is_behind()) return;
+    const LogIndex seen_before = shard.seen;
     while (shard.seen < shard.committed) {
         const LogIndex index = next(shard.seen);
         const std::uint64_t pieces = reader_.pieces();
@@ -306,11 +313,11 @@ void Shards::apply(Shard& shard) {
             said = std::move(*read);
             for (const QueueLogEntry& one : said) note_agreed(one);
         }
-        if (log.at(index).type == cluster::EntryType::change) note_voters(shard);
         shard.seen = index;
         const bool has_pieces = reader_.pieces() != pieces;
         shard.agreed.add(index, std::move(said), has_pieces, core_.now.monotonic);
     }
+    if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
     await_agreed(shard);
     if (!shard.group.wants_snapshot()) return;
     // What has come last may be settled soon: it waits for that in the log.
@@ -320,7 +327,9 @@ void Shards::apply(Shard& shard) {
     take(shard);
 }
 
-void Shards::note_voters(const Shard& shard) {
+void Shards::note_voters(Shard& shard) {
+    if (shard.noted == shard.group.configuration()) return;
+    shard.noted = shard.group.configuration();
     std::vector<NodeId> voters;
     for (const cluster::Member& member : shard.group.configuration().members())
         if (member.role == cluster::Role::voter) voters.push_back(member.id);
@@ -335,7 +344,8 @@ void Shards::write_agreed(Shard& shard, Milliseconds came_until) {
 }
 
 void Shards::hurry_records(NodeId id) {
-    write_all_agreed(*shards_.at(id));
+    if (const auto found = shards_.find(id); found != shards_.end())
+        write_all_agreed(*found->second);
     core_.commits.request();
 }
 
@@ -377,7 +387,6 @@ void Shards::on_copied(NodeId id, std::uint64_t index) {
     Shard& shard = *shards_.at(id);
     shard.agreed.clear();
     shard.seen = LogIndex{index};
-    note_voters(shard);
     note_applied(shard, LogIndex{index});
     serve(shard);
 }

@@ -141,6 +141,8 @@ private:
         std::optional<Milliseconds> commit_time;
         /// The last one of which the listener was told.
         cluster::NodeId left;
+        /// As the topology was last told.
+        std::optional<cluster::Configuration> noted;
 
         bool is_behind() const { return applied < group.log().snapshot_index(); }
         /// It has no vote yet, and gets none before it has all.
@@ -176,7 +178,7 @@ private:
     /// What came until then goes into the next one.
     void write_agreed(Shard& shard, Milliseconds came_until);
     /// Whose word counts in the group.
-    void note_voters(const Shard& shard);
+    void note_voters(Shard& shard);
     /// There is to be a next one.
     void await_agreed(const Shard& shard);
     void write_all_agreed(Shard& shard) { write_agreed(shard, core_.now.monotonic); }
