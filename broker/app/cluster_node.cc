@@ -374,6 +374,7 @@ void ClusterServer::Node::publish_status() {
     out.nodes_wanted = nodes_wanted_;
     if (state.cluster && membership_) out.cluster_id = to_text(state.cluster->cluster);
     if (membership_) {
+        out.leads_all_members = membership_->leads_all_members();
         if (const auto leader = formation_->peer(membership_->leader())) out.leader = leader->name;
         for (const cluster::NodeId id : membership_->members()) {
             if (id != state.id) out.others.push_back(id);

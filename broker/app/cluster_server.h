@@ -37,6 +37,8 @@ struct ClusterStatus {
     std::size_t nodes_wanted = 0;
     /// The members but this node.
     std::vector<cluster::NodeId> others;
+    /// See Membership::leads_all_members().
+    bool leads_all_members = false;
     /// The node was removed from its cluster.
     bool removed = false;
 };

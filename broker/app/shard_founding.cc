@@ -78,7 +78,7 @@ void ShardFounding::look() {
     note_versions();
     if (proposed_ || wanted() == Replicate::none) return;
     const ClusterStatus cluster = cluster_.status();
-    if (cluster.leader != cluster.self || !is_possible(cluster)) return;
+    if (!cluster.leads_all_members || !is_possible(cluster)) return;
     std::vector<cluster::NodeId> members = cluster.others;
     members.push_back(cluster_.node().id);
     std::ranges::sort(members);

@@ -78,6 +78,8 @@ public:
     /// All that the group had agreed on when this node first heard of its leader has been handed out.
     bool caught_up() const { return caught_up_; }
     bool leads() const { return group_.state() == GroupState::leader; }
+    /// It leads, and members() are those of the cluster. A node that has just started may be elected before it has gone through its own log.
+    bool leads_all_members() const { return leads() && committed_ == group_.configuration(); }
     std::vector<NodeId> members() const;
     const Configuration& configuration() const { return group_.configuration(); }
     /// As agreed on; former members have none, and kGone starts.

@@ -6,7 +6,7 @@ import time
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
 from leveret_broker import needs_own_broker
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
@@ -194,6 +194,31 @@ class ReplicatedTest(OperateCase):
         self.assertEqual(
             numbers(0, 1100), self.take(self.connect(third).channel(), 1100)
         )
+
+    def test_a_later_member_keeps_its_queues_when_all_start_anew(self):
+        cluster = Cluster(self.directory, 3, 3, replicate="quorum")
+        self.addCleanup(cluster.close)
+        *founders, later = cluster.nodes
+        cluster.start(founders)
+        cluster.await_members(2, founders)
+        cluster.start([later])
+        cluster.await_members(3)
+        cluster.await_ready()
+        channel = self.channel(later)
+        channel.queue_declare("q", durable=True)
+        channel.queue_declare(
+            "kept", durable=True, arguments={"x-queue-type": "quorum"}
+        )
+        self.publish(channel, numbers(0, 10))
+        self.ctl(later, "await_online_quorum_plus_one")
+        cluster.stop()
+        cluster.start()
+        cluster.await_members(3)
+        cluster.await_ready()
+        self.assertEqual(
+            numbers(0, 10), self.take(self.connect(later).channel(), 10)
+        )
+        self.assertEqual(3, len(self.members(later, "kept")[0]))
 
     def test_the_cluster_agrees_on_which_queues(self):
         cluster = self.cluster(replicate="none")
