@@ -25,6 +25,8 @@ constexpr int kShortSleepsMin = 3;
 constexpr int kLooksMax = 4;
 /// After a delay the journal's thread writes so often itself, before it leaves a commit to the appender again.
 constexpr int kRefusedAfterDelay = 300;
+/// ... or so often, if more lone commits than that went well since the delay before: a fast disk has a slow moment now and then.
+constexpr int kRefusedAfterRareDelay = 10;
 
 }  // namespace
 
@@ -149,7 +151,9 @@ Journal::State Journal::next_state(bool looked) {
     if (state_ == State::watches && !looked) return State::watches;
     const bool same = std::exchange(lone_.seen, lone_.begun) == lone_.begun;
     if (state_ == State::watches && same && lone_.under_way) {
-        lone_.refused = kRefusedAfterDelay;
+        const bool is_rare =
+            lone_.begun - std::exchange(lone_.delayed, lone_.begun) > kRefusedAfterDelay;
+        lone_.refused = is_rare ? kRefusedAfterRareDelay : kRefusedAfterDelay;
         return State::writes;
     }
     if (lone_.under_way) return State::watches;

@@ -111,6 +111,8 @@ private:
         std::uint64_t seen = 0;
         /// So many times the thread writes itself: the disk has held one up.
         int refused = 0;
+        /// The last one that the disk held up.
+        std::uint64_t delayed = 0;
     } lone_;
     bool stopping_ = false;
     std::optional<Error> failed_;
