@@ -5,6 +5,8 @@
 #include "broker/core/sessions.h"
 #include "broker/core/topology_errors.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 
 namespace {
@@ -102,7 +104,8 @@ void Claims::hand_back(ChannelState& channel, Consumer& consumer, const ClaimLis
         consumer.prefetch.take(1);
         consumer.channel_credit->take(1);
         entry->delivered = true;
-        ++entry->delivery_count;
+        // The node before may have taken it back, and counted this hand-out then.
+        entry->delivery_count = std::max<std::uint32_t>(entry->delivery_count, 1);
         list.begin_at(one.index);
         list.push(
             {std::move(*entry), queue.uid, 0, channel.next_ordinal++, core_.now.monotonic, true});

@@ -1,9 +1,9 @@
 // SocketOptions: how the sockets of clients behave.
 #pragma once
 
-#include <optional>
-
 #include "protocol/base/clock.h"
+
+#include <optional>
 
 namespace lvt::broker {
 
