@@ -16,6 +16,8 @@ AMQP_PORT = 28672  # of every node, on its own address
 EVERYWHERE = "chaos.all"  # a fanout to all of the fixed queues
 DEAD = "dead"  # where these put what is rejected
 SINGLE = "q0.1"  # has a single active consumer
+PREFETCH_MAX = 29
+STREAM_END_S = 15  # by then a node has given up the consumers of one that it does not hear
 BROKEN = (OSError, EOFError, amqp.exceptions.AMQPError, pika.exceptions.AMQPError)
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
@@ -55,6 +57,7 @@ class Ledger:
         self._rejected = set()  # queue, message: not seen there since
         self._first = {}  # queue, message -> the subscription that got it without the flag
         self._answered = {}  # queue, message -> when its ack was answered
+        self._unsent = {}  # queue -> how many messages may come back unsent, and until when
         self.dead = set()
         self.counts = collections.Counter()
         # (what, name) -> "there", "gone", or "either" where the answer never came or was no.
@@ -97,8 +100,21 @@ class Ledger:
             self.fault(f"{queue}: {message} came again after its ack was answered")
         elif not redelivered and again:
             self.fault(f"{queue}: {message} came again, and is not marked redelivered")
-        elif not redelivered and int(number) < last:
+        elif not redelivered and int(number) < last and not self._was_unsent(queue):
             self.fault(f"{queue}: {message} came after {publisher}:{last}")
+
+    def lose_consumer(self, queue):
+        """Its connection has ended without a close-ok. Where its node is cut off, the queue serves the next consumer before it hears so. What never left for
+        the old one then comes behind later messages, and rightly without the flag."""
+        with self._lock:
+            self._unsent[queue] = PREFETCH_MAX, time.monotonic() + STREAM_END_S
+
+    def _was_unsent(self, queue):
+        with self._lock:
+            left, until = self._unsent.get(queue, (0, 0))
+            self._unsent[queue] = left - 1, until
+            self.counts["came back unsent"] += 1
+            return left > 0 and time.monotonic() < until
 
     def answer_acks(self, queue, messages):
         """By tx.commit-ok or channel.close-ok."""
@@ -244,10 +260,14 @@ class Consumer(Client):
 
     def session(self, node):
         with connected(node) as connection:
-            self.consume(connection, connection.channel())
+            try:
+                self.consume(connection, connection.channel())
+            except (Abandoned, pika.exceptions.ConnectionClosedByBroker):
+                self.ledger.lose_consumer(self.queue)
+                raise
 
     def consume(self, connection, channel):
-        channel.basic_qos(prefetch_count=self.choice.randrange(1, 30))
+        channel.basic_qos(prefetch_count=self.choice.randint(1, PREFETCH_MAX))
         left = self.choice.randrange(20, self.choice.choice((100, 2000)))
         transacted = self.choice.random() < 0.3
         if transacted:
