@@ -102,7 +102,7 @@ class ReplicatedTest(OperateCase):
             self.ctl(other, "peek", "q", "1000", code=69),
         )
         self.ctl(other, "delete_member", "q", self.name(third))
-        self.assertEqual(2, len(self.members(home)[0]))
+        self.await_member_count(home, 2)
         self.ctl(other, "add_member", "q", self.name(third))
         self.await_states(home, "leader", "follower", "follower")
         # The one that serves the queue goes, too.
@@ -165,6 +165,13 @@ class ReplicatedTest(OperateCase):
         row = next(row for row in rows if row["name"] == name)
         return row["members"], row["online"]
 
+    def await_member_count(self, node, count):
+        """A node may hear of a change after the node that was asked for it."""
+        await_true(
+            lambda: [len(one) for one in self.members(node)] == [count, count],
+            lambda: str(self.members(node)) + node.log(),
+        )
+
     def test_who_is_forgotten_or_leaves_is_replaced(self):
         cluster = self.cluster(4)
         home, other, third, last = cluster.nodes
@@ -174,19 +181,16 @@ class ReplicatedTest(OperateCase):
         home.broker.kill()
         cluster.await_members(4, [other, third, last], 3)
         self.ctl(other, "forget_cluster_node", self.name(home))
-
-        def replaced():
-            members, online = self.members(other)
-            return len(members) == 3 and len(online) == 3
-
-        await_true(replaced, lambda: str(self.members(other)) + other.log())
+        self.await_member_count(other, 3)
         self.publish(self.channel(last), numbers(1000, 1100))
+        # The new member is listed at once, and votes when it has all.
+        self.ctl(other, "await_online_quorum_plus_one")
         self.assertIn(
             "no quorum queues with minimum quorum",
             self.ctl(other, "check_if_node_is_quorum_critical"),
         )
         self.ctl(other, "leave_cluster")
-        self.assertEqual(2, len(self.members(last)[0]))
+        self.await_member_count(last, 2)
         self.assertIn(
             "queue 'q' in vhost '/' would lose quorum if node",
             self.ctl(last, "check_if_node_is_quorum_critical", code=69),
@@ -229,13 +233,8 @@ class ReplicatedTest(OperateCase):
         change = ["set_global_parameter", "cluster_replicate"]
         self.assertIn("durable", self.ctl(other, *change, '"all"', code=69))
         self.ctl(other, *change, '"durable"')
-
         # The queue from before moves in, too.
-        def moved_in():
-            members, online = self.members(third)
-            return len(members) == 3 and len(online) == 3
-
-        await_true(moved_in, lambda: str(self.members(third)) + home.log())
+        self.await_member_count(third, 3)
         self.publish(at_home, numbers(500, 600))
         # Until its new members have all, it would be lost with its home.
         self.ctl(home, "await_online_quorum_plus_one")
