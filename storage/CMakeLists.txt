@@ -5,6 +5,7 @@ find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
 leveret_library(leveret_storage
     SOURCES
         ballast.cc
+        block_file.cc
         chunk.cc
         crc32c.cc
         durable_file.cc

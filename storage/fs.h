@@ -15,6 +15,9 @@ namespace lvt::storage {
 
 using Path = std::filesystem::path;
 
+/// What a file that bypasses the page cache reads and writes at least.
+inline constexpr std::size_t kBlockBytes = 4096;
+
 /// An open file. Reads and writes at different places may run on different threads at once.
 class File {
 public:
@@ -44,6 +47,9 @@ public:
     /// system can.
     virtual Result<void> release(std::uint64_t offset, std::uint64_t size) = 0;
     virtual Result<std::uint64_t> size() = 0;
+    /// From here on octets go between memory and disk without the page cache, or with it again. True where they do without: offsets, sizes and
+    /// addresses must be multiples of kBlockBytes then. Syncs are needed as before. Nobody else may use the file during the call.
+    virtual bool bypass_cache(bool /*wanted*/) { return false; }
 };
 
 /// Held as long as it lives.

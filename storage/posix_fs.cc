@@ -46,7 +46,7 @@ public:
     Result<std::size_t> read(std::uint64_t offset, char* to, std::size_t size) override {
         std::size_t done = 0;
         while (done < size) {
-            const ssize_t got = uninterrupted([&] {
+            const ssize_t got = transfer([&] {
                 return ::pread(
                     descriptor_, to + done, size - done, static_cast<off_t>(offset + done));
             });
@@ -59,7 +59,7 @@ public:
 
     Result<void> write(std::uint64_t offset, ByteView bytes) override {
         while (!bytes.empty()) {
-            const ssize_t put = uninterrupted([&] {
+            const ssize_t put = transfer([&] {
                 return ::pwrite(
                     descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
             });
@@ -79,7 +79,7 @@ public:
                 vectors[i] = {const_cast<char*>(parts[i].data()), parts[i].size()};
                 bytes += parts[i].size();
             }
-            const ssize_t put = uninterrupted([&] {
+            const ssize_t put = transfer([&] {
                 return ::pwritev(
                     descriptor_,
                     vectors.data(),
@@ -140,7 +140,23 @@ public:
         return static_cast<std::uint64_t>(status.st_size);
     }
 
+    bool bypass_cache(bool wanted) override {
+        const int flags = ::fcntl(descriptor_, F_GETFL);
+        if (flags < 0) return false;
+        const int changed = wanted ? flags | O_DIRECT : flags & ~O_DIRECT;
+        return ((::fcntl(descriptor_, F_SETFL, changed) == 0 ? changed : flags) & O_DIRECT) != 0;
+    }
+
 private:
+    /// A file system may accept O_DIRECT and then refuse each transfer, because its blocks are larger than ours.
+    template <class Call>
+    ssize_t transfer(Call call) {
+        const ssize_t answer = uninterrupted(call);
+        if (answer >= 0 || errno != EINVAL) return answer;
+        bypass_cache(false);
+        return uninterrupted(call);
+    }
+
     int descriptor_;
     Path path_;
 };

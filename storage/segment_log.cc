@@ -1,6 +1,7 @@
 #include "storage/segment_log.h"
 
 #include "protocol/base/assert.h"
+#include "storage/block_file.h"
 
 #include <algorithm>
 
@@ -8,6 +9,7 @@ namespace lvt::storage {
 namespace {
 
 constexpr char kSegmentPrefix[] = "segment-";
+/// So much is copied together for one write; payloads that stay where they lie come on top.
 constexpr std::size_t kStageBytes = 256 * 1024;
 /// A payload from this size on is written from where it lies instead of being copied beside its header.
 constexpr std::size_t kCopyBytesMax = 32 * 1024;
@@ -22,6 +24,7 @@ Result<void> SegmentLog::write(std::span<const Commit> commits, Lsn synced) {
         const bool fits = active_ != nullptr && end_offset() + room <= active_->size;
         if (!fits) LVT_TRY(roll(commit.lsn, room));
         note_place(*active_, {commit.lsn, end_offset()}, room);
+        cache_.count_written(room, commit.seldom_read);
         RecordHeader header;
         header.generation = active_->header.generation;
         header.lsn = commit.lsn;
@@ -45,7 +48,7 @@ Result<void> SegmentLog::append(const RecordHeader& header, const Spread& payloa
         }
     });
     stage_.append(record_room(payload.size()) - kRecordHeaderBytes - payload.size(), '\0');
-    return end_offset() - stage_offset_ >= kStageBytes ? flush_stage() : Result<void>();
+    return stage_.size() >= kStageBytes ? flush_stage() : Result<void>();
 }
 
 Result<void> SegmentLog::flush_stage() {
@@ -118,6 +121,8 @@ Result<void> SegmentLog::roll(Lsn first_lsn, std::uint64_t room) {
     next->header = SegmentHeader{++generation_, first_lsn};
     next->sealed = false;
     next->places.clear();
+    // Nobody reads it yet. So reads and writes with and without the cache never meet in one file, which Linux advises against.
+    next->file->bypass_cache(cache_.begin_segment());
     // Before any record: without it nobody would know that the generation has been used, and it would be given again.
     LVT_TRY(write_header(*next));
     active_ = next;
@@ -145,7 +150,7 @@ Result<SegmentLog::SegmentPtr> SegmentLog::create(std::uint64_t size) {
     segment->size = size;
     Result<std::unique_ptr<File>> file = fs_.open(segment->path, OpenMode::create);
     if (file.has_error()) return std::move(file).error();
-    segment->file = std::move(*file);
+    segment->file = std::make_unique<BlockFile>(std::move(*file));
     Result<void> made = segment->file->allocate(size);
     if (made.has_value()) made = segment->file->sync();
     if (made.has_value()) made = fs_.sync_directory(options_.dir);
@@ -199,6 +204,7 @@ Result<void> SegmentLog::read(Lsn after, Lsn last, const Visit& visit) {
             const Result<std::optional<RecordScanner::Record>> record = scanner.next();
             if (record.has_error()) return record.error();
             if (!record->has_value() || (*record)->header.lsn != at) break;
+            cache_.count_read((*record)->payload.size());
             if (at == expected) {
                 LVT_TRY(visit(at, (*record)->payload));
                 expected = Lsn{at.value() + 1};

@@ -2,6 +2,7 @@
 // needed no more. No thread of its own: Journal gives it one.
 #pragma once
 
+#include "storage/cache_choice.h"
 #include "storage/segment.h"
 
 #include <deque>
@@ -26,6 +27,8 @@ public:
     struct Commit {
         Lsn lsn;
         Spread record;
+        /// It is read again only if one of its messages lives long.
+        bool seldom_read = false;
     };
     using Visit = std::function<Result<void>(Lsn lsn, ByteView record)>;
 
@@ -179,6 +182,7 @@ private:
     std::size_t stage_lent_bytes_ = 0;
     std::uint64_t stage_offset_ = 0;
     Lsn last_written_;
+    CacheChoice cache_;
 
     mutable std::mutex mutex_;
     /// Ascending; the last may be active. Guarded by mutex_, as is what follows.

@@ -4,6 +4,7 @@
 // journal, unless something tells that the missing commit was durable: a later segment (the one before it is synced first), or an intact
 // record behind it. Then they are damage, which segment_log_repair.cc looks at.
 
+#include "storage/block_file.h"
 #include "storage/segment_log.h"
 
 #include <algorithm>
@@ -81,7 +82,7 @@ Result<SegmentLog::SegmentPtr> SegmentLog::open_segment(const Path& path) {
     if (file.has_error()) return std::move(file).error();
     auto segment = std::make_shared<Segment>();
     segment->path = path;
-    segment->file = std::move(*file);
+    segment->file = std::make_unique<BlockFile>(std::move(*file));
     const Result<std::uint64_t> size = segment->file->size();
     if (size.has_error()) return size.error();
     segment->size = *size;

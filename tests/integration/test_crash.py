@@ -27,8 +27,9 @@ ACKS_AT_RISK_S = 0.5
 class Publisher(threading.Thread):
     """Publishes numbers, a window unconfirmed, until the connection breaks."""
 
-    def __init__(self, host_port, queue, first, window):
+    def __init__(self, host_port, queue, first, window, size_max):
         super().__init__(daemon=True)
+        self.size_max = size_max
         self.window = window
         self.raw = raw_amqp.RawConnection(host_port)
         self.raw.declare_queue(queue)
@@ -45,7 +46,7 @@ class Publisher(threading.Thread):
             while True:
                 while self.sent - len(self.confirmed) < self.window:
                     number = self.first + self.sent
-                    body = b"%010d" % number + bytes(number * 37 % 3000)
+                    body = b"%010d" % number + bytes(number * 37_003 % self.size_max)
                     self.sent += 1
                     sent_at[number] = time.monotonic()
                     self.raw.send(raw_amqp.publish_bytes("", self.queue, body))
@@ -113,12 +114,12 @@ class Crash(BrokerCase):
         self.broker.env = power_cut.environment if power_cut else None
         self.broker.start()
 
-    def rounds(self, power_cut, torn=lambda _: False, window=200):
+    def rounds(self, power_cut, torn=lambda _: False, window=200, size_max=3000):
         choice = random.Random(SEED)
         first = 0
         for round_number in range(ROUNDS):
             self.start(power_cut)
-            publisher = Publisher(self.broker.host_port, self.name, first, window)
+            publisher = Publisher(self.broker.host_port, self.name, first, window, size_max)
             consumer = Consumer(self.broker.host_port, self.name)
             publisher.start()
             consumer.start()
@@ -180,6 +181,13 @@ class Crash(BrokerCase):
         self.rounds(durable_files.PowerCut(
             library, self.broker.data_dir, self.directory / "shadow", SEED),
             torn=lambda _: True)
+
+    def test_kill_and_tear_segments_that_bypass_the_page_cache(self):
+        self.broker.settings.append("journal.size=32MB")
+        library = durable_files.compile_library(self.directory)
+        self.rounds(durable_files.PowerCut(
+            library, self.broker.data_dir, self.directory / "shadow", SEED),
+            torn=lambda _: True, window=20, size_max=100_000)
 
     def test_kill_and_undo_commits_of_one_message(self):
         # The core's thread writes them itself.

@@ -7,6 +7,7 @@ leveret_library(leveret_storage_testing
 
 leveret_test(storage_test
     SOURCES
+        block_file_test.cc
         crc32c_test.cc
         durable_file_test.cc
         journal_index_test.cc

@@ -50,6 +50,9 @@ public:
     FaultyFile(FaultyFs& fs, FaultyFs::NodePtr node, Path path, std::uint64_t epoch)
         : fs_(fs), node_(std::move(node)), path_(std::move(path)), epoch_(epoch) {}
 
+    /// The disk's own cache loses what is not synced, as the kernel's does.
+    bool bypass_cache(bool wanted) override { return wanted; }
+
     Result<std::size_t> read(std::uint64_t offset, char* to, std::size_t size) override {
         const std::lock_guard lock(fs_.mutex_);
         LVT_TRY(check("read"));

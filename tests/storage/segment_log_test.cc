@@ -41,7 +41,9 @@ public:
             const bool large = with_large && random_.next() % 40 == 0;
             const std::size_t size = random_.next() % (large ? 90'000 : 6'000);
             written_[last_] = random_.bytes(size);
-            batch.push_back({last_, spread(written_[last_])});
+            // For some segments in a row, which then bypass the cache.
+            const bool seldom_read = last_.value() / 50 % 2 == 1;
+            batch.push_back({last_, spread(written_[last_]), seldom_read});
         }
         LVT_TRY(log_->write(batch, durable_));
         LVT_TRY(log_->sync());
