@@ -3,6 +3,7 @@
 #include "protocol/base/assert.h"
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
+#include "protocol/base/prefetch.h"
 
 #include <algorithm>
 #include <cstring>
@@ -132,6 +133,15 @@ bool read_message(ByteReader& in, MessageEntry& out) {
     out.content = in.view(content_bytes);
     if ((flags & kFlagInPieces) == 0) out.content_bytes = out.content.size();
     return in.ok();
+}
+
+/// With the memory for targets that the entry has.
+MessageEntry& blank_message(RecordEntry& entry) {
+    auto* const before = std::get_if<MessageEntry>(&entry);
+    if (before == nullptr) return entry.emplace<MessageEntry>();
+    before->targets.clear();
+    *before = MessageEntry{std::move(before->targets)};
+    return *before;
 }
 
 bool read_piece(ByteReader& in, PieceEntry& out) {
@@ -268,11 +278,16 @@ void RecordWriter::group(std::uint64_t group, ByteView record) {
     ++entries_;
 }
 
-void RecordWriter::lend_group(std::uint64_t group, ByteView record) {
+void RecordWriter::lend_group(std::uint64_t group, const Spread& record) {
     this->group(group, {});
     ByteWriter(bytes_).patch_u32(
         bytes_.size() - sizeof(std::uint32_t), static_cast<std::uint32_t>(record.size()));
-    lent_.push_back({bytes_.size(), record});
+    record.for_each_part([this](ByteView part) {
+        if (part.size() < kLentBytesMin)
+            bytes_.append(part);
+        else
+            lent_.push_back({bytes_.size(), part});
+    });
 }
 
 bool RecordWriter::empty() const { return entries_ == 0; }
@@ -305,6 +320,13 @@ Bytes RecordWriter::take() {
 RecordReader::RecordReader(ByteView payload) : rest_(payload) {}
 
 Result<std::optional<RecordEntry>> RecordReader::next() {
+    RecordEntry entry;
+    const Result<bool> found = next(entry);
+    if (found.has_error()) return found.error();
+    return *found ? std::optional(std::move(entry)) : std::nullopt;
+}
+
+Result<bool> RecordReader::next(RecordEntry& entry) {
     ByteReader in(rest_);
     if (!started_) {
         const std::uint8_t version = in.u8();
@@ -319,16 +341,15 @@ Result<std::optional<RecordEntry>> RecordReader::next() {
     }
     if (in.done()) {
         rest_ = {};
-        return std::optional<RecordEntry>();
+        return false;
     }
-    std::optional<RecordEntry> entry;
     bool good = true;
     switch (static_cast<EntryType>(in.u8())) {
         case EntryType::message:
-            good = read_message(in, std::get<MessageEntry>(entry.emplace(MessageEntry{})));
+            good = read_message(in, blank_message(entry));
             break;
         case EntryType::piece:
-            good = read_piece(in, std::get<PieceEntry>(entry.emplace(PieceEntry{})));
+            good = read_piece(in, entry.emplace<PieceEntry>());
             break;
         case EntryType::settled: {
             SettledEntry settled{QueueUid{in.u64()}, {}};
@@ -370,8 +391,9 @@ Result<std::optional<RecordEntry>> RecordReader::next() {
             return corrupt("an entry is of an unknown type");
     }
     if (!good || !in.ok()) return corrupt("an entry ends early or makes no sense");
+    prefetch_ahead(in.rest(), rest_.size() - in.rest().size());
     rest_ = in.rest();
-    return entry;
+    return true;
 }
 
 }  // namespace lvt::storage

@@ -7,6 +7,7 @@
 
 #include <optional>
 #include <span>
+#include <utility>
 #include <variant>
 
 namespace lvt::storage {
@@ -57,8 +58,8 @@ public:
     void metadata(std::uint64_t version, ByteView command);
     /// What a replicated group (cluster/raft) keeps, opaque.
     void group(std::uint64_t group, ByteView record);
-    /// The same, but the record stays where it is: for take_spread().
-    void lend_group(std::uint64_t group, ByteView record);
+    /// The same, but large parts of the record stay where they are: for take_spread().
+    void lend_group(std::uint64_t group, const Spread& record);
 
     /// What another one holds, behind what is here.
     void append(const RecordWriter& more);
@@ -139,6 +140,8 @@ public:
     explicit RecordReader(ByteView payload);
     /// The next entry; nothing at the end; corrupt or unsupported where the bytes make no sense.
     Result<std::optional<RecordEntry>> next();
+    /// The same into `entry`, whose memory is used again. False at the end.
+    Result<bool> next(RecordEntry& entry);
 
 private:
     ByteView rest_;
@@ -149,11 +152,12 @@ private:
 template <class Visit>
 Result<void> for_each_entry(ByteView payload, Visit visit) {
     RecordReader reader(payload);
+    RecordEntry entry;
     for (;;) {
-        const Result<std::optional<RecordEntry>> entry = reader.next();
-        if (entry.has_error()) return entry.error();
-        if (!entry->has_value()) return {};
-        LVT_TRY(visit(**entry));
+        const Result<bool> found = reader.next(entry);
+        if (found.has_error()) return found.error();
+        if (!*found) return {};
+        LVT_TRY(visit(std::as_const(entry)));
     }
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/shared_bytes.h"
 
 #include <cstddef>
 #include <memory>
@@ -14,6 +15,9 @@
 #include <vector>
 
 namespace lvt::storage {
+
+/// Fewer octets are copied: that is cheaper than to keep them where they lie.
+inline constexpr std::size_t kLentBytesMin = 32 * 1024;
 
 /// Octets that stand in the middle of others.
 struct Lent {
@@ -40,11 +44,26 @@ public:
     Spread(Bytes own) : own_(std::move(own)) {}  // NOLINT(google-explicit-constructor)
     /// `lender` keeps what is lent as long as it lives. Ascending.
     Spread(Bytes own, std::vector<Lent> lent, std::shared_ptr<const void> lender)
-        : own_(std::move(own)), lent_(std::move(lent)), lender_(std::move(lender)) {
+        : own_(std::move(own)), lent_(std::move(lent)) {
+        if (lender) lenders_.push_back(std::move(lender));
         for (const Lent& one : lent_) lent_bytes_ += one.octets.size();
     }
 
     std::size_t size() const { return own_.size() + lent_bytes_; }
+    bool empty() const { return size() == 0; }
+
+    /// What is appended to them stands behind everything so far.
+    Bytes& own() { return own_; }
+    const Bytes& own() const { return own_; }
+    void append(const SharedBytes& octets) {
+        if (octets.size() < kLentBytesMin) {
+            own_.append(octets);
+            return;
+        }
+        lent_.push_back({own_.size(), octets});
+        lent_bytes_ += octets.size();
+        lenders_.push_back(octets.owner());
+    }
 
     template <class Visit>
     void for_each_part(Visit&& visit) const {
@@ -52,8 +71,8 @@ public:
     }
 
     /// In one piece.
-    Bytes join() && {
-        if (lent_.empty()) return std::move(own_);
+    Bytes join() && { return lent_.empty() ? std::move(own_) : join(); }
+    Bytes join() const& {
         Bytes all;
         all.reserve(size());
         for_each_part([&](ByteView part) { all.append(part); });
@@ -64,7 +83,7 @@ private:
     Bytes own_;
     std::vector<Lent> lent_;
     std::size_t lent_bytes_ = 0;
-    std::shared_ptr<const void> lender_;
+    std::vector<std::shared_ptr<const void>> lenders_;
 };
 
 }  // namespace lvt::storage

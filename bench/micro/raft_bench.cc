@@ -75,7 +75,7 @@ private:
                 benchmark::DoNotOptimize(out.committed.size());
                 for (const Outgoing& message : out.messages)
                     groups_[message.to.value() - 1]->receive(
-                        now_ms_, *decode_message(message.bytes));
+                        now_ms_, *decode_message(message.bytes.join()));
                 if (out.ticket != 0) group->persisted(now_ms_, out.ticket);
             }
         }
@@ -115,7 +115,7 @@ void one_node_with_journal(benchmark::State& state) {
         const auto write = [&] {
             for (GroupOutput out = group.take(); out.ticket != 0; out = group.take()) {
                 storage::RecordWriter record;
-                record.group(1, out.record);
+                record.group(1, out.record.join());
                 journal.append(storage::Lsn{++lsn}, record.take());
                 for (std::uint64_t at = durable; at < lsn; at = durable) durable.wait(at);
                 group.persisted(1, out.ticket);

@@ -128,11 +128,10 @@ void Application::add_stream_hooks(ClusterHooks& hooks) {
             if (streams_[peer] == stream) core.on_peer_down(peer, gone, now);
         });
     };
-    hooks.on_batch = [this](cluster::NodeId peer, std::uint64_t stream, Bytes batch) {
-        auto shared = std::make_shared<Bytes>(std::move(batch));
-        call_core([this, peer, stream, shared](Core& core, Time now) {
+    hooks.on_batch = [this](cluster::NodeId peer, std::uint64_t stream, SharedBytes batch) {
+        call_core([this, peer, stream, batch = std::move(batch)](Core& core, Time now) {
             if (streams_[peer] != stream) return;
-            const Result<void> taken = core.on_peer_batch(peer, *shared, now);
+            const Result<void> taken = core.on_peer_batch(peer, batch, now);
             if (taken.has_error()) cluster_->end_stream(peer, stream, taken.error().message);
         });
     };

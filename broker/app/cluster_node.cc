@@ -280,7 +280,7 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
     } else if (membership_ && frame.type == cluster::FrameType::proposal) {
         membership_->submit(now_ms(), {std::move(frame.payload)});
     } else if (membership_) {
-        auto message = cluster::decode_message(frame.payload);
+        auto message = cluster::decode_message(std::move(frame.payload));
         if (message.has_error())
             log_.log(LogLevel::warning, "cluster: {}", message.error().message);
         else if (message->group != cluster::kMetadataGroup)
@@ -358,7 +358,8 @@ bool ClusterServer::Node::serve_formation() {
     return !out.record.empty() || out.settled;
 }
 
-void ClusterServer::Node::send(cluster::NodeId to, cluster::FrameType type, Bytes message) {
+void ClusterServer::Node::send(
+    cluster::NodeId to, cluster::FrameType type, storage::Spread message) {
     const std::optional<cluster::Peer> peer = formation_->peer(to);
     if (peer) transport_->send(peer->host, peer->port, type, std::move(message));
 }

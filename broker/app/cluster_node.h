@@ -77,7 +77,7 @@ private:
     void tell_caught_up();
     /// Other members that this one hears, or that one of those hears.
     std::vector<ClusterNode> alive() const;
-    void send(cluster::NodeId to, cluster::FrameType type, Bytes message);
+    void send(cluster::NodeId to, cluster::FrameType type, storage::Spread message);
     // cluster_node_group.cc
     void make_membership();
     void write_blank_log(bool checkpoint);

@@ -61,7 +61,7 @@ void ClusterServer::Node::provide_state(std::uint64_t index, Bytes state) {
 void ClusterServer::Node::write_blank_log(bool checkpoint) {
     cluster::LogRecordWriter record;
     record.reset();
-    hooks_.store({cluster::kMetadataGroup, kFirstTicket, record.take(), checkpoint});
+    hooks_.store({cluster::kMetadataGroup, kFirstTicket, record.take().join(), checkpoint});
 }
 
 void ClusterServer::Node::stored(std::uint64_t ticket) {

@@ -92,7 +92,7 @@ struct ClusterHooks {
     std::function<void(cluster::NodeId peer, std::uint64_t stream, const std::string& name)>
         on_stream_begun;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, bool gone)> on_stream_ended;
-    std::function<void(cluster::NodeId peer, std::uint64_t stream, Bytes batch)> on_batch;
+    std::function<void(cluster::NodeId peer, std::uint64_t stream, SharedBytes batch)> on_batch;
     /// Once: the node is a member, and has been told all that was agreed on before. Others that are alive, as far as those know whom it hears.
     std::function<void(std::vector<ClusterNode> alive)> on_caught_up;
     /// Once, also where it was removed before the start: the node is no member any more.

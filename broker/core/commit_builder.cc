@@ -16,13 +16,14 @@ namespace {
 
 /// A commit that has this size is made at once, whatever is under way.
 constexpr std::uint64_t kCommitBytes = 1024 * 1024;
+/// The same where its messages go to shards. None of them can be settled before it is written, so nothing is won by waiting, and links and
+/// disks have the next entry while they work on one.
+constexpr std::uint64_t kShardCommitBytes = 160 * 1024;
 constexpr std::size_t kCommitMessages = 2000;
 /// What a message costs in a record beside its octets; an estimate, for flow control only.
 constexpr std::uint64_t kEntryOverhead = 64;
 /// More are put together elsewhere: worth a way through shared memory.
 constexpr std::size_t kMessagesAtOnce = 20'000;
-/// A smaller record of a group is copied.
-constexpr std::size_t kLentBytesMin = 32 * 1024;
 /// Of one large content in one commit.
 constexpr std::size_t kPiecesBytes = kCommitBytes / storage::kPieceBytes * storage::kPieceBytes;
 
@@ -74,9 +75,9 @@ void CommitBuilder::add_metadata(const MetadataCommand& command) {
     record_.metadata(++metadata_version_, encode_metadata(command));
 }
 
-void CommitBuilder::add_group(cluster::GroupId group, Bytes record) {
-    if (record.size() < kLentBytesMin) return record_.group(group.value(), record);
-    if (!lent_) lent_ = std::make_shared<std::deque<Bytes>>();
+void CommitBuilder::add_group(cluster::GroupId group, storage::Spread record) {
+    if (record.size() < storage::kLentBytesMin) return record_.group(group.value(), record.own());
+    if (!lent_) lent_ = std::make_shared<std::deque<storage::Spread>>();
     record_.lend_group(group.value(), lent_->emplace_back(std::move(record)));
 }
 
@@ -138,7 +139,8 @@ void CommitBuilder::add_dirty(Queue& queue, Milliseconds deadline) {
 }
 
 bool CommitBuilder::has_much() const {
-    return collected_bytes_ >= kCommitBytes || pending_.size() >= kCommitMessages;
+    const std::uint64_t much = feeds_shards_ ? kShardCommitBytes : kCommitBytes;
+    return collected_bytes_ >= much || pending_.size() >= kCommitMessages;
 }
 
 bool CommitBuilder::due(Milliseconds now, const Topology& topology) {
@@ -355,6 +357,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
         return entry.replicated ? entry.home : cluster::NodeId{};
     };
     std::uint64_t next = messages_added_ - pending_.size();
+    std::size_t replicated = 0;
     for (Pending& pending : pending_) {
         const std::uint64_t written = next++;
         if (!find_live_targets(pending, queues)) continue;
@@ -367,11 +370,13 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
             const auto of_shard = std::ranges::stable_partition(
                 live_targets_, [&](const Target& target) { return shard_of(target) != shard; });
             write_to_shard(log, shard, written, pending, of_shard);
+            ++replicated;
             live_targets_.erase(of_shard.begin(), of_shard.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
         pending.target_count = static_cast<std::uint32_t>(live_targets_.size());
     }
+    if (!pending_.empty()) feeds_shards_ = 2 * replicated > pending_.size();
     std::erase_if(dirty_.queues, [&](Queue* queue) {
         if (!queue->entry.replicated) return false;
         storage::RecordWriter& record = log.writer(queue->entry.home, messages_added_);

@@ -47,7 +47,7 @@ public:
     /// A message that gets another place in its queue; its counts go along.
     void add_moved(const QueuedMessage& entry, storage::QueueUid queue, Milliseconds deadline);
     void add_metadata(const MetadataCommand& command);
-    void add_group(cluster::GroupId group, Bytes record);
+    void add_group(cluster::GroupId group, storage::Spread record);
     /// From here on its messages may be handed out.
     void add_delivering(Queue& queue, Milliseconds deadline);
     void add_delivered_at_stop(storage::QueueUid queue, const std::vector<storage::SeqRun>& runs) {
@@ -176,7 +176,7 @@ private:
 
     storage::RecordWriter record_;
     /// Large records of groups, which it has borrowed. Null: none.
-    std::shared_ptr<std::deque<Bytes>> lent_;
+    std::shared_ptr<std::deque<storage::Spread>> lent_;
     /// Of shards, and up to where that is their logs.
     storage::RecordWriter agreed_;
     std::vector<NoteApplied> marks_;
@@ -196,6 +196,8 @@ private:
     } dirty_;
     bool requested_ = false;
     bool hurried_ = false;
+    /// Most of the last messages went to shards.
+    bool feeds_shards_ = false;
     std::uint64_t metadata_version_ = 0;
     std::uint64_t collected_bytes_ = 0;
 

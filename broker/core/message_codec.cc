@@ -15,7 +15,7 @@ constexpr std::uint8_t kPersistentFlag = 1;
 constexpr std::uint8_t kHidesBccFlag = 2;
 
 /// All but the body, which stands behind it.
-Result<MessageParts> read_head(ByteReader& in, std::uint8_t& flags) {
+[[gnu::always_inline]] inline Result<MessageParts> read_head(ByteReader& in, std::uint8_t& flags) {
     const std::uint8_t version = in.u8();
     const std::size_t exchange_size = in.u8();
     const std::size_t routing_key_size = in.u8();
@@ -31,10 +31,11 @@ Result<MessageParts> read_head(ByteReader& in, std::uint8_t& flags) {
     parts.properties = in.view(properties_size);
     parts.persistent = flags & kPersistentFlag;
     if (!in.ok()) return Error{ErrorKind::corrupt, "stored message cut off"};
-    const auto scan = amqp::scan_properties(parts.properties);
-    if (!scan) return Error{ErrorKind::corrupt, "stored message with malformed properties"};
-    if (scan->has(amqp::property::kExpiration)) {
-        const auto expiration = parse_expiration(scan->expiration);
+    amqp::PropertiesScan scan;
+    if (!amqp::scan_properties(parts.properties, scan))
+        return Error{ErrorKind::corrupt, "stored message with malformed properties"};
+    if (scan.has(amqp::property::kExpiration)) {
+        const auto expiration = parse_expiration(scan.expiration);
         if (const auto* const ms = std::get_if<std::uint64_t>(&expiration))
             parts.expiration_ms = *ms;
     }

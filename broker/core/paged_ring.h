@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/core/consumer.h"
+#include "protocol/base/prefetch.h"
 
 #include <algorithm>
 #include <memory>
@@ -39,7 +40,12 @@ public:
     void push_back(QueuedMessage&& entry) {
         (paged_ ? paged_->back : front_).push_back(std::move(entry));
     }
-    QueuedMessage pop_front() { return front_.pop_front(); }
+    QueuedMessage pop_front() {
+        // Messages that have waited have left the processor's caches.
+        if (front_.size() > kPrefetchAhead)
+            __builtin_prefetch(front_[kPrefetchAhead].message.get());
+        return front_.pop_front();
+    }
     /// The first one in memory whose seq is not below; null: there is none.
     const QueuedMessage* find_from(storage::Seq seq) const;
     /// Takes out the one of that seq. Nothing: it is not here, or in a page.

@@ -3,6 +3,7 @@
 #include "broker/core/message_codec.h"
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
+#include "protocol/base/prefetch.h"
 
 #include <fmt/format.h>
 
@@ -18,7 +19,7 @@ constexpr std::size_t kHeaderBytes = 9;
 /// One archive writes and one reads the fields that `fields()` names, so both agree on their order.
 class ItemWriter {
 public:
-    explicit ItemWriter(Bytes& out) : bytes_(out), out_(out) {}
+    explicit ItemWriter(Bytes& out) : out_(out) {}
     void operator()(const bool& value) { out_.u8(value); }
     void operator()(const Outcome& value) { out_.u8(static_cast<std::uint8_t>(value)); }
     void operator()(const std::uint16_t& value) { out_.u16(value); }
@@ -68,15 +69,14 @@ public:
     }
     void operator()(const MessagePtr& message) {
         const ByteView octets = message->head_and_body();
-        out_.u32(static_cast<std::uint32_t>(kMessagePrefixBytes + octets.size()));
-        const std::size_t at = bytes_.size();
-        bytes_.resize(at + kMessagePrefixBytes);
-        encode_message_prefix(*message, bytes_.data() + at);
-        bytes_.append(octets);
+        char prefix[kMessagePrefixBytes];
+        encode_message_prefix(*message, prefix);
+        out_.u32(static_cast<std::uint32_t>(sizeof prefix + octets.size()));
+        out_.raw({prefix, sizeof prefix});
+        out_.raw(octets);
     }
 
 private:
-    Bytes& bytes_;
     ByteWriter out_;
 };
 
@@ -313,6 +313,7 @@ Result<std::optional<PeerItem>> PeerBatchReader::next() {
     const auto type = static_cast<std::uint8_t>(rest_.front());
     ItemReader archive(rest_.substr(1), pool_);
     std::optional<PeerItem> item = read_as(std::size_t{type} - 1, archive);
+    prefetch_ahead(archive.rest(), rest_.size() - archive.rest().size());
     rest_ = archive.rest();
     if (!item)
         return Error{ErrorKind::corrupt, fmt::format("an item of type {} makes no sense", type)};

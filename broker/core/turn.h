@@ -65,7 +65,7 @@ struct PeerBatch {
 /// Of a shard's group to the same group at another node (cluster/raft/message.h). It may get lost.
 struct GroupMessage {
     cluster::NodeId to;
-    Bytes bytes;
+    storage::Spread bytes;
 };
 
 struct TurnOutput {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <utility>
@@ -15,6 +16,8 @@ constexpr char kFirstOctetOfTls = 0x16;
 /// Thrown away at once, at a close, and how often.
 constexpr std::size_t kUnreadLinkBytes = 4096;
 constexpr int kUnreadLinkLooks = 8;
+/// Sent at once.
+constexpr std::size_t kLinkPartsMax = 64;
 
 }  // namespace
 
@@ -71,13 +74,12 @@ ssize_t LinkStream::send(ByteView bytes) {
     return tls_ ? tls_->send(bytes) : ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
 }
 
-std::size_t LinkStream::send_parts(ByteView first, ByteView rest) {
-    std::array<iovec, 2> parts{
-        iovec{const_cast<char*>(first.data()), first.size()},
-        iovec{const_cast<char*>(rest.data()), rest.size()}};
+std::size_t LinkStream::send_parts(std::span<const ByteView> parts) {
+    std::array<iovec, kLinkPartsMax> vectors;
     msghdr message{};
-    message.msg_iov = parts.data();
-    message.msg_iovlen = parts.size();
+    message.msg_iov = vectors.data();
+    for (const ByteView part : parts.first(std::min(parts.size(), vectors.size())))
+        vectors[message.msg_iovlen++] = {const_cast<char*>(part.data()), part.size()};
     const ssize_t sent = ::sendmsg(fd_, &message, MSG_NOSIGNAL);
     return sent < 0 ? 0 : static_cast<std::size_t>(sent);
 }

@@ -39,9 +39,9 @@ public:
     /// As recv(2) and send(2), but see TlsStream.
     ssize_t receive(char* buffer, std::size_t size);
     ssize_t send(ByteView bytes);
-    /// Of one that is not encrypted: how many octets of both parts the socket has taken. An error
+    /// Of one that is not encrypted: how many octets of the parts the socket has taken. An error
     /// shows at the next send().
-    std::size_t send_parts(ByteView first, ByteView rest);
+    std::size_t send_parts(std::span<const ByteView> parts);
     /// receive() must be called again without waiting for the socket.
     bool holds_input() const { return tls_ && tls_->holds_input(); }
     /// Before the socket is closed: the peer shall learn why.

@@ -40,7 +40,7 @@ public:
         std::function<void(cluster::NodeId peer, std::uint64_t stream, bool gone)> on_end;
         /// What the node is called, when it is news.
         std::function<void(cluster::NodeId peer, const std::string& name)> on_name;
-        std::function<void(cluster::NodeId peer, std::uint64_t stream, Bytes batch)> on_batch;
+        std::function<void(cluster::NodeId peer, std::uint64_t stream, SharedBytes batch)> on_batch;
         /// The node has said that its process ends. May be empty.
         std::function<void(cluster::NodeId peer)> on_farewell = {};
     };

@@ -33,7 +33,7 @@ struct PeerTransport::Route {
     /// Being resolved.
     bool resolving = false;
     std::deque<std::string> numeric;
-    std::deque<std::pair<FrameType, Bytes>> waiting;
+    std::deque<std::pair<FrameType, storage::Spread>> waiting;
     Milliseconds not_before{0};
     Milliseconds wait{0};
     std::string complaint;
@@ -88,17 +88,17 @@ struct PeerTransport::Connection final : SocketEvents, std::enable_shared_from_t
         wait_readable();
         flush();
     }
-    void send(FrameType type, ByteView payload) {
-        if (link.output().size() + payload.size() <= kOutputBytesMax) write(type, {}, payload);
+    void send(FrameType type, const storage::Spread& payload) {
+        if (link.output().size() + payload.size() <= kOutputBytesMax) write(type, payload);
     }
-    void write(FrameType type, ByteView payload, ByteView rest) {
+    /// Only what the socket does not take at once is copied.
+    void write(FrameType type, const storage::Spread& payload) {
         if (!link.ready()) return;
-        if (!writing && !rest.empty() && link.output().empty() && !stream.encrypted()) {
-            const Bytes head = PeerLink::head_of(type, payload, rest.size());
-            link.leave_behind(head, rest, stream.send_parts(head, rest));
-        } else {
-            link.send(type, payload, rest);
-        }
+        const Bytes head = PeerLink::head_of(type, payload.size());
+        std::vector<ByteView> parts{head};
+        payload.for_each_part([&](ByteView part) { parts.push_back(part); });
+        const bool at_once = !writing && link.output().empty() && !stream.encrypted();
+        link.leave_behind(parts, at_once ? stream.send_parts(parts) : 0);
         flush();
     }
     void flush() {
@@ -256,7 +256,7 @@ void PeerTransport::make_room(Milliseconds now) {
 }
 
 void PeerTransport::send(
-    const std::string& host, std::uint16_t port, FrameType type, Bytes payload) {
+    const std::string& host, std::uint16_t port, FrameType type, storage::Spread payload) {
     if (closed_) return;
     const Address address{host, port};
     Route& route = routes_[address];
@@ -269,7 +269,7 @@ void PeerTransport::send(
 
 void PeerTransport::reply(std::uint64_t link, FrameType type, Bytes payload) {
     const auto found = links_.find(link);
-    if (found != links_.end()) found->second->send(type, payload);
+    if (found != links_.end()) found->second->send(type, std::move(payload));
 }
 
 PeerTransport::Address PeerTransport::dialled(std::uint64_t link) const {
@@ -281,7 +281,7 @@ void PeerTransport::write(std::uint64_t link, FrameType type, ByteView payload, 
     const auto found = links_.find(link);
     if (found == links_.end()) return;
     const auto connection = found->second;
-    connection->write(type, payload, rest);
+    connection->write(type, {Bytes(payload), {{payload.size(), rest}}, nullptr});
 }
 
 void PeerTransport::drop(std::uint64_t link, const std::string& reason) {

@@ -8,6 +8,7 @@
 #include "broker/net/strangers.h"
 #include "cluster/transport/peer_link.h"
 #include "protocol/base/random.h"
+#include "storage/spread.h"
 
 #include <map>
 #include <optional>
@@ -56,7 +57,9 @@ public:
 
     /// A connected socket of the listener.
     void adopt(int fd);
-    void send(const std::string& host, std::uint16_t port, cluster::FrameType type, Bytes payload);
+    void send(
+        const std::string& host, std::uint16_t port, cluster::FrameType type,
+        storage::Spread payload);
     void reply(std::uint64_t link, cluster::FrameType type, Bytes payload);
     /// What was dialled for this link; an empty host: nothing.
     Address dialled(std::uint64_t link) const;

@@ -228,7 +228,7 @@ void Membership::install(const Snapshot& snapshot) {
 MembershipOutput Membership::take() {
     lead(now_ms_);
     GroupOutput out = group_.take();
-    output_.record = std::move(out.record);
+    output_.record = std::move(out.record).join();
     output_.ticket = out.ticket;
     output_.messages = std::move(out.messages);
     if (out.installed) {

@@ -3,8 +3,6 @@
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
 
-#include <algorithm>
-
 // docs/internals/disk-format.md draws these bytes; the numbers are frozen on disk.
 
 namespace lvt::cluster {
@@ -21,8 +19,6 @@ constexpr std::uint8_t kReplacesLog = 1;
 
 /// Of an entry without data.
 constexpr std::size_t kEntryBytesMin = 8 + 1 + 4;
-/// Before the first one.
-constexpr std::size_t kEntriesHeadBytes = 8 + 4;
 
 Error corrupt(const char* what) {
     return Error{ErrorKind::corrupt, std::string("a group's record is damaged: ") + what};
@@ -70,39 +66,40 @@ bool read_snapshot(ByteReader& in, SnapshotItem& out) {
 
 }  // namespace
 
+void append_entry(storage::Spread& to, const Entry& entry) {
+    ByteWriter out(to.own());
+    out.u64(entry.term.value());
+    out.u8(static_cast<std::uint8_t>(entry.type));
+    out.u32(static_cast<std::uint32_t>(entry.data.size()));
+    to.append(entry.data);
+}
+
 void LogRecordWriter::begin(std::uint8_t type) {
-    if (bytes_.empty()) bytes_.push_back(static_cast<char>(kVersion));
-    bytes_.push_back(static_cast<char>(type));
+    ByteWriter out(record_.own());
+    if (record_.empty()) out.u8(kVersion);
+    out.u8(type);
 }
 
 void LogRecordWriter::reset() { begin(kReset); }
 
 void LogRecordWriter::vote(Term term, NodeId vote) {
     begin(kVote);
-    ByteWriter out(bytes_);
+    ByteWriter out(record_.own());
     out.u64(term.value());
     out.u64(vote.value());
 }
 
 void LogRecordWriter::entries(LogIndex first, std::span<const Entry* const> entries) {
     begin(kEntries);
-    std::size_t size = bytes_.size() + kEntriesHeadBytes;
-    for (const Entry* entry : entries) size += kEntryBytesMin + entry->data.size();
-    // All at once: what grows is copied again and again.
-    if (size > bytes_.capacity()) bytes_.reserve(std::max(size, 2 * bytes_.capacity()));
-    ByteWriter out(bytes_);
+    ByteWriter out(record_.own());
     out.u64(first.value());
     out.u32(static_cast<std::uint32_t>(entries.size()));
-    for (const Entry* entry : entries) {
-        out.u64(entry->term.value());
-        out.u8(static_cast<std::uint8_t>(entry->type));
-        out.long_string(entry->data);
-    }
+    for (const Entry* entry : entries) append_entry(record_, *entry);
 }
 
 void LogRecordWriter::snapshot(bool replaces_log, LogIndex log_first, const Snapshot& snapshot) {
     begin(kSnapshot);
-    ByteWriter out(bytes_);
+    ByteWriter out(record_.own());
     out.u8(replaces_log ? kReplacesLog : 0);
     out.u64(log_first.value());
     out.u64(snapshot.index.value());

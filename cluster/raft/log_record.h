@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/raft/configuration.h"
+#include "storage/spread.h"
 
 #include <span>
 #include <variant>
@@ -54,15 +55,18 @@ public:
     void entries(LogIndex first, std::span<const Entry* const> entries);
     void snapshot(bool replaces_log, LogIndex log_first, const Snapshot& snapshot);
 
-    bool empty() const { return bytes_.empty(); }
+    bool empty() const { return record_.empty(); }
     /// The record, and a fresh start.
-    Bytes take() { return std::exchange(bytes_, {}); }
+    storage::Spread take() { return std::exchange(record_, {}); }
 
 private:
     void begin(std::uint8_t type);
 
-    Bytes bytes_;
+    storage::Spread record_;
 };
+
+/// An entry as records and messages have it: term, type, size, data. Large data are not copied.
+void append_entry(storage::Spread& to, const Entry& entry);
 
 /// `corrupt` where the bytes make no sense, `unsupported` where the version is unknown.
 Result<std::vector<LogItem>> decode_log_record(ByteView record);

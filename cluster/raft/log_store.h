@@ -60,7 +60,7 @@ public:
     /// Anything to be written.
     bool dirty() const { return !record_.empty(); }
     /// What changed since the last call, as octets of a storage::GroupEntry.
-    Bytes take_record() { return record_.take(); }
+    storage::Spread take_record() { return record_.take(); }
 
 private:
     struct Slot {

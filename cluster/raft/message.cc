@@ -19,7 +19,8 @@ enum class Type : std::uint8_t {
     timeout_now = 6,
 };
 
-constexpr std::size_t kHeaderBytes = 1 + 1 + 1 + 2 + 2 + 4 * 8;
+/// Room for a message with a small entry.
+constexpr std::size_t kUsualBytes = 256;
 constexpr std::size_t kMessageEntryBytesMin = 8 + 1 + 4;
 
 /// Terms and indexes stay below it, so that no sum of them overflows.
@@ -36,14 +37,10 @@ Number number(ByteReader& in) {
 }
 
 struct Writer {
+    storage::Spread& octets;
+    /// Appends to them.
     ByteWriter& out;
     std::span<const Entry* const> more;
-
-    void write(const Entry& entry) const {
-        out.u64(entry.term.value());
-        out.u8(static_cast<std::uint8_t>(entry.type));
-        out.long_string(entry.data);
-    }
 
     void operator()(const AppendEntries& body) const {
         out.u64(body.previous.value());
@@ -51,8 +48,8 @@ struct Writer {
         out.u32(body.chain);
         out.u64(body.commit.value());
         out.u32(static_cast<std::uint32_t>(body.entries.size() + more.size()));
-        for (const Entry& entry : body.entries) write(entry);
-        for (const Entry* const entry : more) write(*entry);
+        for (const Entry& entry : body.entries) append_entry(octets, entry);
+        for (const Entry* const entry : more) append_entry(octets, *entry);
     }
     void operator()(const AppendEntriesResult& body) const {
         out.u64(body.rejected.value());
@@ -84,17 +81,6 @@ struct Writer {
     }
 };
 
-std::size_t size_of(const Message& message) {
-    std::size_t size = kHeaderBytes + 64;
-    if (const auto* append = std::get_if<AppendEntries>(&message.body)) {
-        for (const Entry& entry : append->entries)
-            size += kMessageEntryBytesMin + entry.data.size();
-    } else if (const auto* install = std::get_if<InstallSnapshot>(&message.body)) {
-        size += install->snapshot.state.size() + 32 * (kMembersMax + 1);
-    }
-    return size;
-}
-
 /// 0 or 1; anything else is a failure.
 bool read_bool(ByteReader& in, bool& good) {
     const std::uint8_t octet = in.u8();
@@ -102,7 +88,7 @@ bool read_bool(ByteReader& in, bool& good) {
     return octet == 1;
 }
 
-bool read(ByteReader& in, Term term, AppendEntries& body) {
+bool read(ByteReader& in, const SharedBytes& all, Term term, AppendEntries& body) {
     body.previous = number<LogIndex>(in);
     body.previous_term = number<Term>(in);
     body.chain = in.u32();
@@ -117,7 +103,7 @@ bool read(ByteReader& in, Term term, AppendEntries& body) {
         entry.term = number<Term>(in);
         const std::uint8_t type = in.u8();
         entry.type = static_cast<EntryType>(type);
-        entry.data = Bytes(in.long_string());
+        entry.data = all.part(in.long_string());
         if (!in.ok() || type < 1 || type > 3 || entry.data.size() > kEntryBytesMax) return false;
         if (entry.term == Term{} || entry.term < before) return false;
         if (entry.type == EntryType::change && Configuration::decode(entry.data).has_error())
@@ -177,10 +163,10 @@ bool read_body(ByteReader& in, Message& message) {
     return read(in, message.term, message.body.emplace<Body>());
 }
 
-bool read_body(Type type, ByteReader& in, Message& message) {
+bool read_body(Type type, ByteReader& in, const SharedBytes& all, Message& message) {
     switch (type) {
         case Type::append_entries:
-            return read_body<AppendEntries>(in, message);
+            return read(in, all, message.term, message.body.emplace<AppendEntries>());
         case Type::append_entries_result:
             return read_body<AppendEntriesResult>(in, message);
         case Type::request_vote:
@@ -197,14 +183,12 @@ bool read_body(Type type, ByteReader& in, Message& message) {
 
 }  // namespace
 
-Bytes encode_message(const Message& message) { return encode_message(message, {}); }
+Bytes encode_message(const Message& message) { return encode_message(message, {}).join(); }
 
-Bytes encode_message(const Message& message, std::span<const Entry* const> more) {
-    Bytes bytes;
-    std::size_t size = size_of(message);
-    for (const Entry* const entry : more) size += kMessageEntryBytesMin + entry->data.size();
-    bytes.reserve(size);
-    ByteWriter out(bytes);
+storage::Spread encode_message(const Message& message, std::span<const Entry* const> more) {
+    storage::Spread bytes;
+    bytes.own().reserve(kUsualBytes);
+    ByteWriter out(bytes.own());
     out.u8(kMessageVersion);
     out.u8(static_cast<std::uint8_t>(message.body.index() + 1));
     out.u8(message.words.version);
@@ -214,15 +198,16 @@ Bytes encode_message(const Message& message, std::span<const Entry* const> more)
     out.u64(message.from.value());
     out.u64(message.to.value());
     out.u64(message.term.value());
-    std::visit(Writer{out, more}, message.body);
+    std::visit(Writer{bytes, out, more}, message.body);
     return bytes;
 }
 
-bool tells_what_is_stored(ByteView encoded) {
-    return encoded.size() > 1 && static_cast<Type>(encoded[1]) == Type::append_entries_result;
+bool tells_what_is_stored(const storage::Spread& encoded) {
+    const Bytes& head = encoded.own();
+    return head.size() > 1 && static_cast<Type>(head[1]) == Type::append_entries_result;
 }
 
-Result<Message> decode_message(ByteView bytes) {
+Result<Message> decode_message(const SharedBytes& bytes) {
     ByteReader in(bytes);
     const std::uint8_t version = in.u8();
     if (!in.ok()) return corrupt_message();
@@ -244,7 +229,7 @@ Result<Message> decode_message(ByteView bytes) {
     const bool named = message.from != NodeId{} && message.to != NodeId{};
     if (!in.ok() || !named || message.from == message.to || message.term == Term{})
         return corrupt_message();
-    if (!read_body(type, in, message) || !in.ok() || !in.done()) return corrupt_message();
+    if (!read_body(type, in, bytes, message) || !in.ok() || !in.done()) return corrupt_message();
     return message;
 }
 

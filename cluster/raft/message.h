@@ -70,12 +70,12 @@ struct Message {
 };
 
 Bytes encode_message(const Message& message);
-/// An AppendEntries with the entries of `more` behind its own.
-Bytes encode_message(const Message& message, std::span<const Entry* const> more);
+/// An AppendEntries with the entries of `more` behind its own. Large entries are not copied.
+storage::Spread encode_message(const Message& message, std::span<const Entry* const> more);
 /// It is an AppendEntriesResult.
-bool tells_what_is_stored(ByteView encoded);
+bool tells_what_is_stored(const storage::Spread& encoded);
 /// `corrupt` where the octets are not a message that a sound node could have sent (terms that fall, ids of 0, a damaged
-/// configuration, anything left over), `unsupported` where the version is unknown.
-Result<Message> decode_message(ByteView bytes);
+/// configuration, anything left over), `unsupported` where the version is unknown. Entries may share the octets.
+Result<Message> decode_message(const SharedBytes& bytes);
 
 }  // namespace lvt::cluster

@@ -335,7 +335,7 @@ void RaftGroup::tell_commit() {
         Message message{options_.group, options_.self, member.id, log_.term(), append_words_, {}};
         LeaderLease::stamp(message.words, now_ms_);
         message.body = AppendEntries{commit, *log_.term_of(commit), *chain, commit, {}};
-        held_.push_back({vote_ticket_, {member.id, encode_message(message)}});
+        held_.push_back({vote_ticket_, {member.id, encode_message(message, {})}});
     }
 }
 

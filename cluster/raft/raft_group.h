@@ -30,13 +30,13 @@ struct Committed {
 /// An encoded message (message.h). It may get lost, doubled or late.
 struct Outgoing {
     NodeId to;
-    Bytes bytes;
+    storage::Spread bytes;
 };
 
 /// What a node has to do after its inputs, in this order.
 struct GroupOutput {
     /// Not empty: goes into the journal, behind all earlier ones; persisted(ticket) once it is durable.
-    Bytes record;
+    storage::Spread record;
     std::uint64_t ticket = 0;
     /// To be sent now.
     std::vector<Outgoing> messages;

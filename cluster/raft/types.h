@@ -1,7 +1,7 @@
 // The words of agreement.
 #pragma once
 
-#include "protocol/base/bytes.h"
+#include "protocol/base/shared_bytes.h"
 #include "protocol/base/strong_id.h"
 
 #include <cstdint>
@@ -34,7 +34,8 @@ enum class EntryType : std::uint8_t {
 struct Entry {
     Term term;
     EntryType type = EntryType::command;
-    Bytes data;
+    /// Shared with the records and messages that carry it.
+    SharedBytes data;
 
     bool operator==(const Entry&) const = default;
 };

@@ -97,15 +97,17 @@ Result<LastingStream::Arrival> LastingStream::take(Bytes frame) {
     } else {
         if (incoming_.size() + in.rest().size() > kBatchBytesMax)
             return Error{ErrorKind::corrupt, "its batch is too large"};
-        if (incoming_.empty())
-            incoming_ = std::move(frame.erase(0, kKindBytes));
-        else
+        if (kind == Kind::last_part && incoming_.empty()) {
+            const SharedBytes whole(std::move(frame));
+            out.batch = whole.part(ByteView(whole).substr(kKindBytes));
+        } else {
             incoming_.append(in.rest());
-        if (kind == Kind::part) return out;
+            if (kind == Kind::part) return out;
+            out.batch = std::exchange(incoming_, {});
+        }
         ++received_;
-        unacknowledged_bytes_ += incoming_.size();
+        unacknowledged_bytes_ += out.batch->size();
         acknowledge_ |= unacknowledged_bytes_ >= options_.acknowledge_bytes;
-        out.batch = std::exchange(incoming_, {});
     }
     return out;
 }

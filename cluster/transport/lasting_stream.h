@@ -4,6 +4,7 @@
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
+#include "protocol/base/shared_bytes.h"
 
 #include <cstdint>
 #include <deque>
@@ -27,7 +28,7 @@ public:
     /// What came with a frame.
     struct Arrival {
         /// Whole now.
-        std::optional<Bytes> batch;
+        std::optional<SharedBytes> batch;
         /// The other side says that the stream is over.
         bool over = false;
     };

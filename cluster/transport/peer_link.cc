@@ -8,6 +8,7 @@
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 
+#include <algorithm>
 #include <utility>
 
 // docs/internals/node-protocol.md draws these bytes; the numbers are frozen on the wire.
@@ -251,20 +252,26 @@ bool PeerLink::on_frame(ByteView& in) {
     return false;
 }
 
-Bytes PeerLink::head_of(FrameType type, ByteView first, std::size_t rest_bytes) {
-    const std::size_t size = first.size() + rest_bytes;
-    ASSERT(size <= kFrameBytesMax);
+Bytes PeerLink::head_of(FrameType type, std::size_t payload_bytes) {
+    ASSERT(payload_bytes <= kFrameBytesMax);
     Bytes head;
     ByteWriter out(head);
-    out.u32(static_cast<std::uint32_t>(size));
+    out.u32(static_cast<std::uint32_t>(payload_bytes));
     out.u8(static_cast<std::uint8_t>(type));
-    out.raw(first);
     return head;
 }
 
-void PeerLink::send(FrameType type, ByteView first, ByteView rest) {
+void PeerLink::leave_behind(std::span<const ByteView> parts, std::size_t sent) {
+    for (const ByteView part : parts) {
+        const std::size_t taken = std::min(sent, part.size());
+        output_.append(part.substr(taken));
+        sent -= taken;
+    }
+}
+
+void PeerLink::send(FrameType type, ByteView payload) {
     ASSERT(ready());
-    output_.append(head_of(type, first, rest.size())).append(rest);
+    output_.append(head_of(type, payload.size())).append(payload);
 }
 
 }  // namespace lvt::cluster

@@ -7,9 +7,9 @@
 
 #include "protocol/base/bytes.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -73,16 +73,11 @@ public:
     const std::string& fault_text() const { return fault_text_; }
 
     /// Where it is ready. At most kFrameBytesMax octets.
-    void send(FrameType type, ByteView payload) { send(type, payload, {}); }
-    /// The payload in two parts.
-    void send(FrameType type, ByteView first, ByteView rest);
-    /// The same for who gives `rest` to the socket itself: what stands before it. output() must be empty.
-    static Bytes head_of(FrameType type, ByteView first, std::size_t rest_bytes);
-    /// The socket took the first `sent` octets of both: output() is the others.
-    void leave_behind(ByteView head, ByteView rest, std::size_t sent) {
-        if (sent < head.size()) output_.append(head.substr(sent));
-        output_.append(rest.substr(sent - std::min(sent, head.size())));
-    }
+    void send(FrameType type, ByteView payload);
+    /// For a caller that gives a frame to the socket itself while output() is empty: what stands before the payload.
+    static Bytes head_of(FrameType type, std::size_t payload_bytes);
+    /// The socket took the first `sent` octets of the frame's parts: the others join output().
+    void leave_behind(std::span<const ByteView> parts, std::size_t sent);
 
     /// For the socket, also after a fault: the other side shall learn why.
     ByteView output() const { return ByteView(output_).substr(sent_); }

@@ -27,7 +27,7 @@ void give(Message message, LogStore log) {
         if (out.ticket != 0) group.persisted(3, out.ticket);
         group.tick(10'000);
         for (const Outgoing& sent : group.take().messages)
-            ASSERT(decode_message(sent.bytes).has_value());
+            ASSERT(decode_message(sent.bytes.join()).has_value());
     } catch (const lvt::AssertionFailure&) {
         // What no sound cluster says may stop the node; it must not hurt it.
     }
@@ -37,7 +37,7 @@ void give(Message message, LogStore log) {
 
 extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t size) {
     const lvt::ByteView bytes(reinterpret_cast<const char*>(data), size);
-    const lvt::Result<Message> message = decode_message(bytes);
+    const lvt::Result<Message> message = decode_message(lvt::Bytes(bytes));
     if (message.has_value()) {
         ASSERT(encode_message(*message) == bytes);
         give(*message, three());

@@ -38,6 +38,21 @@ Bytes payload_of_everything() {
 
 }  // namespace
 
+TEST(Record, HasAGroupsRecordWholeThatLiesInSeveralPlaces) {
+    Spread record(Bytes("before"));
+    record.append(Bytes(kLentBytesMin, 'x'));
+    record.append("between");
+    record.append(Bytes(kLentBytesMin, 'y'));
+    RecordWriter writer;
+    writer.lend_group(3, record);
+    writer.delivering(kQueue);
+    EXPECT_LT(writer.size(), kLentBytesMin);
+    const Bytes payload = writer.take_spread(nullptr).join();
+    const std::vector<RecordEntry> entries = entries_of(payload);
+    ASSERT_EQ(entries.size(), 2u);
+    EXPECT_TRUE(std::get<GroupEntry>(entries[0]).record == record.join());
+}
+
 TEST(Record, RoundTripsEveryEntry) {
     const Bytes payload = payload_of_everything();
     const std::vector<RecordEntry> entries = entries_of(payload);

@@ -63,7 +63,7 @@ protected:
                      std::exchange(from.core.output.group_messages, {})) {
                     ShardMember& to = members.at(message.to.value() - 1);
                     if (!from.is_cut_off && !to.is_cut_off)
-                        to.shards.receive(cluster::decode_message(message.bytes).value());
+                        to.shards.receive(cluster::decode_message(message.bytes.join()).value());
                 }
             }
             ASSERT_LE(std::ranges::count_if(members, &ShardMember::hands_out), 1);

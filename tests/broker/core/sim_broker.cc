@@ -192,7 +192,7 @@ SimBroker::SimBroker(
     : checkpoint([] {
           cluster::LogRecordWriter record;
           record.reset();
-          return GroupRecord{cluster::kMetadataGroup, 0, record.take(), true};
+          return GroupRecord{cluster::kMetadataGroup, 0, record.take().join(), true};
       }),
       options_(std::move(options)),
       clock_(clock),

@@ -207,7 +207,7 @@ void SimCluster::collect(std::size_t index) {
     for (GroupMessage& message : std::exchange(from.broker->group_messages_, {})) {
         const std::size_t to = index_of(message.to);
         if (from.sides.contains(to) && !muted_.contains({index, to}))
-            packets_.push_back({index, to, std::move(message.bytes)});
+            packets_.push_back({index, to, std::move(message.bytes).join()});
     }
     for (ProposalRequest& one : std::exchange(from.broker->proposals_, {})) {
         log_.push_back(

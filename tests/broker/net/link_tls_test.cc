@@ -51,7 +51,7 @@ protected:
             answered = frame.payload.size();
         };
         const auto say = [&] {
-            a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, "hello");
+            a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, hello());
         };
         run_until(
             loop, [&] { return answered != 0 || (a.log.has(fault) && b.log.has(fault)); }, say);

@@ -21,6 +21,8 @@ public:
     std::vector<std::string> lines;
 };
 
+inline Bytes hello() { return "hello"; }
+
 /// Nodes on one loop, which runs until a test has seen enough.
 struct PeerNode {
     PeerNode(EventLoop& loop, std::string name, std::string secret, LinkTls tls = {})

@@ -40,8 +40,8 @@ struct StreamingNode {
                    processes_gone += gone;
                },
                [this](NodeId, const std::string& name) { names.push_back(name); },
-               [this](NodeId, std::uint64_t number, Bytes batch) {
-                   batches.emplace_back(number, std::move(batch));
+               [this](NodeId, std::uint64_t number, const SharedBytes& batch) {
+                   batches.emplace_back(number, Bytes(batch));
                }},
               log),
           listener(Listener::bind({"127.0.0.1", 0}, loop, clock, log).value()) {

@@ -23,7 +23,7 @@ TEST(PeerTransport, AMessageArrivesAndItsAnswerComesBack) {
         loop.stop();
     };
     loop.post(
-        [&] { a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, "hello"); });
+        [&] { a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, hello()); });
     loop.run();
     ASSERT_EQ(seen.size(), 2u);
     EXPECT_EQ(seen[0], (LinkFrame{FrameType::formation, "hello"}));
@@ -51,7 +51,7 @@ TEST(PeerTransport, PayloadsInTwoPartsArriveWholeAndInOrder) {
         if (seen.size() == expected.size()) loop.stop();
     };
     loop.post(
-        [&] { a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, "hello"); });
+        [&] { a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, hello()); });
     loop.run();
     EXPECT_TRUE(seen == expected);
 }
@@ -67,7 +67,7 @@ TEST(PeerTransport, WhoKnowsAnotherSecretOrClusterIsRefusedAndBothLogsSayWhy) {
             loop,
             [&] { return a.log.has(other) && b.log.has(part); },
             [&] {
-                a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, "hello");
+                a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, hello());
             });
         EXPECT_TRUE(b.log.has("refused a connection from 127.0.0.1"));
     }
@@ -85,7 +85,7 @@ TEST(PeerTransport, APeerThatWasNotThereIsFoundLater) {
         loop,
         [&] { return seen; },
         [&] {
-            a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, "hello");
+            a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, hello());
             if (reopened || !a.log.has("cannot be reached")) return;
             reopened = true;
             ASSERT_TRUE(b.listener->reopen().has_value());
@@ -105,7 +105,7 @@ TEST(PeerTransport, WhoRefusesAtOneOfItsAddressesIsNotGone) {
         EXPECT_TRUE(a.refused.empty());
     };
     const auto again = [&] {
-        a.transport.send("b.test", b.listener->port(), FrameType::formation, "hello");
+        a.transport.send("b.test", b.listener->port(), FrameType::formation, hello());
         if (!seen) return;
         b.listener->close();
         b.transport.close();
@@ -128,7 +128,7 @@ TEST(PeerTransport, AMemberFindsAPlaceHoweverManyStrangersAreThere) {
     run_until(
         loop,
         [&] { return seen; },
-        [&] { a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, "hello"); });
+        [&] { a.transport.send("127.0.0.1", b.listener->port(), FrameType::formation, hello()); });
     EXPECT_TRUE(b.log.has("more than 256 connections have not proved to be peers"));
 }
 
@@ -167,7 +167,7 @@ TEST(PeerTransport, ANameWithoutAnAddressIsOneLine) {
     run_until(
         loop,
         [&] { return a.log.has("nowhere.invalid:1 cannot be reached: its name has no"); },
-        [&] { a.transport.send("nowhere.invalid", 1, FrameType::formation, "hello"); });
+        [&] { a.transport.send("nowhere.invalid", 1, FrameType::formation, hello()); });
 }
 
 }  // namespace

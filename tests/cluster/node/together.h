@@ -64,7 +64,7 @@ private:
             for (Outgoing& one : out.messages) {
                 const auto to = nodes_.find(one.to.value());
                 if (to == nodes_.end()) continue;
-                to->second->receive(now_, decode_message(one.bytes).value());
+                to->second->receive(now_, decode_message(one.bytes.join()).value());
             }
             if (out.installed) applied[id] = Membership::state_of(*out.installed).value();
             for (const auto& [index, proposal] : out.commands) applied[id] += proposal.command[0];

@@ -18,7 +18,7 @@ inline Configuration voters(std::initializer_list<std::uint64_t> ids) {
 class HandDriven {
 public:
     explicit HandDriven(std::uint64_t self, LogStore log = {}) : self_(self) {
-        if (log.dirty()) durable_.push_back(log.take_record());
+        if (log.dirty()) durable_.push_back(log.take_record().join());
         boot(std::move(log));
     }
 
@@ -114,11 +114,12 @@ private:
     }
     void collect() {
         GroupOutput out = group_->take();
-        for (const Outgoing& message : out.messages) sent.push_back(*decode_message(message.bytes));
+        for (const Outgoing& message : out.messages)
+            sent.push_back(*decode_message(message.bytes.join()));
         if (out.installed) installed = out.installed;
         for (const Committed& entry : out.committed)
             applied.emplace_back(entry.index.value(), entry.data);
-        if (!out.record.empty()) pending_.emplace_back(out.ticket, std::move(out.record));
+        if (!out.record.empty()) pending_.emplace_back(out.ticket, std::move(out.record).join());
     }
 
     std::uint64_t self_;

@@ -19,7 +19,7 @@ public:
     std::vector<Bytes> records;
 
     void keep() {
-        if (log.dirty()) records.push_back(log.take_record());
+        if (log.dirty()) records.push_back(log.take_record().join());
     }
     LogStore replayed(std::size_t from = 0) const {
         LogStore out;

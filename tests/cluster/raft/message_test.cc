@@ -38,6 +38,24 @@ TEST(RaftMessage, EveryKindIsAsItWasAfterEncoding) {
     }
 }
 
+TEST(RaftMessage, ALargeEntryIsCopiedNeitherWhenItIsSentNorWhenItArrives) {
+    const Entry large{Term{9}, EntryType::command, Bytes(storage::kLentBytesMin, 'x')};
+    const Entry small{Term{9}, EntryType::command, "small"};
+    Message message = one_of_each().front();
+    const storage::Spread sent = encode_message(message, std::array{&large, &small});
+    int lent = 0;
+    sent.for_each_part([&](ByteView part) { lent += part.data() == large.data.data() ? 1 : 0; });
+    EXPECT_EQ(lent, 1);
+
+    const SharedBytes frame = sent.join();
+    const Message arrived = decode_message(frame).value();
+    auto& expected = std::get<AppendEntries>(message.body).entries;
+    expected.insert(expected.end(), {large, small});
+    EXPECT_EQ(arrived, message);
+    // The small ones do not keep the frame.
+    EXPECT_EQ(frame.owner().use_count(), 2);
+}
+
 TEST(RaftMessage, RefusesEveryTruncationAndAnythingLeftOver) {
     for (const Message& message : one_of_each()) {
         const Bytes good = encode_message(message);

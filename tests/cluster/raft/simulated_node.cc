@@ -49,7 +49,7 @@ void SimulatedNode::bootstrap(const Configuration& configuration) {
     open_journal();
     ASSERT(journal_->open({}, [](auto, auto) -> Result<void> { return {}; }).has_value());
     LogStore log = LogStore::bootstrapped(configuration);
-    record(log.take_record(), 0);
+    record(log.take_record().join(), 0);
     (void)write();
     (void)sync();
     queued_.clear();

@@ -171,7 +171,7 @@ void Simulation::pump(SimulatedNode& node) {
     node.keep_journal_short(chance(1));
     if (node.group().wants_snapshot()) snapshot(node);
     GroupOutput out = node.group().take();
-    if (!out.record.empty()) node.record(std::move(out.record), out.ticket);
+    if (!out.record.empty()) node.record(std::move(out.record).join(), out.ticket);
     for (Outgoing& message : out.messages) send(node, std::move(message));
     apply(node, out);
     check_leader(node);
@@ -214,7 +214,7 @@ void Simulation::send(SimulatedNode& from, Outgoing message) {
     for (unsigned i = 0; i < copies; ++i) {
         const bool late = !calm_ && chance(late_);
         const std::uint64_t delay = late ? random(options_.chaos_ms) : random(delay_ms_);
-        at(delay, Event::Kind::message, message.to, message.bytes);
+        at(delay, Event::Kind::message, message.to, message.bytes.join());
     }
 }
 

@@ -50,7 +50,7 @@ public:
         const auto taken = side.stream.take(side.inbox.front());
         side.inbox.pop_front();
         EXPECT_TRUE(taken.has_value());
-        if (taken->batch) side.got.push_back(*taken->batch);
+        if (taken->batch) side.got.emplace_back(*taken->batch);
         return true;
     }
     /// What that side has to say goes out.
