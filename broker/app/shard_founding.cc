@@ -48,7 +48,8 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     const MoveIn& old_queues = move_in_.look(core_.topology(), wanted());
     ChangeDefinitions change{old_queues.moves, {}};
     std::ranges::move(
-        place_shards(shards, members, old_queues.alone), std::back_inserter(change.commands));
+        place_shards(shards, members, old_queues.alone, sharing_.bereaved()),
+        std::back_inserter(change.commands));
     if (wanted() != Replicate::none && is_possible(cluster_.status())) {
         const bool further = all_know_policy_ && clock_.now().monotonic >= next_further_;
         if (auto found = found_shards(shards, members, random_, old_queues.alone, further)) {
@@ -60,6 +61,8 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     if (config_.replicate && !agreed_replicate(core_.topology()) &&
         (all_know_policy_ || config_.replicate != Replicate::policy))
         change.commands.emplace_back(replicate_parameter(*config_.replicate));
+    if (change.commands.empty() && !proposed_)
+        change.commands = sharing_.next_move(shards, members, clock_.now().monotonic);
     if (change.commands.empty()) return;
     proposed_ = true;
     thread_.administer(std::move(change), [this](const AdminReply&) { proposed_ = false; });
@@ -76,13 +79,14 @@ void ShardFounding::put_off_further(std::size_t nodes) {
 
 void ShardFounding::look() {
     note_versions();
-    if (proposed_ || wanted() == Replicate::none) return;
     const ClusterStatus cluster = cluster_.status();
-    if (!cluster.leads_all_members || !is_possible(cluster)) return;
     std::vector<cluster::NodeId> members = cluster.others;
     members.push_back(cluster_.node().id);
     std::ranges::sort(members);
-    on_leading(members);
+    const bool all_run = std::ranges::all_of(cluster.nodes, &ClusterStatus::Node::running);
+    sharing_.watch(core_.topology().shards(), members, all_run, clock_.now().monotonic);
+    if (proposed_ || wanted() == Replicate::none) return;
+    if (cluster.leads_all_members && is_possible(cluster)) on_leading(members);
 }
 
 bool ShardFounding::is_awaited() {

@@ -4,6 +4,7 @@
 
 #include "broker/app/cluster_server.h"
 #include "broker/core/queue_move_in.h"
+#include "broker/core/shard_sharing.h"
 #include "broker/net/core_thread.h"
 #include "protocol/base/log_sink.h"
 
@@ -56,6 +57,7 @@ private:
     LogSink& log_;
     bool proposed_ = false;
     MoveInWatch move_in_;
+    ShardSharing sharing_;
     /// See ToldFacts::replicates_by_policy.
     bool all_know_policy_ = false;
     /// Monotonic: until then no node founds a further shard.

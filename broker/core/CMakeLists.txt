@@ -11,16 +11,26 @@ target_precompile_headers(leveret_core_headers PRIVATE
 
 leveret_library(leveret_core CORE_HEADERS
     SOURCES
+        # Every message passes these twelve. They are one group, so that [[gnu::flatten]] reaches from one into the others.
+        commit_builder.cc
+        consumer.cc
+        consumer_round.cc
+        core_dispatch.cc
+        message_counts.cc
+        priority_rings.cc
+        publishing.cc
+        queue_order.cc
+        queue_runner.cc
+        route_cache.cc
+        settlement.cc
+        waiters.cc
+
         agreed_entries.cc
         basic_methods.cc
         cold_messages.cc
-        commit_builder.cc
         consistent_hash.cc
-        consumer.cc
-        consumer_round.cc
         consumers.cc
         core.cc
-        core_dispatch.cc
         core_recovery.cc
         dead_letters.cc
         delayed_messages.cc
@@ -32,7 +42,6 @@ leveret_library(leveret_core CORE_HEADERS
         leases.cc
         message_codec.cc
         message_copy.cc
-        message_counts.cc
         message_record.cc
         message_refusal.cc
         message_returns.cc
@@ -44,13 +53,9 @@ leveret_library(leveret_core CORE_HEADERS
         paging.cc
         peer_item.cc
         peers.cc
-        priority_rings.cc
-        publishing.cc
         queue.cc
         queue_log.cc
-        queue_order.cc
         queue_record.cc
-        queue_runner.cc
         queue_upkeep.cc
         recovery.cc
         remote_answers.cc
@@ -60,18 +65,15 @@ leveret_library(leveret_core CORE_HEADERS
         remote_queues.cc
         repeated_publishes.cc
         replication.cc
-        route_cache.cc
         seq_set.cc
         session_methods.cc
         sessions.cc
-        settlement.cc
         shards.cc
         topic_trie.cc
         transactions.cc
         ttl_history.cc
         unreceipted.cc
         waiter.cc
-        waiters.cc
     COLD_SOURCES
         administration.cc
         argument_check.cc
@@ -110,12 +112,14 @@ leveret_library(leveret_core CORE_HEADERS
         shard_copies.cc
         shard_entry.cc
         shard_handover.cc
+        shard_leftovers.cc
         shard_members.cc
         shard_operations.cc
         shard_place.cc
         shard_placement.cc
         shard_receipts.cc
         shard_servers.cc
+        shard_sharing.cc
         stats_curve.cc
         stats_history.cc
         stats_sampler.cc

@@ -11,6 +11,7 @@ void Replication::on_timer() {
     receipts.on_timer();
     servers.on_timer();
     shards.on_timer();
+    leftovers.on_timer();
 }
 
 std::optional<Milliseconds> Replication::next_deadline() const {
@@ -21,7 +22,8 @@ std::optional<Milliseconds> Replication::next_deadline() const {
           repeated.next_deadline(),
           receipts.next_deadline(),
           servers.next_deadline(),
-          shards.next_deadline()}) {
+          shards.next_deadline(),
+          leftovers.next_deadline()}) {
         if (one) out = std::min(out.value_or(*one), *one);
     }
     return out;

@@ -7,6 +7,7 @@
 #include "broker/core/moving_consumers.h"
 #include "broker/core/repeated_publishes.h"
 #include "broker/core/shard_copies.h"
+#include "broker/core/shard_leftovers.h"
 #include "broker/core/shard_receipts.h"
 #include "broker/core/shard_servers.h"
 #include "broker/core/shards.h"
@@ -31,6 +32,7 @@ struct Replication {
               guests, basic, mover, answers),
           shards(core, reader, servers),
           copies(core, shards, reader),
+          leftovers(core, peers, shards),
           late_acks(core, sessions, settlement),
           receipts(core, sessions, peers, remote_publishes, shards, late_acks) {}
 
@@ -63,7 +65,10 @@ struct Replication {
     Result<void> take(RemoteNode& peer, const PeerAsksShard& item) {
         return copies.take(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode& peer, PeerShardState& item) { return copies.take(peer, item); }
+    Result<void> take(RemoteNode& peer, PeerShardState& item) {
+        if (copies.awaits(item)) return copies.take(peer, item);
+        return leftovers.has_left(item.shard) ? leftovers.take(item) : Result<void>();
+    }
     Result<void> take(RemoteNode& peer, const PeerAsksMessages& item) {
         return copies.take(peer, item), Result<void>();
     }
@@ -81,6 +86,7 @@ struct Replication {
     ShardServers servers;
     Shards shards;
     ShardCopies copies;
+    ShardLeftovers leftovers;
     LateAcks late_acks;
     ShardReceipts receipts;
 };

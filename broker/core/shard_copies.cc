@@ -32,6 +32,7 @@ void write_state(storage::RecordWriter& out, const storage::QueueState& state) {
 void ShardCopies::begin(NodeId shard, RemoteNode& server) {
     Copy& copy = copies_[shard];
     if (copy.state || !copy.asked.insert(server.id).second) return;
+    if (copy.asked.size() == 1) copy.index = shards_.log_begin(shard);
     core_.log.log(
         LogLevel::info,
         "cluster: this node copies the queues of shard {:016x} from {}",
@@ -40,10 +41,13 @@ void ShardCopies::begin(NodeId shard, RemoteNode& server) {
     tell(server, PeerAsksShard{shard, shards_.log_begin(shard)});
 }
 
-Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
+bool ShardCopies::awaits(const PeerShardState& item) const {
     const auto found = copies_.find(item.shard);
-    if (found == copies_.end() || found->second.state) return {};
-    Copy& copy = found->second;
+    return found != copies_.end() && !found->second.state && item.index >= found->second.index;
+}
+
+Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
+    Copy& copy = copies_.at(item.shard);
     copy.asked = {server.id};
     for (const PeerShardState::End& end : item.ends) {
         const QueueRecord* const record = core_.topology.find_record(end.queue);

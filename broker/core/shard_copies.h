@@ -24,6 +24,9 @@ public:
 
     /// Asks the node, unless it has been asked or another one has answered.
     void begin(cluster::NodeId shard, RemoteNode& server);
+    /// The state can answer a question of this node.
+    bool awaits(const PeerShardState& item) const;
+    /// Where it awaits().
     Result<void> take(RemoteNode& server, PeerShardState& item);
     Result<void> take(RemoteNode& server, const PeerMessages& item);
     /// Another node serves the shard, or none does.
@@ -46,6 +49,8 @@ private:
     struct Copy {
         /// Once the state has come: its sender alone.
         std::set<cluster::NodeId> asked;
+        /// Of the log, as first asked for. An older state answers another question (ShardLeftovers).
+        std::uint64_t index = 0;
         /// Nothing: the state has not come.
         std::optional<PeerShardState> state;
         /// What is missing.

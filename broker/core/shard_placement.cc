@@ -9,14 +9,14 @@ using Places = std::map<NodeId, ShardPlace>;
 
 namespace {
 
-/// The node that keeps the fewest shards, of those that never were in this one; 0: there is none.
+/// The node that keeps the fewest shards, of those that never were in this one, or that have left it; 0: there is none.
 NodeId newcomer(
     const ShardPlace& place, const std::vector<NodeId>& nodes,
-    const std::map<NodeId, std::size_t>& kept) {
+    const std::map<NodeId, std::size_t>& kept, bool has_left) {
     NodeId out;
     std::size_t fewest = 0;
     for (const NodeId node : nodes) {
-        if (place.find(node)) continue;
+        if (place.has(node) || (place.find(node) != nullptr) != has_left) continue;
         const auto found = kept.find(node);
         const std::size_t count = found == kept.end() ? 0 : found->second;
         if (out != NodeId{} && count >= fewest) continue;
@@ -28,13 +28,19 @@ NodeId newcomer(
 
 }  // namespace
 
-std::vector<MetadataCommand> place_shards(
-    const Places& shards, const std::vector<NodeId>& nodes, const std::set<NodeId>& alone) {
+std::map<NodeId, std::size_t> count_kept(const Places& shards) {
     std::map<NodeId, std::size_t> kept;
     for (const auto& [id, place] : shards) {
         for (const ShardPlace::Member& member : place.members)
             if (member.part == ShardPart::keeps) ++kept[member.id];
     }
+    return kept;
+}
+
+std::vector<MetadataCommand> place_shards(
+    const Places& shards, const std::vector<NodeId>& nodes, const std::set<NodeId>& alone,
+    const std::set<NodeId>& bereaved) {
+    std::map<NodeId, std::size_t> kept = count_kept(shards);
     std::vector<MetadataCommand> out;
     for (const auto& [id, place] : shards) {
         if (place.members.size() == 1 && alone.contains(place.members.front().id)) continue;
@@ -45,8 +51,10 @@ std::vector<MetadataCommand> place_shards(
             if (!stays && after.change(member.id, ShardPart::leaves))
                 changes.push_back({id, member.id, ShardPart::leaves});
         }
+        const bool takes_back = !changes.empty() || bereaved.contains(id);
         while (after.keepers() < ShardPlace::kCopies) {
-            const NodeId next = newcomer(after, nodes, kept);
+            NodeId next = newcomer(after, nodes, kept, false);
+            if (next == NodeId{} && takes_back) next = newcomer(after, nodes, kept, true);
             if (next == NodeId{}) break;
             after.change(next, ShardPart::keeps);
             ++kept[next];

@@ -52,10 +52,10 @@ class ReplicatedTest(OperateCase):
                     # The node may have had it all the same.
                     self.refused.add(body)
 
-    def take(self, channel, count):
+    def take(self, channel, count, queue="q"):
         """So many messages of the queue, acknowledged."""
         bodies = []
-        for method, _, body in channel.consume("q", inactivity_timeout=60):
+        for method, _, body in channel.consume(queue, inactivity_timeout=60):
             if method is None:
                 break
             if body not in self.refused or body not in self.taken:
@@ -165,11 +165,11 @@ class ReplicatedTest(OperateCase):
         row = next(row for row in rows if row["name"] == name)
         return row["members"], row["online"]
 
-    def await_member_count(self, node, count):
+    def await_member_count(self, node, count, name="q"):
         """A node may hear of a change after the node that was asked for it."""
         await_true(
-            lambda: [len(one) for one in self.members(node)] == [count, count],
-            lambda: str(self.members(node)) + node.log(),
+            lambda: list(map(len, self.members(node, name))) == [count] * 2,
+            lambda: str(self.members(node, name)) + node.log(),
         )
 
     def test_who_is_forgotten_or_leaves_is_replaced(self):
@@ -198,6 +198,42 @@ class ReplicatedTest(OperateCase):
         self.assertEqual(
             numbers(0, 1100), self.take(self.connect(third).channel(), 1100)
         )
+
+    def test_a_node_that_joins_gets_its_share_and_may_replace_another(self):
+        cluster = Cluster(self.directory, 4, 3, replicate=None)
+        self.addCleanup(cluster.close)
+        *founders, later = cluster.nodes
+        # The founders know only each other.
+        cluster.discovery.pop()
+        cluster.start(founders)
+        cluster.await_members(3, founders)
+        queues = [f"q{i}" for i in range(3)]
+        for node, queue in zip(founders, queues):
+            node.await_ready()
+            channel = self.channel(node)
+            channel.queue_declare(queue, durable=True)
+            for body in numbers(0, 100):
+                channel.basic_publish("", queue, body, PERSISTENT)
+        cluster.start([later])
+        cluster.await_members(4)
+        later.await_ready()
+
+        def has_its_share():
+            members = [self.members(later, queue)[0] for queue in queues]
+            return all(len(one) == 3 for one in members) and any(
+                self.name(later) in one for one in members
+            )
+
+        await_true(has_its_share, later.log)
+        self.ctl(founders[0], "leave_cluster")
+        for queue in queues:
+            self.await_member_count(later, 3, queue)
+        for node in cluster.nodes[1:]:
+            self.ctl(node, "await_online_quorum_plus_one")
+        founders[1].broker.kill()
+        for queue in queues:
+            channel = self.connect(later).channel()
+            self.assertEqual(numbers(0, 100), self.take(channel, 100, queue))
 
     def test_a_later_member_keeps_its_queues_when_all_start_anew(self):
         cluster = Cluster(self.directory, 3, 3, replicate="quorum")

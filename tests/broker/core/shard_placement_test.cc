@@ -1,6 +1,7 @@
 // Which nodes are given which shards.
 #include "broker/core/shard_placement.h"
 
+#include "broker/core/shard_sharing.h"
 #include "broker/core/topology.h"
 
 #include <gtest/gtest.h>
@@ -133,6 +134,111 @@ TEST_F(ShardPlacement, ASnapshotSaysTheSame) {
             EXPECT_EQ(members[i].founder, place.members[i].founder);
         }
     }
+}
+
+class SharedShards : public ShardPlacement {
+protected:
+    SharedShards() { join({1, 2, 3}); }
+
+    void join(std::initializer_list<std::uint64_t> ids) {
+        members = nodes(ids);
+        found(members);
+        for (const auto& [id, place] : topology.shards())
+            topology.set_server(id, place.members.front().id);
+        watch(Milliseconds(0));
+    }
+    void watch(Milliseconds later, bool all_run = true) {
+        sharing.watch(topology.shards(), members, all_run, now += later);
+    }
+    bool apply(const std::vector<MetadataCommand>& commands) {
+        for (const MetadataCommand& command : commands)
+            EXPECT_TRUE(topology.apply(command).has_value());
+        return !commands.empty();
+    }
+    bool move() { return apply(sharing.next_move(topology.shards(), members, now)); }
+    /// As the shards' leaders say when their new members have all.
+    void finish_moves() {
+        for (const auto& [id, place] : topology.shards()) {
+            for (const ShardPlace::Member& member : place.members)
+                if (member.part == ShardPart::leaves)
+                    apply({ChangeShard{id, member.id, ShardPart::left}});
+        }
+    }
+    void share() {
+        watch(ShardSharing::kCalm);
+        while (move()) finish_moves();
+    }
+    void place_with_bereaved() {
+        watch(Milliseconds(0));
+        apply(place_shards(topology.shards(), members, {}, sharing.bereaved()));
+    }
+    Ids kept() {
+        Ids out;
+        for (const auto& [node, count] : count_kept(topology.shards())) out.push_back(count);
+        return out;
+    }
+
+    ShardSharing sharing;
+    std::vector<cluster::NodeId> members;
+    Milliseconds now{0};
+};
+
+TEST_F(SharedShards, NodesThatJoinGetTheirShareAndServersStay) {
+    join({1, 2, 3, 4});
+    EXPECT_EQ(kept(), (Ids{4, 4, 3, 1}));
+    share();
+    EXPECT_EQ(kept(), (Ids{3, 3, 3, 3}));
+    join({1, 2, 3, 4, 5, 6, 7});
+    share();
+    EXPECT_EQ(kept(), Ids(7, 3));
+    for (const auto& [id, place] : topology.shards()) {
+        EXPECT_EQ(place.keepers(), 3u);
+        EXPECT_TRUE(place.has(place.server));
+    }
+}
+
+TEST_F(SharedShards, OneShardMovesAtATimeAndOnlyInACalmCluster) {
+    join({1, 2, 3, 4});
+    EXPECT_FALSE(move());
+    watch(ShardSharing::kCalm, false);
+    EXPECT_FALSE(move());
+    watch(ShardSharing::kCalm);
+    EXPECT_TRUE(move());
+    EXPECT_FALSE(move());
+    finish_moves();
+    EXPECT_TRUE(move());
+}
+
+TEST_F(SharedShards, ANodeThatAnOperatorEmptiesGetsNothing) {
+    join({1, 2, 3, 4});
+    for (const auto& [id, place] : topology.shards())
+        if (place.has(cluster::NodeId{3}))
+            apply({ChangeShard{id, cluster::NodeId{3}, ShardPart::left}});
+    place_with_bereaved();
+    share();
+    EXPECT_FALSE(count_kept(topology.shards()).contains(cluster::NodeId{3}));
+}
+
+TEST_F(SharedShards, ANodeComesBackForOneThatGoesFromTheCluster) {
+    join({1, 2, 3, 4});
+    share();
+    members = nodes({2, 3, 4});
+    place_with_bereaved();
+    EXPECT_EQ(kept(), (Ids{4, 4, 4}));
+}
+
+TEST_F(SharedShards, SoDoesOneThatWasStillLeavingThen) {
+    join({1, 2, 3, 4});
+    watch(ShardSharing::kCalm);
+    ASSERT_TRUE(move());
+    members = nodes({1, 2, 3});
+    place_with_bereaved();
+    EXPECT_NE(kept(), (Ids{4, 4, 4}));
+    finish_moves();
+    place_with_bereaved();
+    EXPECT_EQ(kept(), (Ids{4, 4, 4}));
+    watch(Milliseconds(0));
+    EXPECT_TRUE(sharing.bereaved().empty());
 }
 
 }  // namespace

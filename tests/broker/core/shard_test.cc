@@ -1,5 +1,6 @@
 // Queues that several nodes keep: confirmed by a majority, and served by another node when theirs is gone.
 #include "broker/core/session_state.h"
+#include "broker/core/shard_leftovers.h"
 #include "broker/core/topology.h"
 #include "tests/broker/core/remote_queue_fixture.h"
 
@@ -251,6 +252,30 @@ TEST_P(ShardTest, ANodeThatWasTakenAwayComesBack) {
         nodes.join(0, 1), nodes.join(1, 2);
         nodes.advance(Milliseconds{1000});
     }
+}
+
+TEST_P(ShardTest, ANodeThatWasTakenAwayLetsGoOfWhatIsSettledSince) {
+    SimClient& home = nodes.client(0);
+    home.declare_queue(1, "q");
+    publish_numbers(home, "q", 0, 50);
+    const auto change = [&](ShardPart part) {
+        ChangeDefinitions request;
+        request.commands.emplace_back(ChangeShard{entry(0, "q").home, cluster::NodeId{3}, part});
+        nodes.node(1).begin(std::move(request));
+        nodes.advance(Milliseconds{3000});
+    };
+    nodes.advance(Milliseconds{500});
+    change(ShardPart::leaves);
+    publish_numbers(home, "q", 50, 50);
+    for (const std::uint64_t left : {20, 0}) {
+        for (int i = 0; i < 30; ++i) ASSERT_TRUE(home.get(1, "q"));
+        nodes.advance(2 * ShardLeftovers::kInterval);
+        EXPECT_EQ(state(2, "q").live_messages, left);
+    }
+    change(ShardPart::keeps);
+    EXPECT_EQ(state(2, "q").live_messages, 40u);
+    EXPECT_EQ(state(2, "q").settled, state(0, "q").settled);
+    EXPECT_EQ(state(2, "q").floor, state(0, "q").floor);
 }
 
 TEST_P(ShardTest, AnotherNodeServesItWhenItsOwnIsGone) {
