@@ -13,6 +13,7 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -25,12 +26,18 @@ constexpr std::size_t kEventsAtOnce = 128;
 constexpr std::uint32_t kEnded = EPOLLERR | EPOLLHUP;
 /// After a slow work that kept more than one waiting: so many are not done alone.
 constexpr int kShyFor = 200;
+/// A slow work waits for the handlers of so many events, and is still done alone: a publish and an acknowledgement come together.
+constexpr std::size_t kEventsBeforeSlowWork = 2;
 /// What a slow work posts itself, and one other.
 constexpr std::size_t kPostedMax = 2;
 
 /// In an event's data: the descriptor below, its life above.
 std::uint64_t event_key(int fd, std::uint32_t life) {
     return std::uint64_t{life} << 32 | static_cast<std::uint32_t>(fd);
+}
+
+int descriptor_of(const epoll_event& event) {
+    return static_cast<int>(event.data.u64 & 0xffff'ffff);
 }
 
 [[noreturn]] void throw_errno(const char* what) {
@@ -77,6 +84,8 @@ struct EventLoop::Impl {
     std::size_t wait(std::array<epoll_event, kEventsAtOnce>& events);
     /// True where it was done here and now.
     bool do_slow_work(bool alone);
+    /// With the events that have come during a slow work.
+    void count_kept_waiting(std::span<const epoll_event> events);
 
     Watch& watch(int fd);
     void ask(int fd, std::uint32_t interest);
@@ -115,6 +124,8 @@ struct EventLoop::Impl {
     struct SlowWork {
         std::function<void(bool alone)> work;
         bool wanted = false;
+        /// The descriptor whose handler wanted it last.
+        int wanted_by = -1;
         int shy = 0;
         // Guarded by mutex.
         bool under_way = false;
@@ -152,13 +163,21 @@ void EventLoop::Impl::run() { run_handlers(); }
 
 void EventLoop::Impl::run_handlers() {
     std::array<epoll_event, kEventsAtOnce> events;
+    bool is_busy = false;
     while (!is_over()) {
         run_posted();
         if (is_over()) return;
+        const bool has_worked = slow.wanted && do_slow_work(!is_busy && !any_posted);
+        // What came of it goes first.
+        if (has_worked) run_posted();
         const std::size_t count = wait(events);
+        if (has_worked) count_kept_waiting({events.data(), count});
+        is_busy = count > kEventsBeforeSlowWork;
         for (std::size_t i = 0; i < count && !stopped; ++i) {
-            if (slow.wanted) do_slow_work(false);
+            if (slow.wanted && is_busy) do_slow_work(false);
+            const bool was_wanted = slow.wanted;
             dispatch(events[i]);
+            if (slow.wanted && !was_wanted) slow.wanted_by = descriptor_of(events[i]);
         }
         let_go();
     }
@@ -167,21 +186,19 @@ void EventLoop::Impl::run_handlers() {
 std::size_t EventLoop::Impl::wait(std::array<epoll_event, kEventsAtOnce>& events) {
     // post() and stop() set one flag and look at the other, and so does this.
     sleeping = !slow.wanted;
-    const bool has_posted = any_posted;
+    const bool sleeps = !any_posted && !slow.wanted;
     if (is_over()) return 0;
-    const bool sleeps = !has_posted && !slow.wanted;
-    const auto look = [&](int timeout) {
-        const int count = ::epoll_wait(epoll.get(), events.data(), events.size(), timeout);
-        return static_cast<std::size_t>(std::max(count, 0));
-    };
-    const std::size_t count = look(sleeps ? -1 : 0);
+    const int count = ::epoll_wait(epoll.get(), events.data(), events.size(), sleeps ? -1 : 0);
     sleeping.store(false, std::memory_order_relaxed);
-    if (!slow.wanted || !do_slow_work(count == 0 && !has_posted)) return count;
-    const std::size_t waiting = look(0);
-    if (waiting > 1) slow.shy = kShyFor;
-    // What came of it goes first.
-    run_posted();
-    return waiting;
+    return static_cast<std::size_t>(std::max(count, 0));
+}
+
+void EventLoop::Impl::count_kept_waiting(std::span<const epoll_event> events) {
+    const auto others = std::ranges::count_if(events, [this](const epoll_event& event) {
+        const int fd = descriptor_of(event);
+        return fd != slow.wanted_by && fd != alarm.get() && fd != bell.get();
+    });
+    if (others > 1) slow.shy = kShyFor;
 }
 
 bool EventLoop::Impl::do_slow_work(bool alone) {
@@ -265,7 +282,7 @@ void EventLoop::Impl::stop() {
 }
 
 void EventLoop::Impl::dispatch(const epoll_event& event) {
-    const int fd = static_cast<int>(event.data.u64 & 0xffff'ffff);
+    const int fd = descriptor_of(event);
     if (fd == bell.get()) return;
     if (fd == alarm.get()) return run_timers();
     const std::uint32_t life = event.data.u64 >> 32;

@@ -1,6 +1,7 @@
 #include "broker/net/event_loop.h"
 
 #include <gtest/gtest.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -67,6 +68,39 @@ TEST(EventLoop, SaysWhetherSlowWorkKeepsOthersWaiting) {
     });
     loop.run();
     EXPECT_EQ(alone, (std::vector<bool>{false, true}));
+}
+
+/// Its socket is readable for ever, and each time it wants the slow work.
+struct Insatiable final : SocketEvents, std::enable_shared_from_this<Insatiable> {
+    explicit Insatiable(EventLoop& on) : loop(on), socket(on, ::eventfd(1, EFD_NONBLOCK)) {}
+    void on_readable() override {
+        loop.want_slow_work();
+        socket.wait_readable(shared_from_this());
+    }
+    void on_writable() override {}
+
+    EventLoop& loop;
+    WatchedSocket socket;
+};
+
+TEST(EventLoop, DoesSlowWorkAloneBesideTwoSocketsAndNotBesideThree) {
+    for (const int sockets : {2, 3}) {
+        EventLoop loop;
+        std::vector<std::shared_ptr<Insatiable>> all;
+        for (int i = 0; i < sockets; ++i) {
+            all.push_back(std::make_shared<Insatiable>(loop));
+            all.back()->socket.wait_readable(all.back());
+        }
+        int works = 0;
+        int alone = 0;
+        loop.set_slow_work([&](bool is_alone) {
+            alone += is_alone ? 1 : 0;
+            if (++works == 100) loop.stop();
+        });
+        loop.run();
+        EXPECT_EQ(alone, sockets == 2 ? 100 : 0);
+        for (const auto& one : all) one->socket.close();
+    }
 }
 
 TEST(EventLoop, GoesOnOnAnotherThreadWhileItsOwnIsHeldUp) {
