@@ -75,6 +75,7 @@ endif()
 add_executable(leveret
     background.cc
     doctor.cc
+    gathering_log.cc
     hidden_arguments.cc
     main.cc
     pid_file.cc

@@ -2,6 +2,7 @@
 
 #include "broker/app/application.h"
 #include "broker/app/background.h"
+#include "broker/app/gathering_log.h"
 #include "broker/app/pid_file.h"
 #include "broker/app/service_manager.h"
 #include "broker/config/spdlog_sink.h"
@@ -198,7 +199,8 @@ int run_serve(const ConfigArguments& arguments) {
     Result<std::unique_ptr<SpdlogSink>> log = SpdlogSink::open(config->log);
     if (log.has_error()) return complain(log.error());
     const SystemClock clock;
-    RecentLog recent_log(**log, clock);
+    GatheringLog gathering_log(**log);
+    RecentLog recent_log(gathering_log, clock);
     describe(*config, recent_log);
     for (const std::string& line : config->warnings) recent_log.write(LogLevel::warning, line);
 

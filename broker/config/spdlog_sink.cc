@@ -137,7 +137,13 @@ Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
 SpdlogSink::SpdlogSink(std::unique_ptr<State> state) : state_(std::move(state)) {}
 SpdlogSink::~SpdlogSink() = default;
 
-void SpdlogSink::write(LogLevel level, std::string_view line) {
+std::chrono::microseconds SpdlogSink::now() const {
+    return std::chrono::duration_cast<std::chrono::microseconds>(
+        spdlog::log_clock::now().time_since_epoch());
+}
+
+void SpdlogSink::write_at(std::chrono::microseconds time, LogLevel level, std::string_view line) {
+    const spdlog::log_clock::time_point when(time);
     const spdlog::level::level_enum severity = level_of(level);
     std::string cleaned;
     const bool is_clean = is_log_text(line, kLogLineMax);
@@ -150,7 +156,7 @@ void SpdlogSink::write(LogLevel level, std::string_view line) {
         std::string json;
         if (output.json) json = boost::json::serialize(boost::json::string{quoted});
         const std::string_view text = output.json ? std::string_view{json} : plain;
-        output.sink->log({"", severity, spdlog::string_view_t{text.data(), text.size()}});
+        output.sink->log({when, {}, "", severity, spdlog::string_view_t{text.data(), text.size()}});
         output.sink->flush();
     }
 }

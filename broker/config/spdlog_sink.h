@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/config/config.h"
-#include "protocol/base/log_sink.h"
+#include "broker/config/timed_log_sink.h"
 
 #include <memory>
 #include <optional>
@@ -10,12 +10,13 @@
 namespace lvt::broker {
 
 /// Opens what the configuration asks for; a file is appended to and opened again on reopen().
-class SpdlogSink final : public LogSink {
+class SpdlogSink final : public TimedLogSink {
 public:
     [[nodiscard]] static Result<std::unique_ptr<SpdlogSink>> open(const LogConfig& config);
     ~SpdlogSink() override;
 
-    void write(LogLevel level, std::string_view line) override;
+    std::chrono::microseconds now() const override;
+    void write_at(std::chrono::microseconds time, LogLevel level, std::string_view line) override;
     bool enabled(LogLevel level) const override;
     /// Opens the file again, for log rotation (SIGHUP). Any thread.
     void reopen();

@@ -18,6 +18,9 @@ namespace {
 
 /// Sockets taken in one wake-up; others are served before the next.
 constexpr int kAcceptsPerWake = 64;
+/// Linux makes a socket before it finds that nobody waits, so an accept in vain is dear. While connections come one by one, so many wake-ups
+/// take a single one, before the next looks for more.
+constexpr int kSingleAccepts = 7;
 /// How long to wait where the process has no file descriptor left.
 constexpr Milliseconds kDescriptorRetry{100};
 /// Refused connections are told of anew when this part of the descriptors was free meanwhile.
@@ -161,14 +164,19 @@ bool Listener::has_room_for(int fd) {
 }
 
 void Listener::on_readable() {
-    for (int i = 0; i < kAcceptsPerWake && socket_->fd() >= 0; ++i) {
+    const int most = single_accepts_ > 0 ? 1 : kAcceptsPerWake;
+    if (single_accepts_ > 0) --single_accepts_;
+    for (int i = 0; i < most && socket_->fd() >= 0; ++i) {
         const int fd = ::accept4(socket_->fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             short_of_descriptors_ = false;
             if (has_room_for(fd)) accepted_(fd);
             continue;
         }
-        if (errno == EAGAIN || errno == EWOULDBLOCK) break;
+        if (errno == EAGAIN || errno == EWOULDBLOCK) {
+            if (i == 1) single_accepts_ = kSingleAccepts;
+            break;
+        }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
             if (!short_of_descriptors_)
                 log_.log(

@@ -73,6 +73,8 @@ private:
     Accepted accepted_;
     std::string name_;
     std::uint16_t port_ = 0;
+    /// So many of the next wake-ups take one connection only.
+    int single_accepts_ = 0;
     bool short_of_descriptors_ = false;
     /// The log has it; until there is clearly room again.
     bool told_of_refusals_ = false;

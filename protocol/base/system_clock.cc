@@ -1,12 +1,21 @@
 #include "protocol/base/clock.h"
 
+#include <ctime>
+
 namespace lvt {
 
-Time SystemClock::now() const {
-    using std::chrono::duration_cast;
-    return Time{
-        duration_cast<Milliseconds>(std::chrono::steady_clock::now().time_since_epoch()),
-        duration_cast<Milliseconds>(std::chrono::system_clock::now().time_since_epoch())};
+namespace {
+
+/// Not through std::chrono's clocks: their way through another library costs a lonely message more than the reading.
+Milliseconds read_clock(clockid_t clock) {
+    timespec time{};
+    ::clock_gettime(clock, &time);
+    return std::chrono::duration_cast<Milliseconds>(
+        std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec));
 }
+
+}  // namespace
+
+Time SystemClock::now() const { return {read_clock(CLOCK_MONOTONIC), read_clock(CLOCK_REALTIME)}; }
 
 }  // namespace lvt

@@ -16,6 +16,11 @@ leveret_test(leveret_allocation_test
     SOURCES allocation_test.cc
     LIBRARIES leveret_app leveret_load)
 
+leveret_test(gathering_log_test
+    SOURCES gathering_log_test.cc ${PROJECT_SOURCE_DIR}/broker/app/gathering_log.cc
+    LIBRARIES leveret_protocol Threads::Threads
+    LABELS concurrent)
+
 leveret_test(hidden_arguments_test
     SOURCES hidden_arguments_test.cc ${PROJECT_SOURCE_DIR}/broker/app/hidden_arguments.cc
     LIBRARIES leveret_protocol)
