@@ -242,7 +242,7 @@ private:
         answers_,
         remote_publishes_,
         guest_publishes_};
-    GuestPublishes guest_publishes_{core_, runner_, dead_letters_, replication_.shards};
+    GuestPublishes guest_publishes_{core_, runner_, dead_letters_, replication_.shards, pacing_};
     SessionMethods session_methods_{
         core_,
         sessions_,

@@ -7,7 +7,7 @@ namespace lvt::broker {
 GuestPublishes::Published GuestPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
     const Message& message = *published;
-    std::vector<Queue*> queues;
+    std::vector<Queue*> queues = std::exchange(queues_, {});
     for (const storage::QueueUid uid : uids) {
         if (Queue* const queue = core_.topology.find_queue(uid)) queues.push_back(queue);
     }
@@ -20,6 +20,8 @@ GuestPublishes::Published GuestPublishes::publish(
     out.stored = core_.store(placement, published);
     if (out.stored) ++core_.stats.disk_writes;
     dead_letters_.add_refused(refusals, message);
+    queues.clear();
+    queues_ = std::move(queues);
     return out;
 }
 
@@ -40,6 +42,8 @@ GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, Clus
 void GuestPublishes::take(RemoteNode& peer, const PeerPublish& item) {
     MessagePtr(item.message).mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message), item.awaited);
+    if (!item.awaited || item.queues.size() != 1) return;
+    flood_ = std::exchange(flooded_, item.queues.front()) == item.queues.front() ? flood_ + 1 : 1;
 }
 
 void GuestPublishes::take(RemoteNode& peer, const ShardPublish& item) {
@@ -59,10 +63,14 @@ void GuestPublishes::note(RemoteNode& peer, const Published& published, bool awa
 }
 
 void GuestPublishes::answer(RemoteNode& peer) {
+    if (std::exchange(flood_, 0) >= Pacing::kFloodOfNode) {
+        if (const Queue* const queue = core_.topology.find_queue(flooded_))
+            pacing_.on_flood(peer, *queue);
+    }
     if (peer.settled == peer.received) return;
     const std::uint64_t first = std::exchange(peer.settled, peer.received) + 1;
     if (core_.commits.durable(peer.ticket))
-        tell(peer, PeerPublished{peer.received});
+        tell_published(peer, peer.received);
     else
         core_.wait(
             {peer.ticket, {}, Waiter::PublishedFor{peer.id, peer.stream, first, peer.received}});
@@ -72,7 +80,7 @@ void GuestPublishes::tell_answer(RemoteNode& peer, const Waiter::PublishedFor& d
     if (!peer.up || peer.stream != done.stream) return;
     for (std::uint64_t number = done.first; done.refused && number <= done.up_to; ++number)
         tell(peer, PeerRefused{number});
-    tell(peer, PeerPublished{done.up_to});
+    tell_published(peer, done.up_to);
 }
 
 }  // namespace lvt::broker

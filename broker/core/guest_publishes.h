@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/core/dead_letters.h"
+#include "broker/core/pacing.h"
 #include "broker/core/remote_peers.h"
 #include "broker/core/shards.h"
 
@@ -12,8 +13,13 @@ namespace lvt::broker {
 class GuestPublishes {
 public:
     GuestPublishes(
-        CoreContext& core, RefusingQueues& refusing, DeadLetters& dead_letters, Shards& shards)
-        : core_(core), refusing_(refusing), dead_letters_(dead_letters), shards_(shards) {}
+        CoreContext& core, RefusingQueues& refusing, DeadLetters& dead_letters, Shards& shards,
+        Pacing& pacing)
+        : core_(core),
+          refusing_(refusing),
+          dead_letters_(dead_letters),
+          shards_(shards),
+          pacing_(pacing) {}
 
     struct Published {
         bool refused = false;
@@ -39,6 +45,12 @@ private:
     RefusingQueues& refusing_;
     DeadLetters& dead_letters_;
     Shards& shards_;
+    Pacing& pacing_;
+    /// Of the batch that is being taken: how many publishes in a row went to this queue alone, and wait for an answer.
+    storage::QueueUid flooded_;
+    std::size_t flood_ = 0;
+    /// Memory to work in.
+    std::vector<Queue*> queues_;
 };
 
 }  // namespace lvt::broker

@@ -22,20 +22,45 @@ bool consumes(const SessionState& session) {
 
 }  // namespace
 
+bool Pacing::is_worth_a_pause(const Queue& queue) const {
+    if (core_.options.pacing_pause == Milliseconds(0) || core_.now.monotonic < next_try_)
+        return false;
+    return queue.unacked > 0 && queue.order.ready() >= 2 * kCaughtUp;
+}
+
 void Pacing::on_flood(SessionState& session, const Queue& queue) {
-    if (core_.options.pacing_pause == Milliseconds(0) || core_.now.monotonic < next_try_) return;
-    if (queue.unacked == 0 || queue.order.ready() < 2 * kCaughtUp || consumes(session)) return;
+    if (!is_worth_a_pause(queue) || consumes(session)) return;
     const auto is_it = [&](const Paused& one) {
-        return one.lane == session.lane && one.session == session.id;
+        return !one.peer && one.lane == session.lane && one.session == session.id;
     };
     if (std::ranges::any_of(paused_, is_it)) return;
-    paused_.push_back(
-        {session.lane,
-         session.id,
-         queue.uid,
-         queue.stats.deliveries.ack,
-         core_.now.monotonic + core_.options.pacing_pause});
+    pause({session.lane, session.id}, queue);
     core_.effects(session.lane).push_back(Throttle{session.id, true});
+}
+
+void Pacing::on_flood(RemoteNode& peer, const Queue& queue) {
+    if (peer.paced || !is_worth_a_pause(queue)) return;
+    peer.paced = true;
+    pause({.peer = &peer}, queue);
+}
+
+void Pacing::pause(Paused who, const Queue& queue) {
+    who.queue = queue.uid;
+    who.acks = queue.stats.deliveries.ack;
+    who.until = core_.now.monotonic + core_.options.pacing_pause;
+    paused_.push_back(who);
+}
+
+void Pacing::resume(const Paused& who) {
+    if (who.peer) {
+        who.peer->paced = false;
+        if (const std::uint64_t up_to = std::exchange(who.peer->withheld, 0))
+            tell_published(*who.peer, up_to);
+        return;
+    }
+    const SessionState* const session = sessions_.find(who.lane, who.session);
+    if (session && !session->blocked && !session->throttled && !session->waits_for_turn)
+        core_.effects(who.lane).push_back(Throttle{who.session, false});
 }
 
 void Pacing::release() {
@@ -51,9 +76,7 @@ void Pacing::release() {
             next_try_ = now + ((1 << in_vain_) - 1) * core_.options.pacing_pause;
             in_vain_ = std::min(in_vain_ + 1, kRestDoublingsMax);
         }
-        const SessionState* const session = sessions_.find(one.lane, one.session);
-        if (session && !session->blocked && !session->throttled && !session->waits_for_turn)
-            core_.effects(one.lane).push_back(Throttle{one.session, false});
+        resume(one);
         return true;
     });
 }

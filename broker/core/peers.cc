@@ -48,7 +48,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.told_index = peer.needed_index = 0;
     peer.held.clear();
     peer.fault.reset();
-    peer.received = peer.settled = 0;
+    peer.received = peer.settled = peer.withheld = 0;
     peer.ticket = {};
     peer.follows.clear();
     peer.alarm = {};

@@ -176,6 +176,9 @@ struct RemoteNode {
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;
     Ticket ticket;
+    /// Pacing keeps the answers to its publishes back. Up to this number one is due; 0: none is.
+    bool paced = false;
+    std::uint64_t withheld = 0;
 };
 
 /// Puts it into the batch of this turn. Nothing where there is no stream to the peer.
@@ -187,6 +190,14 @@ void tell(RemoteNode& peer, const Item& item) {
         begin_peer_batch(peer.out, ++peer.batches_sent);
     }
     append_peer_item(peer.out, item);
+}
+
+/// Its publishes up to this number are done with.
+inline void tell_published(RemoteNode& peer, std::uint64_t up_to) {
+    if (peer.paced)
+        peer.withheld = std::max(peer.withheld, up_to);
+    else
+        tell(peer, PeerPublished{up_to});
 }
 
 /// What versions that do not know `name` pass over.

@@ -12,6 +12,8 @@
 #include "broker/core/sessions.h"
 #include "broker/core/transactions.h"
 
+#include <boost/container/small_vector.hpp>
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -51,7 +53,8 @@ bool RemotePublishes::publish(
     const MessagePtr message = std::move(command.message);
     const Refusals refusals = runner_.find(route.queues, *message);
     Placement placement(core_.commits);
-    std::vector<RemoteNode*> peers;
+    // Most publishes go to one node, and need no memory for that.
+    boost::container::small_vector<RemoteNode*, 1> peers;
     std::vector<ShardPublish> to_shards;
     bool refused = false;
     bool reached = !route.queues.empty();

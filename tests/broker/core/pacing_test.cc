@@ -46,6 +46,34 @@ TEST_F(PacingTest, APublisherWaitsUntilConsumersHaveCaughtUp) {
     EXPECT_TRUE(pacing.works());
 }
 
+TEST_F(PacingTest, AnotherNodeHasItsAnswerWhenConsumersHaveCaughtUp) {
+    RemoteNode node;
+    node.up = true;
+    pacing.on_flood(node, queue);
+    tell_published(node, 9);
+    tell_published(node, 7);
+    pacing.end_turn();
+    EXPECT_TRUE(node.out.empty());
+    rooms.consume(queue, 700);
+    rooms.turn();
+    pacing.end_turn();
+    PeerBatchReader told(node.out, rooms.core.pool);
+    ASSERT_TRUE(told.number().has_value());
+    EXPECT_EQ(std::get<PeerPublished>(told.next().value().value()).up_to, 9u);
+    EXPECT_FALSE(told.next().value());
+}
+
+TEST_F(PacingTest, AnotherNodeWaitsNoLongerThanThePause) {
+    RemoteNode node;
+    node.up = true;
+    pacing.on_flood(node, queue);
+    tell_published(node, 1);
+    rooms.pass(rooms.core.options.pacing_pause);
+    pacing.end_turn();
+    EXPECT_FALSE(node.paced);
+    EXPECT_FALSE(node.out.empty());
+}
+
 TEST_F(PacingTest, SlowConsumersCostAPublisherLittle) {
     int paused_ms = 0;
     for (int passed = 0; passed < 10'000; ++passed) {
