@@ -4,6 +4,6 @@ namespace lvt::broker {
 
 LaneCommand::LaneCommand(LaneCommand&& other) noexcept = default;
 LaneCommand& LaneCommand::operator=(LaneCommand&& other) noexcept = default;
-LaneCommand::~LaneCommand() = default;
+[[gnu::flatten]] LaneCommand::~LaneCommand() = default;
 
 }  // namespace lvt::broker

@@ -5,7 +5,7 @@
 namespace lvt::broker {
 
 /// One message that stays in hand for long must not keep the places of all that came and went behind it.
-void UnackedList::sweep() {
+[[gnu::noinline]] void UnackedList::sweep() {
     for (std::size_t left = ring_.size(); left > 0; --left) {
         Unacked kept = ring_.pop_front();
         if (!kept.settled) ring_.push_back(std::move(kept));

@@ -67,7 +67,7 @@ void ConsumerRound::unpark(Consumer& consumer) {
     round_.push_back(&consumer);
 }
 
-void ConsumerRound::park(Consumer& consumer, Credit& on) {
+[[gnu::noinline]] void ConsumerRound::park(Consumer& consumer, Credit& on) {
     consumer.state = ConsumerState::parked;
     consumer.parked_on = &on;
     on.parked.push_back(&consumer);
@@ -103,7 +103,7 @@ bool ConsumerRound::eligible(Consumer& consumer) {
     return false;
 }
 
-Consumer& ConsumerRound::pop_next() {
+[[gnu::noinline]] Consumer& ConsumerRound::pop_next() {
     if (!priorities_) return *round_.pop_front();
     std::size_t best = 0;
     for (std::size_t i = 1; i < round_.size(); ++i) {

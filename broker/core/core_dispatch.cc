@@ -34,11 +34,11 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
     }
 }
 
-void CoreState::perform(LaneIndex lane, LaneCommand& command) {
+[[gnu::noinline]] void CoreState::perform(LaneIndex lane, LaneCommand& command) {
     std::visit([this, lane](auto& one) { dispatch(lane, one); }, command);
 }
 
-void CoreState::pace(LaneIndex lane, const LaneCommand& last) {
+[[gnu::noinline]] void CoreState::pace(LaneIndex lane, const LaneCommand& last) {
     const auto* const publish = std::get_if<Publish>(&last);
     ChannelState* const channel =
         publish ? sessions_.addressed(lane, publish->session, publish->channel) : nullptr;
@@ -48,7 +48,7 @@ void CoreState::pace(LaneIndex lane, const LaneCommand& last) {
         pacing_.on_flood(*channel->session, *route->queues.front());
 }
 
-void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
+[[gnu::flatten]] void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
     note_input(now);
     const LaneCommand* const last = batch.size() < Pacing::kFloodCommands ? nullptr : &batch.back();
     for (LaneCommand& command : batch) {
@@ -64,14 +64,14 @@ void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
 
 void CoreState::perform(ChannelState& channel, Publish& command) {
     if (core_.client_work.is_over()) [[unlikely]] {
-        if (may_take_long(channel, command) && sessions_.put_off(channel, command)) return;
+        if (put_off_if_long(channel, command)) return;
     }
     publishing_.publish(channel, command);
 }
 
-bool CoreState::may_take_long(ChannelState& channel, const Publish& command) const {
+[[gnu::noinline]] bool CoreState::put_off_if_long(ChannelState& channel, Publish& command) {
     const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
-    return !known || known->size() > kFewQueues;
+    return (!known || known->size() > kFewQueues) && sessions_.put_off(channel, command);
 }
 
 void CoreState::perform(ChannelState& channel, Perform& command) {

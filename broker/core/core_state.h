@@ -155,8 +155,8 @@ private:
     void perform(ChannelState& channel, Perform& command);
     /// `last`: of many commands in one batch.
     void pace(LaneIndex lane, const LaneCommand& last);
-    /// Its route is not known, or leads to many queues.
-    bool may_take_long(ChannelState& channel, const Publish& command) const;
+    /// A publish may take long if its route is not known, or leads to many queues. False where it is to be done in this turn.
+    bool put_off_if_long(ChannelState& channel, Publish& command);
 
     // SessionListener
     void perform(LaneIndex lane, LaneCommand& command) override;

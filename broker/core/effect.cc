@@ -4,6 +4,6 @@ namespace lvt::broker {
 
 LaneEffect::LaneEffect(LaneEffect&& other) noexcept = default;
 LaneEffect& LaneEffect::operator=(LaneEffect&& other) noexcept = default;
-LaneEffect::~LaneEffect() = default;
+[[gnu::flatten]] LaneEffect::~LaneEffect() = default;
 
 }  // namespace lvt::broker

@@ -133,9 +133,11 @@ thread_local SpareChunks spare_chunks;
 
 }  // namespace
 
-MessageChunk* MessageChunk::make() { return new (spare_chunks.take()) MessageChunk; }
+[[gnu::noinline]] MessageChunk* MessageChunk::make() {
+    return new (spare_chunks.take()) MessageChunk;
+}
 
-void MessageChunk::destroy(MessageChunk* chunk) noexcept {
+[[gnu::noinline]] void MessageChunk::destroy(MessageChunk* chunk) noexcept {
     chunk->~MessageChunk();
     spare_chunks.give(chunk);
 }
@@ -210,7 +212,7 @@ std::span<char> MessageBuilder::space() {
 }
 
 /// A message in the making has one owner and no chunk here, so realloc may move it: its atomic counter is plain memory.
-void MessageBuilder::grow(std::uint64_t body_capacity) {
+[[gnu::noinline]] void MessageBuilder::grow(std::uint64_t body_capacity) {
     Message* const message = message_.message_;
     ASSERT(!message->chunk_);
     void* const memory = std::realloc(
@@ -226,7 +228,8 @@ MessagePtr MessageBuilder::finish() {
     return std::move(message_);
 }
 
-MessagePtr MessageBuilder::build(MessagePool& pool, const MessageParts& parts, ByteView body) {
+[[gnu::flatten]] MessagePtr MessageBuilder::build(
+    MessagePool& pool, const MessageParts& parts, ByteView body) {
     MessageBuilder builder(pool, parts);
     builder.append(body);
     return builder.finish();

@@ -11,6 +11,12 @@ namespace lvt::broker {
 amqp::AmqpResult<void> check_publish_properties(
     const amqp::PropertiesScan& scan, ByteView user, bool impersonator);
 
+/// Nearly all publishes: check_publish_properties() has nothing to find.
+inline bool is_surely_sound(const amqp::PropertiesScan& scan) {
+    if (scan.has(amqp::property::kUserId | amqp::property::kExpiration)) return false;
+    return scan.delivery_mode == 1 || scan.persistent() || !scan.has(amqp::property::kDeliveryMode);
+}
+
 /// What a channel performs instead of a publish with this fault: the core answers with the fault, unless the user may not publish there or
 /// there is no such exchange.
 amqp::BasicReturn refused_publish(Bytes exchange, Bytes routing_key, amqp::AmqpError fault);

@@ -95,7 +95,7 @@ void Publishing::publish_to_one(Queue& queue, ChannelState& channel, Publish& co
     if (command.publish_seqno) confirm(channel, command.publish_seqno, kept);
 }
 
-bool Publishing::publish_to_all(
+[[gnu::noinline]] bool Publishing::publish_to_all(
     const std::vector<Queue*>& queues, ChannelState& channel, Publish& command) {
     if (queues.size() > 1) count_copies(*channel.session, queues.size());
     const Refusals refusals = runner_.find(queues, *command.message);
@@ -129,8 +129,13 @@ void Publishing::count_copies(SessionState& session, std::size_t queues) {
 }
 
 const Route* Publishing::route(ChannelState& channel, const Message& message) {
+    const Route* const known = channel.route_cache.find(message, core_.topology.epoch());
+    return known ? known : find_route(channel, message);
+}
+
+[[gnu::noinline]] const Route* Publishing::find_route(
+    ChannelState& channel, const Message& message) {
     RouteCache& cache = channel.route_cache;
-    if (const Route* const known = cache.find(message, core_.topology.epoch())) return known;
     VirtualHost& vhost = *channel.session->vhost;
     const ByteView name = message.exchange();
     const auto right = check_right(
@@ -176,7 +181,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     return &route;
 }
 
-bool Publishing::rewrite(ChannelState& channel, Publish& command) {
+[[gnu::noinline]] bool Publishing::rewrite(ChannelState& channel, Publish& command) {
     const Properties properties(command.message->properties());
     const ByteView bytes = properties.headers().value_or(ByteView());
     const amqp::TableView headers(bytes);
@@ -218,7 +223,8 @@ bool Publishing::rewrite(ChannelState& channel, Publish& command) {
     return true;
 }
 
-const Route* Publishing::route_copies(ChannelState& channel, const Publish& command) {
+[[gnu::noinline]] const Route* Publishing::route_copies(
+    ChannelState& channel, const Publish& command) {
     const Message& message = *command.message;
     if (!route(channel, message)) return nullptr;
     VirtualHost& vhost = *channel.session->vhost;
@@ -232,7 +238,7 @@ const Route* Publishing::route_copies(ChannelState& channel, const Publish& comm
 /// tell how the message reached its queue in the other broker, so they, CC and BCC route nothing here.
 /// A queue drops nothing to make room for such a message. It refuses the message instead, and with it
 /// all that follow on the channel: what is refused would otherwise come behind what is not.
-void Publishing::move_in(ChannelState& channel, Publish& command) {
+[[gnu::noinline]] void Publishing::move_in(ChannelState& channel, Publish& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(channel.last_queue);
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue) {

@@ -47,6 +47,8 @@ public:
     void refuse(ChannelState& channel, std::uint64_t seqno);
 
 private:
+    /// As route(), where the channel's cache does not know it.
+    const Route* find_route(ChannelState& channel, const Message& message);
     void publish_to_one(Queue& queue, ChannelState& channel, Publish& command);
     /// False where one of them refused it.
     bool publish_to_all(const std::vector<Queue*>& queues, ChannelState& channel, Publish& command);

@@ -64,7 +64,7 @@ void QueueRunner::open(Queue& queue) {
     core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue.uid}});
 }
 
-void QueueRunner::hand_out(Queue& queue) {
+[[gnu::flatten]] void QueueRunner::hand_out(Queue& queue) {
     if (queue.paused || !may_hand_out(queue) || is_held_back(queue)) return;
     while (queue.order.has_first()) {
         if (!queue.is_first_agreed()) [[unlikely]] {

@@ -70,7 +70,7 @@ public:
         if (slots_.size() > kFirstSlots && size_ < slots_.size() / 8)
             resize(std::max(kFirstSlots, std::bit_ceil(2 * size_)));
     }
-    void clear() {
+    [[gnu::noinline]] void clear() {
         slots_.clear();
         slots_.shrink_to_fit();
         begin_ = size_ = 0;

@@ -4,7 +4,7 @@
 
 namespace lvt::broker {
 
-const Route* RouteCache::find_other(const Message& message, std::uint64_t epoch) {
+[[gnu::noinline]] const Route* RouteCache::find_other(const Message& message, std::uint64_t epoch) {
     asked_hash_ = StringHash{}(message.route());
     if (epoch != epoch_) {
         for (Entry& entry : entries_) entry.exchange_size = Entry::kNone;

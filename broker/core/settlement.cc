@@ -17,7 +17,7 @@ constexpr std::size_t kReadBytesMin = 16 * 1024;
 constexpr Milliseconds kBehindFor{20};
 
 /// For the next node to serve the queue. A guest's own node does that, and a transaction fails instead.
-void keep_ack(
+[[gnu::noinline]] void keep_ack(
     CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry) {
     if (channel.session->internal || channel.mode == ChannelMode::transaction) return;
     if (entry.message->persistent())
@@ -26,7 +26,7 @@ void keep_ack(
 
 }  // namespace
 
-void Settlement::settle(ChannelState& channel, const Settle& command) {
+[[gnu::flatten]] void Settlement::settle(ChannelState& channel, const Settle& command) {
     Consumer* const consumer = command.slot ? channel.consumer(command.slot) : nullptr;
     if (command.slot && !consumer) return;
     UnackedList& list = consumer ? consumer->unacked : channel.gets;

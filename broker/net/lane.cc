@@ -199,7 +199,7 @@ void Lane::submit_commands(Time now) {
     }
 }
 
-void Lane::apply_effects(Time now) {
+[[gnu::flatten]] void Lane::apply_effects(Time now) {
     applying_.swap(incoming_);
     for (LaneEffect& effect : applying_) {
         ConnectionDriver* const driver = find(session_of(effect));

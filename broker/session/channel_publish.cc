@@ -19,7 +19,7 @@ using amqp::ReplyCode;
 /// While so much of a body is missing, it is received into its message.
 constexpr std::uint64_t kReceivedInPlaceFrom = 16 * 1024;
 
-AmqpError publish_error(ReplyCode code, Bytes text) {
+[[gnu::noinline]] AmqpError publish_error(ReplyCode code, Bytes text) {
     return AmqpError{
         code, std::move(text), amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId};
 }
@@ -36,10 +36,12 @@ AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
     if (publish.immediate) return publish_error(ReplyCode::not_implemented, "immediate=true");
     if (publish.body.size() > session_.options.max_message_size) [[unlikely]]
         return check_size(publish.body.size());
-    auto checked = check_publish_properties(publish.scan, session_.user, session_.impersonator);
-    if (checked.has_error()) {
-        refuse_publish(publish.exchange, publish.routing_key, std::move(checked).error());
-        return {};
+    if (!is_surely_sound(publish.scan)) {
+        auto checked = check_publish_properties(publish.scan, session_.user, session_.impersonator);
+        if (checked.has_error()) {
+            refuse_publish(publish.exchange, publish.routing_key, std::move(checked).error());
+            return {};
+        }
     }
     const MessageParts parts{
         publish.exchange,
@@ -49,9 +51,7 @@ AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
         publish.scan.priority,
         publish.scan.persistent(),
         expiration_of(publish.scan)};
-    MessageBuilder builder(session_.pool, parts);
-    if (!publish.body.empty()) builder.append(publish.body);
-    emit_publish(builder.finish(), publish.mandatory);
+    emit_publish(MessageBuilder::build(session_.pool, parts, publish.body), publish.mandatory);
     return {};
 }
 
@@ -103,7 +103,7 @@ AmqpResult<void> Channel::finish_publish() {
     return {};
 }
 
-AmqpResult<void> Channel::check_size(std::uint64_t body_size) const {
+[[gnu::noinline]] AmqpResult<void> Channel::check_size(std::uint64_t body_size) const {
     if (body_size <= session_.options.max_message_size) return {};
     return publish_error(
         ReplyCode::precondition_failed,
@@ -113,7 +113,8 @@ AmqpResult<void> Channel::check_size(std::uint64_t body_size) const {
             session_.options.max_message_size));
 }
 
-void Channel::refuse_publish(ByteView exchange, ByteView routing_key, AmqpError error) {
+[[gnu::noinline]] void Channel::refuse_publish(
+    ByteView exchange, ByteView routing_key, AmqpError error) {
     session_.commands.emplace_back(Perform{
         session_.id,
         id(),

@@ -130,20 +130,25 @@ bool Connection::take_fast(ByteView& input) {
     constexpr std::uint32_t kBasic = std::uint32_t{amqp::kBasicClassId} << 16;
     if (input.size() < kIdsEnd) return false;
     const auto ids = load_big_endian<std::uint32_t>(input.data() + amqp::kFrameHeaderBytes);
-    if (ids == (kBasic | amqp::BasicPublish::kMethodId)) return take_fast_publish(input);
+    if (ids == (kBasic | amqp::BasicPublish::kMethodId)) return take_fast_publishes(input);
     if (ids == (kBasic | amqp::BasicAck::kMethodId)) return take_fast_ack(input);
     return false;
 }
 
-bool Connection::take_fast_publish(ByteView& input) {
-    const auto publish = amqp::parse_publish(input, session_.frame_max);
-    if (!publish) return false;
-    Channel* const channel = channels_.find(publish->channel);
-    if (!channel || channel->state() != Channel::State::open || channel->in_content()) return false;
-    input.remove_prefix(publish->total_bytes);
-    const auto result = channel->on_publish(*publish);
-    if (result.has_error()) on_channel_error(*channel, result.error());
-    return true;
+/// All that follow each other.
+[[gnu::flatten]] bool Connection::take_fast_publishes(ByteView& input) {
+    for (bool any = false;; any = true) {
+        amqp::FusedPublish publish;
+        if (!amqp::parse_publish(input, session_.frame_max, publish)) return any;
+        Channel* const channel = channels_.find(publish.channel);
+        if (!channel || channel->state() != Channel::State::open || channel->in_content())
+            return any;
+        input.remove_prefix(publish.total_bytes);
+        const auto result = channel->on_publish(publish);
+        if (result.has_value()) continue;
+        on_channel_error(*channel, result.error());
+        return true;
+    }
 }
 
 bool Connection::take_fast_ack(ByteView& input) {
@@ -262,7 +267,7 @@ void Connection::on_closing_method(const amqp::Method& method) {
     else if (std::holds_alternative<amqp::ConnectionCloseOk>(method)) end();
 }
 
-void Connection::on_channel_error(Channel& channel, const AmqpError& error) {
+[[gnu::noinline]] void Connection::on_channel_error(Channel& channel, const AmqpError& error) {
     if (error.closes_connection()) return fail(error);
     log(LogLevel::debug,
         fmt::format("channel {} closed: {}", channel.number(), error.reply_text()));

@@ -113,7 +113,7 @@ private:
     void take(ByteView input);
     /// A whole publish or ack at the front of the input. False where the common way must look at it.
     bool take_fast(ByteView& input);
-    bool take_fast_publish(ByteView& input);
+    bool take_fast_publishes(ByteView& input);
     bool take_fast_ack(ByteView& input);
     void take_header(ByteView& input);
     void on_frame(const amqp::Frame& frame);

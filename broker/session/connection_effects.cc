@@ -27,7 +27,7 @@ Channel* Connection::hearing_channel(ChannelId id) const {
     return channel && channel->hears_core() ? channel : nullptr;
 }
 
-void Connection::apply(Deliver& deliver) {
+[[gnu::flatten]] void Connection::apply(Deliver& deliver) {
     PendingDeliveries& pending = session_.pending;
     Channel* const channel = hearing_channel(deliver.channel);
     if (!channel || !channel->wants(deliver)) return pending.count_taken(deliver);

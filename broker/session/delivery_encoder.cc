@@ -18,7 +18,7 @@ std::size_t content_bytes(const Message& message, std::uint32_t frame_max) {
     amqp::put_body_frames(to, channel, body, frame_max);
 }
 
-void append_shared_content(
+[[gnu::noinline]] void append_shared_content(
     OutputBuffer& out, std::uint16_t channel, const MessagePtr& message, std::uint32_t frame_max) {
     ByteView body = message->body();
     const std::size_t header_bytes = amqp::header_frame_bytes(message->properties().size());

@@ -84,7 +84,7 @@ void OutputBuffer::clear() {
     octets_.reset();
 }
 
-void OutputBuffer::make_room(std::size_t size) {
+[[gnu::noinline]] void OutputBuffer::make_room(std::size_t size) {
     const std::size_t used = end_ - begin_;
     if (used + size <= capacity_ && begin_ >= capacity_ / 2) {
         std::memmove(octets_.get(), octets_.get() + begin_, used);

@@ -76,7 +76,7 @@ TagMap::Blocks::iterator TagMap::find(std::uint64_t tag) {
     return found;
 }
 
-void TagMap::spread(Block& block) {
+[[gnu::noinline]] void TagMap::spread(Block& block) {
     auto places = std::make_unique<std::array<Place, kBlockTags>>();
     for (unsigned i = 0; i < kBlockTags; ++i) (*places)[i] = block.place(i);
     block.places = std::move(places);
