@@ -438,7 +438,7 @@ void CommitBuilder::on_durable(Lsn lsn, const Topology& topology, std::vector<St
             }
             queue->apply(commit.last, entry);
             if (const auto floor = queue->take_reclaimable())
-                out.push_back(ReclaimRequest{uid, *floor});
+                out.emplace_back(std::in_place_type<ReclaimRequest>, uid, *floor);
         }
         for (const NoteApplied& mark : commit.marks) recorded_[mark.origin] = mark.number;
         durable_.ticket = commit.ticket;
