@@ -26,7 +26,7 @@ protected:
 
     GroupRecord record(bool checkpoint) {
         last_at_[++tickets_] = log_.last();
-        return {cluster::kMetadataGroup, tickets_, log_.take_record(), checkpoint};
+        return {cluster::kMetadataGroup, tickets_, log_.take_record().join(), checkpoint};
     }
     void append(std::size_t octets) {
         log_.write(next(log_.last()), {{Term{1}, EntryType::command, Bytes(octets, 'x')}});
