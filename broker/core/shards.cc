@@ -196,7 +196,6 @@ void Shards::receive(cluster::Message message) {
         write_all_agreed(*found->second);
     found->second->group.receive(now_ms(*found->second), std::move(message));
     serve(*found->second);
-    note_lease(*found->second);
 }
 
 void Shards::on_timer() {
@@ -248,6 +247,7 @@ void Shards::serve(Shard& shard) {
     take(shard);
     apply(shard);
     look_at_role(shard);
+    note_lease(shard);
 }
 
 void Shards::take(Shard& shard) {

@@ -227,7 +227,7 @@ private:
             nodes_.advance(Milliseconds{250});
             if (is_at_rest()) return;
         }
-        ADD_FAILURE() << "the shards do not come to rest";
+        ADD_FAILURE() << "the shards do not come to rest\n" << nodes_.describe_shards();
     }
 
     void heal() {

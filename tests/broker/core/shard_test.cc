@@ -278,6 +278,26 @@ TEST_P(ShardTest, ANodeThatWasTakenAwayLetsGoOfWhatIsSettledSince) {
     EXPECT_EQ(state(2, "q").floor, state(0, "q").floor);
 }
 
+TEST_P(ShardTest, TheLastMemberGoesOnHandingOutThoughTheOneBeforeLeftInSilence) {
+    SimClient& home = nodes.client(0);
+    home.declare_queue(1, "q");
+    publish_numbers(home, "q", 0, 5);
+    const auto take_away = [&](std::uint64_t node) {
+        ChangeDefinitions request;
+        request.commands.emplace_back(
+            ChangeShard{entry(0, "q").home, cluster::NodeId{node}, ShardPart::leaves});
+        nodes.node(0).begin(std::move(request));
+        nodes.advance(Milliseconds{3000});
+    };
+    take_away(3);
+    isolate(1);
+    take_away(2);
+    ASSERT_EQ(entry(0, "q").shard->find(cluster::NodeId{2})->part, ShardPart::left);
+    home.consume(1, "q", true);
+    nodes.advance(Milliseconds{100});
+    EXPECT_EQ(home.take_bodies().size(), 5u);
+}
+
 TEST_P(ShardTest, AnotherNodeServesItWhenItsOwnIsGone) {
     SimClient& home = nodes.client(0);
     SimClient& away = nodes.client(1);

@@ -44,6 +44,36 @@ SimCluster::SimCluster(SimClusterOptions options)
     if (options_.shards) found_shards();
 }
 
+std::string SimCluster::describe_shards() {
+    std::string out;
+    for (std::size_t index = 0; index < nodes_.size(); ++index) {
+        for (const ShardStatus& shard : node(index).core().shard_status()) {
+            const ShardPlace& place = node(index).core().topology().shards().at(shard.shard);
+            out += fmt::format(
+                "shard {:x} at {}: server {}, term {}, log {} to {}, committed {}, "
+                "recorded {}{};",
+                shard.shard.value(),
+                index + 1,
+                place.server.value(),
+                shard.term.value(),
+                shard.snapshot.value(),
+                shard.last.value(),
+                shard.committed.value(),
+                shard.recorded.value(),
+                shard.is_behind ? ", behind" : "");
+            for (const ShardPlace::Member& member : place.members) {
+                out += fmt::format(
+                    " {} {}{}",
+                    member.id.value(),
+                    std::array{"keeps", "leaves", "left"}[static_cast<int>(member.part)],
+                    member.votes ? " and votes" : "");
+            }
+            out += '\n';
+        }
+    }
+    return out;
+}
+
 void SimCluster::place_shards(const std::vector<std::size_t>& nodes) {
     std::vector<cluster::NodeId> ids;
     for (const std::size_t index : nodes) ids.push_back(nodes_[index].id);

@@ -73,6 +73,8 @@ public:
     void crash(std::size_t index, std::size_t kept = 0);
     /// The cluster is to have these nodes alone: each shard is given to as many of them as it needs.
     void place_shards(const std::vector<std::size_t>& nodes);
+    /// What each node says of each shard that it keeps, a line each: for a test that has failed.
+    std::string describe_shards();
     /// What the leader of a cluster that wants replicated queues does again and again: founds shards, has old queues move in, and lets shards grow.
     void look_after_shards();
     /// SIGSTOP: nothing happens there, and what comes waits, until it wakes and finds that time has passed. Its clients must be left alone.
