@@ -28,8 +28,13 @@ class Abandoned(OSError):
 
 @contextlib.contextmanager
 def connected(node):
-    connection = pika.BlockingConnection(pika.ConnectionParameters(
-        node.host, AMQP_PORT, heartbeat=0, socket_timeout=20, stack_timeout=20))
+    parameters = pika.ConnectionParameters(
+        node.host, AMQP_PORT, heartbeat=0, socket_timeout=20, stack_timeout=20)
+    try:
+        connection = pika.BlockingConnection(parameters)
+    except ValueError as failure:
+        # pika's word for a connection that was reset right after it was made.
+        raise ConnectionResetError(str(failure)) from failure
     try:
         yield connection
     finally:
