@@ -31,6 +31,11 @@ std::optional<storage::Seq> seq_of(
     return queue && queue->replicated ? std::optional(unacked->entry.seq) : std::nullopt;
 }
 
+bool is_get(const LaneCommand& command) {
+    const auto* const perform = std::get_if<Perform>(&command);
+    return perform && std::holds_alternative<amqp::BasicGet>(*perform->method);
+}
+
 /// Of a consumer that is to begin.
 Result<void> check_slot(SessionState* guest, ChannelId id, ConsumerSlot slot) {
     const ChannelState* const channel = guest ? guest->channel(id) : nullptr;
@@ -113,6 +118,11 @@ Result<void> Guests::take(RemoteNode& peer, CloseSession& item) {
 
 void Guests::end_guest(SessionId id) {
     if (std::exchange(slots_[id.slot].ended, true)) return;
+    // The close would carry out a basic.get that waits, and nobody would have its message.
+    if (SessionState* const guest = sessions_.find(sessions_.guest_lane(), id)) {
+        for (const auto& [number, channel] : guest->channels)
+            std::erase_if(channel->deferred, is_get);
+    }
     sessions_.perform(sessions_.guest_lane(), CloseSession{id, {}});
 }
 

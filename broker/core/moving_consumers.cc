@@ -4,6 +4,7 @@
 #include "broker/core/sessions.h"
 
 #include <algorithm>
+#include <map>
 
 namespace lvt::broker {
 
@@ -14,7 +15,12 @@ void MovingConsumers::add(const ChannelKey& channel, ConsumerSlot slot) {
 void MovingConsumers::go_on() {
     // What moves may be lost again at once.
     std::vector<Moving> all = std::exchange(moving_, {});
-    std::erase_if(all, [this](const Moving& one) { return move(one); });
+    // A client may have cancelled a consumer that waited, and begun another one in its slot. The slot moves once, by its last entry.
+    std::map<std::pair<std::uint64_t, ConsumerSlot>, std::size_t> entries;
+    for (const Moving& one : all) ++entries[{one.channel.incarnation, one.slot}];
+    std::erase_if(all, [&](const Moving& one) {
+        return --entries[{one.channel.incarnation, one.slot}] > 0 || move(one);
+    });
     std::ranges::move(all, std::back_inserter(moving_));
 }
 

@@ -464,17 +464,25 @@ private:
     std::map<cluster::NodeId, cluster::LogIndex> longest_;
 };
 
+void play(std::uint64_t seed) {
+    SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
+    ShardSimulation simulation(seed);
+    ASSERT_NO_THROW(simulation.run(120));
+    ASSERT_NO_THROW(simulation.finish());
+}
+
+TEST(ShardSimulation, KeepsThemWhereFaultsAreRare) {
+    play(21'838);  // the last other member leaves in silence
+    play(30'217);  // a basic.get waits while its node is lost
+    play(42'493);  // a slot is used again while its consumer moves
+}
+
 TEST(ShardSimulation, KeepsItsPromises) {
     const char* const said = std::getenv("LEVERET_SEEDS");
     const char* const from = std::getenv("LEVERET_SEED");
     const std::uint64_t first = from ? std::strtoull(from, nullptr, 10) : 1;
     const std::uint64_t seeds = said ? std::strtoull(said, nullptr, 10) : from ? 1 : 100;
-    for (std::uint64_t seed = first; seed < first + seeds && !HasFailure(); ++seed) {
-        SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
-        ShardSimulation simulation(seed);
-        ASSERT_NO_THROW(simulation.run(120));
-        ASSERT_NO_THROW(simulation.finish());
-    }
+    for (std::uint64_t seed = first; seed < first + seeds && !HasFailure(); ++seed) play(seed);
 }
 
 }  // namespace
