@@ -36,12 +36,21 @@ bool is_get(const LaneCommand& command) {
     return perform && std::holds_alternative<amqp::BasicGet>(*perform->method);
 }
 
-/// Of a consumer that is to begin.
-Result<void> check_slot(SessionState* guest, ChannelId id, ConsumerSlot slot) {
+/// For a consumer that is to begin. The slot may have a consumer of a replicated queue still: its own node has taken that one to the queue's
+/// next server, and this node has not yet heard that there is one.
+Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, ConsumerSlot slot) {
     const ChannelState* const channel = guest ? guest->channel(id) : nullptr;
     const Consumer* const there = channel ? channel->consumer(slot) : nullptr;
-    if (slot == 0 || slot > kSlotMax || (there && there->queue))
+    const Queue* const queue = there ? there->queue : nullptr;
+    if (slot == 0 || slot > kSlotMax || (queue && !queue->entry.replicated))
         return Error{ErrorKind::corrupt, "it consumes in a slot that is taken"};
+    if (!queue) return {};
+    Cancel cancel;
+    cancel.session = guest->id;
+    cancel.channel = id;
+    cancel.slot = slot;
+    cancel.no_wait = true;
+    sessions.perform(sessions.guest_lane(), std::move(cancel));
     return {};
 }
 
@@ -127,12 +136,12 @@ void Guests::end_guest(SessionId id) {
 }
 
 Result<void> Guests::take(RemoteNode& peer, Consume& item) {
-    LVT_TRY(check_slot(find_guest(peer, item.session), item.channel, item.slot));
+    LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
     return take_command(peer, item);
 }
 
 Result<void> Guests::take(RemoteNode& peer, Attach& item) {
-    LVT_TRY(check_slot(find_guest(peer, item.session), item.channel, item.slot));
+    LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
     DeliveryIndex end = 0;
     for (const ClaimedMessage& one : item.claims->messages) {
         if (one.index < end || one.index >= item.claims->next)

@@ -13,6 +13,15 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
+namespace {
+
+/// What the node says of the slot is about the consumer that is in it. A node that hung may speak of an earlier one, until its consume-ok.
+bool is_heard(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
+    return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
+}
+
+}  // namespace
+
 Shadow* RemoteAnswers::find_shadow(RemoteNode& peer, SessionId id) {
     Shadow* const shadow = id.slot < peer.shadows.size() ? peer.shadows[id.slot].get() : nullptr;
     return shadow && shadow->id == id ? shadow : nullptr;
@@ -33,7 +42,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(item.slot) : nullptr;
     // A node that hung does not know yet that another one serves the queue.
-    const bool has_moved = consumer && consumer->peer != &peer;
+    const bool has_moved = consumer && !is_heard(*channel->remote, peer, item.slot);
     if (!channel || has_moved) {
         // Nobody takes it: its session there may go on to others.
         if (!shadow->closing) tell(peer, DeliveriesTaken{shadow->id, bytes});
@@ -63,7 +72,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
     const Deliver& deliver = item.deliver;
     ChannelState* const channel = client_of(peer, deliver.session, deliver.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(deliver.slot) : nullptr;
-    if (consumer && consumer->peer == &peer) {
+    if (consumer && is_heard(*channel->remote, peer, deliver.slot)) {
         if (!consumer->hand) consumer->hand = std::make_unique<RemoteHand>();
         consumer->hand->add(deliver.index + consumer->first, item.seq);
     }
@@ -243,7 +252,7 @@ void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& be
 
 Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
     const ChannelState* const channel = client_of(peer, item.session, item.channel);
-    if (!channel || channel->remote->consumes_at(item.slot) != &peer) return {};
+    if (!channel || !is_heard(*channel->remote, peer, item.slot)) return {};
     if (goes_on(peer, key_of(*channel), item.slot)) return {};
     if (!channel->remote->consumer(item.slot)->cancel()) return {};
     item.session = channel->session->id;

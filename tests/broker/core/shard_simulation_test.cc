@@ -475,6 +475,7 @@ TEST(ShardSimulation, KeepsThemWhereFaultsAreRare) {
     play(21'838);  // the last other member leaves in silence
     play(30'217);  // a basic.get waits while its node is lost
     play(42'493);  // a slot is used again while its consumer moves
+    play(62'161);  // ... and at a node that does not know of the move
 }
 
 TEST(ShardSimulation, KeepsItsPromises) {
