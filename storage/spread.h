@@ -17,7 +17,7 @@
 namespace lvt::storage {
 
 /// Fewer octets are copied: that is cheaper than to keep them where they lie.
-inline constexpr std::size_t kLentBytesMin = 32 * 1024;
+inline constexpr std::size_t kLentBytesMin = std::size_t{32} * 1024;
 
 /// Octets that stand in the middle of others.
 struct Lent {
