@@ -23,7 +23,7 @@ amqp::AmqpError unknown_mode(const amqp::PropertiesScan& scan) {
 
 }  // namespace
 
-amqp::AmqpResult<void> check_publish_properties(
+amqp::AmqpResult<void> check_each_property(
     const amqp::PropertiesScan& scan, ByteView user, bool impersonator) {
     if (scan.has(amqp::property::kUserId) && scan.user_id != user && !impersonator) {
         return refused(fmt::format(

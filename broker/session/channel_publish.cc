@@ -36,12 +36,10 @@ AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
     if (publish.immediate) return publish_error(ReplyCode::not_implemented, "immediate=true");
     if (publish.body.size() > session_.options.max_message_size) [[unlikely]]
         return check_size(publish.body.size());
-    if (!is_surely_sound(publish.scan)) {
-        auto checked = check_publish_properties(publish.scan, session_.user, session_.impersonator);
-        if (checked.has_error()) {
-            refuse_publish(publish.exchange, publish.routing_key, std::move(checked).error());
-            return {};
-        }
+    auto checked = check_publish_properties(publish.scan, session_.user, session_.impersonator);
+    if (checked.has_error()) [[unlikely]] {
+        refuse_publish(publish.exchange, publish.routing_key, std::move(checked).error());
+        return {};
     }
     const MessageParts parts{
         publish.exchange,
