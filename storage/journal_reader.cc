@@ -45,13 +45,13 @@ Result<void> JournalReader::recover(
     return from.commits(after, last, [&](Lsn lsn, ByteView record) -> Result<void> {
         index_.begin_commit(lsn, record.size());
         RecordReader reader(record);
-        for (;;) {
-            Result<std::optional<RecordEntry>> entry = reader.next();
-            if (entry.has_error()) return std::move(entry).error();
-            if (!entry->has_value()) return {};
-            if (auto* const message = std::get_if<MessageEntry>(&**entry))
+        for (RecordEntry entry;;) {
+            const Result<bool> found = reader.next(entry);
+            if (found.has_error()) return found.error();
+            if (!*found) return {};
+            if (auto* const message = std::get_if<MessageEntry>(&entry))
                 LVT_TRY(show(from, lsn, *message, visitor));
-            else if (const auto* const piece = std::get_if<PieceEntry>(&**entry))
+            else if (const auto* const piece = std::get_if<PieceEntry>(&entry))
                 index_.add(*piece);
         }
     });

@@ -319,13 +319,6 @@ Bytes RecordWriter::take() {
 
 RecordReader::RecordReader(ByteView payload) : rest_(payload) {}
 
-Result<std::optional<RecordEntry>> RecordReader::next() {
-    RecordEntry entry;
-    const Result<bool> found = next(entry);
-    if (found.has_error()) return found.error();
-    return *found ? std::optional(std::move(entry)) : std::nullopt;
-}
-
 Result<bool> RecordReader::next(RecordEntry& entry) {
     ByteReader in(rest_);
     if (!started_) {

@@ -138,9 +138,7 @@ using RecordEntry = std::variant<
 class RecordReader {
 public:
     explicit RecordReader(ByteView payload);
-    /// The next entry; nothing at the end; corrupt or unsupported where the bytes make no sense.
-    Result<std::optional<RecordEntry>> next();
-    /// The same into `entry`, whose memory is used again. False at the end.
+    /// Into `entry`, whose memory is used again. False at the end; corrupt or unsupported where the bytes make no sense.
     Result<bool> next(RecordEntry& entry);
 
 private:

@@ -122,11 +122,12 @@ TEST(Record, EveryTruncationIsAnErrorOrFewerEntries) {
 
 TEST(Record, RefusesAnUnknownVersionAndAnUnknownEntry) {
     Bytes payload = payload_of_everything();
+    RecordEntry entry;
     payload[0] = 2;
-    EXPECT_EQ(RecordReader(payload).next().error().kind, ErrorKind::unsupported);
+    EXPECT_EQ(RecordReader(payload).next(entry).error().kind, ErrorKind::unsupported);
     payload[0] = 1;
     payload[1] = 99;
-    EXPECT_EQ(RecordReader(payload).next().error().kind, ErrorKind::corrupt);
+    EXPECT_EQ(RecordReader(payload).next(entry).error().kind, ErrorKind::corrupt);
 }
 
 TEST(Record, NoFlippedBitReadsBeyondTheEnd) {
