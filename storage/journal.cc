@@ -4,6 +4,7 @@
 #include "protocol/base/clock.h"
 #include "storage/named_thread.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <ctime>
 #include <exception>
@@ -23,10 +24,10 @@ constexpr Milliseconds kLookInterval{1};
 constexpr int kShortSleepsMin = 3;
 /// In vain, one after the other: then it sleeps.
 constexpr int kLooksMax = 4;
-/// After a delay the journal's thread writes so often itself, before it leaves a commit to the appender again.
-constexpr int kRefusedAfterDelay = 300;
-/// ... or so often, if more lone commits than that went well since the delay before: a fast disk has a slow moment now and then.
-constexpr int kRefusedAfterRareDelay = 10;
+/// From one delay to the next there are at least so many commits: the journal's thread writes those that are missing itself.
+constexpr std::uint64_t kCommitsBetweenDelays = 300;
+/// ... and these in any case. A fast disk has a slow moment now and then.
+constexpr std::uint64_t kRefusedMin = 10;
 
 }  // namespace
 
@@ -151,9 +152,10 @@ Journal::State Journal::next_state(bool looked) {
     if (state_ == State::watches && !looked) return State::watches;
     const bool same = std::exchange(lone_.seen, lone_.begun) == lone_.begun;
     if (state_ == State::watches && same && lone_.under_way) {
-        const bool is_rare =
-            lone_.begun - std::exchange(lone_.delayed, lone_.begun) > kRefusedAfterDelay;
-        lone_.refused = is_rare ? kRefusedAfterRareDelay : kRefusedAfterDelay;
+        const std::uint64_t since = lone_.begun - std::exchange(lone_.delayed, lone_.begun);
+        const std::uint64_t missing =
+            kCommitsBetweenDelays - std::min(since - 1, kCommitsBetweenDelays);
+        lone_.refused = static_cast<int>(std::max(missing, kRefusedMin));
         return State::writes;
     }
     if (lone_.under_way) return State::watches;
