@@ -7,7 +7,10 @@
 
 #include <fmt/format.h>
 
+#include <array>
+#include <concepts>
 #include <type_traits>
+#include <utility>
 
 namespace lvt::broker {
 
@@ -15,33 +18,41 @@ namespace {
 
 constexpr std::uint8_t kVersion = 1;
 constexpr std::size_t kHeaderBytes = 9;
+/// Room for all that stands before the message of a publish or a delivery.
+constexpr std::size_t kNumbersBytes = 64;
 
 /// One archive writes and one reads the fields that `fields()` names, so both agree on their order.
 class ItemWriter {
 public:
     explicit ItemWriter(Bytes& out) : out_(out) {}
-    void operator()(const bool& value) { out_.u8(value); }
-    void operator()(const Outcome& value) { out_.u8(static_cast<std::uint8_t>(value)); }
-    void operator()(const std::uint16_t& value) { out_.u16(value); }
-    void operator()(const std::uint32_t& value) { out_.u32(value); }
-    void operator()(const std::uint64_t& value) { out_.u64(value); }
-    void operator()(const amqp::ReplyCode& value) { out_.u16(static_cast<std::uint16_t>(value)); }
+    /// After the last field.
+    void flush() {
+        if (numbers_size_ > 0) out_.append(numbers_.data(), std::exchange(numbers_size_, 0));
+    }
+
+    void operator()(const bool& value) { number(static_cast<std::uint8_t>(value)); }
+    void operator()(const Outcome& value) { number(static_cast<std::uint8_t>(value)); }
+    template <std::unsigned_integral Number>
+    void operator()(const Number& value) {
+        number(value);
+    }
+    void operator()(const amqp::ReplyCode& value) { number(static_cast<std::uint16_t>(value)); }
     template <class Tag, class Value>
     void operator()(const StrongId<Tag, Value>& value) {
         (*this)(value.value());
     }
-    void operator()(const Bytes& value) { out_.long_string(value); }
-    void operator()(const SessionId& value) {
-        out_.u32(value.slot);
-        out_.u32(value.epoch);
+    void operator()(const Bytes& value) {
+        flush();
+        ByteWriter(out_).long_string(value);
     }
+    void operator()(const SessionId& value) { number(value.slot), number(value.epoch); }
     void operator()(const SlotProgress& value) {
         (*this)(value.channel), (*this)(value.slot), (*this)(value.encoded);
     }
     void operator()(const PeerShardState::End& value) { (*this)(value.queue), (*this)(value.next); }
     void operator()(const ClaimedMessage& value) {
         (*this)(value.index), (*this)(value.seq);
-        out_.u8(static_cast<std::uint8_t>(value.state));
+        number(static_cast<std::uint8_t>(value.state));
     }
     void operator()(const AckedRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
@@ -49,7 +60,7 @@ public:
     void operator()(const ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
     template <class T>
     void operator()(const std::vector<T>& values) {
-        out_.u32(static_cast<std::uint32_t>(values.size()));
+        number(static_cast<std::uint32_t>(values.size()));
         for (const T& value : values) (*this)(value);
     }
     template <class T>
@@ -62,22 +73,35 @@ public:
     }
     template <class M>
     void operator()(const std::unique_ptr<M>& method) {
-        const std::size_t at = out_.size();
-        out_.u32(0);
-        amqp::encode_method(*method, out_);
-        out_.patch_u32(at, static_cast<std::uint32_t>(out_.size() - at - sizeof(std::uint32_t)));
+        flush();
+        ByteWriter out(out_);
+        const std::size_t at = out.size();
+        out.u32(0);
+        amqp::encode_method(*method, out);
+        out.patch_u32(at, static_cast<std::uint32_t>(out.size() - at - sizeof(std::uint32_t)));
     }
     void operator()(const MessagePtr& message) {
         const ByteView octets = message->head_and_body();
-        char prefix[kMessagePrefixBytes];
-        encode_message_prefix(*message, prefix);
-        out_.u32(static_cast<std::uint32_t>(sizeof prefix + octets.size()));
-        out_.raw({prefix, sizeof prefix});
-        out_.raw(octets);
+        number(static_cast<std::uint32_t>(kMessagePrefixBytes + octets.size()));
+        encode_message_prefix(*message, room(kMessagePrefixBytes));
+        flush();
+        out_.append(octets);
     }
 
 private:
-    ByteWriter out_;
+    template <class Number>
+    void number(Number value) {
+        store_big_endian(room(sizeof value), value);
+    }
+    char* room(std::size_t bytes) {
+        if (numbers_size_ + bytes > numbers_.size()) flush();
+        return numbers_.data() + std::exchange(numbers_size_, numbers_size_ + bytes);
+    }
+
+    Bytes& out_;
+    /// What is not in `out_` yet: to append each by itself would cost more than the message's body.
+    std::array<char, kNumbersBytes> numbers_;
+    std::size_t numbers_size_ = 0;
 };
 
 class ItemReader {
@@ -119,6 +143,7 @@ public:
     void operator()(ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
     template <class T>
     void operator()(std::vector<T>& values) {
+        values.clear();
         for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left)
             (*this)(values.emplace_back());
     }
@@ -269,18 +294,21 @@ constexpr std::size_t index_of() {
         return index_of<T, index + 1>();
 }
 
-template <std::size_t index = 0>
-std::optional<PeerItem> read_as(std::size_t type, ItemReader& archive) {
-    if constexpr (index == std::variant_size_v<PeerItem>) {
-        return std::nullopt;
-    } else {
-        if (type != index) return read_as<index + 1>(type, archive);
-        std::variant_alternative_t<index, PeerItem> item;
-        item_fields(item, archive);
-        if (!archive.ok()) return std::nullopt;
-        return PeerItem(std::move(item));
-    }
+template <class Item>
+void read_as(ItemReader& archive, PeerItem& into) {
+    // Their lists of queues keep their memory.
+    constexpr bool kIsPublish =
+        std::is_same_v<Item, PeerPublish> || std::is_same_v<Item, ShardPublish>;
+    Item* const last = kIsPublish ? std::get_if<Item>(&into) : nullptr;
+    item_fields(last ? *last : into.emplace<Item>(), archive);
 }
+
+/// By their place in the variant.
+template <class... Items>
+constexpr auto readers_of(const std::variant<Items...>*) {
+    return std::array{&read_as<Items>...};
+}
+constexpr auto kItemReaders = readers_of(static_cast<const PeerItem*>(nullptr));
 
 }  // namespace
 
@@ -292,9 +320,10 @@ void begin_peer_batch(Bytes& out, std::uint64_t number) {
 
 template <class Item>
 void append_peer_item(Bytes& out, const Item& item) {
-    out.push_back(static_cast<char>(index_of<Item>() + 1));
     ItemWriter archive(out);
+    archive(static_cast<std::uint8_t>(index_of<Item>() + 1));
     item_fields(item, archive);
+    archive.flush();
 }
 
 Result<std::uint64_t> PeerBatchReader::number() {
@@ -308,16 +337,17 @@ Result<std::uint64_t> PeerBatchReader::number() {
     return number;
 }
 
-Result<std::optional<PeerItem>> PeerBatchReader::next() {
-    if (rest_.empty()) return std::optional<PeerItem>();
+Result<bool> PeerBatchReader::next(PeerItem& item) {
+    if (rest_.empty()) return false;
     const auto type = static_cast<std::uint8_t>(rest_.front());
+    const bool is_known = type >= 1 && type <= kItemReaders.size();
     ItemReader archive(rest_.substr(1), pool_);
-    std::optional<PeerItem> item = read_as(std::size_t{type} - 1, archive);
+    if (is_known) kItemReaders[type - 1](archive, item);
     prefetch_ahead(archive.rest(), rest_.size() - archive.rest().size());
     rest_ = archive.rest();
-    if (!item)
+    if (!is_known || !archive.ok())
         return Error{ErrorKind::corrupt, fmt::format("an item of type {} makes no sense", type)};
-    return item;
+    return true;
 }
 
 template void append_peer_item(Bytes&, const PeerHello&);

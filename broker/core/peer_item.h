@@ -193,8 +193,8 @@ public:
 
     /// First of all. corrupt or unsupported where it makes no sense.
     Result<std::uint64_t> number();
-    /// Nothing at the end; corrupt where it makes no sense: the rest is lost.
-    Result<std::optional<PeerItem>> next();
+    /// Into `item`, whose memory is used again. False at the end; corrupt where it makes no sense: the rest is lost.
+    Result<bool> next(PeerItem& item);
     /// What next() has not read.
     ByteView rest() const { return rest_; }
 

@@ -81,14 +81,15 @@ Result<void> Peers::take_batch(RemoteNode& peer, ByteView bytes) {
 }
 
 Result<void> Peers::take_items(RemoteNode& peer, PeerBatchReader& reader) {
+    PeerItem item;
     while (peer.needed_index <= core_.topology.applied().index) {
-        Result<std::optional<PeerItem>> item = reader.next();
-        if (item.has_error()) return std::move(item).error();
-        if (!*item) {
+        const Result<bool> found = reader.next(item);
+        if (found.has_error()) return found.error();
+        if (!*found) {
             listener_.on_batch_taken(peer);
             return {};
         }
-        LVT_TRY(take(peer, **item));
+        LVT_TRY(take(peer, item));
         if (!peer.up) return {};
     }
     peer.held.emplace_front(reader.rest());

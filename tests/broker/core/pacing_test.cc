@@ -59,8 +59,10 @@ TEST_F(PacingTest, AnotherNodeHasItsAnswerWhenConsumersHaveCaughtUp) {
     pacing.end_turn();
     PeerBatchReader told(node.out, rooms.core.pool);
     ASSERT_TRUE(told.number().has_value());
-    EXPECT_EQ(std::get<PeerPublished>(told.next().value().value()).up_to, 9u);
-    EXPECT_FALSE(told.next().value());
+    PeerItem item;
+    ASSERT_TRUE(told.next(item).value());
+    EXPECT_EQ(std::get<PeerPublished>(item).up_to, 9u);
+    EXPECT_FALSE(told.next(item).value());
 }
 
 TEST_F(PacingTest, AnotherNodeWaitsNoLongerThanThePause) {

@@ -90,16 +90,19 @@ Bytes every_item(MessagePool& pool) {
 std::pair<std::size_t, bool> read_all(ByteView bytes, MessagePool& pool) {
     PeerBatchReader reader(bytes, pool);
     if (reader.number().has_error()) return {0, false};
+    PeerItem item;
     for (std::size_t count = 0;; ++count) {
-        const auto item = reader.next();
-        if (item.has_error()) return {count, false};
-        if (!*item) return {count, true};
+        const Result<bool> found = reader.next(item);
+        if (found.has_error()) return {count, false};
+        if (!*found) return {count, true};
     }
 }
 
 template <class Item>
 Item next(PeerBatchReader& reader) {
-    return std::get<Item>(std::move(**reader.next()));
+    PeerItem item;
+    EXPECT_TRUE(reader.next(item).value());
+    return std::get<Item>(std::move(item));
 }
 
 TEST(PeerItem, ComesAsItWent) {

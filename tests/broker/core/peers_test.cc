@@ -43,7 +43,9 @@ TEST_F(PeersTest, ATurnIsOneBatchAndTheFirstOneGreets) {
     ASSERT_EQ(core.output.peers.size(), 1u);
     PeerBatchReader reader(core.output.peers[0].bytes, core.pool);
     EXPECT_EQ(reader.number().value(), 1u);
-    EXPECT_TRUE(std::holds_alternative<PeerHello>(*reader.next().value()));
+    PeerItem item = PeerAlarm{};
+    EXPECT_TRUE(reader.next(item).value());
+    EXPECT_TRUE(std::holds_alternative<PeerHello>(item));
 }
 
 TEST_F(PeersTest, ANodeHasToSayWhoItIs) {

@@ -295,12 +295,12 @@ private:
         for (const PeerBatch& batch : output.peers) {
             PeerBatchReader reader(batch.bytes, pool_);
             (void)reader.number();
-            while (const auto item = reader.next().value()) {
-                if (const auto* const one = std::get_if<ShardDeliver>(&*item))
+            for (PeerItem item; reader.next(item).value();) {
+                if (const auto* const one = std::get_if<ShardDeliver>(&item))
                     count(one->deliver.message);
-                if (const auto* const one = std::get_if<ShardGot>(&*item)) count(one->got.message);
-                if (const auto* const one = std::get_if<Deliver>(&*item)) count(one->message);
-                if (const auto* const one = std::get_if<GotMessage>(&*item)) count(one->message);
+                if (const auto* const one = std::get_if<ShardGot>(&item)) count(one->got.message);
+                if (const auto* const one = std::get_if<Deliver>(&item)) count(one->message);
+                if (const auto* const one = std::get_if<GotMessage>(&item)) count(one->message);
             }
         }
         for (const LaneEffect& effect : output.effects.front()) {
