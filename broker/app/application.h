@@ -112,7 +112,7 @@ private:
     void connect_core();
     void start_cluster();
     void begin_run(std::vector<ClusterNode> alive);
-    void add_stream_hooks(ClusterHooks& hooks);
+    void add_queue_link_hooks(ClusterHooks& hooks);
     /// What the other members are told of this node.
     void tell_facts(bool at_once);
     // application_members.cc
@@ -121,6 +121,11 @@ private:
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);
     /// From the cluster's thread: a turn, after which clients may be let in.
     void call_core(std::function<void(Core&, Time)> action);
+    /// With few processors, clients and the links of queues are served on the core's thread.
+    bool has_sockets_on_core() const { return options_.config.io_threads == 0; }
+    /// The same as call_core(), from where the links of queues run.
+    template <class Action>
+    void feed_core(Action action);
     void forget_others(const std::vector<cluster::NodeId>& members);
     /// The core's thread: a node without a cluster.
     void open_alone();

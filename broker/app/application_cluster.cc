@@ -29,6 +29,13 @@ void Application::call_core(std::function<void(Core&, Time)> action) {
     });
 }
 
+template <class Action>
+void Application::feed_core(Action action) {
+    if (!has_sockets_on_core()) return call_core(std::move(action));
+    core_thread_->feed(action);
+    open_if_ready();
+}
+
 void Application::connect_core() {
     core_thread_->set_cluster(
         {[this](std::vector<PeerBatch>& batches) { send_batches(batches); },
@@ -96,14 +103,8 @@ void Application::start_cluster() {
             open_if_ready();
         });
     };
-    hooks.on_group_message = [this](cluster::Message message) {
-        auto shared = std::make_shared<cluster::Message>(std::move(message));
-        core_thread_->call([shared](Core& core, Time now) {
-            core.on_group_message(std::move(*shared), now);
-        });
-    };
     hooks.idle = options_.app_stopped;
-    add_stream_hooks(hooks);
+    add_queue_link_hooks(hooks);
     cluster_->start(std::move(hooks), [this](Error error) { fail(std::move(error)); });
 }
 
@@ -112,24 +113,29 @@ void Application::tell_facts(bool at_once) {
         cluster_->set_facts(encode_node_facts(management_->told_facts()), at_once);
 }
 
-void Application::add_stream_hooks(ClusterHooks& hooks) {
+void Application::add_queue_link_hooks(ClusterHooks& hooks) {
+    hooks.on_group_message = [this](cluster::Message message) {
+        feed_core([message = std::move(message)](Core& core, Time now) mutable {
+            core.on_group_message(std::move(message), now);
+        });
+    };
     hooks.on_peer_named = [this](cluster::NodeId peer, const std::string& name) {
-        call_core([peer, name](Core& core, Time) { core.name_peer(peer, name); });
+        feed_core([peer, name](Core& core, Time) { core.name_peer(peer, name); });
     };
     hooks.on_stream_begun =
         [this](cluster::NodeId peer, std::uint64_t stream, const std::string& name) {
-            call_core([this, peer, stream, name](Core& core, Time now) {
+            feed_core([this, peer, stream, name](Core& core, Time now) {
                 streams_[peer] = stream;
                 core.on_peer_up(peer, name, now);
             });
         };
     hooks.on_stream_ended = [this](cluster::NodeId peer, std::uint64_t stream, bool gone) {
-        call_core([this, peer, stream, gone](Core& core, Time now) {
+        feed_core([this, peer, stream, gone](Core& core, Time now) {
             if (streams_[peer] == stream) core.on_peer_down(peer, gone, now);
         });
     };
     hooks.on_batch = [this](cluster::NodeId peer, std::uint64_t stream, SharedBytes batch) {
-        call_core([this, peer, stream, batch = std::move(batch)](Core& core, Time now) {
+        feed_core([this, peer, stream, batch = std::move(batch)](Core& core, Time now) {
             if (streams_[peer] != stream) return;
             const Result<void> taken = core.on_peer_batch(peer, batch, now);
             if (taken.has_error()) cluster_->end_stream(peer, stream, taken.error().message);

@@ -44,8 +44,10 @@ std::string cluster_name_of(const Config& config) {
 
 }  // namespace
 
-ClusterServer::Node::Node(const Config& config, const Clock& clock, LogSink& log)
+ClusterServer::Node::Node(
+    const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log)
     : config_(config),
+      core_loop_(core_loop),
       clock_(clock),
       log_(log),
       secret_(value_of(config, "cluster.secret")),
@@ -79,7 +81,9 @@ Result<void> ClusterServer::Node::open() {
     state.cluster_name = cluster_name_;
     const std::string wanted = value_of(config_, "cluster.listener");
     LVT_TRY(bind(wanted.empty() ? std::to_string(kPeerPort) : wanted));
-    return make_formation(std::move(state));
+    LVT_TRY(make_formation(std::move(state)));
+    make_queue_links();
+    return {};
 }
 
 Result<void> ClusterServer::Node::bind(const std::string& wanted) {
@@ -110,16 +114,14 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
             },
             [this](std::uint64_t link) {
                 if (inquiries_->owns(link)) return inquiries_->on_open(link);
-                if (streams_) streams_->on_open(link);
+                if (!queue_links_->take_opened(link)) transport_->drop(link, "nobody wants it");
             },
             [this](std::uint64_t link) {
                 if (inquiries_->owns(link)) return inquiries_->on_closed(link);
-                if (!streams_ || !streams_->on_closed(link)) return;
-                formation_->greet_soon(now_ms());
-                timer_.arm_at_latest(clock_.now().monotonic, clock_.now().monotonic);
+                (void)queue_links_->take_closed(link);
             },
             [this](const std::string& host, std::uint16_t port) {
-                if (streams_) streams_->on_refused(host, port);
+                queue_links_->note_refused(host, port);
                 if (formation_->on_refused(host, port)) publish_status();
             }},
         loop_,
@@ -250,7 +252,7 @@ void ClusterServer::Node::stop() {
         discovery_->stop(std::max(DiscoveryThread::kFarewell - waited, Milliseconds{0}));
     loop_.stop();
     if (thread_.joinable()) thread_.join();
-    if (streams_) streams_->say_farewell();
+    if (queue_links_) queue_links_->streams().say_farewell();
     resolver_.reset();
 }
 
@@ -262,11 +264,7 @@ void ClusterServer::Node::fail(Error error) {
 
 void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame) {
     if (idle_ || !has_log_) return;
-    if (frame.type == cluster::FrameType::stream) {
-        // It comes again where this node is not ready.
-        if (!streams_) return transport_->drop(link, "not a member yet");
-        return streams_->on_frame(link, std::move(frame.payload));
-    }
+    if (queue_links_->take_frame(link, frame)) return;
     if (frame.type == cluster::FrameType::question)
         return inquiries_->on_question(link, frame.payload);
     if (frame.type == cluster::FrameType::answer) return inquiries_->on_answer(link, frame.payload);
@@ -283,8 +281,6 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
         auto message = cluster::decode_message(std::move(frame.payload));
         if (message.has_error())
             log_.log(LogLevel::warning, "cluster: {}", message.error().message);
-        else if (message->group != cluster::kMetadataGroup)
-            return hooks_.on_group_message(std::move(*message));
         else
             membership_->receive(now_ms(), std::move(*message));
     }
@@ -315,7 +311,6 @@ void ClusterServer::Node::serve() {
     std::uint64_t due = std::min(formation_->deadline_ms(), departures_.deadline_ms());
     if (membership_) due = std::min({due, membership_->deadline_ms(), proposals_->deadline_ms()});
     due = std::min(due, inquiries_->deadline_ms());
-    if (streams_) due = std::min(due, streams_->deadline_ms());
     if (caught_up_ && !told_caught_up_) due = std::min(due, streams_by_ms_);
     const Milliseconds now = clock_.now().monotonic;
     timer_.arm_at_latest(Milliseconds(static_cast<std::int64_t>(due)), now);

@@ -6,8 +6,8 @@
 #include "broker/net/listener.h"
 #include "broker/net/name_resolver.h"
 #include "broker/net/peer_inquiries.h"
-#include "broker/net/peer_streams.h"
 #include "broker/net/peer_transport.h"
+#include "broker/net/queue_links.h"
 #include "cluster/discovery/registry.h"
 #include "cluster/node/cleanup.h"
 #include "cluster/node/departures.h"
@@ -19,13 +19,14 @@
 
 #include <deque>
 #include <optional>
+#include <set>
 #include <thread>
 
 namespace lvt::broker {
 
 class ClusterServer::Node {
 public:
-    Node(const Config& config, const Clock& clock, LogSink& log);
+    Node(const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log);
     ~Node();
 
     Result<void> open();
@@ -35,9 +36,9 @@ public:
     void start(ClusterHooks hooks, FatalHandler on_fatal);
     void propose(std::vector<ProposalRequest> proposals);                             // any thread
     void provide_state(std::uint64_t index, Bytes state);                             // any thread
-    void send(std::vector<StreamBatch> batches);                                      // any thread
+    void send(std::vector<StreamBatch> batches);                                      // the core's
     void end_stream(cluster::NodeId peer, std::uint64_t stream, std::string reason);  // any thread
-    void send_to_groups(std::vector<GroupMessage> messages);                          // any thread
+    void send_to_groups(std::vector<GroupMessage> messages);                          // the core's
     void stored(std::uint64_t ticket);
     void checkpoint();
     void begin_stop();  // any thread
@@ -71,6 +72,8 @@ private:
     /// Carries out what the machines want until they want nothing.
     void serve();
     bool serve_formation();
+    void make_queue_links();
+    /// Tells them who the members are, where that is news.
     void serve_streams();
     void on_question(cluster::Question question, PeerInquiries::Respond respond);
     /// Clients are let in when the queues of all members that answer can be reached, or have waited for it.
@@ -100,6 +103,8 @@ private:
     std::uint64_t now_ms() const;
 
     const Config& config_;
+    /// Null: the links of queues run on loop_.
+    EventLoop* const core_loop_;
     const Clock& clock_;
     LogSink& log_;
     SystemRandom random_;
@@ -126,8 +131,12 @@ private:
     bool told_caught_up_ = false;
     std::uint64_t streams_by_ms_ = 0;
     bool alone_ = false;
-    /// Not before this node has caught up.
-    std::optional<PeerStreams> streams_;
+    /// From open() on; on their own loop.
+    std::optional<QueueLinks> queue_links_;
+    /// As they were told last; not before this node has caught up.
+    std::vector<cluster::Peer> stream_peers_;
+    /// Those to whom they have a stream.
+    std::set<cluster::NodeId> reached_;
     /// There with the transport.
     std::optional<PeerInquiries> inquiries_;
     std::unique_ptr<DiscoveryThread> discovery_;

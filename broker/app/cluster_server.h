@@ -74,7 +74,7 @@ struct MemberAnswer {
     std::optional<cluster::Answer> answer;
 };
 
-/// What the metadata group tells the core, in order. Called on the cluster's thread.
+/// What the metadata group tells the core, in order. Called on the cluster's thread, but what says otherwise.
 struct ClusterHooks {
     /// Answered with stored() once it is durable.
     std::function<void(GroupRecord)> store;
@@ -85,9 +85,9 @@ struct ClusterHooks {
     std::function<void(std::uint64_t index)> on_want_state;
     /// Each time this node comes to lead, or the members of the cluster that it leads (ascending) are others.
     std::function<void(std::vector<cluster::NodeId> members)> on_leading;
-    /// Of a shard's group at another node.
+    /// Where the links of queues run (ClusterServer::open): of a shard's group at another node.
     std::function<void(cluster::Message)> on_group_message;
-    // Streams to peers that the core tells of its queues. Each has a number, larger than those before.
+    // There too: streams to peers that the core tells of its queues. Each has a number, larger than those before.
     std::function<void(cluster::NodeId peer, const std::string& name)> on_peer_named;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, const std::string& name)>
         on_stream_begun;
@@ -119,9 +119,10 @@ public:
 
     /// Whether the configuration wants a cluster: `cluster.listener` or a mechanism of discovery is set.
     [[nodiscard]] static bool is_wanted(const Config& config);
-    /// Binds, reads what the node knows of its cluster. `invalid` is the configuration's fault. All must outlive it.
+    /// Binds, reads what the node knows of its cluster. `invalid` is the configuration's fault. The links of queues run on `core_loop`; null: on the
+    /// cluster's thread. All must outlive it.
     [[nodiscard]] static Result<std::unique_ptr<ClusterServer>> open(
-        const Config& config, const Clock& clock, LogSink& log);
+        const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log);
     /// As stop().
     ~ClusterServer();
     ClusterServer(const ClusterServer&) = delete;
@@ -144,9 +145,9 @@ public:
     void propose(std::vector<ProposalRequest> proposals);
     /// Any thread.
     void provide_state(std::uint64_t index, Bytes state);
-    /// Any thread, in order.
+    /// The core's thread, in order.
     void send(std::vector<StreamBatch> batches);
-    /// Any thread: to shards' groups at other nodes. They may get lost.
+    /// The same, to shards' groups at other nodes. They may get lost.
     void send_to_groups(std::vector<GroupMessage> messages);
     using Answers = std::function<void(std::vector<MemberAnswer>)>;
     /// Any thread: asks all other members, or `only` that one. `done` is called once, on the cluster's thread, when all have answered or

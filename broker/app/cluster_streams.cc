@@ -6,37 +6,58 @@
 
 namespace lvt::broker {
 
+/// Before start() has given the hooks: the core may have something to send by then.
+void ClusterServer::Node::make_queue_links() {
+    QueueLinks::Hooks hooks;
+    hooks.streams.on_begin = [this](cluster::NodeId peer, auto stream, const auto& name) {
+        hooks_.on_stream_begun(peer, stream, name);
+        loop_.post([this, peer] {
+            reached_.insert(peer);
+            serve();
+        });
+    };
+    hooks.streams.on_end = [this](cluster::NodeId peer, std::uint64_t stream, bool gone) {
+        hooks_.on_stream_ended(peer, stream, gone);
+        loop_.post([this, peer] { reached_.erase(peer); });
+    };
+    hooks.streams.on_name = std::ref(hooks_.on_peer_named);
+    hooks.streams.on_batch = std::ref(hooks_.on_batch);
+    hooks.streams.on_farewell = [this](cluster::NodeId peer) {
+        loop_.post([this, peer] {
+            formation_->on_farewell(peer);
+            publish_status();
+        });
+    };
+    hooks.on_group_message = std::ref(hooks_.on_group_message);
+    hooks.on_link_lost = [this] {
+        loop_.post([this] {
+            formation_->greet_soon(now_ms());
+            serve();
+        });
+    };
+    hooks.send_otherwise = [this](GroupMessage message) {
+        loop_.post([this, message = std::move(message)]() mutable {
+            send(message.to, cluster::FrameType::group, std::move(message.bytes));
+        });
+    };
+    EventLoop& loop = core_loop_ ? *core_loop_ : loop_;
+    queue_links_.emplace(formation_->self(), loop, *transport_, std::move(hooks), clock_, log_);
+}
+
 void ClusterServer::Node::serve_streams() {
-    if (!streams_) {
-        streams_.emplace(
-            formation_->self().id,
-            formation_->self().starts,
-            *transport_,
-            PeerStreams::Hooks{
-                hooks_.on_stream_begun,
-                hooks_.on_stream_ended,
-                hooks_.on_peer_named,
-                hooks_.on_batch,
-                [this](cluster::NodeId peer) {
-                    formation_->on_farewell(peer);
-                    publish_status();
-                }},
-            log_);
-    } else {
-        streams_->probe(now_ms());
-        if (now_ms() < streams_->deadline_ms()) return;
-    }
     std::vector<cluster::Peer> peers;
     for (const cluster::NodeId id : membership_->members())
         if (const auto peer = formation_->peer(id)) peers.push_back(*peer);
-    streams_->look(now_ms(), peers);
+    if (peers == stream_peers_) return;
+    stream_peers_ = peers;
+    queue_links_->loop().post([this, peers = std::move(peers)] { queue_links_->set_peers(peers); });
 }
 
 void ClusterServer::Node::tell_caught_up() {
     if (told_caught_up_) return;
     for (const cluster::NodeId id : membership_->members()) {
         const bool awaited = id != formation_->self().id && formation_->is_fresh(id);
-        if (awaited && !streams_->reaches(id) && now_ms() < streams_by_ms_) return;
+        if (awaited && !reached_.contains(id) && now_ms() < streams_by_ms_) return;
     }
     std::vector<ClusterNode> others = alive();
     // The group may be quicker than the greetings by which nodes hear of each other.
@@ -62,27 +83,24 @@ std::vector<ClusterNode> ClusterServer::Node::alive() const {
 }
 
 void ClusterServer::Node::send(std::vector<StreamBatch> batches) {
-    // What a loop takes must be copyable.
-    auto shared = std::make_shared<std::vector<StreamBatch>>(std::move(batches));
-    loop_.post([this, shared] {
-        if (!streams_) return;
-        for (StreamBatch& one : *shared)
-            streams_->send(one.batch.peer, one.stream, std::move(one.batch.bytes));
-    });
+    auto send_all = [this, batches = std::move(batches)]() mutable {
+        for (StreamBatch& one : batches)
+            queue_links_->streams().send(one.batch.peer, one.stream, std::move(one.batch.bytes));
+    };
+    core_loop_ ? send_all() : loop_.post(std::move(send_all));
 }
 
 void ClusterServer::Node::send_to_groups(std::vector<GroupMessage> messages) {
-    auto shared = std::make_shared<std::vector<GroupMessage>>(std::move(messages));
-    loop_.post([this, shared] {
-        for (GroupMessage& one : *shared)
-            send(one.to, cluster::FrameType::group, std::move(one.bytes));
-    });
+    auto send_all = [this, messages = std::move(messages)]() mutable {
+        for (GroupMessage& one : messages) queue_links_->send_to_group(std::move(one));
+    };
+    core_loop_ ? send_all() : loop_.post(std::move(send_all));
 }
 
 void ClusterServer::Node::end_stream(
     cluster::NodeId peer, std::uint64_t stream, std::string reason) {
-    loop_.post([this, peer, stream, reason = std::move(reason)] {
-        if (streams_) streams_->end(peer, stream, reason);
+    queue_links_->loop().post([this, peer, stream, reason = std::move(reason)] {
+        queue_links_->streams().end(peer, stream, reason);
     });
 }
 

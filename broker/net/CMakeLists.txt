@@ -7,11 +7,13 @@ leveret_library(leveret_proxy NO_SOCKETS
 leveret_library(leveret_net
     SOURCES
         admission_control.cc
+        borrowed_links.cc
         connection_driver.cc
         core_thread.cc
         event_loop.cc
         handshake_thread.cc
         lane.cc
+        link_driver.cc
         link_stream.cc
         listener.cc
         log_limit.cc
@@ -20,6 +22,8 @@ leveret_library(leveret_net
         peer_socket.cc
         peer_streams.cc
         peer_transport.cc
+        queue_links.cc
+        shard_links.cc
         socket_options.cc
         strangers.cc
         tls_context.cc

@@ -68,6 +68,7 @@ struct EventLoop::Impl {
         std::uint32_t interest = 0;
         /// Grows when the descriptor is closed: events that tell of an earlier one are not for the next of that number.
         std::uint32_t life = 0;
+        bool patient = false;
     };
 
     Impl();
@@ -84,8 +85,8 @@ struct EventLoop::Impl {
     std::size_t wait(std::array<epoll_event, kEventsAtOnce>& events);
     /// True where it was done here and now.
     bool do_slow_work(bool alone);
-    /// With the events that have come during a slow work.
-    void count_kept_waiting(std::span<const epoll_event> events);
+    /// Those that a slow work would keep waiting, or has: not of patient sockets, nor of `but`.
+    std::size_t count_impatient(std::span<const epoll_event> events, int but) const;
 
     Watch& watch(int fd);
     void ask(int fd, std::uint32_t interest);
@@ -171,8 +172,10 @@ void EventLoop::Impl::run_handlers() {
         // What came of it goes first.
         if (has_worked) run_posted();
         const std::size_t count = wait(events);
-        if (has_worked) count_kept_waiting({events.data(), count});
-        is_busy = count > kEventsBeforeSlowWork;
+        const std::span<const epoll_event> ready(events.data(), count);
+        if (has_worked && count_impatient(ready, slow.wanted_by) > 1) slow.shy = kShyFor;
+        is_busy =
+            count > kEventsBeforeSlowWork && count_impatient(ready, -1) > kEventsBeforeSlowWork;
         for (std::size_t i = 0; i < count && !stopped; ++i) {
             if (slow.wanted && is_busy) do_slow_work(false);
             const bool was_wanted = slow.wanted;
@@ -193,12 +196,12 @@ std::size_t EventLoop::Impl::wait(std::array<epoll_event, kEventsAtOnce>& events
     return static_cast<std::size_t>(std::max(count, 0));
 }
 
-void EventLoop::Impl::count_kept_waiting(std::span<const epoll_event> events) {
-    const auto others = std::ranges::count_if(events, [this](const epoll_event& event) {
+std::size_t EventLoop::Impl::count_impatient(std::span<const epoll_event> events, int but) const {
+    return static_cast<std::size_t>(std::ranges::count_if(events, [&](const epoll_event& event) {
         const int fd = descriptor_of(event);
-        return fd != slow.wanted_by && fd != alarm.get() && fd != bell.get();
-    });
-    if (others > 1) slow.shy = kShyFor;
+        if (fd == but || fd == alarm.get() || fd == bell.get()) return false;
+        return !watches[static_cast<std::size_t>(fd)].patient;
+    }));
 }
 
 bool EventLoop::Impl::do_slow_work(bool alone) {
@@ -325,6 +328,7 @@ void EventLoop::Impl::forget(int fd) {
     // Not left to close(): a process that is about to be started may hold it a little longer.
     if (one.interest != 0) ::epoll_ctl(epoll.get(), EPOLL_CTL_DEL, fd, nullptr);
     one.interest = 0;
+    one.patient = false;
     ++one.life;
     for (auto* const waiter : {&one.reader, &one.writer})
         if (*waiter) dropped.push_back(std::exchange(*waiter, nullptr));
@@ -408,6 +412,10 @@ void WatchedSocket::wait_writable(std::shared_ptr<SocketEvents> events) {
     EventLoop::Impl::Watch& watch = impl_->loop.watch(impl_->fd);
     watch.writer = std::move(events);
     impl_->loop.ask(impl_->fd, watch.interest | EPOLLOUT);
+}
+
+void WatchedSocket::set_patient() {
+    if (impl_->fd >= 0) impl_->loop.watch(impl_->fd).patient = true;
 }
 
 void WatchedSocket::close() {

@@ -62,6 +62,8 @@ public:
     void wait_readable(std::shared_ptr<SocketEvents> events);
     /// One on_writable().
     void wait_writable(std::shared_ptr<SocketEvents> events);
+    /// What comes on it may wait for a slow work, and is no reason to do that elsewhere.
+    void set_patient();
     /// Pending waits are dropped without a call.
     void close();
     /// The same, but the descriptor stays open and belongs to the caller. -1 once closed.

@@ -36,7 +36,7 @@ void PeerInquiries::ask(
     ++asked_of_[to.id];
     Bytes question = encode(Question{number, kind, Bytes(text)});
     if (line.open)
-        transport_.write(line.link, FrameType::question, question);
+        transport_.write(line.link, FrameType::question, question, {});
     else
         line.waiting.push_back(std::move(question));
 }
@@ -82,7 +82,7 @@ void PeerInquiries::on_open(std::uint64_t link) {
     Line& line = lines_[owner->second];
     line.open = true;
     for (const Bytes& question : std::exchange(line.waiting, {}))
-        transport_.write(link, FrameType::question, question);
+        transport_.write(link, FrameType::question, question, {});
 }
 
 void PeerInquiries::on_closed(std::uint64_t link) {

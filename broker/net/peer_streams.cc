@@ -1,5 +1,6 @@
 #include "broker/net/peer_streams.h"
 
+#include "protocol/base/assert.h"
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
 
@@ -46,7 +47,7 @@ struct PeerStreams::Greeting {
 };
 
 PeerStreams::PeerStreams(
-    NodeId self, std::uint64_t starts, PeerTransport& transport, Hooks hooks, LogSink& log)
+    NodeId self, std::uint64_t starts, Links& transport, Hooks hooks, LogSink& log)
     : self_(self), starts_(starts), transport_(transport), hooks_(std::move(hooks)), log_(log) {}
 
 void PeerStreams::look(std::uint64_t now_ms, const std::vector<cluster::Peer>& peers) {
@@ -121,17 +122,21 @@ std::string PeerStreams::name_of(NodeId id) const {
 void PeerStreams::greet(std::uint64_t link, std::uint64_t called, std::uint64_t held) {
     Greeting greeting{self_, starts_, called, held, 0};
     if (held != 0) greeting.received = streams_.at(links_.at(link).peer).batches.received();
-    transport_.write(link, FrameType::stream, greeting.encode());
+    transport_.write(link, FrameType::stream, greeting.encode(), {});
 }
 
-void PeerStreams::on_open(std::uint64_t link) {
+bool PeerStreams::on_open(std::uint64_t link) {
     if (const auto probe = probes_.extract(link)) {
         const auto lives = streams_.find(probe.mapped());
         if (lives != streams_.end()) lives->second.probes = kProbesMax;
-        return transport_.drop(link, "the peer is there");
+        transport_.drop(link, "the peer is there");
+        return true;
     }
-    const auto stream = streams_.find(links_.at(link).peer);
+    const auto dialled = links_.find(link);
+    if (dialled == links_.end()) return false;
+    const auto stream = streams_.find(dialled->second.peer);
     greet(link, link, stream == streams_.end() ? 0 : stream->second.batches.name());
+    return true;
 }
 
 bool PeerStreams::on_closed(std::uint64_t link) {
@@ -278,7 +283,7 @@ void PeerStreams::give_up(NodeId id, const std::string& reason, bool gone) {
 void PeerStreams::say_farewell() {
     for (const auto& [id, stream] : std::exchange(streams_, {})) {
         if (stream.batches.linked())
-            transport_.write(stream.link, FrameType::stream, LastingStream::farewell());
+            transport_.write(stream.link, FrameType::stream, LastingStream::farewell(), {});
     }
 }
 

@@ -3,7 +3,7 @@
 // was on its way may be lost.
 #pragma once
 
-#include "broker/net/peer_transport.h"
+#include "broker/net/links.h"
 #include "cluster/node/peer.h"
 #include "cluster/transport/lasting_stream.h"
 #include "protocol/base/log_sink.h"
@@ -13,7 +13,7 @@
 
 namespace lvt::broker {
 
-/// All calls on the transport's loop.
+/// All calls on the loop of the links.
 class PeerStreams {
 public:
     /// Between two looks.
@@ -47,8 +47,7 @@ public:
 
     /// `starts`: of this node. `transport` and `log` must outlive it.
     PeerStreams(
-        cluster::NodeId self, std::uint64_t starts, PeerTransport& transport, Hooks hooks,
-        LogSink& log);
+        cluster::NodeId self, std::uint64_t starts, Links& transport, Hooks hooks, LogSink& log);
 
     /// Dials what is to be dialled and has no link, and ends what has had none for too long. `peers`: the other members. Until the first call
     /// others are refused.
@@ -61,7 +60,8 @@ public:
     /// There is a stream to it.
     bool reaches(cluster::NodeId peer) const { return streams_.contains(peer); }
 
-    void on_open(std::uint64_t link);
+    /// False: it was not dialled here.
+    bool on_open(std::uint64_t link);
     /// False: it was no stream's.
     bool on_closed(std::uint64_t link);
     /// Who was dialled there is gone: its stream waits for no other link.
@@ -111,7 +111,7 @@ private:
 
     const cluster::NodeId self_;
     const std::uint64_t starts_;
-    PeerTransport& transport_;
+    Links& transport_;
     Hooks hooks_;
     LogSink& log_;
     std::uint64_t last_number_ = 0;

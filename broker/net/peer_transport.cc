@@ -2,10 +2,10 @@
 
 #include "broker/net/peer_socket.h"
 #include "broker/net/socket_address.h"
+#include "protocol/base/assert.h"
 
 #include <sys/socket.h>
 
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <deque>
@@ -19,8 +19,6 @@ using cluster::PeerLink;
 
 /// What waits for a connection that is being made.
 constexpr std::size_t kWaitingMax = 64;
-/// Read at once.
-constexpr std::size_t kReadBytes = 128 * 1024;
 constexpr Milliseconds kPeerLookInterval{500};
 constexpr std::size_t kComplaintsMax = 200;
 constexpr Milliseconds kComplaintInterval{60'000};
@@ -39,153 +37,100 @@ struct PeerTransport::Route {
     std::string complaint;
 };
 
-struct PeerTransport::Connection final : SocketEvents, std::enable_shared_from_this<Connection> {
+/// A link from its dial on, or from when it was accepted.
+struct PeerTransport::Connection final : LinkDriver {
     Connection(
-        PeerTransport& owner, std::uint64_t number, int fd, bool dialer, std::string peer,
-        std::shared_ptr<TlsContext> tls)
-        : transport(owner),
+        PeerTransport& owner, std::uint64_t number, LooseLink loose, bool dialer, std::string peer)
+        : LinkDriver(owner.loop_, std::move(loose)),
+          transport(owner),
           number(number),
-          socket(owner.loop_, fd),
-          stream(fd, dialer ? LinkStream::Side::dials : LinkStream::Side::accepts, std::move(tls)),
-          link(
-              {dialer,
-               owner.options_.cluster_name,
-               owner.options_.secret,
-               owner.random_.bytes(PeerLink::kNonceBytes)}),
           dialer(dialer),
-          peer(std::move(peer)) {}
+          peer(std::move(peer)),
+          opened(link().ready()) {}
+
+    using LinkDriver::link;
+    std::shared_ptr<Connection> self() {
+        return std::static_pointer_cast<Connection>(shared_from_this());
+    }
 
     void start() {
-        if (!connecting) return open();
-        wait_writable();
-    }
-    void wait_writable() {
-        socket.wait_writable(shared_from_this());
-        writing = true;
-    }
-    void wait_readable() {
-        if (stream.holds_input())
-            return transport.loop_.post([self = shared_from_this()] { self->on_readable(); });
-        socket.wait_readable(shared_from_this());
+        if (opened) return run();
+        connecting ? socket().wait_writable(self()) : open();
     }
     /// Whether there is TLS, and its handshake.
     void open() {
-        switch (stream.open()) {
+        switch (stream().open()) {
             case LinkStream::Opening::wants_read:
-                return socket.wait_readable(shared_from_this());
+                return socket().wait_readable(self());
             case LinkStream::Opening::wants_write:
-                return wait_writable();
+                return socket().wait_writable(self());
             case LinkStream::Opening::failed:
-                return lose({});
+                return on_lost({});
             case LinkStream::Opening::done:
                 break;
         }
         opened = true;
-        if (stream.encrypted())
-            link.bind(stream.binding());
+        if (stream().encrypted())
+            link().bind(stream().binding());
         else if (!dialer && transport.options_.tls.mode == LinkTlsMode::required)
-            link.demand_encryption();
-        wait_readable();
-        flush();
-    }
-    void send(FrameType type, const storage::Spread& payload) {
-        if (link.output().size() + payload.size() <= kOutputBytesMax) write(type, payload);
-    }
-    /// Only what the socket does not take at once is copied.
-    void write(FrameType type, const storage::Spread& payload) {
-        if (!link.ready()) return;
-        const Bytes head = PeerLink::head_of(type, payload.size());
-        std::vector<ByteView> parts{head};
-        payload.for_each_part([&](ByteView part) { parts.push_back(part); });
-        const bool at_once = !writing && link.output().empty() && !stream.encrypted();
-        link.leave_behind(parts, at_once ? stream.send_parts(parts) : 0);
-        flush();
-    }
-    void flush() {
-        while (socket.fd() >= 0 && opened && !writing && !link.output().empty()) {
-            const ssize_t sent = stream.send(link.output());
-            if (sent > 0) {
-                link.sent(static_cast<std::size_t>(sent));
-            } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
-                wait_writable();
-            } else if (errno != EINTR) {
-                return lose(std::strerror(errno));
-            }
-        }
+            link().demand_encryption();
+        run();
     }
     void on_writable() override {
-        writing = false;
-        if (socket.fd() < 0) return;
+        if (opened) return LinkDriver::on_writable();
+        if (is_closed()) return;
         if (connecting) {
             int error = 0;
             socklen_t size = sizeof error;
-            ::getsockopt(socket.fd(), SOL_SOCKET, SO_ERROR, &error, &size);
+            ::getsockopt(socket().fd(), SOL_SOCKET, SO_ERROR, &error, &size);
             if (error != 0) {
-                const auto self = shared_from_this();
                 end(std::strerror(error));
                 return transport.note_failure(address, error);
             }
             connecting = false;
         }
-        opened ? flush() : open();
+        open();
     }
     void on_readable() override {
-        if (socket.fd() < 0) return;
-        if (!opened) return open();
-        std::array<char, kReadBytes> buffer;
-        const ssize_t got = stream.receive(buffer.data(), buffer.size());
-        if (got == 0) return lose("it has closed the connection");
-        if (got < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
-            return lose(std::strerror(errno));
-        const bool was_ready = link.ready();
-        if (got > 0) link.receive({buffer.data(), static_cast<std::size_t>(got)});
-        // The other side shall learn why it is refused.
-        flush();
-        if (link.fault()) return end(link.fault_text());
-        const auto self = shared_from_this();
-        if (link.ready() && !was_ready) transport.on_ready(self);
-        for (cluster::LinkFrame& frame : link.take_frames())
-            if (socket.fd() >= 0) transport.hooks_.on_frame(number, std::move(frame));
-        if (socket.fd() >= 0) wait_readable();
+        if (opened) return LinkDriver::on_readable();
+        if (!is_closed()) open();
     }
-    /// The socket is of no more use.
-    void lose(const std::string& reason) {
-        if (socket.fd() < 0) return;
-        const std::string failure = link.ready() ? std::string() : stream.failure();
+    void on_ready() override { transport.on_ready(self()); }
+    void on_frame(cluster::LinkFrame frame) override {
+        ++frames;
+        transport.hooks_.on_frame(number, std::move(frame));
+    }
+    void on_lost(const std::string& reason) override {
+        if (is_closed()) return;
+        if (link().fault()) return end(link().fault_text());
+        const std::string failure = link().ready() ? std::string() : stream().failure();
         const std::string& cause = failure.empty() ? reason : failure;
-        if (may_fall_back()) return transport.fall_back(shared_from_this(), cause);
-        if (!failure.empty() && !link.fault()) link.fail(LinkFault::encryption, failure);
+        if (may_fall_back()) return transport.fall_back(self(), cause);
+        if (!failure.empty()) link().fail(LinkFault::encryption, failure);
         end(cause);
     }
     /// Where TLS is optional and this link was to have it.
-    bool may_fall_back() const {
-        return dialer && !connecting && stream.encrypted() && !link.ready() && !link.fault() &&
+    bool may_fall_back() {
+        return dialer && !connecting && stream().encrypted() && !link().ready() &&
                transport.options_.tls.mode == LinkTlsMode::optional;
     }
     void end(const std::string& reason) {
-        const auto self = shared_from_this();
         close();
-        transport.on_closed(self, reason);
-    }
-    void close() {
-        if (socket.fd() >= 0 && !connecting) stream.say_goodbye();
-        socket.close();
+        transport.on_closed(self(), reason);
     }
 
     PeerTransport& transport;
     const std::uint64_t number;
-    WatchedSocket socket;
-    LinkStream stream;
-    PeerLink link;
     const bool dialer;
-    bool connecting = false;
-    /// open() is done.
-    bool opened = false;
-    bool writing = false;
-    /// Made by open().
-    bool alone = false;
     /// "127.0.0.1:25672"
     const std::string peer;
+    bool connecting = false;
+    /// open() is done.
+    bool opened;
+    /// Made by open().
+    bool alone = false;
+    /// Those that were told.
+    std::uint64_t frames = 0;
     Address address;
     /// Numeric: what was dialled for `address`.
     std::string host;
@@ -213,6 +158,37 @@ void PeerTransport::close() {
     routes_.clear();
 }
 
+LooseLink PeerTransport::new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls) {
+    return {
+        OwnedFd(fd),
+        LinkStream(fd, side, std::move(tls)),
+        PeerLink(
+            {side == LinkStream::Side::dials,
+             options_.cluster_name,
+             options_.secret,
+             random_.bytes(PeerLink::kNonceBytes)})};
+}
+
+bool PeerTransport::is_new(std::uint64_t link) const {
+    const Connection& connection = *links_.at(link);
+    return !connection.dialer && connection.frames == 1;
+}
+
+LooseLink PeerTransport::release(std::uint64_t link) {
+    const auto connection = links_.extract(link);
+    ASSERT(connection && (connection.mapped()->alone || !connection.mapped()->dialer));
+    return connection.mapped()->release();
+}
+
+void PeerTransport::take_back(LooseLink loose) {
+    if (closed_) return;
+    const SocketEnd remote = remote_end(loose.socket.get());
+    const auto connection = std::make_shared<Connection>(
+        *this, next_link_++, std::move(loose), false, host_and_port(remote.address, remote.port));
+    links_[connection->number] = connection;
+    connection->start();
+}
+
 void PeerTransport::adopt(int fd) {
     const SocketEnd remote = remote_end(fd);
     if (closed_) {
@@ -223,10 +199,9 @@ void PeerTransport::adopt(int fd) {
     auto connection = std::make_shared<Connection>(
         *this,
         next_link_++,
-        fd,
+        new_link(fd, LinkStream::Side::accepts, options_.tls.context),
         false,
-        host_and_port(remote.address, remote.port),
-        options_.tls.context);
+        host_and_port(remote.address, remote.port));
     const Milliseconds now = clock_.now().monotonic;
     connection->due = now + options_.handshake_timeout;
     links_[connection->number] = connection;
@@ -260,7 +235,7 @@ void PeerTransport::send(
     if (closed_) return;
     const Address address{host, port};
     Route& route = routes_[address];
-    if (route.connection && route.connection->link.ready())
+    if (route.connection && route.connection->link().ready())
         return route.connection->send(type, payload);
     if (route.waiting.size() >= kWaitingMax) route.waiting.pop_front();
     route.waiting.emplace_back(type, std::move(payload));
@@ -281,7 +256,7 @@ void PeerTransport::write(std::uint64_t link, FrameType type, ByteView payload, 
     const auto found = links_.find(link);
     if (found == links_.end()) return;
     const auto connection = found->second;
-    connection->write(type, {Bytes(payload), {{payload.size(), rest}}, nullptr});
+    connection->write(type, payload, rest);
 }
 
 void PeerTransport::drop(std::uint64_t link, const std::string& reason) {
@@ -325,10 +300,9 @@ std::shared_ptr<PeerTransport::Connection> PeerTransport::begin(
     auto connection = std::make_shared<Connection>(
         *this,
         number,
-        fd,
+        new_link(fd, LinkStream::Side::dials, encrypted ? options_.tls.context : nullptr),
         true,
-        host_and_port(address.first, address.second),
-        encrypted ? options_.tls.context : nullptr);
+        host_and_port(address.first, address.second));
     connection->connecting = true;
     connection->address = address;
     connection->host = host;
@@ -441,7 +415,7 @@ void PeerTransport::on_closed(
     if (links_.erase(connection->number) == 0) return;
     strangers_.remove(connection->number);
     if (hooks_.on_closed && !closed_) hooks_.on_closed(connection->number);
-    const auto fault = connection->link.fault();
+    const auto fault = connection->link().fault();
     if (fault && !connection->dialer) complain_of_dialer(*connection, *fault);
     if (!connection->dialer || connection->alone) return;
     const auto route = routes_.find(connection->address);
@@ -470,14 +444,14 @@ void PeerTransport::tell_plain(const Connection& connection) {
             connection.plain_because);
 }
 
-void PeerTransport::complain_of_dialer(const Connection& connection, cluster::LinkFault fault) {
+void PeerTransport::complain_of_dialer(Connection& connection, cluster::LinkFault fault) {
     // The port changes with each try.
     if (!may_complain(connection.peer.substr(0, connection.peer.rfind(':')), fault)) return;
     log_.log(
         LogLevel::warning,
         "cluster: refused a connection from {}: {}",
         connection.peer,
-        connection.link.fault_text());
+        connection.link().fault_text());
 }
 
 /// Handshakes and dials that take too long.
@@ -492,7 +466,7 @@ void PeerTransport::look_at_time() {
         else
             pending = true;
     }
-    for (const auto& connection : late) connection->lose("it does not answer in time");
+    for (const auto& connection : late) connection->on_lost("it does not answer in time");
     if (pending || !late.empty()) timer_.arm_at_latest(now + kPeerLookInterval, now);
 }
 

@@ -3,7 +3,8 @@
 #pragma once
 
 #include "broker/net/event_loop.h"
-#include "broker/net/link_stream.h"
+#include "broker/net/link_driver.h"
+#include "broker/net/links.h"
 #include "broker/net/listener.h"
 #include "broker/net/strangers.h"
 #include "cluster/transport/peer_link.h"
@@ -16,10 +17,8 @@
 namespace lvt::broker {
 
 /// All calls on the loop's thread, but for what Listener allows. The loop must have stopped before it goes.
-class PeerTransport {
+class PeerTransport final : public Links {
 public:
-    /// Output that waits for one peer; more is dropped.
-    static constexpr std::size_t kOutputBytesMax = 80u << 20;
     /// Connections that others have opened and that have not proved to be peers; for one more another one goes.
     static constexpr std::size_t kStrangersMax = 256;
 
@@ -63,18 +62,27 @@ public:
     void reply(std::uint64_t link, cluster::FrameType type, Bytes payload);
     /// What was dialled for this link; an empty host: nothing.
     Address dialled(std::uint64_t link) const;
-    /// Dials a connection that nothing else uses. on_closed() follows where it cannot be made.
-    std::uint64_t open(const std::string& host, std::uint16_t port);
-    /// As reply(), but nothing is dropped while the link stands. The payload may come in two parts.
-    void write(std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest = {});
-    /// Closes the link; on_closed() follows.
-    void drop(std::uint64_t link, const std::string& reason);
+    std::uint64_t open(const std::string& host, std::uint16_t port) override;
+    void write(
+        std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest) override;
+    void drop(std::uint64_t link, const std::string& reason) override;
     void close();
+
+    // Links that go on on another loop (BorrowedLinks).
+
+    EventLoop& loop() { return loop_; }
+    /// Within on_frame(): another node has dialled it, and this is its first frame.
+    bool is_new(std::uint64_t link) const;
+    /// Within on_open(), or on_frame() of one that was accepted. Nothing more is told of it, not even on_closed().
+    [[nodiscard]] LooseLink release(std::uint64_t link);
+    /// It counts as accepted, and has a new number.
+    void take_back(LooseLink loose);
 
 private:
     struct Connection;
     struct Route;
 
+    LooseLink new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls);
     void dial(const Address& address, Route& route);
     void connect_to(const Address& address, Route& route);
     void open_to(const Address& address, std::uint64_t number, const std::string& host);
@@ -88,7 +96,7 @@ private:
     void make_room(Milliseconds now);
     /// Once in a while for each peer and fault, whatever else it says.
     bool may_complain(const std::string& peer, cluster::LinkFault fault);
-    void complain_of_dialer(const Connection& connection, cluster::LinkFault fault);
+    void complain_of_dialer(Connection& connection, cluster::LinkFault fault);
     void tell_plain(const Connection& connection);
     void on_ready(const std::shared_ptr<Connection>& connection);
     void on_closed(const std::shared_ptr<Connection>& connection, const std::string& reason);

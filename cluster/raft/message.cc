@@ -9,6 +9,8 @@ namespace lvt::cluster {
 namespace {
 
 constexpr std::uint8_t kMessageVersion = 1;
+/// Between the version and the group.
+constexpr std::size_t kTypeAndWordsBytes = 6;
 
 enum class Type : std::uint8_t {
     append_entries = 1,
@@ -200,6 +202,14 @@ storage::Spread encode_message(const Message& message, std::span<const Entry* co
     out.u64(message.term.value());
     std::visit(Writer{bytes, out, more}, message.body);
     return bytes;
+}
+
+bool is_of_shard(ByteView encoded) {
+    ByteReader in(encoded);
+    const std::uint8_t version = in.u8();
+    (void)in.view(kTypeAndWordsBytes);
+    const GroupId group{in.u64()};
+    return in.ok() && version == kMessageVersion && group != kMetadataGroup;
 }
 
 bool tells_what_is_stored(const storage::Spread& encoded) {

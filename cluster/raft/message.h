@@ -72,6 +72,8 @@ struct Message {
 Bytes encode_message(const Message& message);
 /// An AppendEntries with the entries of `more` behind its own. Large entries are not copied.
 storage::Spread encode_message(const Message& message, std::span<const Entry* const> more);
+/// By its first octets alone: it is for another group than the metadata's.
+bool is_of_shard(ByteView encoded);
 /// It is an AppendEntriesResult.
 bool tells_what_is_stored(const storage::Spread& encoded);
 /// `corrupt` where the octets are not a message that a sound node could have sent (terms that fall, ids of 0, a damaged

@@ -269,9 +269,4 @@ void PeerLink::leave_behind(std::span<const ByteView> parts, std::size_t sent) {
     }
 }
 
-void PeerLink::send(FrameType type, ByteView payload) {
-    ASSERT(ready());
-    output_.append(head_of(type, payload.size())).append(payload);
-}
-
 }  // namespace lvt::cluster

@@ -66,15 +66,13 @@ public:
 
     /// What came from the other side. Nothing once it has failed.
     void receive(ByteView bytes);
-    /// Both sides have proved themselves: send() may be called.
+    /// Both sides have proved themselves: frames may be sent.
     bool ready() const { return state_ == State::ready; }
     std::optional<LinkFault> fault() const { return fault_; }
     /// One line for the log; empty where there is no fault.
     const std::string& fault_text() const { return fault_text_; }
 
-    /// Where it is ready. At most kFrameBytesMax octets.
-    void send(FrameType type, ByteView payload);
-    /// For a caller that gives a frame to the socket itself while output() is empty: what stands before the payload.
+    /// What stands before a payload of at most kFrameBytesMax octets. The caller may give a frame to the socket itself while output() is empty.
     static Bytes head_of(FrameType type, std::size_t payload_bytes);
     /// The socket took the first `sent` octets of the frame's parts: the others join output().
     void leave_behind(std::span<const ByteView> parts, std::size_t sent);

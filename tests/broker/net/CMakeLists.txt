@@ -7,6 +7,8 @@ leveret_test(leveret_net_test
         peer_inquiries_test.cc
         peer_streams_test.cc
         peer_transport_test.cc
+        queue_links_test.cc
+        shard_links_test.cc
         strangers_test.cc
         test_certificates.cc
     LIBRARIES leveret_net

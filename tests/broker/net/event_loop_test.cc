@@ -103,6 +103,24 @@ TEST(EventLoop, DoesSlowWorkAloneBesideTwoSocketsAndNotBesideThree) {
     }
 }
 
+TEST(EventLoop, DoesSlowWorkAloneBesideAnyNumberOfPatientSockets) {
+    EventLoop loop;
+    std::vector<std::shared_ptr<Insatiable>> all;
+    for (int i = 0; i < 5; ++i) {
+        all.push_back(std::make_shared<Insatiable>(loop));
+        if (i > 0) all.back()->socket.set_patient();
+        all.back()->socket.wait_readable(all.back());
+    }
+    std::vector<bool> alone;
+    loop.set_slow_work([&](bool is_alone) {
+        alone.push_back(is_alone);
+        if (alone.size() == 100) loop.stop();
+    });
+    loop.run();
+    EXPECT_EQ(alone, std::vector<bool>(100, true));
+    for (const auto& one : all) one->socket.close();
+}
+
 TEST(EventLoop, GoesOnOnAnotherThreadWhileItsOwnIsHeldUp) {
     EventLoop loop;
     std::binary_semaphore begun(0);

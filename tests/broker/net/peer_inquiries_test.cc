@@ -179,7 +179,7 @@ TEST_F(PeerInquiriesTest, QuestionsOfAnotherVersionAreRefusedByName) {
          },
          nullptr,
          [&](std::uint64_t opened) {
-             by_hand.write(opened, FrameType::question, Bytes("\x02\0\0\0\0\0\0\0\x2a?", 10));
+             by_hand.write(opened, FrameType::question, Bytes("\x02\0\0\0\0\0\0\0\x2a?", 10), {});
          },
          nullptr},
         loop,

@@ -2,11 +2,18 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
 namespace lvt::cluster {
 namespace {
 
 PeerLink link(bool dialer, std::string secret = "s3cret", std::string name = "orders") {
     return PeerLink({dialer, std::move(name), std::move(secret), Bytes(16, dialer ? 'd' : 'a')});
+}
+
+void send(PeerLink& from, FrameType type, ByteView payload) {
+    const Bytes head = PeerLink::head_of(type, payload.size());
+    from.leave_behind(std::array{ByteView(head), payload}, 0);
 }
 
 /// Moves octets both ways, `piece` at a time, until nothing is left; answers what each side said.
@@ -32,9 +39,9 @@ TEST(PeerLink, BothSidesProveThemselvesAndThenExchangeFramesInAnySplit) {
         PeerLink acceptor = link(false);
         talk(dialer, acceptor, piece);
         ASSERT_TRUE(dialer.ready() && acceptor.ready()) << piece;
-        dialer.send(FrameType::formation, "hello");
-        dialer.send(FrameType::group, "");
-        acceptor.send(FrameType::formation, Bytes(100'000, 'x'));
+        send(dialer, FrameType::formation, "hello");
+        send(dialer, FrameType::group, "");
+        send(acceptor, FrameType::formation, Bytes(100'000, 'x'));
         talk(dialer, acceptor, piece);
         EXPECT_EQ(
             acceptor.take_frames(),
