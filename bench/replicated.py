@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """What a replicated queue costs, and what its clients see when its node dies.
 
-    bench/replicated.py [--rounds 10] [--rabbitmq] [--data-dir DIR]
-                        [--leveret PATH] [--single PATH]
+    bench/replicated.py [--rounds 10] [--turns 5] [--rabbitmq]
+                        [--data-dir DIR] [--leveret PATH] [--single PATH]
 
 Three nodes of this machine keep a queue. First `leveret bench` uses it at the
 node that serves it, and a broker of its own (`--single`: another binary) in
@@ -33,7 +33,7 @@ import tempfile
 import threading
 import time
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "tests" / "integration"))
@@ -79,17 +79,44 @@ def bench(leveret: str, nodes: Any, options: list[str]) -> Any:
     return json.loads(done.stdout)
 
 
-def load(leveret: str, nodes: Any, case: list[str], seconds: int) -> str:
+class Figures(NamedTuple):
+    rate: float
+    cpu_us: float
+    octets: float
+    confirm_us: float
+
+
+def load(leveret: str, nodes: Any, case: list[str], seconds: int) -> Figures:
     """The queue is the nodes' own."""
     nodes.make_queue()
     pids = nodes.pids()
     before, written = cpu_s(pids), written_bytes(pids)
     said = bench(leveret, nodes, ["--seconds", str(seconds), *case])
-    cost = (cpu_s(pids) - before) * 1e6 / said["consumed"]
-    octets = (written_bytes(pids) - written) / said["consumed"]
-    return (f"{said['consume_rate']:8.0f}/s, {cost:7.2f} us CPU a message, "
-            f"{octets:6.0f} octets written, "
-            f"confirm p50 {said['confirm_us']['p50']:.0f} us")
+    return Figures(
+        said["consume_rate"],
+        (cpu_s(pids) - before) * 1e6 / said["consumed"],
+        (written_bytes(pids) - written) / said["consumed"],
+        said["confirm_us"]["p50"])
+
+
+def compare(options: argparse.Namespace, contenders: list[Any],
+            name: str) -> None:
+    """They take turns, since the machine's speed drifts. Medians; a ratio is
+    to the first contender in the same turn."""
+    turns = [[load(options.leveret, nodes, CASES[name], options.seconds)
+              for nodes in contenders] for _ in range(options.turns)]
+    for place, nodes in enumerate(contenders):
+        own = Figures(*map(statistics.median,
+                           zip(*(turn[place] for turn in turns))))
+        rate = statistics.median(
+            turn[place].rate / turn[0].rate for turn in turns)
+        confirm = statistics.median(
+            turn[place].confirm_us / turn[0].confirm_us for turn in turns)
+        print(f"{name:30} {nodes.name:10} {own.rate:8.0f}/s ({rate:.2f} x), "
+              f"{own.cpu_us:7.2f} us CPU a message, "
+              f"{own.octets:6.0f} octets written, "
+              f"confirm p50 {own.confirm_us:.0f} us ({confirm:.2f} x)",
+              flush=True)
 
 
 def hold_one(leveret: str, nodes: Any) -> None:
@@ -182,6 +209,7 @@ def lose_servers(nodes: Any, how: signal.Signals, rounds: int) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=10)
+    parser.add_argument("--turns", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=4)
     default = str(HERE.parent / "build/release/bin/leveret")
     parser.add_argument("--leveret", default=default)
@@ -204,10 +232,8 @@ def main() -> None:
             for nodes in contenders:
                 nodes.start()
             hold_one(options.leveret, contenders[1])
-            for name, case in CASES.items():
-                for nodes in contenders:
-                    said = load(options.leveret, nodes, case, options.seconds)
-                    print(f"{name:30} {nodes.name:10} {said}", flush=True)
+            for name in CASES:
+                compare(options, contenders, name)
             for how in (signal.SIGKILL, signal.SIGSTOP):
                 for nodes in contenders[1:]:
                     if options.rounds > 0:
