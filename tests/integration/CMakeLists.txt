@@ -13,6 +13,8 @@ set(files test_scale.py test_kombu.py test_pika.py test_amqp_tools.py test_celer
     test_management_tools.py test_doors.py test_web_page.py
     test_queue_tools.py test_replicate_policy.py test_replicated_queues.py)
 set(with_lanes test_scale test_kombu test_pika test_tls)
+# With lanes, the links of queues run on the cluster's thread.
+set(cluster_cases_with_lanes "test_a_killed_node_costs_no_message_nor_the_queue$")
 list(TRANSFORM files PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE paths)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${paths})
 execute_process(
@@ -39,7 +41,7 @@ set_tests_properties(integration.cluster_chaos PROPERTIES LABELS integration TIM
 foreach(case IN LISTS cases)
     integration_case(integration.${case} ${case})
     string(REGEX MATCH "^[^.]+" file ${case})
-    if(file IN_LIST with_lanes)
+    if(file IN_LIST with_lanes OR case MATCHES "${cluster_cases_with_lanes}")
         integration_case(integration.lanes.${case} ${case} LEVERET_SET=io_threads=3)
     endif()
 endforeach()

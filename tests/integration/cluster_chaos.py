@@ -125,6 +125,9 @@ class Round:
     def launch(self, node):
         self.ledger.note(f"node {node.number} starts")
         settings = [f"listeners.tcp.default={node.host}:{AMQP_PORT}", "loopback_users=none"]
+        # With lanes, the links of queues are not on the core's thread.
+        if (self.seed + node.number) % 4 == 0:
+            settings.append("io_threads=2")
         # Released versions do not know it.
         if self.replicate:
             settings.append(f"cluster.replicate={self.replicate}")
