@@ -274,6 +274,8 @@ struct RemoteChannel {
     storage::QueueUid asked_queue;
     std::uint16_t asked_class = 0;
     std::uint16_t asked_method = 0;
+    /// Of a basic.consume; else 0.
+    ConsumerSlot asked_slot = 0;
     /// The client does not want to know.
     bool silent = false;
     /// The answer where the node goes down instead; null: the channel fails.
@@ -295,10 +297,9 @@ struct RemoteChannel {
     RemoteConsumer* consumer(ConsumerSlot slot) {
         return slot < consumers.size() ? &consumers[slot] : nullptr;
     }
-    /// That node has not answered yet whether the client may consume there; if it cannot, the whole is asked again.
+    /// That node has not answered yet whether the client may consume there.
     bool asks_to_consume(const RemoteNode* peer, ConsumerSlot slot) const {
-        const auto* const consume = again ? std::get_if<Consume>(&*again) : nullptr;
-        return asked == peer && consume && consume->slot == slot;
+        return asked == peer && asked_slot == slot;
     }
     RemoteNode* consumes_at(ConsumerSlot slot) const {
         return slot < consumers.size() ? consumers[slot].peer : nullptr;

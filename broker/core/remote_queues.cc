@@ -77,6 +77,7 @@ void RemoteQueues::await_answer(
     remote.asked_queue = queue;
     remote.asked_class = M::kClassId;
     remote.asked_method = M::kMethodId;
+    remote.asked_slot = 0;
     remote.silent = silent;
     remote.if_lost.reset();
     remote.again.reset();
@@ -157,6 +158,7 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
     if (command.slot < channel.consumers.size()) channel.consumers[command.slot].reset();
     tell(*place->peer, Consume{place->shadow->id, place->channel, command.slot, std::move(method)});
     await_answer<amqp::BasicConsume>(channel, *place->peer, queue.uid, command.method->no_wait);
+    channel.remote->asked_slot = command.slot;
     channel.remote->again = std::move(again);
     return {};
 }

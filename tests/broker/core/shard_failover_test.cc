@@ -131,6 +131,26 @@ TEST_P(FailoverTest, AMethodDoesNotWaitForAServerThatHangs) {
     client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
 }
 
+TEST_P(FailoverTest, ALateDeliveryOfTheOldServerIsNotForTheNextConsumerInTheSlot) {
+    home.declare_queue(1, "at-home", false);
+    EXPECT_FALSE(client.get(1, "at-home"));
+    client.consume(1, "q", true);
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    nodes.stall(0, 1);
+    publish_numbers(home, "q", 3, 1);
+    pass(100);
+    hand_over("q", 0, 2);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    amqp::BasicConsume consume;
+    consume.queue = "at-home";
+    consume.no_ack = true;
+    client.send(1, consume);
+    nodes.run();
+    nodes.unstall_all();
+    client.expect<amqp::BasicConsumeOk>();
+    EXPECT_TRUE(client.take_all().empty());
+}
+
 TEST_P(FailoverTest, ADeadLetterGoesToAnotherShardOfTheSameNode) {
     amqp::Table arguments;
     arguments.add_string("x-dead-letter-exchange", "").add_string("x-dead-letter-routing-key", "q");

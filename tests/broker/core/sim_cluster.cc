@@ -278,7 +278,7 @@ bool SimCluster::step() {
                     link(to, from);
                     return true;
                 });
-            } else if (!side.inbox.empty()) {
+            } else if (!side.inbox.empty() && !stalled_.contains({from, to})) {
                 possible.push_back([this, to, from = from] {
                     if (options_.link_frames && random_engine_() % options_.link_frames == 0)
                         lose_link(to, from);

@@ -62,6 +62,9 @@ public:
     /// Messages of shards' groups are lost in this direction alone.
     void mute(std::size_t from, std::size_t to) { muted_.emplace(from, to); }
     void unmute_all() { muted_.clear(); }
+    /// What the stream carries in this direction waits on its way.
+    void stall(std::size_t from, std::size_t to) { stalled_.emplace(from, to); }
+    void unstall_all() { stalled_.clear(); }
     /// How often a link was cut and its stream went on.
     std::size_t links_lost() const { return links_lost_; }
     /// A new stream begins.
@@ -122,6 +125,7 @@ private:
     };
     std::deque<Packet> packets_;
     std::set<std::pair<std::size_t, std::size_t>> muted_;
+    std::set<std::pair<std::size_t, std::size_t>> stalled_;
     std::uint64_t last_stream_ = 0;
     std::size_t links_lost_ = 0;
 };
