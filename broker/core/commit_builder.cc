@@ -18,7 +18,7 @@ namespace {
 constexpr std::uint64_t kCommitBytes = 1024 * 1024;
 /// The same where its messages go to shards. None of them can be settled before it is written, so nothing is won by waiting, and links and
 /// disks have the next entry while they work on one.
-constexpr std::uint64_t kShardCommitBytes = 160 * 1024;
+constexpr std::uint64_t kShardCommitBytes = 320 * 1024;
 constexpr std::size_t kCommitMessages = 2000;
 /// What a message costs in a record beside its octets; an estimate, for flow control only.
 constexpr std::uint64_t kEntryOverhead = 64;
