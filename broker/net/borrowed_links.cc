@@ -11,6 +11,7 @@ private:
     void on_frame(cluster::LinkFrame frame) override {
         owner_.hooks_.on_frame(number_, std::move(frame));
     }
+    void on_drained() override { owner_.hooks_.on_drained(number_); }
     void on_lost(const std::string& reason) override { owner_.drop(number_, reason); }
 
     BorrowedLinks& owner_;
@@ -74,6 +75,11 @@ void BorrowedLinks::send(
 
 void BorrowedLinks::set_patient(std::uint64_t link) {
     if (const auto driver = find(link)) driver->set_patient();
+}
+
+bool BorrowedLinks::is_backed_up(std::uint64_t link) const {
+    const auto driver = find(link);
+    return driver && driver->is_backed_up();
 }
 
 void BorrowedLinks::drop(std::uint64_t link, const std::string& /*reason*/) {

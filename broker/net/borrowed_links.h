@@ -17,6 +17,7 @@ public:
         std::function<void(std::uint64_t link, cluster::LinkFrame frame)> on_frame;
         std::function<void(std::uint64_t link)> on_open;
         std::function<void(std::uint64_t link)> on_closed;
+        std::function<void(std::uint64_t link)> on_drained;
     };
 
     /// All must outlive it.
@@ -28,6 +29,7 @@ public:
     std::uint64_t open(const std::string& host, std::uint16_t port) override;
     void write(
         std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest) override;
+    bool is_backed_up(std::uint64_t link) const override;
     void drop(std::uint64_t link, const std::string& reason) override;
     /// Dropped where too much waits for the peer.
     void send(std::uint64_t link, cluster::FrameType type, const storage::Spread& payload);

@@ -70,6 +70,7 @@ void LinkDriver::flush() {
 void LinkDriver::on_writable() {
     waits_to_write_ = false;
     flush();
+    if (!is_closed() && !waits_to_write_) on_drained();
 }
 
 void LinkDriver::on_readable() {

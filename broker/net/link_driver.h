@@ -37,6 +37,7 @@ public:
     void write(cluster::FrameType type, ByteView payload, ByteView rest);
     /// The same, but it is dropped where too much waits.
     void send(cluster::FrameType type, const storage::Spread& payload);
+    bool is_backed_up() const { return waits_to_write_; }
     /// See WatchedSocket.
     void set_patient() { socket_.set_patient(); }
     /// Nothing more is told.
@@ -50,6 +51,8 @@ public:
 protected:
     /// Both sides have proved themselves.
     virtual void on_ready() {}
+    /// It was backed up, and is no more.
+    virtual void on_drained() = 0;
     virtual void on_frame(cluster::LinkFrame frame) = 0;
     /// The socket is of no more use, and is to be closed.
     virtual void on_lost(const std::string& reason) = 0;

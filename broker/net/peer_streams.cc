@@ -159,6 +159,11 @@ bool PeerStreams::on_closed(std::uint64_t link) {
     return true;
 }
 
+void PeerStreams::on_drained(std::uint64_t link) {
+    const auto found = links_.find(link);
+    if (found != links_.end()) write_all(found->second.peer);
+}
+
 void PeerStreams::on_refused(const std::string& host, std::uint16_t port) {
     for (const auto& [id, peer] : peers_) {
         const auto stream = streams_.find(id);
@@ -245,7 +250,7 @@ void PeerStreams::go_on(std::uint64_t link, const Greeting& greeting) {
 void PeerStreams::write_all(NodeId id) {
     while (true) {
         const auto at = streams_.find(id);
-        if (at == streams_.end()) return;
+        if (at == streams_.end() || transport_.is_backed_up(at->second.link)) return;
         const std::optional<LastingStream::Frame> frame = at->second.batches.next_frame();
         if (!frame) return;
         const std::uint64_t link = at->second.link;

@@ -64,6 +64,7 @@ public:
     bool on_open(std::uint64_t link);
     /// False: it was no stream's.
     bool on_closed(std::uint64_t link);
+    void on_drained(std::uint64_t link);
     /// Who was dialled there is gone: its stream waits for no other link.
     void on_refused(const std::string& host, std::uint16_t port);
     void on_frame(std::uint64_t link, Bytes payload);

@@ -96,6 +96,9 @@ struct PeerTransport::Connection final : LinkDriver {
         if (!is_closed()) open();
     }
     void on_ready() override { transport.on_ready(self()); }
+    void on_drained() override {
+        if (transport.hooks_.on_drained) transport.hooks_.on_drained(number);
+    }
     void on_frame(cluster::LinkFrame frame) override {
         ++frames;
         transport.hooks_.on_frame(number, std::move(frame));
@@ -257,6 +260,11 @@ void PeerTransport::write(std::uint64_t link, FrameType type, ByteView payload, 
     if (found == links_.end()) return;
     const auto connection = found->second;
     connection->write(type, payload, rest);
+}
+
+bool PeerTransport::is_backed_up(std::uint64_t link) const {
+    const auto found = links_.find(link);
+    return found != links_.end() && found->second->is_backed_up();
 }
 
 void PeerTransport::drop(std::uint64_t link, const std::string& reason) {

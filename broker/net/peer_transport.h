@@ -43,6 +43,8 @@ public:
         std::function<void(std::uint64_t link)> on_closed;
         /// Nobody listens where it was dialled, at none of its addresses: the process that did is gone. May be empty.
         std::function<void(const std::string& host, std::uint16_t port)> on_refused;
+        /// See is_backed_up(). May be empty.
+        std::function<void(std::uint64_t link)> on_drained = {};
     };
 
     using Address = std::pair<std::string, std::uint16_t>;
@@ -65,6 +67,7 @@ public:
     std::uint64_t open(const std::string& host, std::uint16_t port) override;
     void write(
         std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest) override;
+    bool is_backed_up(std::uint64_t link) const override;
     void drop(std::uint64_t link, const std::string& reason) override;
     void close();
 

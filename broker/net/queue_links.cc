@@ -24,7 +24,8 @@ QueueLinks::QueueLinks(
                on_frame(link, std::move(frame));
            },
            [this](std::uint64_t link) { on_open(link); },
-           [this](std::uint64_t link) { on_closed(link); }}),
+           [this](std::uint64_t link) { on_closed(link); },
+           [this](std::uint64_t link) { streams_.on_drained(link); }}),
       streams_(self.id, self.starts, links_, hooks_.streams, log),
       shards_(self.id, links_),
       timer_(loop, [this] { look_at_time(); }) {}

@@ -31,6 +31,21 @@ lvt_snapshot metadata_of(const Snapshot& snapshot, const std::vector<lvt_server>
         servers.size()};
 }
 
+std::size_t largest(const std::vector<Entry>& entries) {
+    std::size_t bytes = 0;
+    for (const Entry& entry : entries) bytes = std::max(bytes, entry.data.size());
+    return bytes;
+}
+
+/// The engine limits what is on its way by the number of entries, and puts them all into one message. What is committed is short, since it is
+/// cut. The rest may be a very large command in many entries, behind thousands of small ones: there the largest counts.
+std::size_t usual_entry_bytes(const LogStore& log, LogIndex commit) {
+    std::size_t bytes = log.bytes() / std::max<std::size_t>(log.size(), 1) + 1;
+    for (LogIndex i = std::max(next(commit), log.first()); i <= log.last(); i = next(i))
+        bytes = std::max(bytes, log.at(i).data.size());
+    return bytes;
+}
+
 Error refused(const char* why) { return Error{ErrorKind::invalid, why}; }
 
 }  // namespace
@@ -381,11 +396,11 @@ Result<LogIndex> RaftGroup::append(EntryType type, std::vector<Bytes> data) {
         given.push_back(
             {entry.term.value(), static_cast<int>(type), entry.data.data(), entry.data.size()});
     }
-    const std::size_t mean = log_.bytes() / std::max<std::size_t>(log_.size(), 1) + 1;
+    const std::size_t size = std::max(largest(entries), usual_entry_bytes(log_, commit_));
     lvt_engine_set_inflight_max(
         engine_.get(),
         static_cast<unsigned>(
-            std::clamp<std::size_t>(options_.inflight_bytes_max / mean, 1, kInflightEntriesMax)));
+            std::clamp<std::size_t>(options_.inflight_bytes_max / size, 1, kInflightEntriesMax)));
     const LogIndex first = next(log_.last());
     lvt_update update;
     lvt_engine_submit(engine_.get(), now_ms_, given.data(), given.size(), &update);

@@ -81,15 +81,14 @@ public:
     ByteView output() const { return ByteView(output_).substr(sent_); }
     void sent(std::size_t bytes) {
         sent_ += bytes;
-        // Not at every step: what waits may be much.
-        if (sent_ < output_.size() && sent_ < kSentBytesMax) return;
+        // What waits may be much: it is moved only when more has been sent.
+        if (2 * sent_ < output_.size()) return;
         output_.erase(0, sent_);
         sent_ = 0;
     }
     std::vector<LinkFrame> take_frames() { return std::exchange(frames_, {}); }
 
 private:
-    static constexpr std::size_t kSentBytesMax = 1u << 20;
     enum class State { greeting, proof, verdict, ready };
 
     /// Takes one step's octets from `in`; false where there are not enough.

@@ -28,7 +28,8 @@ struct StreamingNode {
                },
                [this](const std::string& host, std::uint16_t port) {
                    streams.on_refused(host, port);
-               }},
+               },
+               [this](std::uint64_t link) { streams.on_drained(link); }},
               loop, clock, random, log),
           streams(
               self.id, starts, transport,

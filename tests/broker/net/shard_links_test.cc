@@ -17,6 +17,7 @@ public:
     void write(
         std::uint64_t /*link*/, cluster::FrameType /*type*/, ByteView /*payload*/,
         ByteView /*rest*/) override {}
+    bool is_backed_up(std::uint64_t /*link*/) const override { return false; }
     void drop(std::uint64_t link, const std::string& /*reason*/) override {
         dropped.push_back(link);
     }
