@@ -73,6 +73,7 @@ leveret_library(leveret_core CORE_HEADERS
         transactions.cc
         ttl_history.cc
         unreceipted.cc
+        unsubmitted_entries.cc
         waiter.cc
     COLD_SOURCES
         administration.cc

@@ -9,8 +9,11 @@ namespace lvt::broker {
 using cluster::LogIndex;
 
 void AgreedEntries::add(
-    LogIndex index, std::vector<QueueLogEntry> said, bool has_pieces, Milliseconds now) {
-    entries_.push_back({index, std::move(said), has_pieces, now});
+    LogIndex index, cluster::Term term, std::vector<QueueLogEntry> said, bool has_pieces,
+    Milliseconds now) {
+    const bool is_amid = said.empty() && (has_pieces || amid_in_ == term);
+    amid_in_ = is_amid ? std::optional(term) : std::nullopt;
+    entries_.push_back({index, std::move(said), has_pieces, is_amid, now});
 }
 
 std::optional<Milliseconds> AgreedEntries::oldest() const {
@@ -45,9 +48,9 @@ LogIndex AgreedEntries::write(
     for (std::size_t i = 0; !entries_.empty() && entries_.front().came <= came_until; ++i) {
         Entry entry = std::move(entries_.front());
         entries_.pop_front();
-        last = entry.index;
+        if (!entry.is_amid) last = entry.index;
         if (entry.has_pieces || !settled[i]) {
-            commits.add_agreed(payload_of(last), std::move(entry.said));
+            commits.add_agreed(payload_of(entry.index), std::move(entry.said));
             continue;
         }
         for (QueueLogEntry& one : entry.said) {

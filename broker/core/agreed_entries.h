@@ -21,21 +21,23 @@ public:
 
     /// `said`: by its payload. `has_pieces`: of contents whose message may come later.
     void add(
-        cluster::LogIndex index, std::vector<QueueLogEntry> said, bool has_pieces,
-        Milliseconds now);
+        cluster::LogIndex index, cluster::Term term, std::vector<QueueLogEntry> said,
+        bool has_pieces, Milliseconds now);
     /// Since when the oldest one waits.
     std::optional<Milliseconds> oldest() const;
-    /// Those that came until then go into the next commit. Answers the last of them; 0: there are none.
+    /// Those that came until then go into the next commit. Answers the last of them that does not stand amid the pieces of a message; 0: there is
+    /// none. Only there may a log be cut, or a member go on from a copy: a copy has no pieces without their message.
     cluster::LogIndex write(
         Milliseconds came_until, const PayloadOf& payload_of, CommitBuilder& commits);
     /// Somebody else will have to say it again.
-    void clear() { entries_.clear(); }
+    void clear() { *this = {}; }
 
 private:
     struct Entry {
         cluster::LogIndex index;
         std::vector<QueueLogEntry> said;
         bool has_pieces = false;
+        bool is_amid = false;
         Milliseconds came{0};
     };
 
@@ -44,6 +46,8 @@ private:
     std::vector<bool> settled() const;
 
     std::deque<Entry> entries_;
+    /// Pieces of this term wait for their message. The leader of a later one will not bring it.
+    std::optional<cluster::Term> amid_in_;
 };
 
 }  // namespace lvt::broker

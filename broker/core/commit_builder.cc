@@ -26,6 +26,10 @@ constexpr std::uint64_t kEntryOverhead = 64;
 constexpr std::size_t kMessagesAtOnce = 20'000;
 /// Of one large content in one commit.
 constexpr std::size_t kPiecesBytes = kCommitBytes / storage::kPieceBytes * storage::kPieceBytes;
+/// Of one large content in one entry of a shard's log. A content with no more stands in one entry with its message.
+constexpr std::uint32_t kPiecesOfEntry = 3;
+/// Usually enough for what such an entry has beside the octets of its pieces.
+constexpr std::size_t kEntryHeadsBytes = 1024;
 
 std::uint64_t written_bytes(const Message& message) { return message.charge() + kEntryOverhead; }
 
@@ -389,12 +393,24 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
 void CommitBuilder::write_to_shard(
     ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
     std::span<const Target> targets) {
-    write_whole(
-        [&]() -> storage::RecordWriter& { return log.writer(shard, written); },
-        *pending.message,
-        targets,
-        header_of(pending),
-        is_in_pieces(*pending.message) ? log.new_body_id() : 0);
+    const Message& message = *pending.message;
+    const std::uint64_t body_id = is_in_pieces(message) ? log.new_body_id() : 0;
+    const std::uint32_t parts = body_id ? storage::pieces_of(content_bytes(message)) : 0;
+    if (parts <= kPiecesOfEntry) {
+        storage::RecordWriter& record = log.writer(shard, written);
+        return write_whole(record, message, targets, header_of(pending), body_id);
+    }
+    const auto kept = std::make_shared<const std::vector<Target>>(targets.begin(), targets.end());
+    for (std::uint32_t first = 0; first < parts; first += kPiecesOfEntry) {
+        const std::uint32_t end = std::min(first + kPiecesOfEntry, parts);
+        log.add_pieces(
+            shard, written, [held = pending.message, kept, body_id, first, end](auto& record) {
+                record.reserve(kPiecesOfEntry * storage::kPieceBytes + kEntryHeadsBytes);
+                for (std::uint32_t part = first; part < end; ++part)
+                    write_piece(record, *held, *kept, body_id, part);
+            });
+    }
+    write_message(log.writer(shard, written), message, targets, header_of(pending), body_id);
 }
 
 void CommitBuilder::add_agreed(ByteView payload, std::vector<QueueLogEntry> said) {

@@ -60,4 +60,13 @@ void write_message(
     record.message(targets, header, ByteView(prefix, sizeof prefix), message.head_and_body());
 }
 
+void write_whole(
+    storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,
+    const storage::MessageHeader& header, std::uint64_t body_id) {
+    const std::uint32_t parts = body_id ? storage::pieces_of(content_bytes(message)) : 0;
+    for (std::uint32_t part = 0; part < parts; ++part)
+        write_piece(record, message, targets, body_id, part);
+    write_message(record, message, targets, header, body_id);
+}
+
 }  // namespace lvt::broker

@@ -24,15 +24,9 @@ void write_message(
     storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,
     const storage::MessageHeader& header, std::uint64_t body_id);
 
-/// The message behind its pieces, if it has any. `writer()` says where each entry goes.
-template <class Writer>
+/// The message behind its pieces, if it has any.
 void write_whole(
-    Writer&& writer, const Message& message, std::span<const storage::Target> targets,
-    const storage::MessageHeader& header, std::uint64_t body_id) {
-    const std::uint32_t parts = body_id ? storage::pieces_of(content_bytes(message)) : 0;
-    for (std::uint32_t part = 0; part < parts; ++part)
-        write_piece(writer(), message, targets, body_id, part);
-    write_message(writer(), message, targets, header, body_id);
-}
+    storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,
+    const storage::MessageHeader& header, std::uint64_t body_id);
 
 }  // namespace lvt::broker

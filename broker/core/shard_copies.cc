@@ -182,12 +182,7 @@ void ShardCopies::answer(const Read& read, const LoadedBatch& batch) {
         const storage::Target target{batch.queue, stored.seq};
         const Message& message = **stored.message;
         const std::uint64_t body_id = is_in_pieces(message) ? shards_.new_body_id() : 0;
-        write_whole(
-            [&out]() -> storage::RecordWriter& { return out; },
-            message,
-            {&target, 1},
-            stored.header,
-            body_id);
+        write_whole(out, message, {&target, 1}, stored.header, body_id);
     }
     PeerMessages item{read.asked.queue, record ? batch.covered : read.asked.to, {}};
     if (!out.empty()) item.messages = out.take();

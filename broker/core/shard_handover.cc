@@ -1,6 +1,8 @@
 // How a node has another one serve a shard.
 #include "broker/core/shards.h"
 
+#include <limits>
+
 namespace lvt::broker {
 
 using cluster::NodeId;
@@ -45,6 +47,7 @@ void Shards::stop_serving(Shard& shard) {
     if (shard.serves) {
         // Nobody would tell the next node what clients here have published without confirms.
         submit();
+        submit(shard, std::numeric_limits<std::size_t>::max());
         tell_handed_out(shard);
         lose(shard);
     }

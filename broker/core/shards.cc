@@ -14,8 +14,8 @@ using storage::Lsn;
 
 namespace {
 
-/// An entry that has this size is followed by another one. Below what an entry can hold, with the largest message that is not in pieces.
-constexpr std::size_t kEntryBytes = 3 * 1024 * 1024;
+/// Entries of a large content are made when the log has fewer that are not agreed on. To make all at once would take as long as followers wait.
+constexpr std::size_t kPiecesAhead = 8;
 /// Members that saw the leader go stand for election one after the other: else none would have a majority.
 constexpr Milliseconds kElectionStep{40};
 /// Of the log that grows while a member that is behind copies the queues.
@@ -98,10 +98,14 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
 
 storage::RecordWriter& Shards::writer(NodeId id, std::uint64_t written) {
     Shard& shard = *shards_.at(id);
-    if (shard.writer.size() >= kEntryBytes) end_entry(shard, written);
-    // The next entry may be like the last one. One that grows is copied again and again.
-    if (shard.writer.empty()) shard.writer.reserve(shard.last_entry_bytes * 5 / 4);
-    return shard.writer;
+    if (shard.unsubmitted.is_full()) end_entry(shard, written);
+    return shard.unsubmitted.writer();
+}
+
+void Shards::add_pieces(NodeId id, std::uint64_t written, UnsubmittedEntries::Write write) {
+    Shard& shard = *shards_.at(id);
+    end_entry(shard, written);
+    shard.unsubmitted.add_pieces(std::move(write), core_.topology.applied().index);
 }
 
 std::uint64_t Shards::new_body_id() {
@@ -110,11 +114,7 @@ std::uint64_t Shards::new_body_id() {
 }
 
 void Shards::end_entry(Shard& shard, std::uint64_t written) {
-    const PublishMarks& marks = shard.taken.marks_before(written);
-    if (shard.writer.empty()) return;
-    shard.entries.push_back(
-        make_shard_entry(shard.writer.take(), marks, core_.topology.applied().index));
-    shard.last_entry_bytes = shard.entries.back().size();
+    shard.unsubmitted.end_entry(shard.taken.marks_before(written), core_.topology.applied().index);
 }
 
 void Shards::submit() {
@@ -128,15 +128,25 @@ void Shards::submit() {
     core_.commits.take_replicated(core_.topology, *this);
     for (const auto& [id, shard] : shards_) {
         end_entry(*shard, core_.commits.messages_added());
-        if (shard->entries.empty()) continue;
-        const std::size_t count = shard->entries.size();
-        const auto first = shard->group.submit(now_ms(*shard), std::exchange(shard->entries, {}));
-        ASSERT(first.has_value());
-        const LogIndex last{first->value() + count - 1};
-        awaited_.push_back({Lsn{}, shard.get(), last});
-        if (!shard->measured) shard->measured.emplace(last, core_.now.monotonic);
-        take(*shard);
+        if (!shard->unsubmitted.end_commit()) continue;
+        awaited_.push_back({Lsn{}, shard.get(), std::nullopt});
+        submit(*shard, kPiecesAhead);
     }
+}
+
+void Shards::submit(Shard& shard, std::size_t pieces_ahead) {
+    const std::uint64_t before = shard.group.log().last().value();
+    const std::size_t ahead = before - std::min(before, shard.committed.value());
+    auto taken = shard.unsubmitted.take(pieces_ahead - std::min(pieces_ahead, ahead));
+    if (taken.entries.empty()) return;
+    ASSERT(shard.group.submit(now_ms(shard), std::move(taken.entries)).has_value());
+    auto awaited = awaited_.begin();
+    for (const std::size_t count : taken.commit_ends) {
+        while (awaited->shard != &shard || awaited->index) ++awaited;
+        awaited->index = LogIndex{before + count};
+    }
+    if (!shard.measured) shard.measured.emplace(shard.group.log().last(), core_.now.monotonic);
+    take(shard);
 }
 
 void Shards::on_built(Lsn last) {
@@ -171,7 +181,7 @@ void Shards::on_durable(Lsn lsn) {
 Lsn Shards::agreed() {
     while (!awaited_.empty() && awaited_.front().lsn != Lsn{}) {
         const Awaited& next = awaited_.front();
-        if (next.shard->committed < next.index)
+        if (!next.index || next.shard->committed < *next.index)
             return std::min(durable_, Lsn{next.lsn.value() - 1});
         awaited_.pop_front();
     }
@@ -247,6 +257,7 @@ void Shards::serve(Shard& shard) {
     take(shard);
     apply(shard);
     look_at_role(shard);
+    if (shard.serves) submit(shard, kPiecesAhead);
     note_lease(shard);
 }
 
@@ -315,7 +326,8 @@ void Shards::apply(Shard& shard) {
         }
         shard.seen = index;
         const bool has_pieces = reader_.pieces() != pieces;
-        shard.agreed.add(index, std::move(said), has_pieces, core_.now.monotonic);
+        shard.agreed.add(
+            index, log.at(index).term, std::move(said), has_pieces, core_.now.monotonic);
     }
     if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
     await_agreed(shard);
@@ -440,6 +452,7 @@ void Shards::note_lease(const Shard& shard) {
 void Shards::lose(Shard& shard) {
     shard.serves.reset();
     shard.measured.reset();
+    shard.unsubmitted = {};
     --served_;
     listener_.on_shard_lost(shard.id);
     std::erase_if(awaited_, [&](const Awaited& one) { return one.shard == &shard; });

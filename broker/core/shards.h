@@ -10,6 +10,7 @@
 #include "broker/core/recovery.h"
 #include "broker/core/shard_entry.h"
 #include "broker/core/shard_status.h"
+#include "broker/core/unsubmitted_entries.h"
 #include "cluster/raft/raft_group.h"
 
 #include <deque>
@@ -118,10 +119,7 @@ private:
         std::optional<cluster::Term> opens;
         /// It serves, and the lease of the node before may last until then.
         std::optional<Milliseconds> hands_out_from;
-        /// For its log, at the end of the turn.
-        storage::RecordWriter writer;
-        std::vector<Bytes> entries;
-        std::size_t last_entry_bytes = 0;
+        UnsubmittedEntries unsubmitted;
         /// Publishes that are agreed on, and those that were taken since this node serves.
         PublishMarks marks;
         TakenPublishes taken;
@@ -160,15 +158,20 @@ private:
     struct Awaited {
         storage::Lsn lsn;
         Shard* shard = nullptr;
-        cluster::LogIndex index;
+        /// Nothing: it is not submitted yet.
+        std::optional<cluster::LogIndex> index;
     };
 
     storage::RecordWriter& writer(cluster::NodeId shard, std::uint64_t written) override;
+    void add_pieces(
+        cluster::NodeId shard, std::uint64_t written, UnsubmittedEntries::Write write) override;
 
     std::uint64_t now_ms(const Shard& shard) const;
     static Milliseconds monotonic_of(const Shard& shard, std::uint64_t group_ms);
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);
     void end_entry(Shard& shard, std::uint64_t written);
+    /// What waits goes into its log, with so many entries of pieces at most beside those that are not agreed on yet.
+    void submit(Shard& shard, std::size_t pieces_ahead);
     void note_marks(Shard& shard);
     /// Carries out what the group wants.
     void serve(Shard& shard);

@@ -232,8 +232,9 @@ class Publisher(Client):
             if number > left or self.ending.is_set():
                 return
             message = f"{me}:{number}"
-            # Entries from 32 KB on are not copied on their way.
-            padding = self.choice.choices((0, 100, 5000, 50000), (100, 50, 50, 1))[0]
+            # Entries from 32 KB on are not copied on their way, and 2 MB need several entries.
+            padding = self.choice.choices((0, 100, 5000, 50_000, 2_000_000),
+                                          (1000, 500, 500, 10, 1))[0]
             body = amqp.Message(message + " " * padding, delivery_mode=2)
             if self.choice.random() < 0.1:
                 waiting[number] = (self.queues, message)

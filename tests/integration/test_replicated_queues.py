@@ -148,6 +148,18 @@ class ReplicatedTest(OperateCase):
             numbers(150, 300), self.take(self.connect(home).channel(), 150)
         )
 
+    def test_a_message_larger_than_a_frame_between_nodes(self):
+        home, other, third = self.cluster().nodes
+        self.channel(home).queue_declare("q", durable=True)
+        away = self.channel(other)
+        # Entries that are much smaller come before it.
+        self.publish(away, numbers(0, 100))
+        large = bytes(range(251)) * 280_000
+        self.publish(away, [large])
+        home.broker.kill()
+        taken = self.take(self.connect(third).channel(), 101)
+        self.assertTrue(taken == [*numbers(0, 100), large])
+
     def members(self, node, name="q"):
         """Of the queue, by their names."""
         rows = json.loads(

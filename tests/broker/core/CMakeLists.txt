@@ -10,7 +10,7 @@ leveret_test(core_remote_queue_test
     SOURCES cluster_limits_test.cc remote_links_test.cc remote_loss_test.cc remote_queue_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_test
-    SOURCES replicate_policy_test.cc shard_failover_test.cc shard_moves_test.cc shard_test.cc
+    SOURCES replicate_policy_test.cc shard_failover_test.cc shard_large_message_test.cc shard_moves_test.cc shard_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_simulation_test
     SOURCES shard_clients.cc shard_simulation_test.cc

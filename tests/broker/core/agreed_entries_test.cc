@@ -28,6 +28,12 @@ protected:
         record.settled(kReplicatedQueue, std::vector{run});
         add(record, {storage::SettledEntry{kReplicatedQueue, {run}}}, false);
     }
+    /// An entry that has nothing else; without them, it is a barrier or a change of members.
+    void add_bare(bool has_pieces) {
+        storage::RecordWriter record;
+        record.piece(std::vector{storage::Target{kReplicatedQueue, 1}}, 1, 0, "", "piece");
+        add(record, {}, has_pieces);
+    }
     LogIndex write(Milliseconds came_until = kLong) {
         return entries.write(
             came_until, [this](LogIndex index) -> ByteView { return log.at(index); }, commits);
@@ -53,6 +59,7 @@ protected:
     }
 
     Milliseconds now{0};
+    cluster::Term term{1};
     Topology topology;
     CommitBuilder commits{true};
     AgreedEntries entries;
@@ -61,7 +68,7 @@ private:
     void add(storage::RecordWriter& record, std::vector<QueueLogEntry> said, bool has_pieces) {
         const LogIndex index{log.size() + 1};
         log[index] = record.take();
-        entries.add(index, std::move(said), has_pieces, now);
+        entries.add(index, term, std::move(said), has_pieces, now);
     }
 
     std::map<LogIndex, Bytes> log;
@@ -99,6 +106,25 @@ TEST_F(AgreedEntriesTest, PiecesAreAlwaysWritten) {
     settle({1, 1});
     write();
     EXPECT_EQ(written(), (Counts{1, 1}));
+}
+
+TEST_F(AgreedEntriesTest, NamesNoPlaceAmidThePiecesOfAMessage) {
+    settle({7, 1});
+    add_bare(true);
+    EXPECT_EQ(write(), LogIndex{1});
+    add_bare(false);
+    add_bare(true);
+    EXPECT_EQ(write(), LogIndex{});
+    EXPECT_EQ(entries.oldest(), std::nullopt);
+    publish({1, 1});
+    EXPECT_EQ(write(), LogIndex{5});
+}
+
+TEST_F(AgreedEntriesTest, ALaterTermEndsPiecesWithoutAMessage) {
+    add_bare(true);
+    term = cluster::Term{2};
+    add_bare(false);
+    EXPECT_EQ(write(), LogIndex{2});
 }
 
 TEST_F(AgreedEntriesTest, WhatCameLaterWaitsAndStillTellsWhatIsSettled) {

@@ -303,6 +303,25 @@ TEST(EngineTraps, AFollowerThatAnswersIsSentEntriesAtOnce) {
     }
 }
 
+TEST(EngineTraps, LargeEntriesBehindSmallOnesAreNotSentAllAtOnce) {
+    HandDriven node = leader();
+    const auto submit = [&](std::size_t count, std::size_t bytes) {
+        node.sent.clear();
+        const std::vector<Bytes> entries(count, Bytes(bytes, 'x'));
+        ASSERT_TRUE(node.group().submit(node.now_ms, entries).has_value());
+        node.pump();
+    };
+    node.accept(2);
+    submit(100, 10);
+    node.accept(2);
+    node.accept(2);
+    submit(10, 3'000'000);
+    std::size_t sent = 0;
+    for (const Message& one : node.take<AppendEntries>())
+        if (one.to == NodeId{2}) sent += std::get<AppendEntries>(one.body).entries.size();
+    EXPECT_EQ(sent, RaftGroup::Options().inflight_bytes_max / 3'000'000);
+}
+
 TEST(EngineTraps, WhatTheEngineWouldNotCheckIsRefused) {
     HandDriven node = leader();
     node.accept(2);
