@@ -204,12 +204,15 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, SessionClosed& item) {
     return {};
 }
 
-/// Another node has come to serve its queue, or will: the consumer is nowhere until then. False: the queue has gone.
-bool RemoteAnswers::goes_on(const RemoteNode& peer, const ChannelKey& key, ConsumerSlot slot) {
+/// Another node has come to serve its queue, or will: the consumer is nowhere until then. False: the queue has gone, or `cancelled_by` serves it
+/// still.
+bool RemoteAnswers::goes_on(
+    const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by) {
     RemoteConsumer& consumer = *sessions_.find_channel(key)->remote->consumer(slot);
     const QueueEntry* const queue =
         consumer.again ? core_.topology.find_entry(consumer.queue) : nullptr;
-    if (!queue || !queue->replicated || (queue->server == peer.id && peer.up)) return false;
+    if (!queue || !queue->replicated) return false;
+    if (cancelled_by && queue->server == cancelled_by->id) return false;
     consumer.peer = nullptr;
     replication_.moving.add(key, slot);
     return true;
@@ -244,7 +247,7 @@ void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& be
                 const RemoteConsumer& consumer = remote.consumers[slot];
                 const QueueEntry* const queue = core_.topology.find_entry(consumer.queue);
                 if (consumer.peer != &before || !queue || queue->home != shard) continue;
-                if (!remote.asks_to_consume(&before, slot)) (void)goes_on(before, there.key, slot);
+                if (!remote.asks_to_consume(&before, slot)) (void)goes_on(there.key, slot);
             }
         }
     }
@@ -253,7 +256,7 @@ void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& be
 Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
     const ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || !is_heard(*channel->remote, peer, item.slot)) return {};
-    if (goes_on(peer, key_of(*channel), item.slot)) return {};
+    if (goes_on(key_of(*channel), item.slot, &peer)) return {};
     if (!channel->remote->consumer(item.slot)->cancel()) return {};
     item.session = channel->session->id;
     item.channel = channel->id;
@@ -296,7 +299,8 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
     for (ConsumerSlot slot = 0; slot < remote.consumers.size(); ++slot) {
         if (remote.consumers[slot].peer != &peer) continue;
         const bool is_asked = remote.asks_to_consume(&peer, slot);
-        if (!is_asked && goes_on(peer, key, slot)) continue;
+        // Also where the node still serves the queue: one that stops ends its guests before it hands over.
+        if (!is_asked && goes_on(key, slot)) continue;
         // What it has in hand may still be acknowledged.
         remote.consumers[slot].peer = nullptr;
         if (remote.consumers[slot].cancel() && !is_asked)

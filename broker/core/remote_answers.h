@@ -49,7 +49,8 @@ private:
     void ask_next_server(ChannelState& channel);
     void fail_asked(ChannelState& channel);
     void abandon(RemoteNode& peer, Shadow& shadow);
-    bool goes_on(const RemoteNode& peer, const ChannelKey& key, ConsumerSlot slot);
+    bool goes_on(
+        const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by = nullptr);
     /// It answers nothing any more.
     void lose_shadow(RemoteNode& peer, Shadow& shadow);
     void lose_place(RemoteNode& peer, const ChannelKey& key);

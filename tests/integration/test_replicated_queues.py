@@ -148,6 +148,19 @@ class ReplicatedTest(OperateCase):
             numbers(150, 300), self.take(self.connect(home).channel(), 150)
         )
 
+    def test_a_node_that_stops_cancels_no_consumer_of_another(self):
+        home, other, _ = self.cluster().nodes
+        at_home = self.channel(home)
+        at_home.queue_declare("q", durable=True)
+        self.publish(at_home, numbers(0, 3))
+        # It ends with a cancel.
+        coming = self.connect(other).channel().consume("q")
+        bodies = [next(coming)[2] for _ in range(3)]
+        self.assertEqual(0, home.stop())
+        self.publish(self.channel(other), numbers(3, 4))
+        bodies.append(next(coming)[2])
+        self.assertEqual(numbers(0, 4), bodies)
+
     def test_a_message_larger_than_a_frame_between_nodes(self):
         home, other, third = self.cluster().nodes
         self.channel(home).queue_declare("q", durable=True)

@@ -121,6 +121,26 @@ TEST_P(FailoverTest, AHandoverLosesNoPublishOfTheServersOwnClients) {
     EXPECT_EQ(rest(), numbers(0, 5));
 }
 
+TEST_P(FailoverTest, AServerThatStopsCancelsNoConsumer) {
+    client.consume(1, "q");
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    nodes.node(0).core().begin_stop(nodes.node(0).clock().now());
+    nodes.node(0).end_turn();
+    // It serves the queue until its own clients have gone.
+    pass(300);
+    home.drop();
+    pass(300);
+    ASSERT_TRUE(nodes.node(0).core().stopped());
+    kill_server();
+    EXPECT_TRUE(client.take_all().empty());
+    client.ack(1, 2, true);
+    publish_numbers(client, "q", 3, 1);
+    pass(300);
+    EXPECT_EQ(client.take_bodies(), numbers(3, 1));
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    EXPECT_EQ(rest(), numbers(2, 2));
+}
+
 TEST_P(FailoverTest, AMethodDoesNotWaitForAServerThatHangs) {
     nodes.freeze(0);
     amqp::BasicGet get;
