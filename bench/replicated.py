@@ -106,8 +106,8 @@ def compare(options: argparse.Namespace, contenders: list[Any],
     turns = [[load(options.leveret, nodes, CASES[name], options.seconds)
               for nodes in contenders] for _ in range(options.turns)]
     for place, nodes in enumerate(contenders):
-        own = Figures(*map(statistics.median,
-                           zip(*(turn[place] for turn in turns))))
+        columns = zip(*(turn[place] for turn in turns))
+        own = Figures._make(statistics.median(one) for one in columns)
         rate = statistics.median(
             turn[place].rate / turn[0].rate for turn in turns)
         confirm = statistics.median(
