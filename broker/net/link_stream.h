@@ -6,6 +6,7 @@
 #include "broker/net/tls_stream.h"
 
 #include <memory>
+#include <span>
 #include <string>
 
 namespace lvt::broker {

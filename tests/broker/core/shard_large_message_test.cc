@@ -10,12 +10,13 @@
 namespace lvt::broker {
 namespace {
 
-/// Of large_body().
+constexpr std::size_t kBytes = 9'000'000;
+/// Of a message with so many.
 constexpr std::uint64_t kEntriesOfPieces = 12;
+constexpr int kStepsMax = 10'000;
 
 /// No two of its pieces are the same.
 Bytes large_body() {
-    constexpr std::size_t kBytes = 9'000'000;
     Bytes body;
     for (std::size_t i = 0; body.size() < kBytes; ++i) body += std::to_string(i) + Bytes(999, '.');
     return body;
@@ -55,7 +56,6 @@ protected:
         run_until([&] { return status().committed.value() >= enough; });
     }
     void run_until(const std::function<bool()>& done) {
-        constexpr int kStepsMax = 10'000;
         for (int i = 0; i < kStepsMax && !done(); ++i) nodes.run(1);
     }
     void join_others(std::size_t node) {

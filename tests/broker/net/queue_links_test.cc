@@ -124,7 +124,9 @@ protected:
 };
 
 TEST_P(QueueLinksTest, StreamsCarryBatchesOfAnySizeBothWays) {
-    const std::vector<Bytes> batches{"small", Bytes(20'000'000, 'x'), "last"};
+    // More than a socket takes at once.
+    const Bytes large(8'000'000, 'x');
+    const std::vector<Bytes> batches{"small", large, large, "last"};
     bool sent = false;
     play(
         [&] { return a.batches.size() == batches.size() && b.batches.size() == batches.size(); },
