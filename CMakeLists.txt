@@ -106,6 +106,11 @@ function(leveret_library name)
     endif()
 endfunction()
 
+# leveret_test_code(TARGET): with less optimisation it compiles in half the time. What it tests stays as it is released.
+function(leveret_test_code target)
+    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
 # leveret_test(NAME SOURCES ... LIBRARIES ...): one GoogleTest program, its cases known to ctest one by one.
 function(leveret_test name)
     if(NOT LEVERET_TESTS)
@@ -115,6 +120,7 @@ function(leveret_test name)
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_LIBRARIES} GTest::gtest_main leveret_warnings)
     target_precompile_headers(${name} REUSE_FROM leveret_common_headers)
+    leveret_test_code(${name})
     gtest_discover_tests(${name} PROPERTIES LABELS "${ARG_LABELS}" DISCOVERY_TIMEOUT 600)
     set_property(GLOBAL APPEND PROPERTY leveret_test_programs ${name})
     if("concurrent" IN_LIST ARG_LABELS)

@@ -41,7 +41,7 @@ protected:
         db = std::move(*opened);
     }
     void on_error(const Error& error) const {
-        if (!powerless) EXPECT_EQ(error.kind, ErrorKind::no_space) << error.message;
+        EXPECT_TRUE(powerless || error.kind == ErrorKind::no_space) << error.message;
     }
     void write(std::uint64_t number, std::size_t bytes) {
         ChunkDb::Batch batch;
