@@ -1,10 +1,13 @@
 #include "broker/core/cluster_changes.h"
 
 #include "broker/core/cluster_state.h"
+#include "broker/core/peers.h"
 #include "broker/core/queue_move_in.h"
 #include "broker/core/replicate_parameter.h"
 #include "broker/core/sessions.h"
 #include "protocol/base/byte_writer.h"
+
+#include <set>
 
 namespace lvt::broker {
 
@@ -12,6 +15,8 @@ namespace {
 
 /// An election takes a tenth of it: who waits longer has no majority.
 constexpr Milliseconds kProposalTimeout{5000};
+/// For a node that hangs or does not hear the leader. One that works needs a thousandth of it.
+constexpr Milliseconds kOthersTimeout{1000};
 /// Below what an entry of the group's log can hold.
 constexpr std::size_t kProposalBytesMax = cluster::kEntryBytesMax - 4096;
 
@@ -63,8 +68,14 @@ std::uint64_t ClusterChanges::propose(ChangeDefinitions request, Proposal::Actio
 }
 
 void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
-    for (const ClusterEntry& entry : entries) apply_entry(entry);
-    run_closes();
+    std::set<cluster::NodeId> origins;
+    for (const ClusterEntry& entry : entries) {
+        apply_entry(entry);
+        origins.insert(entry.origin);
+    }
+    for (const cluster::NodeId origin : origins) {
+        if (RemoteNode* const peer = peers_.reachable(origin)) peers_.tell_applied(*peer);
+    }
 }
 
 std::optional<Milliseconds> ClusterChanges::next_deadline() const {
@@ -74,14 +85,19 @@ std::optional<Milliseconds> ClusterChanges::next_deadline() const {
         out = proposal.deadline;
         break;
     }
-    for (const DeferredClose& close : closes_)
-        out = out ? std::min(*out, close.deadline) : close.deadline;
+    const auto also = [&](Milliseconds one) { out = std::min(out.value_or(one), one); };
+    if (!applied_.empty()) also(applied_.front().proposal.deadline);
+    for (const DeferredClose& close : closes_) also(close.deadline);
     return out;
 }
 
+bool ClusterChanges::is_answered(std::uint64_t number) const {
+    if (!applied_.empty()) return number < applied_.front().proposal.number;
+    return proposals_.empty() || number < proposals_.front().number;
+}
+
 bool ClusterChanges::put_off(SessionState& session, CloseSession& command) {
-    const bool pending = !proposals_.empty() && session.last_proposal >= proposals_.front().number;
-    if (!pending) return false;
+    if (is_answered(session.last_proposal)) return false;
     closes_.push_back(
         {session.last_proposal,
          core_.now.monotonic + kProposalTimeout,
@@ -92,8 +108,7 @@ bool ClusterChanges::put_off(SessionState& session, CloseSession& command) {
 
 void ClusterChanges::run_closes() {
     for (std::size_t i = 0; i < closes_.size();) {
-        const bool done = proposals_.empty() || closes_[i].number < proposals_.front().number;
-        if (!done && closes_[i].deadline > core_.now.monotonic) {
+        if (!is_answered(closes_[i].number) && closes_[i].deadline > core_.now.monotonic) {
             ++i;
             continue;
         }
@@ -176,7 +191,26 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
     for (const storage::QueueUid uid : definitions_.take_ownerless()) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) delete_queue(*queue);
     }
-    if (proposal) finish(*proposal, std::move(outcome));
+    if (proposal) await_others(std::move(*proposal), entry.index, std::move(outcome));
+}
+
+void ClusterChanges::await_others(Proposal proposal, std::uint64_t index, AdminReply outcome) {
+    proposal.deadline = core_.now.monotonic + kOthersTimeout;
+    applied_.push_back({std::move(proposal), index, std::move(outcome)});
+    answer_applied();
+}
+
+void ClusterChanges::answer_applied() {
+    while (!applied_.empty()) {
+        const std::uint64_t index = applied_.front().index;
+        if (core_.stopping || applied_.front().proposal.deadline <= core_.now.monotonic)
+            peers_.stop_waiting_for(index);
+        if (!peers_.all_have_applied(index)) return;
+        AppliedProposal done = std::move(applied_.front());
+        applied_.pop_front();
+        finish(done.proposal, std::move(done.outcome));
+        run_closes();
+    }
 }
 
 /// As where there is no cluster: the end of a queue's consumers reaches its channel after delete-ok.
@@ -216,9 +250,9 @@ void ClusterChanges::settle() {
         proposals_.pop_front();
         if (auto* const client = std::get_if<Proposal::Client>(&proposal.action))
             tell_before(*client);
-        finish(proposal, {});
+        // The others were ahead of this node.
+        await_others(std::move(proposal), 0, {});
     }
-    run_closes();
 }
 
 void ClusterChanges::give_up_overdue() {
@@ -286,6 +320,7 @@ Result<void> ClusterChanges::on_installed(std::uint64_t index, ByteView state) {
     }
     definitions_.change(NoteApplied{index, {}, 0, 0, {}}, true);
     settle();
+    for (const auto& [id, peer] : peers_.all()) peers_.tell_applied(*peer);
     return {};
 }
 

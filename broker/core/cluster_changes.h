@@ -1,6 +1,6 @@
 // ClusterChanges: definitions that the nodes of a cluster share. Every change goes to the metadata group first, and is made when it comes back,
 // by all nodes in the same order. A proposal is a list of commands with what they require; a node's proposals are carried out once each and
-// in their order, whatever of them the group got twice or not at all.
+// in their order, whatever of them the group got twice or not at all. Whoever has asked is answered when the other nodes have made the change too.
 #pragma once
 
 #include "broker/core/cluster_entry.h"
@@ -13,12 +13,13 @@
 
 namespace lvt::broker {
 
+class Peers;
 class Sessions;
 
 class ClusterChanges {
 public:
-    ClusterChanges(CoreContext& core, Definitions& definitions, Sessions& sessions)
-        : core_(core), definitions_(definitions), sessions_(sessions) {}
+    ClusterChanges(CoreContext& core, Definitions& definitions, Sessions& sessions, Peers& peers)
+        : core_(core), definitions_(definitions), sessions_(sessions), peers_(peers) {}
 
     /// Answers the number of the last proposal that it takes.
     std::uint64_t propose(ChangeDefinitions request, Proposal::Action action);
@@ -39,6 +40,8 @@ public:
     /// Whoever leads first founds the cluster, with what it has.
     void on_leading();
     void on_joined();
+    /// Answers what all nodes have applied, or were waited for long enough.
+    void answer_applied();
     /// What has no majority is given up as far as clients are concerned; the group may still come to it.
     void give_up_overdue();
     std::optional<Milliseconds> next_deadline() const;
@@ -46,6 +49,9 @@ public:
 private:
     void fail(ChannelState& channel, amqp::AmqpError error);
     void apply_entry(const ClusterEntry& entry);
+    /// Its answer is due when the other nodes have applied the log up to `index`.
+    void await_others(Proposal proposal, std::uint64_t index, AdminReply outcome);
+    bool is_answered(std::uint64_t number) const;
     void tell_before(Proposal::Client& client);
     void finish(Proposal& proposal, AdminReply outcome);
     void go_on(Proposal::Client& client, const AdminReply& outcome);
@@ -55,9 +61,12 @@ private:
     CoreContext& core_;
     Definitions& definitions_;
     Sessions& sessions_;
+    Peers& peers_;
     std::uint64_t last_proposal_ = 0;
     /// What was proposed and has not come back; numbers without gaps.
     std::deque<Proposal> proposals_;
+    /// Those before them that have no answer yet.
+    std::deque<AppliedProposal> applied_;
     std::vector<DeferredClose> closes_;
     bool seed_proposed_ = false;
 };

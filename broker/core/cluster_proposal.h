@@ -40,6 +40,14 @@ struct Proposal {
     Action action;
 };
 
+/// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.
+struct AppliedProposal {
+    Proposal proposal;
+    /// In the group's log.
+    std::uint64_t index = 0;
+    AdminReply outcome;
+};
+
 /// A connection's end that waits until what it has proposed is done, or its deadline.
 struct DeferredClose {
     std::uint64_t number = 0;

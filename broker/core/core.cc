@@ -193,7 +193,10 @@ void CoreState::on_timer(Time now) {
 /// Every event source ends here. Hand-outs come first: what is settled by them need not be written.
 TurnOutput& CoreState::end_turn(Time now) {
     core_.now = now;
-    if (core_.clustered()) answers_.answer_gone();
+    if (core_.clustered()) {
+        changes_.answer_applied();
+        answers_.answer_gone();
+    }
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.go_on();
     operations_.go_on();

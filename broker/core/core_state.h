@@ -208,7 +208,7 @@ private:
     Transactions transactions_{core_, publishing_, sessions_, replication_, basic_};
     Definitions definitions_{
         core_, consumers_, upkeep_, runner_, sessions_, remote_, client_limits_, changes_};
-    ClusterChanges changes_{core_, definitions_, sessions_};
+    ClusterChanges changes_{core_, definitions_, sessions_, peers_};
     Administration administration_{core_, definitions_, changes_, runner_, sessions_, replication_};
     QueueOperations operations_{
         core_, paging_, dead_letters_, upkeep_, runner_, definitions_, administration_};

@@ -168,6 +168,8 @@ struct PeerReceipt {
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
 inline constexpr std::size_t kFirstItems = 31;
+/// In the same way it says how far it has applied the metadata group's log: at first, and to whoever has proposed a change.
+inline constexpr ByteView kApplied = "applied";
 
 /// Type on the wire = index + 1. Sessions are those of the node that has the client. Shadows hear of the effects named here only.
 using PeerItem = std::variant<

@@ -4,7 +4,19 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <charconv>
+
 namespace lvt::broker {
+
+namespace {
+
+bool is_awaited(const RemoteNode& peer, std::uint64_t index) {
+    return peer.applied_index && *peer.applied_index >= peer.overdue_index &&
+           *peer.applied_index < index;
+}
+
+}  // namespace
 
 RemoteNode& Peers::of(cluster::NodeId id) {
     std::unique_ptr<RemoteNode>& peer = peers_[id];
@@ -36,6 +48,7 @@ RemoteNode& Peers::begin_stream(cluster::NodeId id, ByteView name) {
     ++peer.stream;
     tell(peer, PeerHello{core_.node.id, core_.node.starts});
     tell_aside(peer, core_.pool, kItemsKnown, std::to_string(std::variant_size_v<PeerItem>));
+    tell_applied(peer);
     return peer;
 }
 
@@ -45,7 +58,8 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.items_known = kFirstItems;
     peer.out.clear();
     peer.batches_sent = peer.batches_received = 0;
-    peer.told_index = peer.needed_index = 0;
+    peer.told_index = peer.needed_index = peer.overdue_index = 0;
+    peer.applied_index.reset();
     peer.held.clear();
     peer.fault.reset();
     peer.received = peer.settled = peer.withheld = 0;
@@ -109,7 +123,28 @@ Result<void> Peers::take(RemoteNode& peer, PeerItem& item) {
         peer.needed_index = needs->index;
         return {};
     }
+    const auto* const aside = std::get_if<PeerDirectReply>(&item);
+    if (aside && aside->name == kApplied) {
+        const ByteView text = aside->vhost;
+        (void)std::from_chars(text.data(), text.data() + text.size(), peer.applied_index.emplace());
+        return {};
+    }
     return listener_.take(peer, item);
+}
+
+void Peers::tell_applied(RemoteNode& peer) const {
+    tell_aside(peer, core_.pool, kApplied, std::to_string(core_.topology.applied().index));
+}
+
+bool Peers::all_have_applied(std::uint64_t index) const {
+    return std::ranges::none_of(
+        peers_, [index](const auto& entry) { return is_awaited(*entry.second, index); });
+}
+
+void Peers::stop_waiting_for(std::uint64_t index) {
+    for (const auto& [id, peer] : peers_) {
+        if (is_awaited(*peer, index)) peer->overdue_index = index;
+    }
 }
 
 /// Of the metadata group's log there is more than before.

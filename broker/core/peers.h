@@ -40,6 +40,14 @@ public:
     /// An error has ended the stream.
     Result<void> on_batch(cluster::NodeId id, ByteView bytes);
     void go_on_with_held();
+
+    /// The node hears how far this one has applied the metadata group's log.
+    void tell_applied(RemoteNode& peer) const;
+    /// Of the nodes that there is a stream to, and that are not overdue.
+    bool all_have_applied(std::uint64_t index) const;
+    /// Those that have not applied it are overdue.
+    void stop_waiting_for(std::uint64_t index);
+
     /// What the turn has told the nodes goes into its output.
     void end_turn();
 

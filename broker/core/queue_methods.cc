@@ -41,6 +41,12 @@ amqp::QueueDeclareOk declare_ok(const Queue& queue) {
         static_cast<std::uint32_t>(queue.consumers.size())};
 }
 
+bool consumes_from(const SessionState& session, const Queue& queue) {
+    return std::ranges::any_of(queue.consumers.all(), [&](const Consumer* consumer) {
+        return consumer->channel->session == &session;
+    });
+}
+
 }  // namespace
 
 amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView name) {
@@ -149,7 +155,12 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
 Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& method) {
     SessionState& session = *channel.session;
     const QueueEntry* const queue = session.vhost->find_queue(method.queue);
-    if (!queue) return not_found("queue", method.queue, *session.vhost);
+    if (!queue) {
+        // It was made, and has gone while the other nodes learnt of it.
+        channel.last_queue = method.queue;
+        if (!method.no_wait) sessions_.reply(channel, amqp::QueueDeclareOk{method.queue, 0, 0});
+        return {};
+    }
     if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
     const Done same = check_equivalent(*queue, method, session.vhost->name());
     if (same.has_error()) return same;
@@ -220,7 +231,12 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(queue.order.ready())};
     if (core_.clustered()) {
         Proposal::Client client;
-        if (!method.no_wait) client.before = std::make_unique<amqp::Method>(ok);
+        if (!method.no_wait && consumes_from(session, queue))
+            client.before = std::make_unique<amqp::Method>(ok);
+        else if (!method.no_wait)
+            client.after = [this, ok](ChannelState& c, const AdminReply&) {
+                sessions_.reply(c, ok);
+            };
         entry->going = true;
         changes_.propose_for(
             channel, DeleteQueue{session.vhost->name(), stripped, entry->uid}, std::move(client));

@@ -137,6 +137,10 @@ struct RemoteNode {
     /// Batches that wait for this node to have all up to `needed_index`; the first is the rest of one that has begun.
     std::deque<Bytes> held;
     std::uint64_t needed_index = 0;
+    /// Of that log, as it has said last. Nothing: it is of a version that does not say.
+    std::optional<std::uint64_t> applied_index;
+    /// It was waited for in vain to apply this, and is not waited for until it has.
+    std::uint64_t overdue_index = 0;
     /// What is wrong with one of them: the next one ends the stream.
     std::optional<Error> fault;
     AlarmState alarm;

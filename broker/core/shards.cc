@@ -139,7 +139,8 @@ void Shards::submit(Shard& shard, std::size_t pieces_ahead) {
     const std::size_t ahead = before - std::min(before, shard.committed.value());
     auto taken = shard.unsubmitted.take(pieces_ahead - std::min(pieces_ahead, ahead));
     if (taken.entries.empty()) return;
-    ASSERT(shard.group.submit(now_ms(shard), std::move(taken.entries)).has_value());
+    const auto submitted = shard.group.submit(now_ms(shard), std::move(taken.entries));
+    ASSERT(submitted.has_value());
     auto awaited = awaited_.begin();
     for (const std::size_t count : taken.commit_ends) {
         while (awaited->shard != &shard || awaited->index) ++awaited;
