@@ -40,6 +40,7 @@ leveret_library(leveret_core CORE_HEADERS
         guests.cc
         held_publishers.cc
         leases.cc
+        lent_messages.cc
         message_codec.cc
         message_copy.cc
         message_record.cc

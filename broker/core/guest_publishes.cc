@@ -39,11 +39,16 @@ GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, Clus
     return publish(item.queues, item.message);
 }
 
-void GuestPublishes::take(RemoteNode& peer, const PeerPublish& item) {
-    MessagePtr(item.message).mutable_get()->set_published_at_ms(core_.wall_ms());
+void GuestPublishes::take(RemoteNode& peer, PeerPublish& item) {
+    item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message), item.awaited);
     if (!item.awaited || item.queues.size() != 1) return;
     flood_ = std::exchange(flooded_, item.queues.front()) == item.queues.front() ? flood_ + 1 : 1;
+}
+
+void GuestPublishes::take(RemoteNode& peer, LentPublish& item) {
+    take(peer, item.publish);
+    peer.borrowed.add(peer.received, std::move(item.publish.message));
 }
 
 void GuestPublishes::take(RemoteNode& peer, const ShardPublish& item) {

@@ -31,7 +31,8 @@ public:
     /// To a shard that this node serves; `from` numbers its publishes there.
     Published publish(const ShardPublish& item, ClusterNode from);
 
-    void take(RemoteNode& peer, const PeerPublish& item);
+    void take(RemoteNode& peer, PeerPublish& item);
+    void take(RemoteNode& peer, LentPublish& item);
     void take(RemoteNode& peer, const ShardPublish& item);
     /// One answer for all of a batch.
     void answer(RemoteNode& peer);

@@ -207,6 +207,8 @@ void Guests::tell_guest(const Guest& guest, Effect& effect) {
             if constexpr (std::is_same_v<Effect, Deliver>) {
                 if (const auto seq = seq_of(core_.topology, channel, effect.slot, effect.index))
                     return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
+                if (const auto number = guest.peer->borrowed.take(*effect.message))
+                    return tell(*guest.peer, LentDeliver{*number, std::move(effect)});
             } else if (const auto seq = seq_of(core_.topology, channel, 0, effect.index)) {
                 return tell(*guest.peer, ShardGot{*seq, std::move(effect)});
             }

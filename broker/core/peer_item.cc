@@ -259,6 +259,8 @@ void item_fields(Item& item, Archive& archive) {
         all(item.session, item.bytes);
     else if constexpr (std::is_same_v<T, PeerPublish>)
         all(item.queues, item.awaited, item.message);
+    else if constexpr (std::is_same_v<T, LentPublish>)
+        item_fields(item.publish, archive);
     else if constexpr (std::is_same_v<T, PeerPublished>)
         all(item.up_to);
     else if constexpr (std::is_same_v<T, PeerRefused>)
@@ -266,6 +268,9 @@ void item_fields(Item& item, Archive& archive) {
     else if constexpr (std::is_same_v<T, Deliver>) {
         all(item.session, item.channel, item.redelivered, item.no_ack, item.slot, item.index);
         all(item.message);
+    } else if constexpr (std::is_same_v<T, LentDeliver>) {
+        auto& to = item.deliver;
+        all(item.number, to.session, to.channel, to.redelivered, to.no_ack, to.slot, to.index);
     } else if constexpr (std::is_same_v<T, GotMessage>) {
         all(item.session, item.channel, item.redelivered, item.no_ack, item.message_count);
         all(item.index, item.message);
@@ -297,8 +302,9 @@ constexpr std::size_t index_of() {
 template <class Item>
 void read_as(ItemReader& archive, PeerItem& into) {
     // Their lists of queues keep their memory.
-    constexpr bool kIsPublish =
-        std::is_same_v<Item, PeerPublish> || std::is_same_v<Item, ShardPublish>;
+    constexpr bool kIsPublish = std::is_same_v<Item, PeerPublish> ||
+                                std::is_same_v<Item, LentPublish> ||
+                                std::is_same_v<Item, ShardPublish>;
     Item* const last = kIsPublish ? std::get_if<Item>(&into) : nullptr;
     item_fields(last ? *last : into.emplace<Item>(), archive);
 }
@@ -389,5 +395,7 @@ template void append_peer_item(Bytes&, const PeerFollows&);
 template void append_peer_item(Bytes&, const NotServed&);
 template void append_peer_item(Bytes&, const PeerAsksReceipt&);
 template void append_peer_item(Bytes&, const PeerReceipt&);
+template void append_peer_item(Bytes&, const LentPublish&);
+template void append_peer_item(Bytes&, const LentDeliver&);
 
 }  // namespace lvt::broker

@@ -164,10 +164,22 @@ struct PeerReceipt {
     bool refused = false;
 };
 
+/// The publisher's node keeps the message until the publish is answered: see LentMessages.
+struct LentPublish {
+    PeerPublish publish;
+};
+/// Of the message of the LentPublish with this number, which has not been answered or delivered so. `deliver` has no message.
+struct LentDeliver {
+    std::uint64_t number = 0;
+    Deliver deliver;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
 inline constexpr std::size_t kFirstItems = 31;
+/// Up to LentDeliver.
+inline constexpr std::size_t kItemsWithLending = 41;
 /// In the same way it says how far it has applied the metadata group's log: at first, and to whoever has proposed a change.
 inline constexpr ByteView kApplied = "applied";
 
@@ -178,7 +190,7 @@ using PeerItem = std::variant<
     Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
     PeerDirectReply, PeerServes, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotServed,
-    PeerAsksReceipt, PeerReceipt>;
+    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver>;
 
 /// Begins a batch in `out`, which is empty.
 void begin_peer_batch(Bytes& out, std::uint64_t number);

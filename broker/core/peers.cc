@@ -64,6 +64,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.fault.reset();
     peer.received = peer.settled = peer.withheld = 0;
     peer.ticket = {};
+    peer.borrowed = {};
     peer.follows.clear();
     peer.alarm = {};
     peer.limit_counts = {};

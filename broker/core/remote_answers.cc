@@ -54,6 +54,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
         consumer->next = item.index + 1;
     }
     shadow->outstanding += bytes;
+    peer.lends_before = peer.published + LentMessages::kSpanMax;
     session.delivery_credit.take(bytes);
     core_.effects(session.lane)
         .emplace_back(
@@ -66,6 +67,12 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
             item.index,
             std::move(item.message));
     return {};
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, LentDeliver& item) {
+    item.deliver.message = peer.lent.take(item.number);
+    if (!item.deliver.message) return Error{ErrorKind::corrupt, "it delivers what was not lent"};
+    return take(peer, item.deliver);
 }
 
 Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {

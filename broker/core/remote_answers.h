@@ -23,6 +23,7 @@ public:
           replication_(replication) {}
 
     Result<void> take(RemoteNode& peer, Deliver& item);
+    Result<void> take(RemoteNode& peer, LentDeliver& item);
     Result<void> take(RemoteNode& peer, ShardDeliver& item);
     Result<void> take(RemoteNode& peer, GotMessage& item);
     Result<void> take(RemoteNode& peer, ShardGot& item);

@@ -45,7 +45,7 @@ void RemoteMover::on_moved_here(Ticket ticket) {
 }
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
-    peer.item.queues = move.queues;
+    peer.item.publish.queues = move.queues;
     remote_publishes_.send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});
 }

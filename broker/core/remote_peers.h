@@ -3,6 +3,7 @@
 
 #include "broker/core/core_options.h"
 #include "broker/core/held_deaths.h"
+#include "broker/core/lent_messages.h"
 #include "broker/core/limit_counts.h"
 #include "broker/core/peer_item.h"
 #include "broker/core/remote_hand.h"
@@ -169,7 +170,10 @@ struct RemoteNode {
     std::deque<RemoteMove> moves;
     std::uint64_t moves_bytes = 0;
     /// Reused from publish to publish.
-    PeerPublish item;
+    LentPublish item;
+    LentMessages lent;
+    /// Publishes before this number are lent: consumers here have had deliveries from it lately.
+    std::uint64_t lends_before = 0;
 
     // What it asks of this node.
     /// Its sessions' shadows here, by its slots.
@@ -180,6 +184,7 @@ struct RemoteNode {
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;
     Ticket ticket;
+    BorrowedMessages borrowed;
     /// Pacing keeps the answers to its publishes back. Up to this number one is due; 0: none is.
     bool paced = false;
     std::uint64_t withheld = 0;
@@ -198,10 +203,12 @@ void tell(RemoteNode& peer, const Item& item) {
 
 /// Its publishes up to this number are done with.
 inline void tell_published(RemoteNode& peer, std::uint64_t up_to) {
-    if (peer.paced)
+    if (peer.paced) {
         peer.withheld = std::max(peer.withheld, up_to);
-    else
-        tell(peer, PeerPublished{up_to});
+        return;
+    }
+    peer.borrowed.release_up_to(up_to);
+    tell(peer, PeerPublished{up_to});
 }
 
 /// What versions that do not know `name` pass over.

@@ -20,6 +20,20 @@ namespace lvt::broker {
 
 using amqp::ReplyCode;
 
+namespace {
+
+/// To send a smaller one back costs less than to keep it.
+constexpr std::size_t kLentBytesMin = 256;
+
+/// As the next publish to that node. A transient one is answered before anybody gets it.
+bool is_worth_lending(const RemoteNode& peer, const Message& message) {
+    return peer.published < peer.lends_before && message.persistent() &&
+           message.charge() >= kLentBytesMin && peer.items_known >= kItemsWithLending &&
+           peer.lent.has_room_for(peer.published + 1);
+}
+
+}  // namespace
+
 void RemotePublishes::answered(const RemoteWaitPtr& wait, bool refused) {
     wait->refused |= refused;
     if (--wait->awaited > 0 || !wait->then) return;
@@ -72,7 +86,7 @@ bool RemotePublishes::publish(
         reached = true;
         if (std::ranges::find(peers, peer) == peers.end()) peers.push_back(peer);
         if (!queue->replicated) {
-            peer->item.queues.push_back(queue->uid);
+            peer->item.publish.queues.push_back(queue->uid);
             continue;
         }
         auto shard = std::ranges::find(to_shards, queue->home, &ShardPublish::shard);
@@ -85,7 +99,7 @@ bool RemotePublishes::publish(
     if (!reached) return_unreached(channel, command, message);
     refused = refused || !reached;
     const auto own = std::ranges::count_if(
-        peers, [](const RemoteNode* peer) { return !peer->item.queues.empty(); });
+        peers, [](const RemoteNode* peer) { return !peer->item.publish.queues.empty(); });
     const std::size_t parts = to_shards.size() + static_cast<std::size_t>(own);
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
     if (!transaction && command.publish_seqno && !refused && parts > 0 && (stored || parts > 1))
@@ -98,7 +112,7 @@ bool RemotePublishes::publish(
         if (wait) await_number(peer, wait);
     }
     for (RemoteNode* const peer : peers) {
-        const bool has_own = !peer->item.queues.empty();
+        const bool has_own = !peer->item.publish.queues.empty();
         if (has_own) {
             send_publish(*peer, message, command.publish_seqno || transaction);
             if (wait) await_number(*peer, wait);
@@ -156,11 +170,17 @@ void RemotePublishes::confirm_across(
 }
 
 void RemotePublishes::send_publish(RemoteNode& peer, const MessagePtr& message, bool awaited) {
-    peer.item.message = message;
-    peer.item.awaited = awaited;
-    tell(peer, peer.item);
-    peer.item.message.reset();
-    peer.item.queues.clear();
+    PeerPublish& publish = peer.item.publish;
+    publish.message = message;
+    publish.awaited = awaited;
+    if (is_worth_lending(peer, *message)) {
+        tell(peer, peer.item);
+        peer.lent.add(peer.published + 1, std::move(publish.message));
+    } else {
+        tell(peer, publish);
+        publish.message.reset();
+    }
+    publish.queues.clear();
     count_sent(peer, *message);
 }
 
@@ -223,6 +243,7 @@ Result<void> RemotePublishes::take(RemoteNode& peer, PeerPublished& item) {
     // An answer that waited for the disk may be overtaken by a later one that had not to.
     if (item.up_to <= peer.answered) return {};
     peer.answered = item.up_to;
+    peer.lent.release_up_to(item.up_to);
     while (!peer.unanswered.empty() && peer.unanswered.front().number <= item.up_to) {
         peer.unanswered_bytes -= peer.unanswered.front().bytes;
         peer.unanswered.pop_front();
@@ -325,7 +346,8 @@ Result<void> RemotePublishes::take(RemoteNode& peer, PeerRefused& item) {
 
 void RemotePublishes::lose_publishes(RemoteNode& peer) {
     std::deque<AwaitedPublish> all = std::exchange(peer.awaited, {});
-    peer.published = peer.answered = 0;
+    peer.published = peer.answered = peer.lends_before = 0;
+    peer.lent = {};
     peer.unanswered.clear();
     peer.unanswered_bytes = 0;
     for (AwaitedPublish& lost : all) {

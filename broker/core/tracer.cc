@@ -112,8 +112,8 @@ void Tracer::trace(ChannelState& channel, Bytes key, const amqp::Table& headers,
     for (const QueueEntry* const queue : route.elsewhere) {
         RemoteNode* const home = peers_.reachable_home(*queue);
         if (!home || home->unanswered_bytes > kUnansweredBytesMax) continue;
-        if (home->item.queues.empty()) homes.push_back(home);
-        home->item.queues.push_back(queue->uid);
+        if (home->item.publish.queues.empty()) homes.push_back(home);
+        home->item.publish.queues.push_back(queue->uid);
     }
     for (RemoteNode* const home : homes) {
         remote_publishes_.send_publish(*home, message, false);

@@ -83,6 +83,8 @@ Bytes every_item(MessagePool& pool) {
     append_peer_item(out, NotServed{id, channel});
     append_peer_item(out, PeerAsksReceipt{cluster::NodeId{9}, 4, {{storage::QueueUid{3}, {5, 2}}}});
     append_peer_item(out, PeerReceipt{4, true});
+    append_peer_item(out, LentPublish{{{storage::QueueUid(1)}, message(pool, "seven"), true}});
+    append_peer_item(out, LentDeliver{19, Deliver{id, channel, true, false, 6, 15, {}}});
     return out;
 }
 
