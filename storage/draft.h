@@ -26,7 +26,9 @@ public:
     Spread take() && { return make_ ? make_() : std::move(bytes_); }
 
     /// Of a commit: it has no message or piece but for these. Nothing: that is not known.
-    std::optional<std::vector<Target>> only_for;
+    std::optional<std::vector<TargetRun>> only_for;
+    /// With `only_for`: they will probably be settled before anybody reads the commit.
+    bool is_short_lived = true;
 
 private:
     std::size_t size_;

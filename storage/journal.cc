@@ -185,7 +185,7 @@ Result<void> Journal::commit(Commits& taken) {
     std::size_t bytes = 0;
     for (std::size_t i = 0; i < taken.size(); ++i) {
         bytes += taken[i].record.size();
-        const bool seldom_read = taken[i].record.only_for.has_value();
+        const bool seldom_read = taken[i].record.only_for && taken[i].record.is_short_lived;
         together.push_back({taken[i].lsn, std::move(taken[i].record).take(), seldom_read});
         const bool is_last = i + 1 == taken.size();
         if (!is_last && (bytes < kCommitBytesMax ||

@@ -1,5 +1,7 @@
 #include "storage/large_commits.h"
 
+#include <algorithm>
+
 namespace lvt::storage {
 namespace {
 
@@ -9,8 +11,8 @@ constexpr std::size_t kOctetsForOneNoted = 256;
 
 }  // namespace
 
-bool LargeCommits::is_worth_noting(std::size_t bytes, std::size_t targets) {
-    return bytes >= kLargeCommitBytes && targets * sizeof(Target) * kOctetsForOneNoted <= bytes;
+bool LargeCommits::is_worth_noting(std::size_t bytes, std::size_t runs) {
+    return bytes >= kLargeCommitBytes && runs * sizeof(TargetRun) * kOctetsForOneNoted <= bytes;
 }
 
 void LargeCommits::note(Lsn lsn, const Draft& commit) {
@@ -24,8 +26,8 @@ std::vector<LargeCommits::Range> LargeCommits::find(Range all, IsNeeded&& is_nee
     std::vector<Range> needed;
     for (auto at = commits_.upper_bound(all.after); at != commits_.end() && at->first <= all.last;
          ++at) {
-        const auto& [lsn, targets] = *at;
-        if (is_needed(targets)) continue;
+        const auto& [lsn, runs] = *at;
+        if (is_needed(runs)) continue;
         const Lsn before{lsn.value() - 1};
         if (all.after < before) needed.push_back({all.after, before});
         all.after = lsn;
@@ -36,14 +38,16 @@ std::vector<LargeCommits::Range> LargeCommits::find(Range all, IsNeeded&& is_nee
 
 std::vector<LargeCommits::Range> LargeCommits::take_needed(Range all, const LiveIndex& live) {
     const std::lock_guard lock(mutex_);
-    auto needed = find(all, [&](const auto& targets) { return live.any_live(targets); });
+    auto needed = find(all, [&](const auto& runs) {
+        return std::ranges::any_of(runs, [&](const TargetRun& run) { return live.may_live(run); });
+    });
     commits_.erase(commits_.begin(), commits_.upper_bound(all.last));
     return needed;
 }
 
 std::vector<LargeCommits::Range> LargeCommits::with_messages(Range all) {
     const std::lock_guard lock(mutex_);
-    return find(all, [](const auto& targets) { return !targets.empty(); });
+    return find(all, [](const auto& runs) { return !runs.empty(); });
 }
 
 }  // namespace lvt::storage

@@ -21,7 +21,7 @@ public:
         bool operator==(const Range&) const = default;
     };
 
-    static bool is_worth_noting(std::size_t bytes, std::size_t targets);
+    static bool is_worth_noting(std::size_t bytes, std::size_t runs);
     /// Ascending.
     void note(Lsn lsn, const Draft& commit);
     /// What of `all` may have a message that lives. Forgets them.
@@ -35,7 +35,7 @@ private:
 
     std::mutex mutex_;
     /// Guarded by mutex_.
-    std::map<Lsn, std::vector<Target>> commits_;
+    std::map<Lsn, std::vector<TargetRun>> commits_;
 };
 
 }  // namespace lvt::storage

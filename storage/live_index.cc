@@ -4,11 +4,18 @@
 
 namespace lvt::storage {
 
-bool contains(const std::vector<SeqRun>& runs, Seq seq) {
+namespace {
+
+/// Of the last run that begins at `seq` or before; 0 where there is none.
+Seq end_of_run_at(const std::vector<SeqRun>& runs, Seq seq) {
     const auto after = std::upper_bound(
         runs.begin(), runs.end(), seq, [](Seq s, const SeqRun& run) { return s < run.first; });
-    return after != runs.begin() && seq < std::prev(after)->end();
+    return after == runs.begin() ? 0 : std::prev(after)->end();
 }
+
+}  // namespace
+
+bool contains(const std::vector<SeqRun>& runs, Seq seq) { return seq < end_of_run_at(runs, seq); }
 
 LiveIndex::LiveIndex(const std::vector<QueueState>& queues) {
     queues_.reserve(queues.size());
@@ -48,6 +55,13 @@ bool LiveIndex::is_dead(const Target& target) const {
 bool LiveIndex::any_live(const std::vector<Target>& targets) const {
     return std::any_of(
         targets.begin(), targets.end(), [this](const Target& t) { return is_live(t); });
+}
+
+bool LiveIndex::may_live(const TargetRun& run) const {
+    const Entry* entry = find(run.queue);
+    if (entry == nullptr || entry->deleted) return false;
+    const Seq first = std::max(run.seqs.first, entry->floor);
+    return std::max(first, end_of_run_at(entry->settled, first)) < run.seqs.end();
 }
 
 bool LiveIndex::all_dead(const std::vector<Target>& targets) const {

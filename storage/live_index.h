@@ -26,6 +26,8 @@ public:
     /// The queue is known to be deleted or the message to be settled. An unknown queue's are neither dead nor live.
     bool is_dead(const Target& target) const;
     bool any_live(const std::vector<Target>& targets) const;
+    /// False where none of them is live.
+    bool may_live(const TargetRun& run) const;
     bool all_dead(const std::vector<Target>& targets) const;
 
     bool is_deleted(QueueUid queue) const;

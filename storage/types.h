@@ -48,6 +48,12 @@ struct Target {
     bool operator==(const Target&) const = default;
 };
 
+/// Messages that follow each other in a queue.
+struct TargetRun {
+    QueueUid queue;
+    SeqRun seqs;
+};
+
 /// What the store keeps of a message beside its content.
 struct MessageHeader {
     /// Wall clock in milliseconds when it expires; 0 = never.

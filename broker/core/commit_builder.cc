@@ -24,6 +24,8 @@ constexpr std::size_t kCommitMessages = 2000;
 constexpr std::uint64_t kEntryOverhead = 64;
 /// More are put together elsewhere: worth a way through shared memory.
 constexpr std::size_t kMessagesAtOnce = 20'000;
+/// Where more wait in a queue, what is written for it will probably be read again.
+constexpr std::uint64_t kBacklogMessages = 10'000;
 /// Of one large content in one commit.
 constexpr std::size_t kPiecesBytes = kCommitBytes / storage::kPieceBytes * storage::kPieceBytes;
 /// Of one large content in one entry of a shard's log. A content with no more stands in one entry with its message.
@@ -32,6 +34,13 @@ constexpr std::uint32_t kPiecesOfEntry = 3;
 constexpr std::size_t kEntryHeadsBytes = 1024;
 
 std::uint64_t written_bytes(const Message& message) { return message.charge() + kEntryOverhead; }
+
+std::vector<storage::TargetRun> runs_of(const std::vector<Target>& targets) {
+    std::vector<storage::TargetRun> runs;
+    runs.reserve(targets.size());
+    for (const Target& target : targets) runs.push_back({target.queue, {target.seq, 1}});
+    return runs;
+}
 
 }  // namespace
 
@@ -202,9 +211,8 @@ storage::Lsn CommitBuilder::build(std::vector<StoreRequest>& out, const Topology
         write_dirty_queues(record_);
         if (!record_.empty()) {
             storage::Draft record(record_.take_spread(std::exchange(lent_, nullptr)));
-            if (!has_agreed &&
-                storage::LargeCommits::is_worth_noting(record.size(), targets_.size()))
-                record.only_for = targets_;
+            if (!has_agreed && storage::LargeCommits::is_worth_noting(record.size(), said_.size()))
+                tell_messages(record, queues);
             emit(std::move(record), out);
         }
     }
@@ -218,6 +226,17 @@ storage::Lsn CommitBuilder::build(std::vector<StoreRequest>& out, const Topology
     ticket_ = Ticket(ticket_.value() + 1);
     on_durable(durable_.lsn, topology, out);
     return last_;
+}
+
+void CommitBuilder::tell_messages(storage::Draft& record, Queues& queues) const {
+    std::vector<storage::TargetRun>& runs = record.only_for.emplace();
+    for (const QueueLogEntry& entry : said_) {
+        const auto* const messages = std::get_if<MessagesEntry>(&entry);
+        if (!messages) continue;
+        runs.push_back({messages->queue, messages->run});
+        const Queue* const queue = queues.find(messages->queue);
+        if (queue && queue->order.ready() > kBacklogMessages) record.is_short_lived = false;
+    }
 }
 
 bool CommitBuilder::find_live_targets(const Pending& pending, Queues& queues) {
@@ -320,7 +339,7 @@ void CommitBuilder::write_pieces(Pending& pending, std::vector<StoreRequest>& ou
             return pieces_record(message, *targets, body_id, begin, end);
         };
         storage::Draft draft(end - begin, record);
-        draft.only_for = *targets;
+        draft.only_for = runs_of(*targets);
         emit(std::move(draft), out);
     }
 }

@@ -146,6 +146,8 @@ private:
     /// From the front on, up to the first message that must be written.
     void forget_settled(const Topology& topology);
     void emit_elsewhere(std::size_t size, std::vector<StoreRequest>& out);
+    /// Whose messages the commit holds.
+    void tell_messages(storage::Draft& record, Queues& queues) const;
     void write_dirty_queues(storage::RecordWriter& record);
     /// `said` hears what is written, where it is not null.
     static void write_changes(

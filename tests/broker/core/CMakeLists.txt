@@ -9,7 +9,7 @@ leveret_test(core_behaviour_test
         queue_features_test.cc queue_operations_test.cc shared_topology_test.cc statistics_test.cc transaction_test.cc turns_test.cc unchanged_topology_test.cc
     LIBRARIES leveret_sim_broker leveret_cluster_node)
 leveret_test(core_remote_queue_test
-    SOURCES cluster_changes_test.cc cluster_limits_test.cc remote_links_test.cc remote_loss_test.cc remote_queue_test.cc
+    SOURCES cluster_changes_test.cc cluster_limits_test.cc lent_messages_test.cc remote_links_test.cc remote_loss_test.cc remote_queue_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_test
     SOURCES replicate_policy_test.cc shard_failover_test.cc shard_large_message_test.cc shard_moves_test.cc shard_test.cc
@@ -21,7 +21,7 @@ leveret_test(core_unit_test
     SOURCES agreed_entries_test.cc delayed_messages_test.cc import_check_test.cc pacing_test.cc peer_item_test.cc peers_test.cc policy_test.cc queue_arguments_test.cc queue_move_in_test.cc queue_record_test.cc queue_rooms.cc queue_rooms_test.cc recovery_test.cc route_cache_test.cc seq_set_test.cc sessions_test.cc shard_placement_test.cc shards_test.cc stats_history_test.cc queue_order_test.cc topic_trie_test.cc ttl_history_test.cc waiters_test.cc
     LIBRARIES leveret_core)
 leveret_test(core_crash_simulation_test
-    SOURCES crash_simulation_test.cc random_methods_test.cc restart_simulation_test.cc restart_test.cc
+    SOURCES commit_messages_test.cc crash_simulation_test.cc random_methods_test.cc restart_simulation_test.cc restart_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_rocks_restart_test
     SOURCES rocks_restart_test.cc
