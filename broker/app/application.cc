@@ -430,7 +430,7 @@ void Application::accept_connections() {
 void Application::take_connection(const Listener& listener, int fd) {
     watch_->wake();
     const bool proxied = options_.config.proxy_protocol;
-    Arrival arrival{OwnedFd(fd), remote_end(fd), local_end(fd), nullptr, nullptr, nullptr};
+    Arrival arrival{OwnedFd(fd), listener.accepted_from(), listener.accepted_at(fd)};
     const std::string& source = arrival.remote.address;
     if (proxied && !is_in(options_.config.proxy_trusted, source)) {
         refusals_.write(

@@ -17,10 +17,9 @@ constexpr unsigned kMappedBits = 96;
 
 std::optional<AddressOctets> address_octets(const std::string& address) {
     AddressOctets octets{};
-    if (inet_pton(AF_INET6, address.c_str(), octets.data()) == 1) return octets;
-    octets = {};
     octets[10] = octets[11] = 0xff;
     if (inet_pton(AF_INET, address.c_str(), octets.data() + 12) == 1) return octets;
+    if (inet_pton(AF_INET6, address.c_str(), octets.data()) == 1) return octets;
     return std::nullopt;
 }
 

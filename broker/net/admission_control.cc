@@ -17,8 +17,8 @@ std::string source_of(const std::string& address) {
     const std::optional<AddressOctets> octets = address_octets(address);
     if (!octets) return address;
     const Network mapped{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, 8 * kMappedOctets};
-    const std::size_t size = mapped.contains(*octets) ? octets->size() : kSourceOctetsV6;
-    return {octets->begin(), octets->begin() + static_cast<std::ptrdiff_t>(size)};
+    if (mapped.contains(*octets)) return {octets->begin() + kMappedOctets, octets->end()};
+    return {octets->begin(), octets->begin() + kSourceOctetsV6};
 }
 
 AdmissionControl::AdmissionControl(std::uint32_t per_source_max, const Clock& clock, LogSink& log)

@@ -38,7 +38,7 @@ Lane::Lane(
       loop_(own_loop_ ? own_loop_.get() : &core.loop()),
       timer_(std::make_unique<LoopTimer>(*loop_, [this] { on_timer(); })) {
     SessionOptions& session = options_.session;
-    session.server_properties = std::make_shared<amqp::Table>(server_properties(session));
+    session.usual_start = connection_start(session, false, false);
 }
 
 Lane::~Lane() {
@@ -264,11 +264,14 @@ void Lane::schedule(ConnectionDriver& driver, Time now) {
 
 void Lane::on_timer() {
     const Time now = clock_.now();
-    while (!deadlines_.empty() && deadlines_.top().at <= now.monotonic) {
+    while (!deadlines_.empty()) {
         const Deadline due = deadlines_.top();
-        deadlines_.pop();
         ConnectionDriver* const driver = find({due.slot, due.epoch});
-        if (!driver || driver->scheduled != due.at) continue;
+        // Each connection that has gone would cause a wake-up otherwise.
+        const bool is_wanted = driver && driver->scheduled == due.at;
+        if (is_wanted && due.at > now.monotonic) break;
+        deadlines_.pop();
+        if (!is_wanted) continue;
         driver->scheduled.reset();
         driver->on_timer(now);
         touch(*driver);  // it is scheduled anew when flushed

@@ -118,6 +118,7 @@ Listener::Listener(
 void Listener::describe() {
     const SocketEnd end = local_end(socket_->fd());
     port_ = end.port;
+    if (end.address != "::" && end.address != "0.0.0.0") only_end_ = end;
     // A socket of the machine itself has no port.
     name_ = end.address.empty() ? options_.host : host_and_port(end.address, end.port);
 }
@@ -167,7 +168,9 @@ void Listener::on_readable() {
     const int most = single_accepts_ > 0 ? 1 : kAcceptsPerWake;
     if (single_accepts_ > 0) --single_accepts_;
     for (int i = 0; i < most && socket_->fd() >= 0; ++i) {
-        const int fd = ::accept4(socket_->fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        socklen_t size = sizeof accepted_from_;
+        auto* const from = reinterpret_cast<sockaddr*>(&accepted_from_);
+        const int fd = ::accept4(socket_->fd(), from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             short_of_descriptors_ = false;
             if (has_room_for(fd)) accepted_(fd);

@@ -2,10 +2,13 @@
 #pragma once
 
 #include "broker/net/event_loop.h"
+#include "broker/net/socket_address.h"
 #include "broker/net/socket_options.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/result.h"
+
+#include <sys/socket.h>
 
 #include <cstdint>
 #include <functional>
@@ -53,6 +56,9 @@ public:
     const std::string& name() const { return name_; }
     std::uint16_t port() const { return port_; }
     bool tls() const { return options_.tls; }
+    /// While Accepted runs: the ends of its socket, without asking the system where it has told already.
+    SocketEnd accepted_from() const { return socket_end(accepted_from_); }
+    SocketEnd accepted_at(int fd) const { return only_end_ ? *only_end_ : local_end(fd); }
 
     void on_readable() override;
     void on_writable() override {}
@@ -73,6 +79,9 @@ private:
     Accepted accepted_;
     std::string name_;
     std::uint16_t port_ = 0;
+    /// Nothing: it listens on all addresses.
+    std::optional<SocketEnd> only_end_;
+    sockaddr_storage accepted_from_{};
     /// So many of the next wake-ups take one connection only.
     int single_accepts_ = 0;
     bool short_of_descriptors_ = false;

@@ -1,10 +1,12 @@
 #include "broker/net/socket_address.h"
 
 #include <arpa/inet.h>
-#include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <array>
+#include <bit>
+#include <charconv>
 #include <cstring>
 
 namespace lvt::broker {
@@ -13,9 +15,13 @@ namespace {
 
 /// As inet_ntop, which goes through sprintf.
 std::string v4_text(const in_addr& address) {
-    const std::uint32_t octets = ntohl(address.s_addr);
-    return fmt::format(
-        "{}.{}.{}.{}", octets >> 24, octets >> 16 & 0xff, octets >> 8 & 0xff, octets & 0xff);
+    std::array<char, INET_ADDRSTRLEN> text{};
+    char* end = text.data();
+    for (const std::uint8_t octet : std::bit_cast<std::array<std::uint8_t, 4>>(address)) {
+        end = std::to_chars(end, end + 3, octet).ptr;
+        *end++ = '.';
+    }
+    return {text.data(), end - 1};
 }
 
 bool is_loopback(const in_addr& address) { return (ntohl(address.s_addr) >> 24) == 127; }
@@ -58,8 +64,11 @@ SocketEnd remote_end(int fd) {
 }
 
 std::string host_and_port(const std::string& address, std::uint16_t port) {
-    if (address.find(':') != std::string::npos) return fmt::format("[{}]:{}", address, port);
-    return fmt::format("{}:{}", address, port);
+    std::string text = address.find(':') == std::string::npos ? address : '[' + address + ']';
+    std::array<char, sizeof ":65535"> digits{':'};
+    const char* const end = std::to_chars(&digits[1], &digits.back(), port).ptr;
+    text.append(std::string_view(digits.data(), end));
+    return text;
 }
 
 }  // namespace lvt::broker

@@ -113,15 +113,12 @@ void Connection::take_header(ByteView& input) {
             return end();
         case amqp::ProtocolHeaderDecoder::Answer::accepted: break;
     }
-    amqp::ConnectionStart start;
+    const SessionOptions& options = session_.options;
     const bool v0_8 = header_decoder_.asks_for_0_8();
-    start.version_major = v0_8 ? 8 : 0;
-    start.version_minor = v0_8 ? 0 : 9;
-    const auto& made = session_.options.server_properties;
-    start.server_properties = made ? *made : server_properties(session_.options);
-    start.mechanisms = offered_mechanisms();
-    start.locales = "en_US";
-    send(start);
+    if (v0_8 || peer_.tls || options.usual_start.empty())
+        session_.output.append(connection_start(options, v0_8, peer_.tls != nullptr));
+    else
+        session_.output.append(options.usual_start);
     state_ = State::starting;
 }
 
@@ -349,7 +346,7 @@ void Connection::on_socket_closed(Time now) {
 
 void Connection::log(LogLevel level, ByteView text) {
     if (!log_.enabled(level)) return;
-    Bytes line = fmt::format("connection {}: {}", peer_.address, text);
+    Bytes line = joined({"connection ", peer_.address, ": ", text});
     for (char& octet : line)
         if (static_cast<unsigned char>(octet) < ' ' || octet == '\x7f') octet = '?';
     log_.write(level, line);

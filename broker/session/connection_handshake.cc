@@ -104,16 +104,6 @@ void Connection::on_handshake_method(amqp::Method&& method) {
     refuse_handshake(out_of_order(amqp::method_name(method)));
 }
 
-Bytes Connection::offered_mechanisms() const {
-    Bytes offered;
-    for (const Bytes& mechanism : session_.options.mechanisms) {
-        if (mechanism == kExternal && !peer_.tls) continue;
-        if (!offered.empty()) offered += ' ';
-        offered += mechanism;
-    }
-    return offered;
-}
-
 void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     const auto& mechanisms = session_.options.mechanisms;
     const bool external = method.mechanism == kExternal && peer_.tls;
@@ -218,7 +208,7 @@ void Connection::on_open(amqp::ConnectionOpen&& method) {
             amqp::ConnectionOpen::kMethodId});
     }
     log(LogLevel::info,
-        fmt::format("user '{}' opens vhost '{}'", session_.user, method.virtual_host));
+        joined({"user '", session_.user, "' opens vhost '", method.virtual_host, "'"}));
     session_.commands.emplace_back(OpenVhost{
         session_.id,
         VhostRequest{

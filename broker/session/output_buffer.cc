@@ -3,6 +3,7 @@
 #include "protocol/base/assert.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
@@ -12,8 +13,8 @@ namespace {
 constexpr std::size_t kFirstBytes = 512;
 /// More than this is not expected of the next filling, however large one was.
 constexpr std::size_t kExpectedMax = 512 * 1024;
-/// Up to here malloc is as quick.
-constexpr std::size_t kSpareMin = 1024;
+/// Those up to this size have a spare of their own, so that an answer does not take the place of deliveries.
+constexpr std::size_t kSmallBytes = 1024;
 constexpr std::size_t kSpareMax = 64 * 1024;
 
 /// What this thread has emptied last, still warm in its caches: it fills one connection's output after the other.
@@ -24,7 +25,11 @@ struct SpareOctets {
     /// Not much more than wanted: a client that does not read would keep it.
     bool suits(std::size_t wanted) const { return capacity >= wanted && capacity / 4 <= wanted; }
 };
-thread_local SpareOctets spare;
+
+SpareOctets& spare_for(std::size_t capacity) {
+    thread_local std::array<SpareOctets, 2> spares;
+    return spares[capacity > kSmallBytes ? 1 : 0];
+}
 
 }  // namespace
 
@@ -79,7 +84,8 @@ void OutputBuffer::clear() {
     bodies_.clear();
     body_bytes_ = own_placed_ = 0;
     expected_ = std::min(kExpectedMax, std::max(end_ + end_ / 4, expected_ - expected_ / 8));
-    if (capacity_ > kSpareMin && capacity_ <= kSpareMax) spare = {std::move(octets_), capacity_};
+    if (capacity_ > 0 && capacity_ <= kSpareMax)
+        spare_for(capacity_) = {std::move(octets_), capacity_};
     begin_ = end_ = capacity_ = 0;
     octets_.reset();
 }
@@ -91,7 +97,7 @@ void OutputBuffer::clear() {
     } else {
         const std::size_t wanted = std::max({kFirstBytes, expected_, capacity_ * 2, used + size});
         SpareOctets bigger;
-        if (spare.suits(wanted))
+        if (SpareOctets& spare = spare_for(wanted); spare.suits(wanted))
             std::swap(bigger, spare);
         else
             bigger = {std::unique_ptr<char[]>(new char[wanted]), wanted};

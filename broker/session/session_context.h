@@ -28,6 +28,16 @@ struct ClientCapabilities {
     bool wants_more_to_read = false;
 };
 
+/// For the lines that every connection logs: fmt::format takes four times as long where its code is not in the caches.
+inline Bytes joined(std::initializer_list<ByteView> parts) {
+    std::size_t size = 0;
+    for (const ByteView part : parts) size += part.size();
+    Bytes text;
+    text.reserve(size);
+    for (const ByteView part : parts) text.append(part);
+    return text;
+}
+
 /// Owned by the connection; one lane's thread.
 struct SessionContext {
     SessionId id;

@@ -1,5 +1,8 @@
 #include "broker/session/session_options.h"
 
+#include "broker/session/sasl.h"
+#include "protocol/amqp/method_frame.h"
+
 namespace lvt::broker {
 
 namespace {
@@ -21,8 +24,6 @@ amqp::Table make_capabilities() {
     return capabilities;
 }
 
-}  // namespace
-
 amqp::Table server_properties(const SessionOptions& options) {
     static const amqp::Table kCapabilities = make_capabilities();
     amqp::Table table;
@@ -34,6 +35,30 @@ amqp::Table server_properties(const SessionOptions& options) {
         .add_string("product", options.product)
         .add_string("version", options.version);
     return table;
+}
+
+Bytes offered_mechanisms(const SessionOptions& options, bool tls) {
+    Bytes offered;
+    for (const Bytes& mechanism : options.mechanisms) {
+        if (mechanism == kExternal && !tls) continue;
+        if (!offered.empty()) offered += ' ';
+        offered += mechanism;
+    }
+    return offered;
+}
+
+}  // namespace
+
+Bytes connection_start(const SessionOptions& options, bool asks_for_0_8, bool tls) {
+    amqp::ConnectionStart start;
+    start.version_major = asks_for_0_8 ? 8 : 0;
+    start.version_minor = asks_for_0_8 ? 0 : 9;
+    start.server_properties = server_properties(options);
+    start.mechanisms = offered_mechanisms(options, tls);
+    start.locales = "en_US";
+    Bytes frame;
+    amqp::encode_method_frame(frame, 0, start);
+    return frame;
 }
 
 }  // namespace lvt::broker

@@ -23,8 +23,8 @@ struct SessionOptions {
     Bytes information = "Licensed under the Apache License 2.0";
     Bytes copyright = "Copyright (c) the Leveret authors";
     Bytes cluster_name = "rabbit@localhost";
-    /// The table of these, where it is not to be made for each connection.
-    std::shared_ptr<const amqp::Table> server_properties;
+    /// connection_start() for 0-9-1 without TLS, made once for all connections. Empty: each makes its own.
+    Bytes usual_start;
 
     /// Offered in connection.start, in this order; EXTERNAL only where TLS is.
     std::vector<Bytes> mechanisms = {"AMQPLAIN", "PLAIN"};
@@ -49,7 +49,7 @@ struct SessionOptions {
     Milliseconds close_timeout{30'000};
 };
 
-/// The server-properties of connection.start.
-amqp::Table server_properties(const SessionOptions& options);
+/// The frame of connection.start.
+Bytes connection_start(const SessionOptions& options, bool asks_for_0_8, bool tls);
 
 }  // namespace lvt::broker
