@@ -3,6 +3,7 @@
 import base64
 import json
 import tempfile
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -78,7 +79,12 @@ class ReplicatePolicyTest(OperateCase):
         """Until other nodes have all messages of the queue."""
 
         def copied():
-            queue = self.queue(node, name)
+            try:
+                queue = self.queue(node, name)
+            except urllib.error.HTTPError as error:
+                # A node that hangs for a moment learns of the queue late.
+                self.assertEqual(404, error.code)
+                return False
             return (
                 len(queue.get("members", ())) == copies
                 and len(queue["synchronised_slave_nodes"]) == copies - 1

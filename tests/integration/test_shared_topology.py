@@ -54,6 +54,17 @@ class SharedTopologyTest(ServingCase):
         for node in self.nodes:
             self.await_listed(node, "list_queues", ["name"], [])
 
+    def test_what_one_node_has_answered_another_routes_by(self):
+        self.cluster.await_streams()
+        channels = [self.connect(node).channel() for node in self.nodes]
+        for channel in channels:
+            channel.confirm_delivery()
+        for number in range(30):
+            name, declaring = f"q{number}", channels[number % 3]
+            declaring.queue_declare(name)
+            channels[(number + 1) % 3].basic_publish("", name, b"one", mandatory=True)
+            self.assertEqual(1, declaring.queue_delete(name).method.message_count)
+
     def test_many_declare_at_once_and_agree(self):
         self.cluster.await_streams()
         channels = [self.connect(node).channel() for node in self.nodes]
