@@ -139,7 +139,6 @@ private:
     // connection_handshake.cc
     void on_handshake_frame(const amqp::Frame& frame);
     void on_handshake_method(amqp::Method&& method);
-    /// The mechanisms for this client, with blanks between them.
     void on_start_ok(amqp::ConnectionStartOk&& method);
     void on_tune_ok(const amqp::ConnectionTuneOk& method);
     void on_open(amqp::ConnectionOpen&& method);

@@ -28,7 +28,7 @@ struct ClientCapabilities {
     bool wants_more_to_read = false;
 };
 
-/// For the lines that every connection logs: fmt::format takes four times as long where its code is not in the caches.
+/// For the lines that every connection logs: fmt::format runs several times as many instructions.
 inline Bytes joined(std::initializer_list<ByteView> parts) {
     std::size_t size = 0;
     for (const ByteView part : parts) size += part.size();
