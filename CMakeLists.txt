@@ -64,10 +64,14 @@ set(common_headers
     <variant> <vector> <fmt/format.h> <boost/system/result.hpp>)
 target_precompile_headers(leveret_common_headers PRIVATE ${common_headers})
 
-# leveret_cold(TARGET): no message passes through it. So it is compiled with less optimisation, which takes two thirds of the
-# time, and in few large groups of equal size.
-function(leveret_cold target)
+# leveret_optimise_less(TARGET): it compiles in a half to two thirds of the time. What tests link stays as it is released.
+function(leveret_optimise_less target)
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+endfunction()
+
+# leveret_cold(TARGET): no message passes through it. So it is compiled with less optimisation, and in few large groups of equal size.
+function(leveret_cold target)
+    leveret_optimise_less(${target})
     get_target_property(sources ${target} SOURCES)
     list(LENGTH sources count)
     set(group_max 24)
@@ -106,11 +110,6 @@ function(leveret_library name)
     endif()
 endfunction()
 
-# leveret_test_code(TARGET): with less optimisation it compiles in half the time. What it tests stays as it is released.
-function(leveret_test_code target)
-    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
-endfunction()
-
 # leveret_test(NAME SOURCES ... LIBRARIES ...): one GoogleTest program, its cases known to ctest one by one.
 function(leveret_test name)
     if(NOT LEVERET_TESTS)
@@ -120,7 +119,7 @@ function(leveret_test name)
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_LIBRARIES} GTest::gtest_main leveret_warnings)
     target_precompile_headers(${name} REUSE_FROM leveret_common_headers)
-    leveret_test_code(${name})
+    leveret_optimise_less(${name})
     gtest_discover_tests(${name} PROPERTIES LABELS "${ARG_LABELS}" DISCOVERY_TIMEOUT 600)
     set_property(GLOBAL APPEND PROPERTY leveret_test_programs ${name})
     if("concurrent" IN_LIST ARG_LABELS)

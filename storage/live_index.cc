@@ -57,11 +57,11 @@ bool LiveIndex::any_live(const std::vector<Target>& targets) const {
         targets.begin(), targets.end(), [this](const Target& t) { return is_live(t); });
 }
 
-bool LiveIndex::may_live(const TargetRun& run) const {
-    const Entry* entry = find(run.queue);
+bool LiveIndex::may_live(const TargetRun& target) const {
+    const Entry* entry = find(target.queue);
     if (entry == nullptr || entry->deleted) return false;
-    const Seq first = std::max(run.seqs.first, entry->floor);
-    return std::max(first, end_of_run_at(entry->settled, first)) < run.seqs.end();
+    const Seq first = std::max(target.run.first, entry->floor);
+    return std::max(first, end_of_run_at(entry->settled, first)) < target.run.end();
 }
 
 bool LiveIndex::all_dead(const std::vector<Target>& targets) const {

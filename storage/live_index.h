@@ -27,7 +27,7 @@ public:
     bool is_dead(const Target& target) const;
     bool any_live(const std::vector<Target>& targets) const;
     /// False where none of them is live.
-    bool may_live(const TargetRun& run) const;
+    bool may_live(const TargetRun& target) const;
     bool all_dead(const std::vector<Target>& targets) const;
 
     bool is_deleted(QueueUid queue) const;

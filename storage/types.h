@@ -51,7 +51,7 @@ struct Target {
 /// Messages that follow each other in a queue.
 struct TargetRun {
     QueueUid queue;
-    SeqRun seqs;
+    SeqRun run;
 };
 
 /// What the store keeps of a message beside its content.

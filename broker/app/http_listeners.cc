@@ -75,7 +75,7 @@ void HttpListeners::start(std::function<void(Arrival)> arrived, const FatalHandl
 void HttpListeners::accept(const Listener& listener, int fd) {
     Arrival arrival;
     arrival.socket = OwnedFd(fd);
-    arrival.remote = remote_end(fd);
+    arrival.remote = listener.accepted_from();
     if (!listener.tls()) return arrived_(std::move(arrival));
     auto admission = admission_.admit(arrival.remote.address);
     if (!admission) return;

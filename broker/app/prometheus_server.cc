@@ -221,7 +221,7 @@ void PrometheusServer::start(Parts parts, FatalHandler on_fatal) {
     server_ = std::make_unique<http::Server>(loop_, clock, options, *handler_);
     loop_.post([this] {
         listener_->start([this](int fd) {
-            const SocketEnd remote = remote_end(fd);
+            const SocketEnd remote = listener_->accepted_from();
             server_->adopt(
                 OwnedFd(fd), {host_and_port(remote.address, remote.port), remote.loopback, false});
         });

@@ -41,6 +41,7 @@ leveret_library(leveret_core CORE_HEADERS
         held_publishers.cc
         leases.cc
         lent_messages.cc
+        unsynced_publishes.cc
         message_codec.cc
         message_copy.cc
         message_record.cc

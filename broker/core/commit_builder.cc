@@ -103,9 +103,10 @@ void CommitBuilder::add_delivering(Queue& queue, Milliseconds deadline) {
     said_.emplace_back(storage::DeliveringEntry{queue.uid});
 }
 
-void CommitBuilder::settle(Queue& queue, Seq seq, const Message& message, Milliseconds deadline) {
+void CommitBuilder::settle(
+    Queue& queue, Seq seq, const Message& message, Milliseconds deadline, Settled how) {
     if (!keeps(queue) || !message.persistent()) return;
-    if (queue.record.settled().contains(seq) || !queue.changes.settle(seq)) return;
+    if (queue.record.settled().contains(seq) || !queue.changes.settle(seq, how)) return;
     queue.persistents.remove(message);
     add_dirty(queue, deadline);
 }

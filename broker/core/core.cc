@@ -197,6 +197,7 @@ TurnOutput& CoreState::end_turn(Time now) {
         changes_.answer_applied();
         answers_.answer_gone();
     }
+    for (const auto& [id, peer] : peers_.all()) guest_publishes_.answer_consumed(*peer);
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.go_on();
     operations_.go_on();
@@ -254,6 +255,10 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
           core_.clustered() ? replication_.next_deadline() : std::nullopt,
           sampler_.next()}) {
         if (one) deadline = std::min(deadline.value_or(*one), *one);
+    }
+    for (const auto& [id, peer] : peers_.all()) {
+        if (const auto one = peer->unsynced.deadline())
+            deadline = std::min(deadline.value_or(*one), *one);
     }
     return deadline;
 }

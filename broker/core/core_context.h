@@ -44,8 +44,9 @@ struct CoreContext {
         to_run.push_back(queue.uid);
     }
     /// The message is done with: acked, discarded, moved.
-    void settle(Queue& queue, storage::Seq seq, const Message& message) {
-        commits.settle(queue, seq, message, now.monotonic + options.state_interval);
+    void settle(
+        Queue& queue, storage::Seq seq, const Message& message, Settled how = Settled::otherwise) {
+        commits.settle(queue, seq, message, now.monotonic + options.state_interval, how);
     }
     /// The message goes into a queue; where it is to be kept on disk, `placement` hears of it.
     void enqueue(Queue& queue, MessagePtr&& message, Placement& placement);

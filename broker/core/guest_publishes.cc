@@ -5,7 +5,8 @@
 namespace lvt::broker {
 
 GuestPublishes::Published GuestPublishes::publish(
-    const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
+    const std::vector<storage::QueueUid>& uids, const MessagePtr& published,
+    UnsyncedPublishes* unsynced) {
     const Message& message = *published;
     std::vector<Queue*> queues = std::exchange(queues_, {});
     for (const storage::QueueUid uid : uids) {
@@ -19,6 +20,7 @@ GuestPublishes::Published GuestPublishes::publish(
         out.refused |= !offer(core_, *queue, MessagePtr(published), placement, refusals);
     out.stored = core_.store(placement, published);
     if (out.stored) ++core_.stats.disk_writes;
+    if (unsynced) unsynced->add(placement.targets());
     dead_letters_.add_refused(refusals, message);
     queues.clear();
     queues_ = std::move(queues);
@@ -41,7 +43,7 @@ GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, Clus
 
 void GuestPublishes::take(RemoteNode& peer, PeerPublish& item) {
     item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
-    note(peer, publish(item.queues, item.message), item.awaited);
+    note(peer, publish(item.queues, item.message, &peer.unsynced), item.awaited);
     if (!item.awaited || item.queues.size() != 1) return;
     flood_ = std::exchange(flooded_, item.queues.front()) == item.queues.front() ? flood_ + 1 : 1;
 }
@@ -52,6 +54,7 @@ void GuestPublishes::take(RemoteNode& peer, LentPublish& item) {
 }
 
 void GuestPublishes::take(RemoteNode& peer, const ShardPublish& item) {
+    peer.unsynced.insist_on_commit();
     // Its mark would stand for earlier ones too, which were lost while this node did not serve the shard. The node tells them all again.
     if (takes_claims(peer) && !peer.follows.contains(item.shard))
         return note(peer, {true, false}, item.awaited);
@@ -62,27 +65,36 @@ void GuestPublishes::note(RemoteNode& peer, const Published& published, bool awa
     ++peer.received;
     if (published.stored) {
         peer.ticket = core_.commits.ticket();
-        if (awaited) core_.commits.request();
+        if (awaited) peer.unsynced.note_awaited();
     }
     if (published.refused) tell(peer, PeerRefused{peer.received});
 }
 
 void GuestPublishes::answer(RemoteNode& peer) {
-    if (std::exchange(flood_, 0) >= Pacing::kFloodOfNode) {
-        if (const Queue* const queue = core_.topology.find_queue(flooded_))
-            pacing_.on_flood(peer, *queue);
-    }
+    const bool is_flood = std::exchange(flood_, 0) >= Pacing::kFloodOfNode;
+    if (const Queue* const queue = is_flood ? core_.topology.find_queue(flooded_) : nullptr)
+        pacing_.on_flood(peer, *queue);
     if (peer.settled == peer.received) return;
     const std::uint64_t first = std::exchange(peer.settled, peer.received) + 1;
+    if (peer.unsynced.end_batch(peer.received, core_.now.monotonic)) core_.commits.request();
+    const Waiter::PublishedFor batch{peer.id, peer.stream, first, peer.received};
     if (core_.commits.durable(peer.ticket))
-        tell_published(peer, peer.received);
+        tell_answer(peer, batch);
     else
-        core_.wait(
-            {peer.ticket, {}, Waiter::PublishedFor{peer.id, peer.stream, first, peer.received}});
+        core_.wait({peer.ticket, {}, batch});
+}
+
+void GuestPublishes::answer_consumed(RemoteNode& peer) {
+    const bool acks_count = !core_.commits.has_unsynced_transaction();
+    if (const std::uint64_t up_to = acks_count ? peer.unsynced.take_consumed(core_.topology) : 0) {
+        tell_published(peer, up_to);
+        core_.commits.forget_settled(core_.topology);
+    }
+    if (peer.unsynced.take_overdue(core_.now.monotonic)) core_.commits.request();
 }
 
 void GuestPublishes::tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
-    if (!peer.up || peer.stream != done.stream) return;
+    if (!peer.up || peer.stream != done.stream || !peer.unsynced.on_committed(done.up_to)) return;
     for (std::uint64_t number = done.first; done.refused && number <= done.up_to; ++number)
         tell(peer, PeerRefused{number});
     tell_published(peer, done.up_to);

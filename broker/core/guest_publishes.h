@@ -26,8 +26,10 @@ public:
         /// It is to become durable.
         bool stored = false;
     };
-    /// To queues here, each of which may refuse it.
-    Published publish(const std::vector<storage::QueueUid>& uids, const MessagePtr& published);
+    /// To queues here, each of which may refuse it. `unsynced` hears where it is stored, unless it is null.
+    Published publish(
+        const std::vector<storage::QueueUid>& uids, const MessagePtr& published,
+        UnsyncedPublishes* unsynced = nullptr);
     /// To a shard that this node serves; `from` numbers its publishes there.
     Published publish(const ShardPublish& item, ClusterNode from);
 
@@ -36,6 +38,8 @@ public:
     void take(RemoteNode& peer, const ShardPublish& item);
     /// One answer for all of a batch.
     void answer(RemoteNode& peer);
+    /// Once a turn: answers the batches that need no commit any more, and asks for one where consumers are late.
+    void answer_consumed(RemoteNode& peer);
     /// All of this one is durable, or refused.
     static void tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
 

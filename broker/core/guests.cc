@@ -5,7 +5,6 @@
 #include "broker/core/sessions.h"
 
 #include <algorithm>
-#include <charconv>
 
 namespace lvt::broker {
 
@@ -114,7 +113,16 @@ Result<void> Guests::take(RemoteNode& peer, Cancel& item) { return take_command(
 
 Result<void> Guests::take(RemoteNode& peer, Recover& item) { return take_command(peer, item); }
 
-Result<void> Guests::take(RemoteNode& peer, Settle& item) { return take_command(peer, item); }
+Result<void> Guests::take(RemoteNode& peer, Settle& item) {
+    // An older node does not say which are of a transaction.
+    if (!knows<PeerTransaction>(peer)) core_.commits.note_transaction();
+    return take_command(peer, item);
+}
+
+Result<void> Guests::take(RemoteNode&, PeerTransaction&) {
+    core_.commits.note_transaction();
+    return {};
+}
 
 Result<void> Guests::take(RemoteNode& peer, DeliveriesTaken& item) {
     return take_command(peer, item);
@@ -151,18 +159,7 @@ Result<void> Guests::take(RemoteNode& peer, Attach& item) {
     return take_command(peer, item);
 }
 
-Result<void> Guests::take(RemoteNode& peer, PeerDirectReply& item) {
-    if (item.name == kItemsKnown) {
-        (void)std::from_chars(
-            item.vhost.data(), item.vhost.data() + item.vhost.size(), peer.items_known);
-        return {};
-    }
-    if (item.name == kLimitCounts) {
-        std::optional<LimitCounts> counts = LimitCounts::decode(item.vhost);
-        if (!counts) return Error{ErrorKind::corrupt, "its counts of limits make no sense"};
-        peer.limit_counts = std::move(*counts);
-        return {};
-    }
+Result<void> Guests::take(RemoteNode&, PeerDirectReply& item) {
     const VirtualHost* const vhost = core_.topology.find_vhost(item.vhost);
     if (vhost) (void)replies_.deliver(*vhost, item.name, item.message);
     return {};

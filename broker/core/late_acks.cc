@@ -9,9 +9,9 @@ namespace lvt::broker {
 
 using storage::Seq;
 
-bool LateAcks::settle(const std::vector<AckedRun>& acked) {
+bool LateAcks::settle(const std::vector<storage::TargetRun>& acked) {
     Messages rest;
-    for (const AckedRun& one : acked) {
+    for (const storage::TargetRun& one : acked) {
         Queue* const queue = core_.topology.find_queue(one.queue);
         if (!queue) continue;
         for (const storage::SeqRun& run : queue->record.settled().missing(one.run)) {

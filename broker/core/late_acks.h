@@ -19,7 +19,7 @@ public:
         : core_(core), sessions_(sessions), settlement_(settlement) {}
 
     /// Most are settled already. False where one stays: it is in a page, or on its way to another queue.
-    bool settle(const std::vector<AckedRun>& acked);
+    bool settle(const std::vector<storage::TargetRun>& acked);
 
 private:
     using Messages = std::set<std::pair<storage::QueueUid, storage::Seq>>;

@@ -54,7 +54,7 @@ public:
         (*this)(value.index), (*this)(value.seq);
         number(static_cast<std::uint8_t>(value.state));
     }
-    void operator()(const AckedRun& value) {
+    void operator()(const storage::TargetRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
     }
     void operator()(const ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
@@ -136,7 +136,7 @@ public:
         value.state = static_cast<ClaimState>(in_.u8());
         sound_ = sound_ && value.state <= ClaimState::discarded;
     }
-    void operator()(AckedRun& value) {
+    void operator()(storage::TargetRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
         sound_ = sound_ && value.run.end() > value.run.first;
     }
@@ -232,6 +232,9 @@ template <class Item, class Archive>
 void item_fields(Item& item, Archive& archive) {
     using T = std::remove_const_t<Item>;
     const auto all = [&](auto&... field) { (archive(field), ...); };
+    const auto head_of = [&](auto& to) {
+        all(to.session, to.channel, to.redelivered, to.no_ack, to.slot, to.index);
+    };
     if constexpr (std::is_same_v<T, PeerHello>)
         all(item.node, item.starts);
     else if constexpr (std::is_same_v<T, OpenShadow>)
@@ -266,11 +269,11 @@ void item_fields(Item& item, Archive& archive) {
     else if constexpr (std::is_same_v<T, PeerRefused>)
         all(item.number);
     else if constexpr (std::is_same_v<T, Deliver>) {
-        all(item.session, item.channel, item.redelivered, item.no_ack, item.slot, item.index);
+        head_of(item);
         all(item.message);
     } else if constexpr (std::is_same_v<T, LentDeliver>) {
-        auto& to = item.deliver;
-        all(item.number, to.session, to.channel, to.redelivered, to.no_ack, to.slot, to.index);
+        all(item.number);
+        head_of(item.deliver);
     } else if constexpr (std::is_same_v<T, GotMessage>) {
         all(item.session, item.channel, item.redelivered, item.no_ack, item.message_count);
         all(item.index, item.message);
@@ -286,17 +289,8 @@ void item_fields(Item& item, Archive& archive) {
         all(item.memory, item.disk);
     else if constexpr (std::is_same_v<T, PeerDirectReply>)
         all(item.vhost, item.name, item.message);
-    else
+    else if constexpr (!std::is_same_v<T, PeerTransaction>)
         shard_item_fields(item, archive);
-}
-
-/// The place of T in the variant.
-template <class T, std::size_t index = 0>
-constexpr std::size_t index_of() {
-    if constexpr (std::is_same_v<T, std::variant_alternative_t<index, PeerItem>>)
-        return index;
-    else
-        return index_of<T, index + 1>();
 }
 
 template <class Item>
@@ -327,7 +321,7 @@ void begin_peer_batch(Bytes& out, std::uint64_t number) {
 template <class Item>
 void append_peer_item(Bytes& out, const Item& item) {
     ItemWriter archive(out);
-    archive(static_cast<std::uint8_t>(index_of<Item>() + 1));
+    archive(static_cast<std::uint8_t>(index_of_item<Item>() + 1));
     item_fields(item, archive);
     archive.flush();
 }
@@ -397,5 +391,6 @@ template void append_peer_item(Bytes&, const PeerAsksReceipt&);
 template void append_peer_item(Bytes&, const PeerReceipt&);
 template void append_peer_item(Bytes&, const LentPublish&);
 template void append_peer_item(Bytes&, const LentDeliver&);
+template void append_peer_item(Bytes&, const PeerTransaction&);
 
 }  // namespace lvt::broker

@@ -147,16 +147,11 @@ struct NotServed {
     ChannelId channel;
 };
 
-/// Messages of a replicated queue that a client has acknowledged.
-struct AckedRun {
-    storage::QueueUid queue;
-    storage::SeqRun run;
-};
-/// These are to be settled, if they are not. Answer: PeerReceipt, when the shard has agreed on that and on the node's publishes before.
+/// These messages of replicated queues are to be settled, if they are not. Answer: PeerReceipt, when the shard has agreed on that and on the node's publishes before.
 struct PeerAsksReceipt {
     cluster::NodeId shard;
     std::uint64_t number = 0;
-    std::vector<AckedRun> acked;
+    std::vector<storage::TargetRun> acked;
 };
 struct PeerReceipt {
     std::uint64_t number = 0;
@@ -174,12 +169,13 @@ struct LentDeliver {
     Deliver deliver;
 };
 
+/// Acknowledgements that follow in the batch are of a transaction that has publishes too.
+struct PeerTransaction {};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
 inline constexpr std::size_t kFirstItems = 31;
-/// Up to LentDeliver.
-inline constexpr std::size_t kItemsWithLending = 41;
 /// In the same way it says how far it has applied the metadata group's log: at first, and to whoever has proposed a change.
 inline constexpr ByteView kApplied = "applied";
 
@@ -190,7 +186,16 @@ using PeerItem = std::variant<
     Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
     PeerDirectReply, PeerServes, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotServed,
-    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver>;
+    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver, PeerTransaction>;
+
+/// The place of `Item` in PeerItem.
+template <class Item, std::size_t index = 0>
+constexpr std::size_t index_of_item() {
+    if constexpr (std::is_same_v<Item, std::variant_alternative_t<index, PeerItem>>)
+        return index;
+    else
+        return index_of_item<Item, index + 1>();
+}
 
 /// Begins a batch in `out`, which is empty.
 void begin_peer_batch(Bytes& out, std::uint64_t number);

@@ -16,6 +16,19 @@ bool is_awaited(const RemoteNode& peer, std::uint64_t index) {
            *peer.applied_index < index;
 }
 
+template <class Number>
+Result<void> read_number(ByteView text, Number& into) {
+    if (std::from_chars(text.data(), text.data() + text.size(), into).ec == std::errc()) return {};
+    return Error{ErrorKind::corrupt, "a number of it makes no sense"};
+}
+
+Result<void> read_limit_counts(ByteView text, LimitCounts& into) {
+    std::optional<LimitCounts> counts = LimitCounts::decode(text);
+    if (!counts) return Error{ErrorKind::corrupt, "its counts of limits make no sense"};
+    into = std::move(*counts);
+    return {};
+}
+
 }  // namespace
 
 RemoteNode& Peers::of(cluster::NodeId id) {
@@ -64,6 +77,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.fault.reset();
     peer.received = peer.settled = peer.withheld = 0;
     peer.ticket = {};
+    peer.unsynced = {};
     peer.borrowed = {};
     peer.follows.clear();
     peer.alarm = {};
@@ -124,11 +138,10 @@ Result<void> Peers::take(RemoteNode& peer, PeerItem& item) {
         peer.needed_index = needs->index;
         return {};
     }
-    const auto* const aside = std::get_if<PeerDirectReply>(&item);
-    if (aside && aside->name == kApplied) {
-        const ByteView text = aside->vhost;
-        (void)std::from_chars(text.data(), text.data() + text.size(), peer.applied_index.emplace());
-        return {};
+    if (const auto* const aside = std::get_if<PeerDirectReply>(&item)) {
+        if (aside->name == kItemsKnown) return read_number(aside->vhost, peer.items_known);
+        if (aside->name == kApplied) return read_number(aside->vhost, peer.applied_index.emplace());
+        if (aside->name == kLimitCounts) return read_limit_counts(aside->vhost, peer.limit_counts);
     }
     return listener_.take(peer, item);
 }

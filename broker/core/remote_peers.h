@@ -8,6 +8,7 @@
 #include "broker/core/peer_item.h"
 #include "broker/core/remote_hand.h"
 #include "broker/core/unreceipted.h"
+#include "broker/core/unsynced_publishes.h"
 #include "broker/core/waiter.h"
 
 #include <deque>
@@ -184,6 +185,7 @@ struct RemoteNode {
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;
     Ticket ticket;
+    UnsyncedPublishes unsynced;
     BorrowedMessages borrowed;
     /// Pacing keeps the answers to its publishes back. Up to this number one is due; 0: none is.
     bool paced = false;
@@ -217,6 +219,11 @@ inline void tell_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes
     tell(
         peer,
         PeerDirectReply{std::move(text), Bytes(name), MessageBuilder::build(pool, nothing, {})});
+}
+
+template <class Item>
+bool knows(const RemoteNode& peer) {
+    return index_of_item<Item>() < peer.items_known;
 }
 
 /// It knows how consumers come from one node to the next with what they have in hand, and gives receipts.

@@ -28,7 +28,7 @@ constexpr std::size_t kLentBytesMin = 256;
 /// As the next publish to that node. A transient one is answered before anybody gets it.
 bool is_worth_lending(const RemoteNode& peer, const Message& message) {
     return peer.published < peer.lends_before && message.persistent() &&
-           message.charge() >= kLentBytesMin && peer.items_known >= kItemsWithLending &&
+           message.charge() >= kLentBytesMin && knows<LentDeliver>(peer) &&
            peer.lent.has_room_for(peer.published + 1);
 }
 

@@ -63,7 +63,7 @@ constexpr Milliseconds kBehindFor{20};
         } else {
             ++acked;
             queue->uncount_unacked(*unacked.entry.message);
-            core_.settle(*queue, unacked.entry.seq, *unacked.entry.message);
+            core_.settle(*queue, unacked.entry.seq, *unacked.entry.message, Settled::by_ack);
             if (queue->entry.replicated) [[unlikely]]
                 keep_ack(core_, channel, *queue, unacked.entry);
         }

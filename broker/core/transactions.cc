@@ -13,6 +13,15 @@ namespace {
 /// Of one transaction, in one turn whatever else there is.
 constexpr std::size_t kPublishedAtOnce = 1'000;
 
+/// To every node that may get one of its acknowledgements: see UnsyncedPublishes.
+void announce(CoreContext& core, const ChannelState& channel) {
+    core.commits.note_transaction();
+    if (!channel.remote) return;
+    for (const RemoteChannel::Place& place : channel.remote->places) {
+        if (knows<PeerTransaction>(*place.peer)) tell(*place.peer, PeerTransaction{});
+    }
+}
+
 }  // namespace
 
 /// An exchange that is missing or refused has failed at once. Bindings are those of now, whatever is bound until the commit.
@@ -142,6 +151,7 @@ bool Transactions::publish(ChannelState& channel, const RemoteWaitPtr& elsewhere
 
 void Transactions::finish(ChannelState& channel) {
     Transaction transaction = std::exchange(channel.transaction, {});
+    if (!transaction.publishes.empty() && !transaction.settles.empty()) announce(core_, channel);
     for (Settle& command : transaction.settles) basic_.settle(channel, command);
     if (!transaction.under_way) return;
     under_way_ = false;

@@ -14,7 +14,7 @@ struct CoreContext;
 
 struct Unreceipted {
     struct OfShard {
-        std::vector<AckedRun> acked;
+        std::vector<storage::TargetRun> acked;
         /// The channel has acknowledged or published since the last question.
         bool changed = false;
         std::uint64_t last_question = 0;

@@ -38,7 +38,8 @@ Lane::Lane(
       loop_(own_loop_ ? own_loop_.get() : &core.loop()),
       timer_(std::make_unique<LoopTimer>(*loop_, [this] { on_timer(); })) {
     SessionOptions& session = options_.session;
-    session.usual_start = connection_start(session, false, false);
+    session.plain_start = connection_start(session, false, false);
+    session.tls_start = connection_start(session, false, true);
 }
 
 Lane::~Lane() {

@@ -115,10 +115,11 @@ void Connection::take_header(ByteView& input) {
     }
     const SessionOptions& options = session_.options;
     const bool v0_8 = header_decoder_.asks_for_0_8();
-    if (v0_8 || peer_.tls || options.usual_start.empty())
+    const Bytes& made = peer_.tls ? options.tls_start : options.plain_start;
+    if (v0_8 || made.empty())
         session_.output.append(connection_start(options, v0_8, peer_.tls != nullptr));
     else
-        session_.output.append(options.usual_start);
+        session_.output.append(made);
     state_ = State::starting;
 }
 

@@ -23,8 +23,9 @@ struct SessionOptions {
     Bytes information = "Licensed under the Apache License 2.0";
     Bytes copyright = "Copyright (c) the Leveret authors";
     Bytes cluster_name = "rabbit@localhost";
-    /// connection_start() for 0-9-1 without TLS, made once for all connections. Empty: each makes its own.
-    Bytes usual_start;
+    /// connection_start() for 0-9-1 without TLS and with it, made once for all connections. Empty: each makes its own.
+    Bytes plain_start;
+    Bytes tls_start;
 
     /// Offered in connection.start, in this order; EXTERNAL only where TLS is.
     std::vector<Bytes> mechanisms = {"AMQPLAIN", "PLAIN"};

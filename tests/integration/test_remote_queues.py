@@ -133,6 +133,36 @@ class RemoteQueuesTest(RemoteQueuesCase):
         node.start(self.cluster.settings(node))
         self.cluster.ended.wait()
 
+    def test_what_is_confirmed_was_consumed_or_survives_a_kill(self):
+        self.declared("q")
+        consumer = self.channel(self.nodes[1])
+        acknowledged = set()
+        killed = threading.Event()
+
+        def take(channel, method, _properties, body):
+            # It falls behind in the end: those have to come from the disk.
+            if int(body) < 300:
+                channel.basic_ack(method.delivery_tag)
+                acknowledged.add(body)
+
+        def consume():
+            while not killed.is_set():
+                consumer.connection.process_data_events(0.05)
+
+        consumer.basic_consume("q", take)
+        thread = threading.Thread(target=consume, daemon=True)
+        thread.start()
+        bodies = [str(i).encode() for i in range(320)]
+        self.publish_confirmed(self.channel(self.nodes[1]), "q", bodies)
+        self.nodes[0].broker.kill()
+        killed.set()
+        thread.join()
+        self.restart(self.nodes[0])
+        self.await_declared(self.nodes[0], "q")
+        home = self.channel(self.nodes[0])
+        kept = set(iter(lambda: home.basic_get("q", auto_ack=True)[2], None))
+        self.assertEqual(set(bodies), kept | acknowledged)
+
     def test_a_home_that_is_killed_and_comes_back(self):
         self.declared("q")
         away = self.channel(self.nodes[1])

@@ -17,7 +17,7 @@ protected:
         commits.note(Lsn{lsn}, commit);
     }
     Ranges needed(std::uint64_t after, std::uint64_t last) {
-        const QueueState queue{.queue = kLives.queue, .next_seq = 6, .floor = kLives.seqs.first};
+        const QueueState queue{.queue = kLives.queue, .next_seq = 6, .floor = kLives.run.first};
         return commits.take_needed({Lsn{after}, Lsn{last}}, LiveIndex(std::vector{queue}));
     }
 

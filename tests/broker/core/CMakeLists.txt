@@ -1,7 +1,7 @@
 add_library(leveret_sim_broker STATIC journal_history.cc queue_graph.cc random_work.cc sim_broker.cc sim_cluster.cc)
 target_link_libraries(leveret_sim_broker PUBLIC leveret_transport leveret_core leveret_session leveret_storage_testing GTest::gtest leveret_warnings)
 target_precompile_headers(leveret_sim_broker REUSE_FROM leveret_common_headers)
-leveret_test_code(leveret_sim_broker)
+leveret_optimise_less(leveret_sim_broker)
 
 leveret_test(core_behaviour_test
     SOURCES
@@ -10,6 +10,7 @@ leveret_test(core_behaviour_test
     LIBRARIES leveret_sim_broker leveret_cluster_node)
 leveret_test(core_remote_queue_test
     SOURCES cluster_changes_test.cc cluster_limits_test.cc lent_messages_test.cc remote_links_test.cc remote_loss_test.cc remote_queue_test.cc
+        unsynced_publishes_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_test
     SOURCES replicate_policy_test.cc shard_failover_test.cc shard_large_message_test.cc shard_moves_test.cc shard_test.cc

@@ -195,7 +195,9 @@ TEST_P(Paging, PriorityQueuesPageEachPriority) {
         std::vector<int> expected;
         for (int priority = 2; priority >= 0; --priority)
             for (int i = priority; i < 6000; i += 3) expected.push_back(i);
-        if (start == 1) EXPECT_EQ(numbers(one.take_bodies()), expected);
+        if (start == 1) {
+            EXPECT_EQ(numbers(one.take_bodies()), expected);
+        }
         broker.crash();
     }
 }

@@ -39,9 +39,9 @@ protected:
     void note(const AppendRequest& append) {
         if (!append.record.only_for) return;
         is_short_lived = append.record.is_short_lived;
-        for (const storage::TargetRun& run : *append.record.only_for) {
-            for (storage::Seq seq = run.seqs.first; seq < run.seqs.end(); ++seq)
-                told[append.lsn].emplace(run.queue.value(), seq);
+        for (const storage::TargetRun& target : *append.record.only_for) {
+            for (storage::Seq seq = target.run.first; seq < target.run.end(); ++seq)
+                told[append.lsn].emplace(target.queue.value(), seq);
         }
     }
     /// To both queues in turn, while a commit is under way.

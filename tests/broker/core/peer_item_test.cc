@@ -85,6 +85,7 @@ Bytes every_item(MessagePool& pool) {
     append_peer_item(out, PeerReceipt{4, true});
     append_peer_item(out, LentPublish{{{storage::QueueUid(1)}, message(pool, "seven"), true}});
     append_peer_item(out, LentDeliver{19, Deliver{id, channel, true, false, 6, 15, {}}});
+    append_peer_item(out, PeerTransaction{});
     return out;
 }
 

@@ -116,7 +116,9 @@ TEST_P(QueueOperations, PeekingReadsWhatIsOnDiskAndLeavesItThere) {
         EXPECT_GT(cold, 1000u);
         EXPECT_EQ(peek_all("q", 700), numbers(0, 3000));
         EXPECT_EQ(broker_.queue("q").messages_paged_out, cold);
-        if (!persistent) EXPECT_EQ(drain("q"), numbers(0, 3000));
+        if (!persistent) {
+            EXPECT_EQ(drain("q"), numbers(0, 3000));
+        }
     }
     const SeenMessages found = peek("q", 10, 0, "2717 ");
     ASSERT_EQ(found.messages.size(), 1u);
