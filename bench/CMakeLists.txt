@@ -19,4 +19,4 @@ leveret_micro_bench(micro/session_bench.cc LIBRARIES leveret_session)
 leveret_micro_bench(micro/storage_bench.cc LIBRARIES leveret_storage)
 
 add_executable(floor floor.cc)
-target_link_libraries(floor PRIVATE leveret_protocol leveret_warnings)
+target_link_libraries(floor PRIVATE leveret_session leveret_warnings)

@@ -5,6 +5,7 @@
 // One thread moves the messages of one producer to one consumer: the same octets as a broker, in as few system calls. What a confirm waits
 // for is appended to FILE, which was written to before, and synced. There are no queues, rights, limits or errors; clients are
 // trusted. A stranger to AMQP who connects can crash it, so it listens on 127.0.0.1 alone.
+#include "broker/session/session_options.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
 #include "protocol/base/assert.h"
@@ -32,6 +33,8 @@ using namespace lvt;
 
 constexpr std::size_t kKiB = 1024;
 constexpr std::uint32_t kFrameMax = 128 * kKiB;
+/// Offered as by a broker. Runs end before one is due.
+constexpr std::uint16_t kHeartbeatS = 60;
 constexpr std::size_t kReadBytes = 128 * kKiB;
 constexpr std::size_t kFirstBufferBytes = 16 * kKiB;
 /// The largest message, and what waits for the consumer beside it.
@@ -146,7 +149,7 @@ struct Message {
 struct Answer {
     using Method = std::optional<amqp::Method>;
     Method operator()(const amqp::ConnectionStartOk&) const {
-        return amqp::ConnectionTune{2047, kFrameMax, 0};
+        return amqp::ConnectionTune{2047, kFrameMax, kHeartbeatS};
     }
     Method operator()(const amqp::ConnectionOpen&) const { return amqp::ConnectionOpenOk{}; }
     Method operator()(const amqp::ConnectionClose&) const { return amqp::ConnectionCloseOk{}; }
@@ -230,6 +233,8 @@ public:
         listener_ = OwnedFd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
         const int on = 1;
         ::setsockopt(listener_.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+        // Accepted sockets inherit it.
+        ::setsockopt(listener_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
         sockaddr_in address{};
         address.sin_family = AF_INET;
         address.sin_port = htons(port);
@@ -259,8 +264,6 @@ private:
     void accept() {
         auto fresh = std::make_shared<Connection>();
         fresh->socket = OwnedFd(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
-        const int on = 1;
-        ::setsockopt(fresh->socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
         connections_.push_back(std::move(fresh));
     }
 
@@ -303,7 +306,7 @@ private:
             if (from.end < amqp::kProtocolHeader.size()) return;
             from.greeted = true;
             from.taken = amqp::kProtocolHeader.size();
-            greet();
+            output_.append(start_);
         }
         const std::size_t first = from.taken;
         const std::uint64_t published = from.published;
@@ -377,15 +380,6 @@ private:
         output_.append(frame);
     }
 
-    void greet() {
-        amqp::ConnectionStart start;
-        start.version_minor = 9;
-        start.server_properties.add_string("product", "floor").add_string("version", "0");
-        start.mechanisms = "PLAIN";
-        start.locales = "en_US";
-        say(0, start);
-    }
-
     void answer(Connection& to, std::uint16_t channel, ByteView payload) {
         const auto method = amqp::decode_method(payload);
         ASSERT(method.has_value());
@@ -402,6 +396,7 @@ private:
     SyncedFile file_;
     OwnedFd listener_;
     Output output_;
+    const Bytes start_ = broker::connection_start({}, false, false);
     const amqp::DeliverPrefix prefix_{1, kConsumerTag};
     std::vector<std::shared_ptr<Connection>> connections_;
     /// The last one that published; it may have gone.
