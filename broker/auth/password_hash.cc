@@ -5,6 +5,9 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/sha.h>
+
+#include <array>
 
 namespace lvt::broker {
 
@@ -12,23 +15,38 @@ namespace {
 
 constexpr std::size_t kSaltBytes = 4;
 
-/// Looked up once: OpenSSL takes longer to find a digest than to make one. Null where the system's policy forbids it, as it may MD5.
-const EVP_MD* sha256() {
-    static const EVP_MD* const found = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-    return found;
+using Digest = std::array<unsigned char, EVP_MAX_MD_SIZE>;
+
+/// Of nearly every login. The way through EVP has five times the code, none of it in the processor's caches: a twentieth of a connection.
+bool sha256(ByteView salt, ByteView password, Digest& digest) {
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+    SHA256_CTX context;
+    return SHA256_Init(&context) && SHA256_Update(&context, salt.data(), salt.size()) &&
+           SHA256_Update(&context, password.data(), password.size()) &&
+           SHA256_Final(digest.data(), &context);
+#pragma GCC diagnostic pop
 }
-const EVP_MD* sha512() {
-    static const EVP_MD* const found = EVP_MD_fetch(nullptr, "SHA512", nullptr);
-    return found;
+
+/// False where `kind` is null: the system's policy forbids it, as it may MD5.
+bool digest_by(const EVP_MD* kind, ByteView salt, ByteView password, Digest& digest) {
+    const Bytes input = Bytes(salt) + Bytes(password);
+    return kind && EVP_Digest(input.data(), input.size(), digest.data(), nullptr, kind, nullptr);
 }
-const EVP_MD* md5() {
-    static const EVP_MD* const found = EVP_MD_fetch(nullptr, "MD5", nullptr);
-    return found;
+
+// Looked up once: OpenSSL takes longer to find a digest than to make one.
+bool sha512(ByteView salt, ByteView password, Digest& digest) {
+    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA512", nullptr);
+    return digest_by(kind, salt, password, digest);
+}
+bool md5(ByteView salt, ByteView password, Digest& digest) {
+    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "MD5", nullptr);
+    return digest_by(kind, salt, password, digest);
 }
 
 struct Algorithm {
     ByteView name;
-    const EVP_MD* (*digest)();
+    bool (*digest)(ByteView salt, ByteView password, Digest& digest);
     std::size_t digest_bytes;
 
     std::size_t hash_bytes() const { return kSaltBytes + digest_bytes; }
@@ -52,22 +70,15 @@ const unsigned char* octets(ByteView bytes) {
     return reinterpret_cast<const unsigned char*>(bytes.data());
 }
 
-Bytes salted_digest(const Algorithm& algorithm, ByteView password, ByteView salt) {
-    const Bytes input = Bytes(salt) + Bytes(password);
-    unsigned char digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-    // Nobody gets in with a hash that the system forbids.
-    const EVP_MD* const found = algorithm.digest();
-    if (!found || !EVP_Digest(input.data(), input.size(), digest, &size, found, nullptr)) return {};
-    return Bytes(salt) + Bytes(reinterpret_cast<const char*>(digest), size);
-}
-
 }  // namespace
 
 Bytes hash_password(ByteView password, ByteView salt) {
     ASSERT(salt.size() == kSaltBytes);
     if (password.empty()) return {};
-    return base64_encoded(salted_digest(kAlgorithms[0], password, salt));
+    Digest digest{};
+    if (!kAlgorithms[0].digest(salt, password, digest)) return {};
+    const ByteView made(reinterpret_cast<const char*>(digest.data()), kAlgorithms[0].digest_bytes);
+    return base64_encoded(Bytes(salt).append(made));
 }
 
 bool verify_password(ByteView password, ByteView hash) {
@@ -82,9 +93,11 @@ bool verify_password(ByteView password, ByteView hash) {
     unsigned char decoded[(kSaltBytes + EVP_MAX_MD_SIZE + 2) / 3 * 3] = {};
     if (EVP_DecodeBlock(decoded, octets(hash), static_cast<int>(hash.size())) < 0) possible = false;
     const ByteView salt(reinterpret_cast<const char*>(decoded), kSaltBytes);
-    const Bytes expected = salted_digest(*algorithm, password, salt);
-    const bool equal = expected.size() == algorithm->hash_bytes() &&
-                       CRYPTO_memcmp(expected.data(), decoded, expected.size()) == 0;
+    Digest expected{};
+    // Nobody gets in with a hash that the system forbids.
+    const bool equal =
+        algorithm->digest(salt, password, expected) &&
+        CRYPTO_memcmp(expected.data(), decoded + kSaltBytes, algorithm->digest_bytes) == 0;
     return possible && equal;
 }
 

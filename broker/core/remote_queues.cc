@@ -180,7 +180,7 @@ bool RemoteQueues::consume_again(
         (void)replication_.claims.reserve(*queue.here, command.claims->messages);
         // Before what the client has said of these messages while its channel waited.
         channel.deferred.insert(
-            channel.deferred.begin() + (channel.alarmed ? 1 : 0), std::move(command));
+            std::next(channel.deferred.begin(), channel.alarmed ? 1 : 0), std::move(command));
         sessions_.run_deferred(channel);
         return true;
     }

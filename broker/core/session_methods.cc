@@ -27,7 +27,7 @@ void SessionMethods::perform(LaneIndex lane, Login& command) {
     const bool proved =
         request.owner || request.internal || request.by_certificate
             ? user != nullptr || request.owner
-            : verify_password(request.password, user ? user->password_hash : Bytes());
+            : verify_password(request.password, user ? user->password_hash : ByteView());
     if (!proved) {
         decided.reason = request.by_certificate ? "there is no such user" : "invalid credentials";
     } else if (

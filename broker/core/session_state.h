@@ -10,7 +10,7 @@
 #include "broker/core/virtual_host.h"
 
 #include <algorithm>
-#include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -90,7 +90,7 @@ struct ChannelState {
     bool alarmed = false;
     /// It waits for a turn with room for the command at the front of what is deferred.
     bool put_off = false;
-    std::deque<LaneCommand> deferred;
+    std::list<LaneCommand> deferred;
     /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
     std::optional<Milliseconds> server_awaited_until;
     /// ... or it is already, with all that waited behind it.
