@@ -30,9 +30,10 @@ bool UnsyncedPublishes::end_batch(std::uint64_t up_to, Milliseconds now) {
     batches_.push_back(std::exchange(open_, {}));
     const Batch& batch = batches_.back();
     if (!batch.is_awaited) return false;
-    const auto for_all = static_cast<Milliseconds::rep>((up_to - answered_) / kAcksAMillisecond);
-    if (batch.needs_commit || wins_ < kWinsToKeepUp || for_all == 0) return true;
-    waits_.push_back({up_to, now + std::min(Milliseconds(for_all), kPatienceMax)});
+    const std::uint64_t unanswered = up_to - answered_;
+    if (batch.needs_commit || wins_ < kWinsToKeepUp || unanswered < kUnansweredMin) return true;
+    const Milliseconds for_acks(static_cast<Milliseconds::rep>(unanswered / kAcksAMillisecond));
+    waits_.push_back({up_to, now + std::min(kRoundTrip + for_acks, kPatienceMax)});
     return false;
 }
 

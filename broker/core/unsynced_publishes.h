@@ -18,7 +18,10 @@ class UnsyncedPublishes {
 public:
     /// Consumers keep up when they were faster than the disk for so many batches in a row.
     static constexpr int kWinsToKeepUp = 3;
-    /// Then the commit of a batch waits for them, as long as they need for all that is unanswered at this rate. Slower ones hold nobody back.
+    /// Then the commit waits for them, unless less is unanswered: a publisher with a small window is not tied to its consumer's pace.
+    static constexpr std::uint64_t kUnansweredMin = 32;
+    /// It waits as long as fast consumers need for all that is unanswered. Slower ones hold nobody back.
+    static constexpr Milliseconds kRoundTrip{2};
     static constexpr std::uint64_t kAcksAMillisecond = 100;
     static constexpr Milliseconds kPatienceMax{10};
 

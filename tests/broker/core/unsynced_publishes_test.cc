@@ -158,7 +158,7 @@ protected:
 TEST_F(Patience, GrowsWithWhatIsUnansweredUpToALimit) {
     keep_up();
     EXPECT_FALSE(take(3 * UnsyncedPublishes::kAcksAMillisecond));
-    EXPECT_EQ(unsynced.deadline(), now + Milliseconds(3));
+    EXPECT_EQ(unsynced.deadline(), now + UnsyncedPublishes::kRoundTrip + Milliseconds(3));
     EXPECT_EQ(unsynced.take_consumed(topology), published);
     EXPECT_EQ(unsynced.deadline(), std::nullopt);
     EXPECT_FALSE(take(1'000'000));
@@ -167,7 +167,7 @@ TEST_F(Patience, GrowsWithWhatIsUnansweredUpToALimit) {
 
 TEST_F(Patience, IsNotAskedOfAPublisherWithASmallWindow) {
     keep_up();
-    EXPECT_TRUE(take(1));
+    EXPECT_TRUE(take(UnsyncedPublishes::kUnansweredMin - 1));
 }
 
 TEST_F(Patience, IsNotAskedOfAPublishThatNeedsItsCommit) {
