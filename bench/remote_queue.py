@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What it costs to use a queue through another node than its home.
 
-    bench/remote_queue.py [--seconds 4] [--rounds 2] [--tls] [--leveret PATH]
+    bench/remote_queue.py [--seconds 4] [--rounds 2] [--only TEXT] [--tls] [--leveret PATH]
 
 Two nodes of this machine form a cluster, the queues live at the first. `leveret bench` publishes and consumes at the first node, then at
 the second, where every message crosses the link twice; in the last cases it only publishes, and the queue is purged after each run.
@@ -11,6 +11,7 @@ The nodes' CPU time a message, both together, says more than rates where others 
 import argparse
 import json
 import os
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -43,6 +44,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--seconds", default="4")
     parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--only", default="", help="the cases whose names have this text")
     parser.add_argument("--tls", action="store_true")
     parser.add_argument("--leveret")
     options = parser.parse_args()
@@ -76,7 +78,10 @@ def main():
             home, away = cluster.nodes
             cluster.await_streams()
             for number, (name, case) in enumerate(CASES.items()):
+                if options.only not in name:
+                    continue
                 queue = f"q{number}"
+                rates = {"home": [], "away": []}
                 bench(home, queue, "--declare", "durable", "--seconds", "1", *case)
                 for _ in range(options.rounds):
                     for where, node in (("home", home), ("away", away)):
@@ -88,6 +93,10 @@ def main():
                               f"{got['consume_rate']:,.0f}/s consumed, {got['lost']} lost, "
                               f"{got['reordered']} out of order, {cpu_us:.2f} us CPU a message",
                               flush=True)
+                        rates[where].append(got["consume_rate"] or got["publish_rate"])
+                ratios = [there / here for here, there in zip(rates["home"], rates["away"])]
+                print(f"{name}: away / home {statistics.median(ratios):.2f}, "
+                      f"from {min(ratios):.2f} to {max(ratios):.2f}", flush=True)
         finally:
             cluster.close()
 
