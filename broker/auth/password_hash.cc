@@ -17,7 +17,7 @@ constexpr std::size_t kSaltBytes = 4;
 
 using Digest = std::array<unsigned char, EVP_MAX_MD_SIZE>;
 
-/// Of nearly every login. The way through EVP has five times the code, none of it in the processor's caches: a twentieth of a connection.
+/// Of nearly every login. The way through EVP is longer, and not in the processor's caches: it costs a twentieth of a connection.
 bool sha256(ByteView salt, ByteView password, Digest& digest) {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"

@@ -41,7 +41,6 @@ leveret_library(leveret_core CORE_HEADERS
         held_publishers.cc
         leases.cc
         lent_messages.cc
-        unsynced_publishes.cc
         message_codec.cc
         message_copy.cc
         message_record.cc
@@ -76,6 +75,7 @@ leveret_library(leveret_core CORE_HEADERS
         ttl_history.cc
         unreceipted.cc
         unsubmitted_entries.cc
+        unsynced_publishes.cc
         waiter.cc
     COLD_SOURCES
         administration.cc

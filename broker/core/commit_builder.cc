@@ -71,7 +71,7 @@ void CommitBuilder::add_message(
     pending.deadline = deadline;
     pending.published_at_ms = message->published_at_ms();
     pending.first_target = static_cast<std::uint32_t>(placement.first());
-    pending.target_count = static_cast<std::uint32_t>(placement.size());
+    pending.target_count = static_cast<std::uint32_t>(placement.targets().size());
     collected_bytes_ += written_bytes(*message);
 }
 

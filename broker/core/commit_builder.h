@@ -60,7 +60,7 @@ public:
     /// The message is done with: acked, discarded, moved.
     void settle(
         Queue& queue, storage::Seq seq, const Message& message, Milliseconds deadline,
-        Settled how = Settled::otherwise);
+        Settled how);
     void settle_page(Queue& queue, const QueuePage& page, Milliseconds deadline);
     /// All that is in the store only.
     void settle_cold(Queue& queue, Milliseconds deadline);
@@ -223,7 +223,6 @@ public:
     bool empty() const { return targets_.size() == first_; }
     std::span<const storage::Target> targets() const { return std::span(targets_).subspan(first_); }
     std::size_t first() const { return first_; }
-    std::size_t size() const { return targets_.size() - first_; }
 
 private:
     std::vector<storage::Target>& targets_;

@@ -18,7 +18,7 @@ public:
     using Counts = QueueRecord::Counts;
 
     /// The message is done with. False where it was before.
-    bool settle(storage::Seq seq, Settled how = Settled::otherwise) {
+    bool settle(storage::Seq seq, Settled how) {
         if (how == Settled::otherwise) otherwise_end_ = std::max(otherwise_end_, seq + 1);
         if (!settled_.insert(seq)) return false;
         if (!runs_.empty() && runs_.back().end() == seq)

@@ -171,7 +171,7 @@ std::uint64_t QueueRunner::purge(Queue& queue) {
     if (commits.keeps(queue)) {
         const Milliseconds deadline = core_.now.monotonic + core_.options.state_interval;
         queue.order.for_each_resident([&](const QueuedMessage& entry) {
-            commits.settle(queue, entry.seq, *entry.message, deadline);
+            commits.settle(queue, entry.seq, *entry.message, deadline, Settled::otherwise);
         });
         queue.order.for_each_page(
             [&](const QueuePage& page) { commits.settle_page(queue, page, deadline); });

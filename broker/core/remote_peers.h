@@ -227,7 +227,7 @@ bool knows(const RemoteNode& peer) {
 }
 
 /// It knows how consumers come from one node to the next with what they have in hand, and gives receipts.
-inline bool takes_claims(const RemoteNode& peer) { return peer.items_known > kFirstItems; }
+inline bool takes_claims(const RemoteNode& peer) { return knows<ShardDeliver>(peer); }
 
 /// Whose shadow a session of the peers' lane is, by its slot.
 struct Guest {
