@@ -290,8 +290,6 @@ void RecordWriter::lend_group(std::uint64_t group, const Spread& record) {
     });
 }
 
-bool RecordWriter::empty() const { return entries_ == 0; }
-
 void RecordWriter::append(const RecordWriter& more) {
     bytes_.append(more.bytes_, 1);  // behind the version
     entries_ += more.entries_;

@@ -66,7 +66,7 @@ public:
     /// All of a payload that was taken elsewhere.
     void append(ByteView payload);
 
-    bool empty() const;
+    bool empty() const { return entries_ == 0; }
     std::size_t size() const { return bytes_.size(); }
     std::size_t entries() const { return entries_; }
     /// Memory for so many octets in all.

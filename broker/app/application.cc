@@ -455,7 +455,7 @@ void Application::take_owner(OwnedFd socket) {
     hand_over({std::move(socket), here, here, nullptr, nullptr, nullptr, true});
 }
 
-void Application::hand_over(Arrival arrival) {
+void Application::hand_over(Arrival&& arrival) {
     if (!accepting_) return;
     lanes_[next_lane_]->adopt(std::move(arrival));
     next_lane_ = (next_lane_ + 1) % lanes_.size();

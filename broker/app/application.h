@@ -136,7 +136,7 @@ private:
     void take_connection(const Listener& listener, int fd);
     /// A client of the control socket that speaks AMQP.
     void take_owner(OwnedFd socket);
-    void hand_over(Arrival arrival);
+    void hand_over(Arrival&& arrival);
     void wait_for_connections();
     std::size_t connection_count() const;
     std::optional<ClusterStatus> cluster_status() const;

@@ -24,7 +24,8 @@ void GatheringLog::write(LogLevel level, std::string_view line) {
     if (level == LogLevel::info && gather(time, line)) return;
     const std::lock_guard writing(writing_);
     write_waiting();
-    next_.write_at(time, level, line);
+    const TimedLogSink::Line one{time, level, line};
+    next_.write_all({&one, 1});
 }
 
 bool GatheringLog::is_flood(std::chrono::microseconds time) {
@@ -46,17 +47,26 @@ bool GatheringLog::gather(std::chrono::microseconds time, std::string_view line)
         return false;
     }
     if (waiting_.empty()) changed_.notify_one();
-    waiting_.push_back({time, std::string(line)});
+    texts_.append(line);
+    waiting_.push_back({time, line.size()});
     return true;
 }
 
 void GatheringLog::write_waiting() {
-    std::vector<Line> lines;
+    std::vector<Line> waiting;
+    std::string texts;
     {
         const std::lock_guard lock(mutex_);
-        lines.swap(waiting_);
+        waiting.swap(waiting_);
+        texts.swap(texts_);
     }
-    for (const Line& line : lines) next_.write_at(line.time, LogLevel::info, line.text);
+    std::vector<TimedLogSink::Line> lines;
+    std::string_view rest = texts;
+    for (const Line& line : waiting) {
+        lines.push_back({line.time, LogLevel::info, rest.substr(0, line.size)});
+        rest.remove_prefix(line.size);
+    }
+    next_.write_all(lines);
 }
 
 void GatheringLog::run() {

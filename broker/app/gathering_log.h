@@ -37,7 +37,8 @@ public:
 private:
     struct Line {
         std::chrono::microseconds time;
-        std::string text;
+        /// Of its text.
+        std::size_t size;
     };
 
     /// False where the line is to be written at once.
@@ -57,6 +58,8 @@ private:
     // Guarded by mutex_.
     std::condition_variable changed_;
     std::vector<Line> waiting_;
+    /// Theirs, one behind the other.
+    std::string texts_;
     std::chrono::seconds second_{0};
     /// In that second, and in the one before.
     std::size_t lines_ = 0;

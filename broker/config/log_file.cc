@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -43,10 +44,15 @@ void LogFile::reopen() {
     if (error == 0) reopening_ = false;
 }
 
-void LogFile::append(std::string_view text) {
+void LogFile::append(std::string_view lines, std::string_view gap) {
     if (reopening_) reopen();
-    if (const int error = write(text)) {
-        if (missing_++ == 0)
+    std::string_view line_end = torn_ ? "\n" : "";
+    int error = write(line_end);
+    if (error == 0) error = write(gap);
+    if (error == 0) error = write(lines);
+    if (error != 0) {
+        const auto lost = static_cast<std::uint64_t>(std::ranges::count(lines, '\n'));
+        if (std::exchange(missing_, missing_ + lost) == 0)
             complain_(fmt::format(
                 "log.file: {}: {}; the broker goes on without it, and each line tries again",
                 path_.string(),
@@ -58,17 +64,12 @@ void LogFile::append(std::string_view text) {
             "log.file: {} is written again; {} lines are missing", path_.string(), missed));
 }
 
-int LogFile::write(std::string_view text) {
-    std::string whole;
-    if (torn_) {
-        whole = fmt::format("\n{}", text);
-        text = whole;
-    }
+int LogFile::write(std::string_view& text) {
     while (!text.empty()) {
         const ssize_t written = ::write(file_.get(), text.data(), text.size());
         if (written < 0 && errno == EINTR) continue;
         if (written < 0) return errno;
-        torn_ = static_cast<std::size_t>(written) < text.size();
+        if (written > 0) torn_ = text[static_cast<std::size_t>(written) - 1] != '\n';
         text.remove_prefix(static_cast<std::size_t>(written));
     }
     return 0;

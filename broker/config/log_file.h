@@ -21,8 +21,9 @@ public:
     /// Makes its directory where there is none. The error's text has no path.
     [[nodiscard]] static Result<LogFile> open(std::filesystem::path path, Complain complain);
 
-    /// `text` ends with a newline. What cannot be written is counted, and dropped.
-    void append(std::string_view text);
+    /// Each line ends with a newline. Those that cannot be written are counted, and dropped. `gap` goes first and is not counted: it tells of
+    /// those that are missing.
+    void append(std::string_view lines, std::string_view gap = {});
     /// The file has been renamed, or will be: opens the path anew. Where that fails the old file goes on, and each line tries again.
     void reopen();
 
@@ -35,7 +36,8 @@ private:
 
     /// 0, or errno.
     int open_path();
-    int write(std::string_view text);
+    /// The same. It leaves in `text` what is not written.
+    int write(std::string_view& text);
 
     std::filesystem::path path_;
     Complain complain_;

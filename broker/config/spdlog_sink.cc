@@ -10,9 +10,6 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/base_sink.h>
-#include <spdlog/sinks/stdout_sinks.h>
-#include <spdlog/spdlog.h>
 
 #include <atomic>
 #include <cstdio>
@@ -48,50 +45,68 @@ void complain(const std::string& complaint) {
     std::fputs(fmt::format("leveret: {}\n", complaint).c_str(), stderr);
 }
 
-/// spdlog's own file throws where it cannot be written, and writes to a null pointer where it could not be opened again.
-class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
+/// Of one output. One thread at a time.
+class LineFormat {
 public:
-    FileSink(LogFile file, bool json) : file_(std::move(file)), json_(json) {}
+    explicit LineFormat(bool json)
+        : json_(json),
+          formatter_(json ? kJsonPattern : kPattern, spdlog::pattern_time_type::utc) {}
 
-    void reopen() {
-        const std::lock_guard lock{mutex_};
-        file_.reopen();
+    void append(spdlog::memory_buf_t& out, const TimedLogSink::Line& line) {
+        std::string made;
+        std::string_view text = line.text;
+        // JSON escapes what is text.
+        const bool stays =
+            json_ ? is_utf8(text) && text.size() <= kLogLineMax : is_log_text(text, kLogLineMax);
+        if (!stays) text = made = log_text(text, kLogLineMax);
+        if (json_) text = made = boost::json::serialize(boost::json::string{text});
+        const spdlog::log_clock::time_point when(line.time);
+        formatter_.format({when, {}, "", level_of(line.level), {text.data(), text.size()}}, out);
     }
-
-protected:
-    void sink_it_(const spdlog::details::log_msg& message) override {
-        spdlog::memory_buf_t text;
-        if (const std::uint64_t missing = file_.missing()) {
-            const std::string gap = fmt::format("{} lines are missing here", missing);
-            spdlog::details::log_msg told = message;
-            const std::string payload = json_ ? fmt::format("\"{}\"", gap) : gap;
-            told.level = spdlog::level::warn;
-            told.payload = payload;
-            formatter_->format(told, text);
-        }
-        formatter_->format(message, text);
-        file_.append({text.data(), text.size()});
-    }
-    void flush_() override {}
 
 private:
-    LogFile file_;
     bool json_;
+    spdlog::pattern_formatter formatter_;
 };
 
 }  // namespace
 
+/// Not spdlog's sinks: they write line by line. Its file throws where it cannot be written, and writes to a null pointer where it could not be
+/// opened again.
 struct SpdlogSink::State {
     struct Output {
-        spdlog::sink_ptr sink;
-        LogLevel level = LogLevel::info;
-        bool json = false;
+        Output(LogLevel least, bool json) : level(least), format(json) {}
+
+        LogLevel level;
+        std::mutex mutex;
+        LineFormat format;  // guarded by mutex
     };
 
-    void add(spdlog::sink_ptr sink, LogLevel level, bool json) {
-        sink->set_formatter(std::make_unique<spdlog::pattern_formatter>(
-            json ? kJsonPattern : kPattern, spdlog::pattern_time_type::utc));
-        outputs.push_back({std::move(sink), level, json});
+    /// Those of `lines` that it takes.
+    void append(spdlog::memory_buf_t& out, Output& output, std::span<const Line> lines) const {
+        for (const Line& line : lines)
+            if (takes(output, line.level)) output.format.append(out, line);
+    }
+
+    void write_to_console(std::span<const Line> lines) {
+        const std::lock_guard lock(console->mutex);
+        spdlog::memory_buf_t text;
+        append(text, *console, lines);
+        if (text.size() == 0) return;
+        std::fwrite(text.data(), 1, text.size(), console_stream);
+        std::fflush(console_stream);
+    }
+
+    void write_to_file(std::span<const Line> lines) {
+        const std::lock_guard lock(file->mutex);
+        spdlog::memory_buf_t gap;
+        if (const std::uint64_t missing = log_file->missing()) {
+            const std::string told = fmt::format("{} lines are missing here", missing);
+            file->format.append(gap, {lines.front().time, LogLevel::warning, told});
+        }
+        spdlog::memory_buf_t text;
+        append(text, *file, lines);
+        if (text.size() > 0) log_file->append({text.data(), text.size()}, {gap.data(), gap.size()});
     }
 
     bool takes(const Output& output, LogLevel level) const {
@@ -103,8 +118,10 @@ struct SpdlogSink::State {
     static constexpr int kAsConfigured = -1;
     static constexpr int kNothing = static_cast<int>(LogLevel::critical) + 1;
 
-    std::vector<Output> outputs;
-    std::shared_ptr<FileSink> file;
+    std::optional<Output> console;
+    std::FILE* console_stream = nullptr;
+    std::optional<Output> file;
+    std::optional<LogFile> log_file;  // guarded by file->mutex
     /// set_level()'s.
     std::atomic<int> least_level{kAsConfigured};
 };
@@ -112,12 +129,8 @@ struct SpdlogSink::State {
 Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
     auto state = std::make_unique<State>();
     if (config.console && config.console_level) {
-        spdlog::sink_ptr console;
-        if (config.console_to_stdout)
-            console = std::make_shared<spdlog::sinks::stdout_sink_mt>();
-        else
-            console = std::make_shared<spdlog::sinks::stderr_sink_mt>();
-        state->add(std::move(console), *config.console_level, config.console_json);
+        state->console.emplace(*config.console_level, config.console_json);
+        state->console_stream = config.console_to_stdout ? stdout : stderr;
     }
     if (!config.file.empty() && config.file_level) {
         Result<LogFile> file = LogFile::open(config.file, complain);
@@ -128,8 +141,8 @@ Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
                     "log.file: cannot write to {}: {}",
                     config.file.string(),
                     file.error().message)};
-        state->file = std::make_shared<FileSink>(std::move(*file), config.file_json);
-        state->add(state->file, *config.file_level, config.file_json);
+        state->file.emplace(*config.file_level, config.file_json);
+        state->log_file = std::move(*file);
     }
     return std::unique_ptr<SpdlogSink>{new SpdlogSink{std::move(state)}};
 }
@@ -142,29 +155,15 @@ std::chrono::microseconds SpdlogSink::now() const {
         spdlog::log_clock::now().time_since_epoch());
 }
 
-void SpdlogSink::write_at(std::chrono::microseconds time, LogLevel level, std::string_view line) {
-    const spdlog::log_clock::time_point when(time);
-    const spdlog::level::level_enum severity = level_of(level);
-    std::string cleaned;
-    const bool is_clean = is_log_text(line, kLogLineMax);
-    if (!is_clean) cleaned = log_text(line, kLogLineMax);
-    const std::string_view plain = is_clean ? line : cleaned;
-    // JSON escapes what is text.
-    const std::string_view quoted = is_utf8(line) && line.size() <= kLogLineMax ? line : plain;
-    for (const State::Output& output : state_->outputs) {
-        if (!state_->takes(output, level)) continue;
-        std::string json;
-        if (output.json) json = boost::json::serialize(boost::json::string{quoted});
-        const std::string_view text = output.json ? std::string_view{json} : plain;
-        output.sink->log({when, {}, "", severity, spdlog::string_view_t{text.data(), text.size()}});
-        output.sink->flush();
-    }
+void SpdlogSink::write_all(std::span<const Line> lines) {
+    if (lines.empty()) return;
+    if (state_->console) state_->write_to_console(lines);
+    if (state_->file) state_->write_to_file(lines);
 }
 
 bool SpdlogSink::enabled(LogLevel level) const {
-    for (const State::Output& output : state_->outputs)
-        if (state_->takes(output, level)) return true;
-    return false;
+    return (state_->console && state_->takes(*state_->console, level)) ||
+           (state_->file && state_->takes(*state_->file, level));
 }
 
 void SpdlogSink::set_level(std::optional<LogLevel> level) {
@@ -172,7 +171,9 @@ void SpdlogSink::set_level(std::optional<LogLevel> level) {
 }
 
 void SpdlogSink::reopen() {
-    if (state_->file) state_->file->reopen();
+    if (!state_->file) return;
+    const std::lock_guard lock(state_->file->mutex);
+    state_->log_file->reopen();
 }
 
 }  // namespace lvt::broker

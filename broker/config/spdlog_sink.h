@@ -16,7 +16,7 @@ public:
     ~SpdlogSink() override;
 
     std::chrono::microseconds now() const override;
-    void write_at(std::chrono::microseconds time, LogLevel level, std::string_view line) override;
+    void write_all(std::span<const Line> lines) override;
     bool enabled(LogLevel level) const override;
     /// Opens the file again, for log rotation (SIGHUP). Any thread.
     void reopen();

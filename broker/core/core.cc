@@ -204,7 +204,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (core_.clustered()) replication_.copies.go_on();
     if (may_go_on()) sessions_.run_put_off();
     do {
-        runner_.run_all();
+        if (!core_.to_run.empty()) runner_.run_all();
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
             build_commit();
@@ -244,22 +244,21 @@ void CoreState::build_commit() {
 std::optional<Milliseconds> CoreState::next_deadline() const {
     if (has_work_left()) return Milliseconds(0);
     std::optional<Milliseconds> deadline;
-    for (const auto& one :
-         {core_.commits.deadline(),
-          consumers_.next_slow_start(),
-          upkeep_.next_timer(),
-          core_.clustered() ? changes_.next_deadline() : std::nullopt,
-          paging_.next_page_out(),
-          held_.next_nacks(),
-          pacing_.next_deadline(),
-          core_.clustered() ? replication_.next_deadline() : std::nullopt,
-          sampler_.next()}) {
-        if (one) deadline = std::min(deadline.value_or(*one), *one);
+    const auto consider = [&](std::optional<Milliseconds> one) {
+        if (one && (!deadline || *one < *deadline)) deadline = one;
+    };
+    consider(core_.commits.deadline());
+    consider(consumers_.next_slow_start());
+    consider(upkeep_.next_timer());
+    consider(paging_.next_page_out());
+    consider(held_.next_nacks());
+    consider(pacing_.next_deadline());
+    consider(sampler_.next());
+    if (core_.clustered()) {
+        consider(changes_.next_deadline());
+        consider(replication_.next_deadline());
     }
-    for (const auto& [id, peer] : peers_.all()) {
-        if (const auto one = peer->unsynced.deadline())
-            deadline = std::min(deadline.value_or(*one), *one);
-    }
+    for (const auto& [id, peer] : peers_.all()) consider(peer->unsynced.deadline());
     return deadline;
 }
 

@@ -171,10 +171,8 @@ void Paging::settle_missing(Queue& queue, const LoadedBatch& batch) {
     settle_up_to(std::min(batch.covered, cold.to));
 }
 
-void Paging::page_out_if_needed() {
+void Paging::page_out() {
     const std::uint64_t limit = core_.options.resident_bytes_max;
-    more_ = core_.topology.resident_bytes() > limit;
-    if (!more_ || core_.now.monotonic < next_page_out_) return;
     constexpr Milliseconds kPause{20};
     next_page_out_ = core_.now.monotonic + kPause;
     const std::uint64_t head_bytes =

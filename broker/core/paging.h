@@ -23,7 +23,10 @@ public:
     explicit Paging(CoreContext& core) : core_(core) {}
 
     /// At the end of a turn.
-    void page_out_if_needed();
+    void page_out_if_needed() {
+        more_ = core_.topology.resident_bytes() > core_.options.resident_bytes_max;
+        if (more_ && core_.now.monotonic >= next_page_out_) page_out();
+    }
     /// When it is to be asked again.
     std::optional<Milliseconds> next_page_out() const {
         return more_ ? std::optional(next_page_out_) : std::nullopt;
@@ -57,6 +60,7 @@ public:
     void on_retired(storage::Lsn last);
 
 private:
+    void page_out();
     std::size_t peek_bytes() const;
     /// Without what is settled or unreadable.
     std::vector<QueuedMessage> entries_of(const Queue& queue, LoadedBatch& batch);

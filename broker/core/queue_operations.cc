@@ -62,8 +62,7 @@ void QueueOperations::administer(AdminId id, const TailQueue& request) {
     administration_.answer(id, std::move(reply));
 }
 
-void QueueOperations::go_on() {
-    if (jobs_.empty()) return;
+void QueueOperations::run_jobs() {
     for (AdminAnswer& done : jobs_.go_on())
         administration_.answer_when_durable(done.id, std::move(done.reply));
 }

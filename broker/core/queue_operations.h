@@ -26,11 +26,14 @@ public:
     void administer(AdminId id, const PauseQueue& request);
     void administer(AdminId id, const TailQueue& request);
 
-    bool has_work() const { return jobs_.has_work(); }
+    bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
     /// Once a turn.
-    void go_on();
+    void go_on() {
+        if (!jobs_.empty()) run_jobs();
+    }
 
 private:
+    void run_jobs();
     /// Why none of them can go there; nothing: some may.
     std::optional<AdminReply> refuse(const Queue& queue, const MoveMessages& request) const;
 

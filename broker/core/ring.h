@@ -70,10 +70,8 @@ public:
         if (slots_.size() > kFirstSlots && size_ < slots_.size() / 8)
             resize(std::max(kFirstSlots, std::bit_ceil(2 * size_)));
     }
-    [[gnu::noinline]] void clear() {
-        slots_.clear();
-        slots_.shrink_to_fit();
-        begin_ = size_ = 0;
+    void clear() {
+        if (!slots_.empty()) free();
     }
 
     /// The place among the first `end` ones that begins what `is_before(const T&)` is false for. What it is true for stands in front.
@@ -97,6 +95,11 @@ private:
 
     std::size_t mask() const { return slots_.size() - 1; }
     [[gnu::noinline]] void grow() { resize(slots_.empty() ? kFirstSlots : slots_.size() * 2); }
+    [[gnu::noinline]] void free() {
+        slots_.clear();
+        slots_.shrink_to_fit();
+        begin_ = size_ = 0;
+    }
     void resize(std::size_t slots) {
         std::vector<T> other(slots);
         for (std::size_t i = 0; i < size_; ++i) other[i] = std::move((*this)[i]);

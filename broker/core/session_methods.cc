@@ -208,6 +208,7 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
     if (channel.transaction.under_way) sessions_.at_once([&] { transactions_.complete(channel); });
     channel.transaction = {};
     if (channel.remote) remote_.close(channel, progress);
+    if (channel.consumers.empty() && channel.gets.count() == 0) return;
     std::vector<std::optional<DeliveryIndex>> told(channel.consumers.size());
     for (const SlotProgress& entry : progress) {
         if (entry.slot < told.size()) told[entry.slot] = entry.encoded;

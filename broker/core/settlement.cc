@@ -89,9 +89,4 @@ void Settlement::note_backlog(const Queue& queue) {
     behind_until_ = until;
 }
 
-std::size_t Settlement::read_bytes_max() const {
-    return core_.now.monotonic < behind_until_ ? read_bytes_behind_
-                                               : std::numeric_limits<std::size_t>::max();
-}
-
 }  // namespace lvt::broker

@@ -3,6 +3,8 @@
 
 #include "broker/core/message_returns.h"
 
+#include <limits>
+
 namespace lvt::broker {
 
 class Settlement {
@@ -14,7 +16,10 @@ public:
     void settle(ChannelState& channel, const Settle& command);
     /// Where a backlog waits, less is read from a publisher's socket at once: else a window of deliveries would stand against thousands of
     /// publishes in each turn.
-    std::size_t read_bytes_max() const;
+    std::size_t read_bytes_max() const {
+        return core_.now.monotonic < behind_until_ ? read_bytes_behind_
+                                                   : std::numeric_limits<std::size_t>::max();
+    }
 
 private:
     void note_backlog(const Queue& queue);

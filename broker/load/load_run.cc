@@ -150,7 +150,7 @@ void LoadRun::watch() {
         const bool stuck = now - last_move_ns > patience && options_.rate == 0;
         if (!producers_done()) {
             if (!stuck) continue;
-            report_.errors.push_back("the server takes no more messages");
+            report_.errors.emplace_back("the server takes no more messages");
             control_.abandon = true;
             return;
         }

@@ -28,7 +28,8 @@ std::optional<AdmissionControl::Ticket> AdmissionControl::admit(const std::strin
     if (per_source_max_ == 0) return Ticket{};
     std::string name = source_of(address);
     const std::lock_guard lock(sources_->mutex);
-    Source& source = sources_->by_name[name];
+    const auto place = sources_->by_name.try_emplace(std::move(name)).first;
+    Source& source = place->second;
     if (source.count >= per_source_max_) {
         if (!std::exchange(source.told, true)) {
             log_.write(
@@ -43,10 +44,9 @@ std::optional<AdmissionControl::Ticket> AdmissionControl::admit(const std::strin
         return std::nullopt;
     }
     ++source.count;
-    return Ticket(nullptr, [sources = sources_, name = std::move(name)](void*) {
+    return Ticket(nullptr, [sources = sources_, place](void*) {
         const std::lock_guard lock(sources->mutex);
-        const auto found = sources->by_name.find(name);
-        if (--found->second.count == 0) sources->by_name.erase(found);
+        if (--place->second.count == 0) sources->by_name.erase(place);
     });
 }
 

@@ -45,7 +45,7 @@ void ConnectionDriver::on_readable() {
     read();
 }
 
-void ConnectionDriver::read() {
+[[gnu::flatten]] void ConnectionDriver::read() {
     if (socket_.fd() < 0) return;
     lane_.touch(*this);
     if (gone_ || !session_->wants_read() || !lane_.reading_allowed()) return;
@@ -158,14 +158,14 @@ void ConnectionDriver::drop(Time now) {
     lane_.touch(*this);
 }
 
-void ConnectionDriver::socket_gone(Time now) {
+[[gnu::noinline]] void ConnectionDriver::socket_gone(Time now) {
     gone_ = true;
     check_peer_at_.reset();
     close_socket();
     session_->on_socket_closed(now);
 }
 
-void ConnectionDriver::close_socket() {
+[[gnu::noinline]] void ConnectionDriver::close_socket() {
     if (socket_.fd() < 0) return;
     if (tls_) tls_->say_goodbye();
     if (peer_has_ended_) return socket_.close();

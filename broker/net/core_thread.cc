@@ -99,7 +99,7 @@ void CoreThread::administer(AdminRequest request, std::function<void(AdminReply)
     });
 }
 
-bool CoreThread::submit(LaneIndex lane, CommandBatch& batch, std::size_t bytes) {
+[[gnu::noinline]] bool CoreThread::submit(LaneIndex lane, CommandBatch& batch, std::size_t bytes) {
     Mailbox& mailbox = *mailboxes_[lane];
     bool was_empty = false;
     bool credit = true;
@@ -199,7 +199,7 @@ void CoreThread::carry_out(Time now) {
     }
 }
 
-void CoreThread::tell_cluster(TurnOutput& output) const {
+[[gnu::noinline]] void CoreThread::tell_cluster(TurnOutput& output) const {
     if (!output.peers.empty()) cluster_->send(output.peers);
     if (!output.proposals.empty()) cluster_->propose(output.proposals);
     if (output.group_stored) cluster_->group_stored(*output.group_stored);
@@ -207,7 +207,7 @@ void CoreThread::tell_cluster(TurnOutput& output) const {
     if (!output.group_messages.empty()) cluster_->send_to_groups(output.group_messages);
 }
 
-void CoreThread::perform(StoreRequest& request) {
+[[gnu::noinline]] void CoreThread::perform(StoreRequest& request) {
     ASSERT(store_);
     struct Visitor {
         storage::DurableStore& store;

@@ -162,7 +162,7 @@ EventLoop::Impl::~Impl() {
 
 void EventLoop::Impl::run() { run_handlers(); }
 
-void EventLoop::Impl::run_handlers() {
+[[gnu::flatten]] void EventLoop::Impl::run_handlers() {
     std::array<epoll_event, kEventsAtOnce> events;
     bool is_busy = false;
     while (!is_over()) {
@@ -204,7 +204,7 @@ std::size_t EventLoop::Impl::count_impatient(std::span<const epoll_event> events
     }));
 }
 
-bool EventLoop::Impl::do_slow_work(bool alone) {
+[[gnu::noinline]] bool EventLoop::Impl::do_slow_work(bool alone) {
     slow.wanted = false;
     if (slow.shy > 0) {
         --slow.shy;
@@ -270,7 +270,7 @@ void EventLoop::Impl::let_go() {
     while (!dropped.empty()) std::exchange(dropped, {}).clear();
 }
 
-void EventLoop::Impl::post(std::function<void()> handler) {
+[[gnu::noinline]] void EventLoop::Impl::post(std::function<void()> handler) {
     {
         const std::lock_guard lock(mutex);
         posted.push_back(std::move(handler));
@@ -334,12 +334,12 @@ void EventLoop::Impl::forget(int fd) {
         if (*waiter) dropped.push_back(std::exchange(*waiter, nullptr));
 }
 
-void EventLoop::Impl::arm(Timer& timer) {
+[[gnu::noinline]] void EventLoop::Impl::arm(Timer& timer) {
     if (std::ranges::find(timers, &timer) == timers.end()) timers.push_back(&timer);
     if (!alarm_at || timer.due < *alarm_at) set_alarm(now());
 }
 
-void EventLoop::Impl::run_timers() {
+[[gnu::noinline]] void EventLoop::Impl::run_timers() {
     // Handlers that arm a timer leave the alarm to the end of this.
     alarm_at = Milliseconds::min();
     const Milliseconds at = now();

@@ -68,14 +68,14 @@ void Lane::join() {
     if (thread_.joinable()) thread_.join();
 }
 
-void Lane::adopt(Arrival arrival) {
+void Lane::adopt(Arrival&& arrival) {
     if (is_inline()) return open_session(std::move(arrival));
     // What is posted must be copyable; it is closed with the loop if the call never runs.
     auto shared = std::make_shared<Arrival>(std::move(arrival));
     loop_->post([this, shared] { open_session(std::move(*shared)); });
 }
 
-void Lane::open_session(Arrival arrival) {
+void Lane::open_session(Arrival&& arrival) {
     const Time now = clock_.now();
     std::uint32_t slot = 0;
     if (free_slots_.empty()) {
@@ -231,13 +231,13 @@ void Lane::flush(ConnectionDriver& driver, Time now) {
     if (more) queue(driver);
 }
 
-void Lane::queue(ConnectionDriver& driver) {
+[[gnu::noinline]] void Lane::queue(ConnectionDriver& driver) {
     if (std::exchange(driver.in_queue, true)) return;
     queued_.push_back(driver.id());
 }
 
 /// Once each, at most.
-void Lane::flush_queued(Time now) {
+[[gnu::noinline]] void Lane::flush_queued(Time now) {
     for (std::size_t left = queued_.size(); left > 0; --left) {
         ConnectionDriver* const driver = find(queued_.pop_front());
         if (!driver) continue;
@@ -247,7 +247,7 @@ void Lane::flush_queued(Time now) {
     }
 }
 
-void Lane::release(ConnectionDriver& driver) {
+[[gnu::noinline]] void Lane::release(ConnectionDriver& driver) {
     driver.close_socket();
     const std::uint32_t slot = driver.id().slot;
     drivers_[slot].reset();

@@ -61,7 +61,7 @@ public:
     std::size_t connection_count() const { return connections_.load(std::memory_order_relaxed); }
 
     /// Core's thread: the connection is its own from here on.
-    void adopt(Arrival arrival);
+    void adopt(Arrival&& arrival);
     /// Core's thread: what a turn produced for this lane; the batch is empty afterwards.
     void give(EffectBatch& batch);
     /// Any thread: credit has come back.
@@ -103,7 +103,7 @@ private:
         bool operator>(const Deadline& other) const { return at > other.at; }
     };
 
-    void open_session(Arrival arrival);
+    void open_session(Arrival&& arrival);
     void receive_effects();
     void submit_commands(Time now);
     void apply_effects(Time now);

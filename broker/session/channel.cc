@@ -63,12 +63,12 @@ constexpr std::uint32_t ids() {
 
 void Channel::open() {
     ASSERT(openable());
-    close_ok_owed_ = crossed_;
-    reset();
+    // It is new, or was reset when it ended.
+    close_ok_owed_ = std::exchange(crossed_, false);
     state_ = State::open;
     const bool asks = session_.channels_limited;
     session_.commands.emplace_back(OpenChannel{session_.id, id(), asks});
-    if (!asks) session_.send(number_, amqp::ChannelOpenOk{});
+    if (!asks) session_.send_numbers<amqp::ChannelOpenOk>(number_, std::uint32_t{0});
 }
 
 void Channel::reset() {
@@ -136,7 +136,7 @@ void Channel::on_closed_in_core() {
     crossed_ = failed_meanwhile;
 }
 
-void Channel::send_close_ok() { session_.send(number_, amqp::ChannelCloseOk{}); }
+void Channel::send_close_ok() { session_.send_numbers<amqp::ChannelCloseOk>(number_); }
 
 void Channel::on_frame_while_closing(const amqp::Frame& frame) {
     if (frame.type != amqp::FrameType::method) return;

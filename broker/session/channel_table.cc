@@ -18,7 +18,7 @@ void ChannelTable::forget(std::uint16_t number) {
 
 void ChannelTable::clear() {
     low_.clear();
-    high_.clear();
+    if (!high_.empty()) high_.clear();
 }
 
 std::size_t ChannelTable::count_open() const {

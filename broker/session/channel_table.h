@@ -30,6 +30,7 @@ public:
     void for_each(Visit&& visit) const {
         for (const auto& channel : low_)
             if (channel) visit(*channel);
+        if (high_.empty()) return;
         for (const std::uint16_t number : high_numbers()) visit(*find_high(number));
     }
 

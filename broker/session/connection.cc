@@ -94,15 +94,14 @@ void Connection::take(ByteView input) {
         if (!*frame) return;
         on_frame(**frame);
         if (holding()) {
-            held_.assign(input);
+            held_.append(input);
             return;
         }
     }
 }
 
 void Connection::resume() {
-    const Bytes held = std::exchange(held_, {});
-    if (!held.empty()) take(held);
+    if (!held_.empty()) take(std::exchange(held_, {}));
 }
 
 void Connection::take_header(ByteView& input) {
@@ -261,7 +260,7 @@ void Connection::on_running_method(amqp::Method&& method) {
 }
 
 void Connection::on_closing_method(const amqp::Method& method) {
-    if (std::holds_alternative<amqp::ConnectionClose>(method)) send(amqp::ConnectionCloseOk{});
+    if (std::holds_alternative<amqp::ConnectionClose>(method)) send_close_ok();
     else if (std::holds_alternative<amqp::ConnectionCloseOk>(method)) end();
 }
 
@@ -296,7 +295,7 @@ void Connection::close_by_client() {
     deadline_.reset();
     if (in_core_ == InCore::session) return close_in_core();
     // Still in the handshake.
-    send(amqp::ConnectionCloseOk{});
+    send_close_ok();
     end();
 }
 
@@ -349,7 +348,7 @@ void Connection::log(LogLevel level, ByteView text) {
     if (!log_.enabled(level)) return;
     Bytes line = joined({"connection ", peer_.address, ": ", text});
     for (char& octet : line)
-        if (static_cast<unsigned char>(octet) < ' ' || octet == '\x7f') octet = '?';
+        octet = static_cast<unsigned char>(octet) < ' ' || octet == '\x7f' ? '?' : octet;
     log_.write(level, line);
 }
 

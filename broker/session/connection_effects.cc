@@ -109,7 +109,7 @@ void Connection::apply(const SessionClosed&) {
     in_core_ = InCore::nothing;
     if (state_ != State::closing_by_client) return;
     flush_confirms();
-    for (; closes_ > 0; --closes_) send(amqp::ConnectionCloseOk{});
+    for (; closes_ > 0; --closes_) send_close_ok();
     linger();
 }
 

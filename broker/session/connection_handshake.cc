@@ -110,11 +110,9 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     if (!peer_.owner &&
         std::find(mechanisms.begin(), mechanisms.end(), method.mechanism) == mechanisms.end())
         return refuse_handshake(unknown_mechanism(method.mechanism));
-    amqp::AmqpResult<Credentials> credentials = Credentials{};
-    if (external)
-        credentials->user = peer_.tls->login;
-    else
-        credentials = parse_credentials(method.mechanism, method.response);
+    amqp::AmqpResult<Credentials> credentials =
+        external ? Credentials{peer_.tls->login, {}}
+                 : parse_credentials(method.mechanism, method.response);
     client_properties_ = std::move(method.client_properties);
     session_.capabilities = capabilities_of(client_properties_);
     mechanism_ = std::move(method.mechanism);
@@ -125,18 +123,18 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     }
     session_.user = credentials->user;
     if (external && session_.user.empty()) return refuse_login(peer_.tls->login_fault);
-    session_.commands.emplace_back(Login{
-        session_.id,
-        LoginRequest{
-            .user = std::move(credentials->user),
-            .password = std::move(credentials->password),
-            .mechanism = mechanism_,
-            .peer = peer_.address,
-            .local = peer_.local_address,
-            .loopback = peer_.loopback,
-            .owner = peer_.owner,
-            .by_certificate = external,
-            .stats = session_.stats}});
+    Login login{session_.id, {}};
+    LoginRequest& request = *login.request;
+    request.user = std::move(credentials->user);
+    request.password = std::move(credentials->password);
+    request.mechanism = mechanism_;
+    request.peer = peer_.address;
+    request.local = peer_.local_address;
+    request.loopback = peer_.loopback;
+    request.owner = peer_.owner;
+    request.by_certificate = external;
+    request.stats = session_.stats;
+    session_.commands.emplace_back(std::move(login));
     in_core_ = InCore::session;
     state_ = State::authenticating;
 }
@@ -145,11 +143,9 @@ void Connection::on_login_decided(const LoginDecided& decided) {
     if (state_ != State::authenticating) return;
     if (!decided.accepted) return refuse_login(decided.reason);
     session_.impersonator = decided.impersonator;
-    amqp::ConnectionTune tune;
-    tune.channel_max = session_.options.channel_max;
-    tune.frame_max = session_.options.frame_max;
-    tune.heartbeat = session_.options.heartbeat_s;
-    send(tune);
+    const SessionOptions& options = session_.options;
+    session_.send_numbers<amqp::ConnectionTune>(
+        0, options.channel_max, options.frame_max, options.heartbeat_s);
     state_ = State::tuning;
     resume();
 }
@@ -223,7 +219,7 @@ void Connection::on_open(amqp::ConnectionOpen&& method) {
 
 void Connection::on_vhost_opened() {
     if (state_ != State::opening) return;
-    send(amqp::ConnectionOpenOk{});
+    session_.send_numbers<amqp::ConnectionOpenOk>(0, std::uint8_t{0});
     state_ = State::running;
     peer_.admission.reset();
     deadline_.reset();

@@ -25,10 +25,10 @@ public:
     }
     void drop_slot(ChannelId channel, ConsumerSlot slot) { count_taken(take_slot(channel, slot)); }
     void drop_channel(ChannelId channel) {
-        count_taken(take_if([&](const Deliver& d) { return d.channel == channel; }));
+        if (!empty()) count_taken(take_if([&](const Deliver& d) { return d.channel == channel; }));
     }
     void drop_all() {
-        count_taken(take_if([](const Deliver&) { return true; }));
+        while (!empty()) count_taken(pop());
     }
 
     /// It is not pending any more, or never was: its octets may be given back to the core.

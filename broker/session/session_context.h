@@ -70,6 +70,13 @@ struct SessionContext {
         amqp::encode_method_frame(frame, channel, method);
         output.append(frame);
     }
+    /// The short way, for the answers that every connection gets: see amqp::put_numbers_frame().
+    template <class M, class... Numbers>
+    void send_numbers(std::uint16_t channel, Numbers... arguments) {
+        constexpr std::size_t kBytes = amqp::kNumbersFrameBytes<Numbers...>;
+        amqp::put_numbers_frame<M>(output.reserve(kBytes), channel, arguments...);
+        output.commit(kBytes);
+    }
 };
 
 }  // namespace lvt::broker

@@ -174,6 +174,11 @@ AmqpResult<std::optional<Frame>> FrameDecoder::whole(ByteView frame) {
 }
 
 ProtocolHeaderDecoder::Answer ProtocolHeaderDecoder::next(ByteView& input) {
+    if (count_ == 0 && input.starts_with(kProtocolHeader)) [[likely]] {
+        input.remove_prefix(kProtocolHeader.size());
+        count_ = kProtocolHeader.size();
+        fits_ = {true, false, false};
+    }
     while (count_ < kProtocolHeader.size() && !input.empty()) {
         bool fits = false;
         for (std::size_t i = 0; i < kHeaders.size(); ++i) {

@@ -9,18 +9,31 @@ namespace lvt::amqp {
 /// Appends a whole method frame.
 void encode_method_frame(Bytes& out, std::uint16_t channel, const Method& method);
 
+/// Of a method whose arguments are `Numbers`. An empty string is its length: 0.
+template <std::unsigned_integral... Numbers>
+inline constexpr std::size_t kNumbersFrameBytes = kFrameOverheadBytes + (4 + ... + sizeof(Numbers));
+
+/// Writes kNumbersFrameBytes octets.
+template <class M, std::unsigned_integral... Numbers>
+char* put_numbers_frame(char* to, std::uint16_t channel, Numbers... arguments) {
+    constexpr auto kPayloadBytes = kNumbersFrameBytes<Numbers...> - kFrameOverheadBytes;
+    to = put_frame_header(to, FrameType::method, channel, kPayloadBytes);
+    const auto put = [&](auto number) {
+        store_big_endian(to, number);
+        to += sizeof number;
+    };
+    put(std::uint32_t{M::kClassId} << 16 | M::kMethodId);
+    (put(arguments), ...);
+    return put_frame_end(to);
+}
+
 /// basic.ack: 21 octets.
-inline constexpr std::size_t kAckFrameBytes = kFrameOverheadBytes + 13;
+inline constexpr std::size_t kAckFrameBytes = kNumbersFrameBytes<std::uint64_t, std::uint8_t>;
 
 /// Writes kAckFrameBytes octets.
 inline char* put_ack_frame(
     char* to, std::uint16_t channel, std::uint64_t delivery_tag, bool multiple) {
-    to = put_frame_header(to, FrameType::method, channel, 13);
-    store_big_endian(
-        to, std::uint32_t{BasicAck::kClassId} << 16 | std::uint32_t{BasicAck::kMethodId});
-    store_big_endian(to + 4, delivery_tag);
-    to[12] = multiple ? 1 : 0;
-    return put_frame_end(to + 13);
+    return put_numbers_frame<BasicAck>(to, channel, delivery_tag, std::uint8_t{multiple});
 }
 
 /// The part of basic.deliver that is the same for all deliveries of a consumer, encoded once.

@@ -10,7 +10,7 @@ namespace lvt {
 template <class T>
 class Boxed {
 public:
-    Boxed() : Boxed(T{}) {}
+    Boxed() : value_(std::make_unique<T>()) {}
     Boxed(T value) : value_(std::make_unique<T>(std::move(value))) {}
     /// T(args...).
     template <class... Args>

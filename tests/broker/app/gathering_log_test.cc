@@ -16,9 +16,9 @@ public:
 
     microseconds now() const override { return time; }
     bool enabled(LogLevel) const override { return true; }
-    void write_at(microseconds at, LogLevel, std::string_view line) override {
+    void write_all(std::span<const Line> lines) override {
         const std::lock_guard lock(mutex_);
-        lines_.emplace_back(at, line);
+        for (const Line& line : lines) lines_.emplace_back(line.time, line.text);
         written_.notify_one();
     }
     /// When there are so many.
