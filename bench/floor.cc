@@ -32,9 +32,6 @@ namespace {
 using namespace lvt;
 
 constexpr std::size_t kKiB = 1024;
-constexpr std::uint32_t kFrameMax = 128 * kKiB;
-/// Offered as by a broker. Runs end before one is due.
-constexpr std::uint16_t kHeartbeatS = 60;
 constexpr std::size_t kReadBytes = 128 * kKiB;
 constexpr std::size_t kFirstBufferBytes = 16 * kKiB;
 /// The largest message, and what waits for the consumer beside it.
@@ -149,7 +146,9 @@ struct Message {
 struct Answer {
     using Method = std::optional<amqp::Method>;
     Method operator()(const amqp::ConnectionStartOk&) const {
-        return amqp::ConnectionTune{2047, kFrameMax, kHeartbeatS};
+        // Runs end before a heartbeat is due.
+        static const broker::SessionOptions kUsual;
+        return amqp::ConnectionTune{kUsual.channel_max, kUsual.frame_max, kUsual.heartbeat_s};
     }
     Method operator()(const amqp::ConnectionOpen&) const { return amqp::ConnectionOpenOk{}; }
     Method operator()(const amqp::ConnectionClose&) const { return amqp::ConnectionCloseOk{}; }

@@ -185,7 +185,7 @@ MessageBuilder::MessageBuilder(MessagePool& pool, const MessageParts& parts)
     message->chunk_ = chunk;
     message->exchange_size_ = static_cast<std::uint8_t>(parts.exchange.size());
     message->routing_key_size_ = static_cast<std::uint8_t>(parts.routing_key.size());
-    message->properties_size_ = static_cast<std::uint32_t>(parts.properties.size());
+    message->head_size_ = static_cast<std::uint32_t>(head);
     message->priority_ = parts.priority;
     message->persistent_ = parts.persistent;
     if (parts.expiration_ms) message->set_expiration(*parts.expiration_ms);
@@ -208,7 +208,7 @@ void MessageBuilder::append(ByteView part) {
 
 std::span<char> MessageBuilder::space() {
     Message* const message = message_.mutable_get();
-    return {message->data() + message->head_size() + received_, capacity_ - received_};
+    return {message->data() + message->head_size_ + received_, capacity_ - received_};
 }
 
 /// A message in the making has one owner and no chunk here, so realloc may move it: its atomic counter is plain memory.
@@ -216,7 +216,7 @@ std::span<char> MessageBuilder::space() {
     Message* const message = message_.message_;
     ASSERT(!message->chunk_);
     void* const memory = std::realloc(
-        static_cast<void*>(message), sizeof(Message) + message->head_size() + body_capacity);
+        static_cast<void*>(message), sizeof(Message) + message->head_size_ + body_capacity);
     if (!memory) throw std::bad_alloc();
     message_.message_ = static_cast<Message*>(memory);
     capacity_ = body_capacity;

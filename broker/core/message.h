@@ -24,16 +24,17 @@ public:
     ByteView route() const { return {data(), std::size_t{exchange_size_} + routing_key_size_}; }
     /// Property flags and values, as in a content header frame after the body size.
     ByteView properties() const {
-        return {data() + exchange_size_ + routing_key_size_, properties_size_};
+        const std::size_t before = route().size();
+        return {data() + before, head_size_ - before};
     }
-    ByteView body() const { return {data() + head_size(), body_size_}; }
+    ByteView body() const { return {data() + head_size_, body_size_}; }
     /// All of its octets in one piece.
-    ByteView head_and_body() const { return {data(), head_size() + body_size_}; }
+    ByteView head_and_body() const { return {data(), head_size_ + body_size_}; }
     /// Exchange, routing key and properties in one piece.
-    ByteView head() const { return {data(), head_size()}; }
+    ByteView head() const { return {data(), head_size_}; }
 
     /// Octets of memory that it pins, its own header included.
-    std::size_t charge() const { return sizeof(Message) + head_size() + body_size_; }
+    std::size_t charge() const { return sizeof(Message) + head_size_ + body_size_; }
 
     /// Durable queues write it.
     bool persistent() const { return persistent_; }
@@ -78,13 +79,10 @@ private:
     }
     const char* data() const { return reinterpret_cast<const char*>(this + 1); }
     char* data() { return reinterpret_cast<char*>(this + 1); }
-    std::size_t head_size() const {
-        return std::size_t{exchange_size_} + routing_key_size_ + properties_size_;
-    }
     static void destroy(Message* message) noexcept;
 
     std::atomic<std::uint32_t> references_{1};
-    std::uint32_t properties_size_ = 0;
+    std::uint32_t head_size_ = 0;
     std::uint64_t body_size_ = 0;
     std::uint64_t published_at_ms_ : kTimeBits = 0;
     mutable std::uint64_t in_queues_ : 64 - kTimeBits = 0;

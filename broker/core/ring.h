@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <memory>
 #include <utility>
-#include <vector>
 
 namespace lvt::broker {
 
@@ -16,6 +15,16 @@ namespace lvt::broker {
 template <class T>
 class Ring {
 public:
+    Ring() = default;
+    Ring(Ring&& other) noexcept { *this = std::move(other); }
+    Ring& operator=(Ring&& other) noexcept {
+        slots_ = std::move(other.slots_);
+        capacity_ = std::exchange(other.capacity_, 0);
+        begin_ = std::exchange(other.begin_, 0);
+        size_ = std::exchange(other.size_, 0);
+        return *this;
+    }
+
     bool empty() const { return size_ == 0; }
     std::size_t size() const { return size_; }
 
@@ -27,12 +36,12 @@ public:
     const T& back() const { return (*this)[size_ - 1]; }
 
     [[gnu::always_inline]] void push_back(T&& value) {
-        if (size_ == slots_.size()) grow();
+        if (size_ == capacity_) grow();
         slots_[(begin_ + size_++) & mask()] = std::move(value);
     }
     void push_back(const T& value) { push_back(T(value)); }
     void push_front(T value) {
-        if (size_ == slots_.size()) grow();
+        if (size_ == capacity_) grow();
         begin_ = (begin_ - 1) & mask();
         ++size_;
         slots_[begin_] = std::move(value);
@@ -67,11 +76,11 @@ public:
     }
     /// Gives memory back that a much longer one needed.
     void fit() {
-        if (slots_.size() > kFirstSlots && size_ < slots_.size() / 8)
+        if (capacity_ > kFirstSlots && size_ < capacity_ / 8)
             resize(std::max(kFirstSlots, std::bit_ceil(2 * size_)));
     }
     void clear() {
-        if (!slots_.empty()) free();
+        if (slots_) free();
     }
 
     /// The place among the first `end` ones that begins what `is_before(const T&)` is false for. What it is true for stands in front.
@@ -93,24 +102,23 @@ private:
     /// An empty ring above this gives its memory back.
     static constexpr std::size_t kKeptSlots = 4096;
 
-    std::size_t mask() const { return slots_.size() - 1; }
-    [[gnu::noinline]] void grow() { resize(slots_.empty() ? kFirstSlots : slots_.size() * 2); }
-    [[gnu::noinline]] void free() {
-        slots_.clear();
-        slots_.shrink_to_fit();
-        begin_ = size_ = 0;
-    }
+    std::size_t mask() const { return capacity_ - 1; }
+    [[gnu::noinline]] void grow() { resize(std::max(kFirstSlots, capacity_ * 2)); }
+    [[gnu::noinline]] void free() { *this = {}; }
     void resize(std::size_t slots) {
-        std::vector<T> other(slots);
+        auto other = std::make_unique<T[]>(slots);
         for (std::size_t i = 0; i < size_; ++i) other[i] = std::move((*this)[i]);
         slots_ = std::move(other);
+        capacity_ = slots;
         begin_ = 0;
     }
     void shrink() {
-        if (slots_.size() > kKeptSlots) clear();
+        if (capacity_ > kKeptSlots) clear();
     }
 
-    std::vector<T> slots_;  // size is 0 or a power of two
+    /// Not a vector, whose size is a division at each access.
+    std::unique_ptr<T[]> slots_;
+    std::size_t capacity_ = 0;  // or a power of two
     std::size_t begin_ = 0;
     std::size_t size_ = 0;
 };

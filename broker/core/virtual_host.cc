@@ -6,15 +6,6 @@
 
 namespace lvt::broker {
 
-bool Route::keeps_all() const {
-    const bool here = std::ranges::any_of(queues, [](const Queue* queue) {
-        return queue->entry.settings.type == QueueType::quorum || queue->delayed;
-    });
-    return here || std::ranges::any_of(elsewhere, [](const QueueEntry* queue) {
-               return queue->settings.type == QueueType::quorum;
-           });
-}
-
 Exchange* VirtualHost::find_exchange(ByteView name) const {
     const auto found = exchanges_.find(name);
     return found == exchanges_.end() ? nullptr : found->second.get();

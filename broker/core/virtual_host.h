@@ -37,7 +37,13 @@ struct Route {
     std::size_t size() const { return queues.size() + elsewhere.size(); }
     bool empty() const { return size() == 0; }
     /// One of them is a quorum queue, which keeps everything on disk, whatever its delivery mode; or a delay queue, from which it may go to one.
-    bool keeps_all() const;
+    bool keeps_all() const {
+        for (const Queue* const queue : queues)
+            if (queue->entry.settings.type == QueueType::quorum || queue->delayed) return true;
+        for (const QueueEntry* const queue : elsewhere)
+            if (queue->settings.type == QueueType::quorum) return true;
+        return false;
+    }
 };
 
 class VirtualHost {

@@ -3,6 +3,7 @@
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
+#include <span>
 #include <utility>
 
 namespace lvt::broker {
@@ -202,11 +203,10 @@ void Lane::submit_commands(Time now) {
 
 [[gnu::flatten]] void Lane::apply_effects(Time now) {
     applying_.swap(incoming_);
-    for (LaneEffect& effect : applying_) {
-        ConnectionDriver* const driver = find(session_of(effect));
-        if (!driver) continue;
-        driver->session().on_effect(std::move(effect), now);
-        touch(*driver);
+    for (std::span<LaneEffect> rest = applying_; !rest.empty();) {
+        ConnectionDriver* const driver = find(session_of(rest.front()));
+        rest = rest.subspan(driver ? driver->session().on_effects(rest, now) : 1);
+        if (driver) touch(*driver);
     }
     applying_.clear();
 }

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "broker/core/effect.h"
@@ -56,7 +57,9 @@ public:
     /// From the socket, in any pieces. The view is not kept.
     void on_bytes(ByteView input, Time now);
     /// From the core, in order. Effects for other sessions must not come here.
-    void on_effect(LaneEffect&& effect, Time now);
+    void on_effect(LaneEffect&& effect, Time now) { (void)on_effects({&effect, 1}, now); }
+    /// The same for the first one, and for deliveries to the same consumer that follow it. Answers how many it has taken.
+    [[nodiscard]] std::size_t on_effects(std::span<LaneEffect> effects, Time now);
     /// Encodes deliveries that wait, up to kOutputAheadBytes, sends confirms, and tells the core how much it may send.
     void end_of_turn(Time now);
     /// When next_deadline() has come; calls that are early do no harm.
@@ -148,7 +151,7 @@ private:
     void refuse_login(ByteView reason);
 
     // connection_effects.cc
-    void apply(Deliver& deliver);
+    std::size_t take_deliveries(std::span<LaneEffect> effects);
     void apply(const GotMessage& got);
     void apply(const ReturnMessage& returned);
     void apply(const Confirm& confirm);

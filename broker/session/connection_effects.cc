@@ -3,17 +3,25 @@
 
 #include <fmt/format.h>
 
+#include <tuple>
+#include <type_traits>
 #include <utility>
 
 namespace lvt::broker {
 
-void Connection::on_effect(LaneEffect&& effect, Time now) {
+std::size_t Connection::on_effects(std::span<LaneEffect> effects, Time now) {
     now_ = now.monotonic;
-    if (auto* const deliver = std::get_if<Deliver>(&effect)) return apply(*deliver);
-    if (state_ >= State::delayed && !std::holds_alternative<SessionClosed>(effect)) return;
+    LaneEffect& first = effects.front();
+    if (std::holds_alternative<Deliver>(first)) return take_deliveries(effects);
+    if (state_ >= State::delayed && !std::holds_alternative<SessionClosed>(first)) return 1;
     const std::size_t size_before = session_.output.size();
-    std::visit([&](auto& one) { apply(one); }, effect);
+    std::visit(
+        [&]<class Effect>(const Effect& one) {
+            if constexpr (!std::is_same_v<Effect, Deliver>) apply(one);
+        },
+        first);
     count_answers(size_before);
+    return 1;
 }
 
 /// Deliveries are bounded by the core's window; answers by the client's own reading.
@@ -27,14 +35,26 @@ Channel* Connection::hearing_channel(ChannelId id) const {
     return channel && channel->hears_core() ? channel : nullptr;
 }
 
-[[gnu::flatten]] void Connection::apply(Deliver& deliver) {
+[[gnu::flatten, gnu::noinline]] std::size_t Connection::take_deliveries(
+    std::span<LaneEffect> effects) {
     PendingDeliveries& pending = session_.pending;
-    Channel* const channel = hearing_channel(deliver.channel);
-    if (!channel || !channel->wants(deliver)) return pending.count_taken(deliver);
-    if (!pending.empty() || session_.output.size() >= kOutputAheadBytes)
-        return pending.push(std::move(deliver));
-    channel->encode(deliver);
-    pending.count_taken(deliver);
+    const Deliver& first = std::get<Deliver>(effects.front());
+    const auto address = std::tuple(first.session, first.channel, first.slot);
+    Channel* const channel = hearing_channel(first.channel);
+    const bool is_wanted = channel && channel->wants(first);
+    std::size_t count = 0;
+    for (; count < effects.size(); ++count) {
+        auto* const deliver = std::get_if<Deliver>(&effects[count]);
+        if (!deliver || std::tuple(deliver->session, deliver->channel, deliver->slot) != address)
+            break;
+        if (is_wanted && (!pending.empty() || session_.output.size() >= kOutputAheadBytes)) {
+            pending.push(std::move(*deliver));
+            continue;
+        }
+        if (is_wanted) channel->encode(*deliver);
+        pending.count_taken(*deliver);
+    }
+    return count;
 }
 
 void Connection::encode_pending() {

@@ -102,13 +102,14 @@ inline char* put_header_frame(
 inline char* put_body_frames(
     char* to, std::uint16_t channel, ByteView body, std::uint32_t frame_max) {
     const std::size_t payload_max = frame_max - kFrameOverheadBytes;
-    while (!body.empty()) {
-        const ByteView payload = body.substr(0, payload_max);
-        body.remove_prefix(payload.size());
+    const auto put = [&](ByteView payload) {
         to = put_frame_header(
             to, FrameType::body, channel, static_cast<std::uint32_t>(payload.size()));
         to = put_frame_end(put_bytes(to, payload));
-    }
+    };
+    for (; body.size() > payload_max; body.remove_prefix(payload_max)) [[unlikely]]
+        put(body.substr(0, payload_max));
+    if (!body.empty()) put(body);
     return to;
 }
 

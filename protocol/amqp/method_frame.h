@@ -57,15 +57,27 @@ public:
         ByteView routing_key) const {
         const std::size_t size = frame_bytes(exchange.size(), routing_key.size());
         char* const size_field = to + 3;
-        to = put_bytes(to, prefix_);
+        to = put_prefix(to);
         store_big_endian(size_field, static_cast<std::uint32_t>(size - kFrameOverheadBytes));
         store_big_endian(to, delivery_tag);
-        to[8] = redelivered ? 1 : 0;
-        to = put_short_string(to + 9, exchange);
+        char* const flags = to + 8;
+        to = put_short_string(flags + 1, exchange);
+        // Not beside the length that follows: g++ would read both as one number where it has just written them apart, which stalls.
+        *flags = redelivered ? 1 : 0;
         return put_frame_end(put_short_string(to, routing_key));
     }
 
 private:
+    /// With the tags that brokers make it is too long for put_bytes(), and short enough to go without a call.
+    char* put_prefix(char* to) const {
+        constexpr std::size_t kPiece = 32;
+        const std::size_t size = prefix_.size();
+        if (size < kPiece || size > 2 * kPiece) return put_bytes(to, prefix_);
+        std::memcpy(to, prefix_.data(), kPiece);
+        std::memcpy(to + size - kPiece, prefix_.data() + size - kPiece, kPiece);
+        return to + size;
+    }
+
     Bytes prefix_;
 };
 

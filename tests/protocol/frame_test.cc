@@ -66,8 +66,26 @@ TEST(Frame, AckInPlaceEqualsTheEncoder) {
     }
 }
 
+TEST(Frame, NumbersInPlaceEqualTheEncoder) {
+    const auto check = [&]<class M, class... Numbers>(const M& method, Numbers... arguments) {
+        Bytes expected;
+        encode_method_frame(expected, 258, method);
+        Bytes out(kNumbersFrameBytes<Numbers...>, 'x');
+        EXPECT_EQ(put_numbers_frame<M>(out.data(), 258, arguments...), out.data() + out.size());
+        EXPECT_EQ(out, expected) << M::kName;
+    };
+    check(ChannelCloseOk{});
+    check(ChannelOpenOk{}, std::uint32_t{0});
+    check(ConnectionOpenOk{}, std::uint8_t{0});
+    check(
+        ConnectionTune{2047, 131'072, 60},
+        std::uint16_t{2047},
+        std::uint32_t{131'072},
+        std::uint16_t{60});
+}
+
 TEST(DeliverPrefix, EqualsTheEncoder) {
-    for (const Bytes& tag : {Bytes(), Bytes("ctag"), Bytes(255, 't')}) {
+    for (Bytes tag; tag.size() <= 255; tag += static_cast<char>(tag.size())) {
         for (const bool redelivered : {false, true}) {
             BasicDeliver deliver{tag, 0xfedcba9876543210, redelivered, "ex", Bytes(255, 'k')};
             Bytes expected;

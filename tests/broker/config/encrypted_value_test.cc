@@ -85,7 +85,7 @@ TEST(EncryptedValue, TermsOfErlang) {
           "\x83jj"s,
           "\x83\x61\7"s,
           "\x83l\0\0\0\2a\x41j"s,
-          "\x83l\xFF\xFF\xFF\xFFa\x41"s,
+          "\x83l\xFF\xFF\xFF\xFF\x61\x41"s,
           "\x83l\0\0\0\1b\xFF\xFF\xFF\xFFj"s,
           "\x83l\0\0\0\1b\0\0\xD8\0j"s})
         EXPECT_EQ(text_of_term(wrong), std::nullopt);

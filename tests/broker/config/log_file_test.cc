@@ -47,6 +47,22 @@ TEST_F(LogFileTest, SaysOnceThatTheVolumeIsFull) {
         "line tries again");
 }
 
+TEST_F(LogFileTest, CountsTheLinesOfABatchThatHadNoRoom) {
+    rlimit limit{};
+    ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &limit), 0);
+    const auto before = std::signal(SIGXFSZ, SIG_IGN);
+    LogFile file = open(path_);
+    const rlimit small{8, limit.rlim_max};
+    ::setrlimit(RLIMIT_FSIZE, &small);
+    file.append("one\ntwo\nthree\nfour\n");
+    file.append("five\n", "gap\n");
+    ::setrlimit(RLIMIT_FSIZE, &limit);
+    std::signal(SIGXFSZ, before);
+    EXPECT_EQ(file.missing(), 3u);
+    file.append("six\n", "gap\n");
+    EXPECT_EQ(text(path_), "one\ntwo\ngap\nsix\n");
+}
+
 TEST_F(LogFileTest, GoesOnBehindALineThatWasWrittenInPart) {
     rlimit limit{};
     ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &limit), 0);

@@ -176,12 +176,13 @@ TEST(Paging, WhatDoesNotFitGoesAndComesBack) {
     std::map<storage::PageId, storage::Page> pages;
     const auto carry_out = [&] {
         for (StoreRequest& request : std::exchange(rooms.core.output.store, {})) {
-            if (auto* const write = std::get_if<WritePageRequest>(&request))
+            if (auto* const write = std::get_if<WritePageRequest>(&request)) {
                 pages[write->id] = {write->id, std::move(write->bytes).take().join()};
-            else if (const auto* const take = std::get_if<TakePageRequest>(&request))
+            } else if (const auto* const take = std::get_if<TakePageRequest>(&request)) {
                 EXPECT_EQ(
                     rooms.paging.on_page(load(rooms.core.pool, pages.extract(take->id).mapped())),
                     &queue);
+            }
         }
     };
     carry_out();

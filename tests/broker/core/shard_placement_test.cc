@@ -18,8 +18,9 @@ std::vector<cluster::NodeId> nodes(std::initializer_list<std::uint64_t> ids) {
 class ShardPlacement : public testing::Test {
 protected:
     void found(const std::vector<cluster::NodeId>& members) {
-        if (const auto command = found_shards(topology.shards(), members, random))
+        if (const auto command = found_shards(topology.shards(), members, random)) {
             ASSERT_TRUE(topology.apply(*command).has_value());
+        }
     }
     void place(const std::vector<cluster::NodeId>& members) {
         for (const MetadataCommand& command : place_shards(topology.shards(), members))

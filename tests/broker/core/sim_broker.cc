@@ -355,14 +355,16 @@ void SimBroker::end_lane_turn(Lane& lane, SimClient& client) {
 
 void SimBroker::deliver(std::size_t lane, EffectBatch& batch) {
     std::vector<SimClient*> touched;
-    for (LaneEffect& effect : batch) {
-        const SessionId id = session_of(effect);
+    for (std::span<LaneEffect> rest = batch; !rest.empty();) {
+        const SessionId id = session_of(rest.front());
+        std::size_t taken = 1;
         for (auto& client : clients_) {
             if (client->lane_ != lane || client->connection_->id() != id) continue;
-            client->connection_->on_effect(std::move(effect), clock_.now());
+            taken = client->connection_->on_effects(rest, clock_.now());
             if (touched.empty() || touched.back() != client.get()) touched.push_back(client.get());
             break;
         }
+        rest = rest.subspan(taken);
     }
     for (SimClient* const client : touched) end_lane_turn(*lanes_[lane], *client);
 }

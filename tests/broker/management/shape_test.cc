@@ -50,7 +50,7 @@ TEST(Shape, ListsInTheNaturalOrder) {
 TEST(Shape, NothingComesLastInEitherDirection) {
     for (const auto* const query : {"sort=age", "sort=age&sort_reverse=true"}) {
         std::vector<json::object> all;
-        for (const json::value age : {json::value(), json::value(3), json::value()})
+        for (const json::value& age : {json::value(), json::value(3), json::value()})
             all.push_back({{"age", age}});
         EXPECT_EQ(text(shape(query), std::move(all)), R"([{"age":3},{"age":null},{"age":null}])");
     }

@@ -427,5 +427,32 @@ TEST_F(ChannelConsume, CancelsThatCrossAreSettledByTheAnswer) {
     EXPECT_EQ(consume(1, "b"), slot);
 }
 
+TEST_F(ChannelConsume, DeliveriesAreTakenTogetherWhileTheyAreForOneConsumer) {
+    const ConsumerSlot one = consume(1, "one");
+    const ConsumerSlot other = consume(1, "other");
+    const auto to = [&](SessionId session, int channel, ConsumerSlot slot, DeliveryIndex index) {
+        const ChannelId id(static_cast<std::uint16_t>(channel));
+        return Deliver{session, id, false, false, slot, index, message("m")};
+    };
+    EffectBatch effects;
+    effects.emplace_back(to(kId, 1, one, 0));
+    effects.emplace_back(to(kId, 1, one, 1));
+    effects.emplace_back(to(kId, 1, other, 0));
+    effects.emplace_back(to(kId, 2, other, 0));
+    effects.emplace_back(to(kId, 1, other, 1));
+    effects.emplace_back(Throttle{kId, false});
+    effects.emplace_back(to(kId, 1, other, 2));
+    effects.emplace_back(to(SessionId{kId.slot, kId.epoch + 1}, 1, other, 3));
+    std::span<LaneEffect> rest = effects;
+    for (const std::size_t count : {2U, 1U, 1U, 1U, 1U, 1U}) {
+        ASSERT_EQ(connection->on_effects(rest, clock.now()), count);
+        rest = rest.subspan(count);
+    }
+    std::uint64_t delivery_tag = 0;
+    for (const ByteView tag : {"one", "one", "other", "other", "other"})
+        EXPECT_EQ(expect_delivery(tag, "m"), ++delivery_tag);
+    expect_silence();
+}
+
 }  // namespace
 }  // namespace lvt::broker

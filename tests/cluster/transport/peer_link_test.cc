@@ -125,7 +125,8 @@ TEST(PeerLink, ProofsAreNotPassedOnFromOneTlsSessionToAnother) {
         acceptor.bind(Bytes(32, same ? 'x' : 'y'));
         talk(dialer, acceptor);
         EXPECT_EQ(dialer.ready() && acceptor.ready(), same);
-        if (!same) EXPECT_EQ(acceptor.fault(), LinkFault::secret);
+        if (same) continue;
+        EXPECT_EQ(acceptor.fault(), LinkFault::secret);
     }
 }
 
