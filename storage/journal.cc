@@ -66,6 +66,7 @@ void Journal::append(Lsn lsn, Draft record) {
             lone_.likely && state_ == State::watches && lone_.refused == 0 && pending_.empty();
         pending_.push_back({lsn, std::move(record)});
         if (!has_lone_commit_) wake = std::exchange(state_, State::writes) != State::writes;
+        if (wake) look_at_once();
     }
     if (wake) ::sem_post(&bell_);
 }
@@ -80,6 +81,7 @@ void Journal::write_lone_commit() {
         taken.swap(pending_);
         lone_.under_way = true;
         ++lone_.begun;
+        if (look_at_) put_look_off();
     }
     guard([&] { return commit(taken); });
     const std::lock_guard lock(mutex_);
@@ -92,6 +94,7 @@ void Journal::pass_lone_commit_on() {
         const std::lock_guard lock(mutex_);
         if (state_ == State::writes || pending_.empty()) return;
         state_ = State::writes;
+        look_at_once();
     }
     ::sem_post(&bell_);
 }
@@ -129,8 +132,10 @@ bool Journal::take(Commits& to) {
     bool looked = false;
     for (;;) {
         State state = State::writes;
+        bool waits_for_watchdog = false;
         {
             const std::lock_guard lock(mutex_);
+            look_at_.reset();
             if (failed_) return false;
             if (!lone_.under_way) {
                 to.swap(pending_);
@@ -140,11 +145,15 @@ bool Journal::take(Commits& to) {
                     return !to.empty();
                 }
             }
+            const bool commits_go_on = looked && lone_.seen != lone_.begun;
             state = state_ = next_state(looked);
+            waits_for_watchdog = state == State::watches && commits_go_on && watchdog_.works();
+            if (waits_for_watchdog) put_look_off();
         }
         if (state == State::sleeps) wait_for_bell();
         if (state == State::writes) events_.on_held_up();
-        looked = state == State::watches && watch();
+        if (waits_for_watchdog) watchdog_.wait();
+        looked = waits_for_watchdog || (state == State::watches && watch());
     }
 }
 
@@ -171,6 +180,16 @@ void Journal::wait_for_bell() {
     ::sem_wait(&bell_);  // an interrupted wait is a look in vain
     const bool was_short = clock.now().monotonic - before <= 2 * kLookInterval;
     short_sleeps_ = was_short ? short_sleeps_ + 1 : 0;
+}
+
+void Journal::put_look_off() {
+    lone_.seen = lone_.begun;
+    const Milliseconds at = SystemClock().now().monotonic + 3 * kLookInterval;
+    if (std::exchange(look_at_, at) != at) watchdog_.set(at);
+}
+
+void Journal::look_at_once() {
+    if (std::exchange(look_at_, std::nullopt)) watchdog_.set(Milliseconds(0));
 }
 
 bool Journal::watch() {
@@ -212,6 +231,7 @@ Result<void> Journal::close() {
         {
             const std::lock_guard lock(mutex_);
             stopping_ = true;
+            look_at_once();
         }
         ::sem_post(&bell_);
         thread_.join();

@@ -3,6 +3,7 @@
 
 #include "storage/draft.h"
 #include "storage/segment_log.h"
+#include "storage/watchdog_timer.h"
 
 #include <semaphore.h>
 
@@ -83,6 +84,11 @@ private:
     void wait_for_bell();
     /// True where nothing has rung.
     bool watch();
+    // With mutex_ held.
+    /// Stands for a look. The thread's next one is two or three intervals from now.
+    void put_look_off();
+    /// Where the thread waits for the watchdog, it wakes.
+    void look_at_once();
 
     SegmentLog log_;
     Events events_;
@@ -92,6 +98,8 @@ private:
 
     /// Rung where the thread waits. Not a condition variable: a lonely commit would pay one more system call for its mutex.
     sem_t bell_;
+    /// While lone commits follow each other the thread waits for this instead, and each of them puts it off: a look costs a quarter of a commit.
+    WatchdogTimer watchdog_;
     // The thread's.
 
     /// One after the other.
@@ -114,6 +122,8 @@ private:
         /// The last one that the disk held up.
         std::uint64_t delayed = 0;
     } lone_;
+    /// Of the watchdog, while the thread waits for it.
+    std::optional<Milliseconds> look_at_;
     bool stopping_ = false;
     std::optional<Error> failed_;
 

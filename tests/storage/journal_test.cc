@@ -186,6 +186,49 @@ TEST(Journal, SaysThatTheDiskHoldsUpALoneCommit) {
     EXPECT_FALSE(life.journal.has_lone_commit()) << "such a disk is left to the journal's thread";
 }
 
+/// For as long as the journal's thread needs to leave its looks to the watchdog.
+void write_many_lone_commits(Life& life) {
+    const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(20);
+    while (std::chrono::steady_clock::now() < end) {
+        life.append_lone();
+        life.journal.write_lone_commit();
+    }
+}
+
+TEST(Journal, SaysThatTheDiskHoldsUpOneOfManyLoneCommits) {
+    FaultyFs fs;
+    std::atomic<int> told{0};
+    std::optional<int> told_before;
+    Life life(fs, [&] {
+        ++told;
+        told.notify_one();
+    });
+    const std::thread::id appender = std::this_thread::get_id();
+    life.on_commit = [&] {
+        if (std::this_thread::get_id() == appender && told_before) told.wait(*told_before);
+    };
+    write_many_lone_commits(life);
+    life.append_lone();
+    told_before = told;
+    life.journal.write_lone_commit();
+    EXPECT_TRUE(life.wait(life.append("behind it")));
+}
+
+TEST(Journal, TakesOverBehindManyLoneCommits) {
+    FaultyFs fs;
+    Life life(fs, [] {});
+    write_many_lone_commits(life);
+    EXPECT_TRUE(life.wait(life.append(Bytes(100'000, 'x'))));
+    write_many_lone_commits(life);
+    const Lsn passed = life.append_lone();
+    life.journal.pass_lone_commit_on();
+    EXPECT_TRUE(life.wait(passed));
+    write_many_lone_commits(life);
+    const Lsn last = life.append_lone();
+    EXPECT_TRUE(life.journal.close().has_value());
+    EXPECT_EQ(life.journal.durable(), last);
+}
+
 TEST(Journal, AFailureOfALoneCommitEndsAll) {
     FaultyFs fs;
     Life life(fs, [] {});

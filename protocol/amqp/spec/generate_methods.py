@@ -189,10 +189,9 @@ namespace {
 [[gnu::cold, gnu::noinline]] void refuse(
     AmqpResult<Method>& result, const AmqpResult<void>& fields, ByteView arguments,
     std::uint16_t class_id, std::uint16_t method_id) {
-    AmqpError error =
-        fields.has_error()
-            ? fields.error()
-            : AmqpError{ReplyCode::frame_error, fmt::format("cannot decode {}", octet_numbers(arguments))};
+    AmqpError error{ReplyCode::frame_error, {}};
+    if (fields.has_error()) error = fields.error();
+    else error.text = fmt::format("cannot decode {}", octet_numbers(arguments));
     error.class_id = class_id;
     error.method_id = method_id;
     result = std::move(error);
@@ -270,7 +269,8 @@ def main():
         "decoders": "\n\n".join(decoder(m) for m in methods),
         "encoders": "\n\n".join(encoder(m) for m in methods),
         "cases": "\n".join(
-            f"        case key({m.class_id}, {m.method_id}): return decode<{m.type_name}>(in.rest());"
+            f"        case key({m.class_id}, {m.method_id}): "
+            f"return decode<{m.type_name}>(in.rest());"
             for m in methods),
     }
     output.mkdir(parents=True, exist_ok=True)
