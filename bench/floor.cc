@@ -147,8 +147,8 @@ struct Answer {
     using Method = std::optional<amqp::Method>;
     Method operator()(const amqp::ConnectionStartOk&) const {
         // Runs end before a heartbeat is due.
-        static const broker::SessionOptions kUsual;
-        return amqp::ConnectionTune{kUsual.channel_max, kUsual.frame_max, kUsual.heartbeat_s};
+        static const broker::SessionOptions usual;
+        return amqp::ConnectionTune{usual.channel_max, usual.frame_max, usual.heartbeat_s};
     }
     Method operator()(const amqp::ConnectionOpen&) const { return amqp::ConnectionOpenOk{}; }
     Method operator()(const amqp::ConnectionClose&) const { return amqp::ConnectionCloseOk{}; }
