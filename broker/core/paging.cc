@@ -173,8 +173,8 @@ void Paging::settle_missing(Queue& queue, const LoadedBatch& batch) {
 
 void Paging::page_out() {
     const std::uint64_t limit = core_.options.resident_bytes_max;
-    constexpr Milliseconds kPause{20};
-    next_page_out_ = core_.now.monotonic + kPause;
+    constexpr Milliseconds pause{20};
+    next_page_out_ = core_.now.monotonic + pause;
     const std::uint64_t head_bytes =
         std::clamp(share_of_queue(core_.topology, limit), kHeadBytesMin, kHeadBytesMax);
     for_each_large_queue(limit, 2 * head_bytes, [&](Queue& queue) {

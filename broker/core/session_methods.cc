@@ -54,7 +54,7 @@ void SessionMethods::perform(LaneIndex lane, Login& command) {
     if (!request.internal)
         ++(decided.accepted ? core_.stats.auth_attempts_succeeded
                             : core_.stats.auth_attempts_failed);
-    core_.effects(lane).push_back(std::move(decided));
+    core_.effects(lane).push_back(decided);
 }
 
 void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {

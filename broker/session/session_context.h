@@ -73,9 +73,9 @@ struct SessionContext {
     /// The short way, for the answers that every connection gets: see amqp::put_numbers_frame().
     template <class M, class... Numbers>
     void send_numbers(std::uint16_t channel, Numbers... arguments) {
-        constexpr std::size_t kBytes = amqp::kNumbersFrameBytes<Numbers...>;
-        amqp::put_numbers_frame<M>(output.reserve(kBytes), channel, arguments...);
-        output.commit(kBytes);
+        constexpr std::size_t bytes = amqp::kNumbersFrameBytes<Numbers...>;
+        amqp::put_numbers_frame<M>(output.reserve(bytes), channel, arguments...);
+        output.commit(bytes);
     }
 };
 

@@ -16,8 +16,8 @@ inline constexpr std::size_t kNumbersFrameBytes = kFrameOverheadBytes + (4 + ...
 /// Writes kNumbersFrameBytes octets.
 template <class M, std::unsigned_integral... Numbers>
 char* put_numbers_frame(char* to, std::uint16_t channel, Numbers... arguments) {
-    constexpr auto kPayloadBytes = kNumbersFrameBytes<Numbers...> - kFrameOverheadBytes;
-    to = put_frame_header(to, FrameType::method, channel, kPayloadBytes);
+    constexpr auto payload_bytes = kNumbersFrameBytes<Numbers...> - kFrameOverheadBytes;
+    to = put_frame_header(to, FrameType::method, channel, payload_bytes);
     const auto put = [&](auto number) {
         store_big_endian(to, number);
         to += sizeof number;
@@ -70,11 +70,11 @@ public:
 private:
     /// With the tags that brokers make it is too long for put_bytes(), and short enough to go without a call.
     char* put_prefix(char* to) const {
-        constexpr std::size_t kPiece = 32;
+        constexpr std::size_t piece = 32;
         const std::size_t size = prefix_.size();
-        if (size < kPiece || size > 2 * kPiece) return put_bytes(to, prefix_);
-        std::memcpy(to, prefix_.data(), kPiece);
-        std::memcpy(to + size - kPiece, prefix_.data() + size - kPiece, kPiece);
+        if (size < piece || size > 2 * piece) return put_bytes(to, prefix_);
+        std::memcpy(to, prefix_.data(), piece);
+        std::memcpy(to + size - piece, prefix_.data() + size - piece, piece);
         return to + size;
     }
 

@@ -57,7 +57,7 @@ TEST_F(LogFileTest, CountsTheLinesOfABatchThatHadNoRoom) {
     file.append("one\ntwo\nthree\nfour\n");
     file.append("five\n", "gap\n");
     ::setrlimit(RLIMIT_FSIZE, &limit);
-    std::signal(SIGXFSZ, before);
+    (void)std::signal(SIGXFSZ, before);
     EXPECT_EQ(file.missing(), 3u);
     file.append("six\n", "gap\n");
     EXPECT_EQ(text(path_), "one\ntwo\ngap\nsix\n");
@@ -74,7 +74,7 @@ TEST_F(LogFileTest, GoesOnBehindALineThatWasWrittenInPart) {
     file.append("two\n");
     file.append("three\n");
     ::setrlimit(RLIMIT_FSIZE, &limit);
-    std::signal(SIGXFSZ, before);
+    (void)std::signal(SIGXFSZ, before);
     EXPECT_EQ(file.missing(), 2u);
     file.append("four\n");
     EXPECT_EQ(text(path_), "one\ntw\nfour\n");
