@@ -45,13 +45,13 @@ TEST_F(SpdlogSinkTest, LeavesOutWhatIsBelowItsLevel) {
 TEST_F(SpdlogSinkTest, EachLineOfABatchHasItsOwnTimeAndLevel) {
     using std::chrono::microseconds;
     const std::vector<TimedLogSink::Line> lines{
-        {microseconds(1), LogLevel::info, "one\nline"},
-        {microseconds(2), LogLevel::debug, "quiet"},
+        {microseconds(1'000'001), LogLevel::info, "one\nline"},
+        {microseconds(1'000'002), LogLevel::debug, "quiet"},
         {microseconds(61'000'003), LogLevel::error, "last"}};
     open(LogLevel::info)->write_all(lines);
     EXPECT_EQ(
         text(),
-        "1970-01-01 00:00:00.000001+00:00 [info] one\\nline\n"
+        "1970-01-01 00:00:01.000001+00:00 [info] one\\nline\n"
         "1970-01-01 00:01:01.000003+00:00 [error] last\n");
 }
 
