@@ -1,5 +1,6 @@
 #include "storage/memory_store.h"
 
+#include "tests/storage/seeds.h"
 #include "tests/storage/store_model.h"
 
 #include <gtest/gtest.h>
@@ -115,7 +116,7 @@ TEST(MemoryStore, ReclaimDropsOnlyWhatIsDurablySettled) {
 }
 
 TEST(MemoryStore, KeepsTheModelThroughRandomCrashes) {
-    for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    for (const std::uint64_t seed : seeds(30)) {
         SCOPED_TRACE(seed);
         SeededRandom random(seed);
         Life life(seed, {}, 200'000);

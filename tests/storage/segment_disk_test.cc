@@ -118,7 +118,7 @@ TEST(SegmentDisk, NothingThatWasDurableIsLostAndNothingDeadComesBack) {
 /// is written there next has the same sizes.
 TEST(SegmentDisk, NoGenerationIsGivenTwiceWhateverIsUnreadable) {
     constexpr std::uint64_t kSegment = 5;  // commits that one takes
-    for (std::uint64_t seed = 0; seed < 200; ++seed) {
+    for (const std::uint64_t seed : seeds(200)) {
         SCOPED_TRACE(seed);
         FaultyFs fs;
         std::uint64_t applied = 0;

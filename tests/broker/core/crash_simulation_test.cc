@@ -1,6 +1,7 @@
 // Random work, random orders, random crashes, from one seed: no confirmed message is lost, order is kept, what was acked before a
 // close-ok stays away, and what somebody had in hand comes back flagged.
 #include "tests/broker/core/sim_broker.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -278,12 +279,7 @@ private:
 };
 
 TEST(CrashSimulation, LosesNothingConfirmed) {
-    // LEVERET_SEED replays one; LEVERET_SEEDS runs more.
-    const char* const one = std::getenv("LEVERET_SEED");
-    const char* const many = std::getenv("LEVERET_SEEDS");
-    const std::uint64_t first = one ? std::strtoull(one, nullptr, 10) : 1;
-    const std::uint64_t count = one ? 1 : many ? std::strtoull(many, nullptr, 10) : 200;
-    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(200)) {
         SCOPED_TRACE("replay with LEVERET_SEED=" + std::to_string(seed));
         CrashSimulation simulation(seed);
         simulation.run();

@@ -4,6 +4,7 @@
 #include "protocol/amqp/properties.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/random.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -88,7 +89,7 @@ private:
 
 TEST(DelayedMessages, ComeInTimeAndInOrderWhateverIsInPages) {
     std::size_t most_pages = 0;
-    for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(30)) {
         SCOPED_TRACE(seed);
         DelayedModel model(seed);
         for (int step = 0; step < 3'000; ++step) {

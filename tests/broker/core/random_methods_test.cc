@@ -1,5 +1,6 @@
 // Clients that send anything, in any order, with a crash now and then: whatever they do, the broker goes on serving others.
 #include "tests/broker/core/sim_broker.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -196,12 +197,7 @@ private:
 };
 
 TEST(RandomMethods, LeaveTheBrokerServing) {
-    // LEVERET_SEED replays one; LEVERET_SEEDS runs more.
-    const char* const one = std::getenv("LEVERET_SEED");
-    const char* const many = std::getenv("LEVERET_SEEDS");
-    const std::uint64_t first = one ? std::strtoull(one, nullptr, 10) : 1;
-    const std::uint64_t count = one ? 1 : many ? std::strtoull(many, nullptr, 10) : 100;
-    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(100)) {
         SCOPED_TRACE("replay with LEVERET_SEED=" + std::to_string(seed));
         RandomMethods(seed).run();
         if (testing::Test::HasFailure()) return;

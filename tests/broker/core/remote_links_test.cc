@@ -1,5 +1,6 @@
 // Queues of other nodes while the links between the nodes are lost and made anew: nobody notices.
 #include "tests/broker/core/remote_queue_fixture.h"
+#include "tests/storage/seeds.h"
 
 namespace lvt::broker {
 namespace {
@@ -80,7 +81,7 @@ private:
 
 TEST(RemoteLinks, LosingThemLosesDoublesAndReordersNothing) {
     std::size_t lost = 0;
-    for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(60)) {
         SCOPED_TRACE(seed);
         SimClusterOptions options;
         options.nodes = 3;

@@ -5,6 +5,7 @@
 // of the disk must also do from then on what the one that goes on does: expire, drop, dead-letter, delay, and give away the same messages.
 #include "tests/broker/core/journal_history.h"
 #include "tests/broker/core/random_work.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -273,12 +274,7 @@ private:
 };
 
 TEST(RestartSimulation, AQueueHoldsWhatItHeld) {
-    // LEVERET_SEED replays one; LEVERET_SEEDS runs more.
-    const char* const one = std::getenv("LEVERET_SEED");
-    const char* const many = std::getenv("LEVERET_SEEDS");
-    const std::uint64_t first = one ? std::strtoull(one, nullptr, 10) : 1;
-    const std::uint64_t count = many ? std::strtoull(many, nullptr, 10) : one ? 1 : 60;
-    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(60)) {
         SCOPED_TRACE("replay with LEVERET_SEED=" + std::to_string(seed));
         try {
             RestartSimulation(seed).run();

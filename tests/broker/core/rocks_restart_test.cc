@@ -6,6 +6,7 @@
 #include "tests/broker/core/random_work.h"
 #include "tests/storage/faulty_fs.h"
 #include "tests/storage/rocks_files.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -171,11 +172,7 @@ private:
 };
 
 TEST(RocksRestart, TheStoreAndTheJournalHaveAllThatLives) {
-    const char* const one = std::getenv("LEVERET_SEED");
-    const char* const many = std::getenv("LEVERET_SEEDS");
-    const std::uint64_t first = one ? std::strtoull(one, nullptr, 10) : 1;
-    const std::uint64_t count = many ? std::strtoull(many, nullptr, 10) : one ? 1 : 20;
-    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(20)) {
         // Threads take part: one seed is one graph and one lot of work, and not always the same end.
         SCOPED_TRACE("replay with LEVERET_SEED=" + std::to_string(seed));
         RocksRestart(seed).run();

@@ -13,6 +13,7 @@
 #include "protocol/amqp/properties.h"
 #include "tests/broker/core/shard_clients.h"
 #include "tests/broker/core/sim_cluster.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -479,11 +480,10 @@ TEST(ShardSimulation, KeepsThemWhereFaultsAreRare) {
 }
 
 TEST(ShardSimulation, KeepsItsPromises) {
-    const char* const said = std::getenv("LEVERET_SEEDS");
-    const char* const from = std::getenv("LEVERET_SEED");
-    const std::uint64_t first = from ? std::strtoull(from, nullptr, 10) : 1;
-    const std::uint64_t seeds = said ? std::strtoull(said, nullptr, 10) : from ? 1 : 100;
-    for (std::uint64_t seed = first; seed < first + seeds && !HasFailure(); ++seed) play(seed);
+    for (const std::uint64_t seed : storage::seeds(100)) {
+        play(seed);
+        if (HasFailure()) return;
+    }
 }
 
 }  // namespace

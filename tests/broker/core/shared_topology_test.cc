@@ -4,6 +4,7 @@
 #include "broker/core/topology.h"
 #include "cluster/node/proposals.h"
 #include "tests/broker/core/sim_broker.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -365,7 +366,7 @@ void act_somewhere(Nodes& nodes, std::vector<SimClient*>& clients) {
 
 TEST(SharedTopology, WhateverGetsLostAllNodesHaveTheSame) {
     std::size_t agreed = 0;
-    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(200)) {
         SCOPED_TRACE(fmt::format("seed {}", seed));
         Nodes nodes(3, seed);
         std::vector<SimClient*> clients(3);

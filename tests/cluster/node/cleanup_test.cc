@@ -1,6 +1,7 @@
 #include "cluster/node/cleanup.h"
 
 #include "protocol/base/random.h"
+#include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
 
@@ -257,7 +258,7 @@ private:
 
 TEST(Cleanup, NeverRemovesWhoLivesAndIsHeardByAnybody) {
     int removals = 0;
-    for (std::uint64_t seed = 1; seed <= 50; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(50)) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         removals += Cut(seed).run(600'000);
         if (HasFailure()) return;

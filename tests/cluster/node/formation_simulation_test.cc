@@ -1,5 +1,7 @@
 #include "tests/cluster/node/formation_simulation.h"
 
+#include "tests/storage/seeds.h"
+
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -10,11 +12,9 @@ namespace {
 /// Every world in turn, with 1 to 7 nodes. ./dev soak formation goes on from here.
 TEST(FormationSimulation, NeverTwoClustersAndOneWhereAllAreToldTheSame) {
     FormationSimulation::Counts all;
-    std::uint64_t seeds = 1000;
-#ifdef __SANITIZE_ADDRESS__
-    seeds /= 10;
-#endif
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    const std::vector<std::uint64_t> played = storage::seeds(1000);
+    const std::uint64_t seeds = played.size();
+    for (const std::uint64_t seed : played) {
         FormationSimulation simulation(
             {seed,
              1 + static_cast<unsigned>(seed / kWorlds % 7),
@@ -41,7 +41,7 @@ TEST(FormationSimulation, NeverTwoClustersAndOneWhereAllAreToldTheSame) {
 
 TEST(FormationSimulation, UndisturbedNodesNeedLessThanThreeSeconds) {
     for (const unsigned nodes : {1u, 3u, 5u, 7u}) {
-        for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        for (const std::uint64_t seed : storage::seeds(20)) {
             FormationSimulation simulation({seed, nodes, World::hinted, 0});
             simulation.run();
             // Starts are up to 5 s apart in the simulation.

@@ -1,28 +1,19 @@
 // Clusters of 1, 3 and 5 nodes under faults, one after another from a first seed: LEVERET_SEED and LEVERET_SEEDS choose it and how many.
 #include "tests/cluster/raft/simulation.h"
 
+#include "tests/storage/seeds.h"
+
 #include <gtest/gtest.h>
 
-#include <cstdlib>
 #include <exception>
 #include <iostream>
 
 namespace lvt::cluster {
 namespace {
 
-std::uint64_t number(const char* name, std::uint64_t otherwise) {
-    const char* const text = std::getenv(name);
-    return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 SimulationCounts run_seeds(unsigned nodes, std::uint64_t count, bool membership) {
     SimulationCounts counts;
-    const std::uint64_t first = number("LEVERET_SEED", 1);
-#ifdef __SANITIZE_ADDRESS__
-    count /= 20;
-#endif
-    count = number("LEVERET_SEEDS", count);
-    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(count)) {
         try {
             Simulation simulation({seed, nodes, 2000, membership});
             simulation.run();

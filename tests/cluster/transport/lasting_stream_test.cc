@@ -1,5 +1,7 @@
 #include "cluster/transport/lasting_stream.h"
 
+#include "tests/storage/seeds.h"
+
 #include <gtest/gtest.h>
 
 #include <array>
@@ -133,7 +135,7 @@ TEST(LastingStream, NonsenseIsRefused) {
 
 /// Both ways, cut at random, with any tail of what was on its way lost.
 TEST(LastingStream, ComesExactlyOnceHoweverOftenTheLinkIsCut) {
-    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+    for (const std::uint64_t seed : storage::seeds(300)) {
         std::mt19937_64 random(seed);
         const auto pick = [&](std::size_t below) { return random() % below; };
         Pair pair({1 + pick(20), 1 + pick(200), pick(300)});
