@@ -182,8 +182,10 @@ class Channel:
             if have is None:
                 self.receive()
                 return
-            if have == (count, have[1] if consumers is None else consumers) or \
-                    time.monotonic() > deadline:
+            if have == (count, have[1] if consumers is None else consumers):
+                break
+            if time.monotonic() > deadline:
+                self.log.add(f"{self.connection.name} = {queue!r} never had {count}; gave up")
                 break
             time.sleep(0.005)
         self.log.add(f"{self.connection.name}.{self.number} = {queue!r} has {have[0]} ready"

@@ -373,7 +373,7 @@ def cc_invalid(t):
         channel = connection.channel()
         channel.publish("", t.q("q"), "x", {"headers": headers})
         channel.nothing()
-    connection.channel().until_ready(t.q("q"), 1)
+    connection.channel().until_ready(t.q("q"), 3)
 
 
 @case("1.2/consistent-hash")
