@@ -41,13 +41,15 @@ class Node:
         self.broker = None
         self.binary = LEVERET
         self.settings = []  # beside those of the cluster
+        self.environment = {}
 
     @property
     def data(self):
         return self.directory / "data"
 
     def start(self, settings):
-        self.broker = Broker(self.data, settings, {"RABBITMQ_NODENAME": f"{self.name}@127.0.0.1"},
+        self.broker = Broker(self.data, settings,
+                             {"RABBITMQ_NODENAME": f"{self.name}@127.0.0.1", **self.environment},
                              self.directory / "log")
         self.broker.binary = self.binary
         self.broker.launch()

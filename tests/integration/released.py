@@ -16,6 +16,7 @@ import tempfile
 from pathlib import Path
 
 import released_contents
+from cluster_nodes import Cluster, await_true
 from leveret_broker import LEVERET, ROOT, Broker
 
 FOLDER = ROOT / "tests" / "released"
@@ -34,8 +35,17 @@ class Release:
     def expected(self):
         return json.loads((self.folder / "expected.json").read_text())
 
+    @property
+    def replicates(self):
+        """Whether this version has replicated queues."""
+        return (self.folder / "cluster.tar.xz").exists()
+
+    @property
+    def cluster_expected(self):
+        return json.loads((self.folder / "cluster-expected.json").read_text())
+
     def unpack(self, kind, data_dir):
-        """`kind`: clean or killed. Answers when it was written: seconds."""
+        """`kind`: clean, killed or cluster. Returns when it was written, in seconds."""
         with tarfile.open(self.folder / f"{kind}.tar.xz") as archive:
             archive.extractall(data_dir)
             return int(max(member.mtime for member in archive.getmembers()))
@@ -77,6 +87,45 @@ def pack(data_dir, archive):
         check=True, env={**os.environ, "XZ_OPT": "-9e"})
 
 
+def three_nodes(directory):
+    """Returns the cluster that cluster.tar.xz holds. Its nodes are not started."""
+    cluster = Cluster(directory, 3, hint=3, replicate=None)
+    for node in cluster.nodes:
+        node.settings = [*HTTP, SMALL_JOURNAL]
+    return cluster
+
+
+def await_replicas(node, count):
+    """Waits until each queue has a leader and `count` replicas that are online."""
+    def online():
+        return {queue["name"]: queue.get("leader") and len(queue.get("online", ()))
+                for queue in released_contents.ask(node.broker, "GET", "queues")}
+
+    await_true(lambda: set(online().values()) == {count}, lambda: f"replicas online: {online()}")
+
+
+def write_expected(path, expected):
+    path.write_text(json.dumps(expected, indent=1, ensure_ascii=False) + "\n")
+
+
+def record_cluster(folder, scratch):
+    cluster = three_nodes(scratch)
+    try:
+        cluster.start()
+        cluster.await_members(3)
+        cluster.await_ready()
+        first = cluster.nodes[0]
+        released_contents.fill(first.broker)
+        await_replicas(first, 3)
+        expected = released_contents.contents(first.broker, released_contents.PLACES)
+    finally:
+        cluster.close()
+    for node in cluster.nodes:
+        (node.directory / "log").unlink()
+    pack(scratch, folder / "cluster.tar.xz")
+    write_expected(folder / "cluster-expected.json", expected)
+
+
 def record(name):
     folder = FOLDER / name
     folder.mkdir(parents=True)
@@ -96,8 +145,9 @@ def record(name):
         subprocess.run(["strip", "-o", binary, LEVERET], check=True)
         with lzma.open(folder / "leveret.xz", "wb", preset=9) as packed:
             packed.write(binary.read_bytes())
-    (folder / "expected.json").write_text(
-        json.dumps(expected, indent=1, ensure_ascii=False) + "\n")
+    write_expected(folder / "expected.json", expected)
+    with tempfile.TemporaryDirectory(prefix="leveret-released-") as scratch:
+        record_cluster(folder, Path(scratch))
 
 
 if __name__ == "__main__":

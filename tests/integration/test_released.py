@@ -49,6 +49,37 @@ class ReleasedDataTest(ReleasedCase):
         self.check("killed")
 
 
+@needs_own_broker
+class ReleasedClusterTest(ReleasedCase):
+    def test_replicated_queues_open_whole_and_survive_their_leader(self):
+        releases = [release for release in self.releases if release.replicates]
+        self.assertTrue(releases)
+        for release in releases:
+            with self.subTest(release.name):
+                self.check(release)
+
+    def check(self, release):
+        scratch = self.scratch()
+        cluster = released.three_nodes(scratch)
+        self.addCleanup(cluster.close)
+        written_s = release.unpack("cluster", scratch)
+        for node in cluster.nodes:
+            node.environment = released.clock_at(written_s, scratch)
+        cluster.start()
+        cluster.await_members(3)
+        cluster.await_ready()
+        first = cluster.nodes[0]
+        released.await_replicas(first, 3)
+        self.assertEqual([], released_contents.changes(release.cluster_expected, first.broker))
+
+        name = released_contents.ask(first.broker, "GET", "queues/%2F/backlog")["leader"]
+        leader, = (node for node in cluster.nodes if name.startswith(f"{node.name}@"))
+        leader.broker.kill()
+        survivor = next(node for node in cluster.nodes if node is not leader)
+        released.await_replicas(survivor, 2)
+        self.assertEqual([], released_contents.changes(release.cluster_expected, survivor.broker))
+
+
 class Upgrade(Round):
     """Nodes of an older binary are stopped, and started with this one."""
 
@@ -91,7 +122,8 @@ class RollingUpgradeTest(ReleasedCase):
                 binary = release.binary(scratch)
                 if not binary:
                     self.skipTest(f"{release.name} does not run here")
-                one = Upgrade(cls.network, 1, scratch)
+                one = Upgrade(cls.network, 1, scratch,
+                              "durable" if release.replicates else None)
                 self.addCleanup(one.close)
                 try:
                     one.play_upgrade(binary, count)

@@ -211,7 +211,8 @@ class ReplicatePolicyTest(OperateCase):
             self.assertEqual(3, len(queue["members"]), name)
 
     def test_the_value_waits_until_all_nodes_know_it(self):
-        release = released.all_releases()[-1]
+        # This release does not know the value `policy`.
+        release = released.Release("90864e0")
         scratch = tempfile.TemporaryDirectory(prefix="leveret-released-")
         self.addCleanup(scratch.cleanup)
         binary = release.binary(Path(scratch.name))
