@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(leveret VERSION 0.2.0 LANGUAGES C CXX)
+project(leveret VERSION 0.3.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_CXX_STANDARD 20)
@@ -43,16 +43,6 @@ target_compile_options(leveret_warnings INTERFACE
     $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>
     $<$<AND:$<COMPILE_LANG_AND_ID:CXX,GNU>,$<BOOL:${LEVERET_GROUPS}>>:-Wno-subobject-linkage>)
 
-if(LEVERET_TESTS)
-    enable_testing()
-    find_package(GTest REQUIRED)
-    include(GoogleTest)
-    # What ./dev test builds a second time: without sockets under ASan+UBSan, `concurrent` under TSan.
-    add_custom_target(sanitized_tests)
-    add_custom_target(concurrent_tests)
-    add_custom_target(fuzz_targets)
-endif()
-
 # Headers that nearly every file reads, parsed once. Files include what they need all the same: a build with
 # CMAKE_DISABLE_PRECOMPILE_HEADERS has to work.
 add_library(leveret_common_headers STATIC ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cc)
@@ -80,12 +70,11 @@ function(leveret_cold target)
     set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE ${group_size})
 endfunction()
 
-# leveret_library(NAME [NO_SOCKETS] [COLD] SOURCES ... [COLD_SOURCES ...] LIBRARIES ...): a static library seen from the root of the tree.
-# NO_SOCKETS: it stands in a folder with sockets and has none.
+# leveret_library(NAME [COLD] SOURCES ... [COLD_SOURCES ...] LIBRARIES ...): a static library seen from the root of the tree.
 # COLD, COLD_SOURCES: see leveret_cold().
 # CORE_HEADERS: nearly all of its sources read the core's headers: see broker/core/CMakeLists.txt.
 function(leveret_library name)
-    cmake_parse_arguments(ARG "NO_SOCKETS;COLD;CORE_HEADERS" "" "SOURCES;COLD_SOURCES;LIBRARIES" ${ARGN})
+    cmake_parse_arguments(ARG "COLD;CORE_HEADERS" "" "SOURCES;COLD_SOURCES;LIBRARIES" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
     set(targets ${name})
     if(ARG_COLD)
@@ -105,50 +94,6 @@ function(leveret_library name)
             target_precompile_headers(${target} REUSE_FROM leveret_common_headers)
         endif()
     endforeach()
-    if(NOT ARG_NO_SOCKETS AND CMAKE_CURRENT_SOURCE_DIR MATCHES "/broker/(net|http|management|ctl|load|app)$")
-        set_property(GLOBAL APPEND PROPERTY leveret_socket_libraries ${name})
-    endif()
-endfunction()
-
-# leveret_test(NAME SOURCES ... LIBRARIES ...): one GoogleTest program, its cases known to ctest one by one.
-function(leveret_test name)
-    if(NOT LEVERET_TESTS)
-        return()
-    endif()
-    cmake_parse_arguments(ARG "" "" "SOURCES;LIBRARIES;LABELS" ${ARGN})
-    add_executable(${name} ${ARG_SOURCES})
-    target_link_libraries(${name} PRIVATE ${ARG_LIBRARIES} GTest::gtest_main leveret_warnings)
-    target_precompile_headers(${name} REUSE_FROM leveret_common_headers)
-    leveret_optimise_less(${name})
-    gtest_discover_tests(${name} PROPERTIES LABELS "${ARG_LABELS}" DISCOVERY_TIMEOUT 600)
-    set_property(GLOBAL APPEND PROPERTY leveret_test_programs ${name})
-    if("concurrent" IN_LIST ARG_LABELS)
-        add_dependencies(concurrent_tests ${name})
-    endif()
-endfunction()
-
-# leveret_has_sockets(TARGET OUT): whether one of our libraries with sockets is linked in.
-function(leveret_has_sockets target out)
-    get_property(socket_libraries GLOBAL PROPERTY leveret_socket_libraries)
-    set(open ${target})
-    set(seen "")
-    while(open)
-        list(POP_FRONT open next)
-        if(next IN_LIST socket_libraries)
-            set(${out} TRUE PARENT_SCOPE)
-            return()
-        endif()
-        if(next MATCHES "^leveret" OR next STREQUAL target)
-            get_target_property(libraries ${next} LINK_LIBRARIES)
-            foreach(library IN LISTS libraries)
-                if(TARGET ${library} AND NOT library IN_LIST seen)
-                    list(APPEND seen ${library})
-                    list(APPEND open ${library})
-                endif()
-            endforeach()
-        endif()
-    endwhile()
-    set(${out} FALSE PARENT_SCOPE)
 endfunction()
 
 # Each folder includes itself and what stands above it here (tests/tidy checks it).
@@ -163,15 +108,6 @@ if(LEVERET_BENCH)
     add_subdirectory(bench)
 endif()
 if(LEVERET_TESTS)
+    enable_testing()
     add_subdirectory(tests)
-endif()
-
-if(LEVERET_TESTS)
-    get_property(test_programs GLOBAL PROPERTY leveret_test_programs)
-    foreach(test IN LISTS test_programs)
-        leveret_has_sockets(${test} has_sockets)
-        if(NOT has_sockets)
-            add_dependencies(sanitized_tests ${test})
-        endif()
-    endforeach()
 endif()

@@ -9,6 +9,8 @@ add_custom_command(
             ${generated}/protocol/amqp ${AMQP_SPEC} ${CMAKE_CURRENT_SOURCE_DIR}/amqp/spec/supplement.xml
     DEPENDS amqp/spec/generate_methods.py amqp/spec/supplement.xml ${AMQP_SPEC}
     COMMENT "Generating the AMQP methods")
+# `./dev lint` needs the header and nothing compiled. The library does not depend on this target.
+add_custom_target(leveret_generated_headers DEPENDS ${generated}/protocol/amqp/method.h)
 
 leveret_library(leveret_protocol
     SOURCES

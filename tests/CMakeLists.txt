@@ -1,8 +1,11 @@
+find_package(GTest REQUIRED)
+include(GoogleTest)
+include(${CMAKE_CURRENT_SOURCE_DIR}/runner/register.cmake)
 include(${CMAKE_CURRENT_SOURCE_DIR}/fuzz/leveret_fuzz.cmake)
 
-# One folder a layer; `ctest -R FrameDecoder` runs one class's cases.
-foreach(folder protocol storage cluster broker fuzz tidy integration packaging conformance)
-    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-        add_subdirectory(${folder})
-    endif()
+# The folders of unit tests mirror those of the source.
+foreach(folder protocol storage cluster broker fuzz tidy lint runner integration packaging conformance)
+    add_subdirectory(${folder})
 endforeach()
+
+leveret_write_test_index()

@@ -48,7 +48,6 @@ target_link_libraries(leveret_app PRIVATE
     leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
     leveret_session leveret_cluster_node leveret_transport leveret_discovery
     leveret_rocks_store leveret_warnings)
-set_property(GLOBAL APPEND PROPERTY leveret_socket_libraries leveret_app)
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
 target_precompile_headers(leveret_app REUSE_FROM leveret_core_headers)
 leveret_cold(leveret_app)

@@ -1,5 +1,5 @@
 # What HTTP is without sockets, and the server.
-leveret_library(leveret_http NO_SOCKETS
+leveret_library(leveret_http
     SOURCES memory_budget.cc message.cc multipart.cc parted_answer.cc path.cc
     LIBRARIES leveret_protocol)
 

@@ -1,5 +1,5 @@
 # Sockets and threads.
-leveret_library(leveret_proxy NO_SOCKETS
+leveret_library(leveret_proxy
     SOURCES
         proxy_header.cc
         socket_address.cc

@@ -2,7 +2,7 @@
 
 _leveret() {
     local binary=${COMP_WORDS[0]} word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
-    local command=${COMP_WORDS[1]:-} verb= help words i
+    local command=${COMP_WORDS[1]:-} verb='' help words i
     COMPREPLY=()
     case $before in
     --data-dir) compopt -o dirnames && return ;;

@@ -4,11 +4,15 @@ list(TRANSFORM topics REPLACE "_cases[.]py$" "")
 
 set(run /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py)
 foreach(topic IN LISTS topics)
-    add_test(NAME conformance.${topic} COMMAND ${run} --topic ${topic})
-    set_tests_properties(conformance.${topic} PROPERTIES LABELS integration TIMEOUT 600
-        ENVIRONMENT "LEVERET=$<TARGET_FILE:leveret>")
-    add_test(NAME conformance.cluster.${topic} COMMAND ${run} --topic ${topic})
-    set_tests_properties(conformance.cluster.${topic} PROPERTIES LABELS integration TIMEOUT 600
-        ENVIRONMENT "LEVERET=$<TARGET_FILE:leveret>;CONFORMANCE_IN_A_CLUSTER=1")
+    leveret_command_test(conformance.${topic}
+        COMMAND ${run} --topic ${topic}
+        LABELS conformance integration quick
+        TARGETS leveret
+        ENVIRONMENT LEVERET=$<TARGET_FILE:leveret>)
+    leveret_command_test(conformance.cluster.${topic}
+        COMMAND ${run} --topic ${topic}
+        LABELS cluster conformance integration
+        TARGETS leveret
+        ENVIRONMENT LEVERET=$<TARGET_FILE:leveret> CONFORMANCE_IN_A_CLUSTER=1)
 endforeach()
-add_test(NAME conformance.rows COMMAND ${run} --rows)
+leveret_command_test(conformance.rows COMMAND ${run} --rows LABELS conformance quick)

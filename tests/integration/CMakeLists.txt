@@ -1,47 +1,97 @@
-# Real clients against the real binary: one ctest case each, each with a broker of its own.
-# A case with three lanes has "lanes" in its name: the behaviour must not depend on io_threads.
-set(files test_scale.py test_kombu.py test_pika.py test_amqp_tools.py test_celery.py
-    test_crash.py test_full_disk.py test_manual.py test_restore.py test_ctl.py test_ctl_admin.py test_ctl_node.py test_discovered_formation.py
-    test_discovery_docs.py test_tls.py test_tls_offers.py
-    test_access.py test_deployment.py test_image.py test_formation.py test_unwell_discovery.py test_cluster_health.py test_cluster_limits.py test_cluster_listings.py test_marked_cluster.py test_operate.py test_remote_queues.py
-    test_overrun.py test_prometheus.py test_management.py test_released.py test_drain.py test_shared_topology.py
-    test_link_tls.py test_sqs.py test_sqs_sdks.py
-    test_process_limits.py test_http_limits.py test_queue_messages.py
-    test_definitions.py test_start_messages.py
-    test_doctor.py test_stop.py test_backup.py
-    test_management_fields.py test_management_rights.py test_management_server.py
-    test_management_tools.py test_doors.py test_web_page.py
-    test_queue_tools.py test_replicate_policy.py test_replicated_queues.py)
-set(with_lanes test_scale test_kombu test_pika test_tls)
-# With lanes, the links of queues run on the cluster's thread.
-set(cluster_cases_with_lanes "test_a_killed_node_costs_no_message_nor_the_queue$")
-list(TRANSFORM files PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE paths)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${paths})
-execute_process(
-    COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/list_cases.py ${paths}
-    OUTPUT_VARIABLE cases OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-string(REPLACE "\n" ";" cases "${cases}")
+# Real clients against the real binary. Every case of every test_*.py is a test, with brokers of its
+# own.
+file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
+leveret_list_python_cases(cases ${files})
 
-set(environment LEVERET=$<TARGET_FILE:leveret> PYTHONDONTWRITEBYTECODE=1)
+# `./dev test` runs these. Together they cross each boundary of the process once.
+set(quick
+    test_access.Secrets.test_none_is_logged_at_debug_level
+    test_amqp_tools.AmqpTools.test_declare_publish_get_delete
+    test_backup.BackupTest.test_a_copy_holds_what_was_confirmed
+    test_crash.Crash.test_kill_and_undo_what_was_not_synced
+    test_ctl.Listings.test_queues
+    test_ctl.Operations.test_purge_and_delete
+    test_definitions.LoadedAtTheStart.test_files_build_on_those_before_them
+    test_formation.FormationTest.test_three_blank_nodes_are_one_cluster
+    test_kombu.Kombu.test_producer_and_consumer
+    test_kombu.PyAmqp.test_confirmed_publish
+    test_management.Access.test_permissions_hold
+    test_management.Queues.test_life_of_a_queue
+    test_manual.ManualTest.test_every_key_is_there
+    test_manual.ManualTest.test_every_verb_is_there
+    test_manual.ManualTest.test_generated_tables
+    test_pika.Blocking.test_confirms
+    test_pika.Blocking.test_large_and_empty_bodies
+    test_pika.Blocking.test_transactions
+    test_pika.Shutdown.test_clients_are_told
+    lanes.test_pika.Blocking.test_confirms
+    test_prometheus.Metrics.test_counts_are_there_at_once
+    test_released.ReleasedDataTest.test_after_a_kill
+    test_remote_queues.RemoteQueuesTest.test_replies_find_their_way
+    test_replicated_queues.ReplicatedTest.test_a_killed_node_costs_no_message_nor_the_queue
+    test_scale.Durability.test_what_was_sent_survives_a_kill_at_once
+    test_scale.Kombu46.test_conversation
+    test_scale.Scale.test_failed_message_comes_back
+    test_sqs.BesideAmqp.test_from_boto3_to_pika
+    test_sqs.Boto3.test_messages
+    test_tls.Tls.test_messages_of_all_sizes_go_both_ways)
+
+# These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.
+set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_message_nor_the_queue$")
+
+# A case belongs to each area whose pattern matches the name of its file.
+set(areas amqp cluster config ctl docs management metrics net sqs storage web)
+set(amqp_files "amqp|celery|kombu|overrun|pika|scale")
+set(cluster_files "cluster|discover|formation|link_tls|operate|released|remote|replica|topology")
+set(config_files "deployment|doctor|image|process_limits|start|stop")
+set(ctl_files "backup|ctl|drain|operate|queue_tools")
+set(docs_files "docs|manual")
+set(management_files "definitions|http|management|queue_messages")
+set(metrics_files "prometheus")
+set(net_files "access|doors|tls")
+set(sqs_files "sqs")
+set(storage_files "backup|crash|disk|released|restore")
+set(web_files "web_page")
+
+set(environment LEVERET=$<TARGET_FILE:leveret>)
+set(unknown ${quick})
+
+# integration_case(NAME CASE [VARIABLE=VALUE...])
 function(integration_case name case)
-    add_test(NAME ${name} COMMAND /usr/bin/python3 -W ignore -m unittest -v ${case}
-        WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-    # The file's own watchdog comes first and prints every thread's stack.
-    set_tests_properties(${name} PROPERTIES LABELS integration TIMEOUT 600
-        ENVIRONMENT "${environment};${ARGN}")
+    set(labels integration)
+    string(REGEX MATCH "^[^.]+" file ${case})
+    foreach(area IN LISTS areas)
+        if(file MATCHES "${${area}_files}")
+            list(APPEND labels ${area})
+        endif()
+    endforeach()
+    if(labels STREQUAL integration)
+        message(FATAL_ERROR "${file}.py belongs to no area: add it in ${CMAKE_CURRENT_LIST_FILE}")
+    endif()
+    if(name IN_LIST quick)
+        list(APPEND labels quick)
+        list(REMOVE_ITEM unknown ${name})
+        set(unknown ${unknown} PARENT_SCOPE)
+    endif()
+    leveret_python_test(integration.${name} ${case}
+        LABELS ${labels}
+        TARGETS leveret
+        ENVIRONMENT ${environment} ${ARGN})
 endfunction()
 
-# One short round; ./dev soak cluster plays many.
-add_test(NAME integration.cluster_chaos
-    COMMAND /usr/bin/python3 -W ignore cluster_chaos.py --minutes 0 --misfortunes 5 --seed 6
-    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-set_tests_properties(integration.cluster_chaos PROPERTIES LABELS integration TIMEOUT 600
-    ENVIRONMENT "${environment}")
-
 foreach(case IN LISTS cases)
-    integration_case(integration.${case} ${case})
-    string(REGEX MATCH "^[^.]+" file ${case})
-    if(file IN_LIST with_lanes OR case MATCHES "${cluster_cases_with_lanes}")
-        integration_case(integration.lanes.${case} ${case} LEVERET_SET=io_threads=3)
+    integration_case(${case} ${case})
+    if(case MATCHES "${with_lanes}")
+        integration_case(lanes.${case} ${case} LEVERET_SET=io_threads=3)
     endif()
 endforeach()
+if(unknown)
+    message(FATAL_ERROR "the quick set names cases that do not exist: ${unknown}")
+endif()
+
+# This is one short round; ./dev soak cluster plays many.
+leveret_command_test(integration.cluster_chaos
+    COMMAND /usr/bin/python3 -W ignore cluster_chaos.py --minutes 0 --misfortunes 5 --seed 6
+    LABELS cluster integration
+    TARGETS leveret
+    ENVIRONMENT ${environment})

@@ -130,7 +130,7 @@ class Reader:
         for line in text.split("\n") + [SERVE]:
             if line.startswith("rabbitmqadmin ") and not shutil.which(
                     "rabbitmqadmin", path=self.environment["PATH"]):
-                continue  # ./dev test fetches it
+                continue  # ./dev test-all fetches it
             if not line.startswith(SERVE):
                 lines.append(line)
                 continue

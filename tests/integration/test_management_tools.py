@@ -10,7 +10,7 @@ import kombu
 from leveret_broker import ROOT, needs_own_broker
 from management_api import ManagementCase
 
-# Installed with RabbitMQ, or taken out of Debian's package by ./dev test.
+# Installed with RabbitMQ, or taken out of Debian's package by ./dev test-all.
 RABBITMQADMIN = shutil.which("rabbitmqadmin") or shutil.which(
     "rabbitmqadmin", path=str(ROOT / "build/tools/usr/bin"))
 NAGIOS = shutil.which("check_rabbitmq_server")

@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 import time
+import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -89,11 +90,7 @@ class PrometheusCase(BrokerCase):
 
 
 class Metrics(PrometheusCase):
-    def setUp(self):
-        if not shutil.which("promtool"):
-            self.skipTest("Debian's prometheus is not installed")
-        super().setUp()
-
+    @unittest.skipUnless(shutil.which("promtool"), "Debian's prometheus is not installed")
     def test_the_checker_finds_no_fault(self):
         self.traffic()
         self.check(get(self.metrics))

@@ -16,5 +16,4 @@ leveret_test(protocol_test
         table_test.cc
         text_encoding_test.cc
         utf8_test.cc
-    LIBRARIES leveret_protocol
-    LABELS unit)
+    LIBRARIES leveret_protocol)

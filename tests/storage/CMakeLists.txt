@@ -40,7 +40,8 @@ leveret_test(rocks_crash_test
         chunk_db_test.cc
         rocks_crash_test.cc
     LIBRARIES leveret_rocks_testing
-    LABELS rocksdb)
+    LABELS rocksdb
+    SEEDED RocksCrash.NothingDurableIsLostHoweverALifeEnds)
 
 leveret_test(journal_test
     SOURCES

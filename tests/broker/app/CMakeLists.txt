@@ -41,23 +41,28 @@ foreach(where build_tree install_prefix)
     if(where STREQUAL install_prefix)
         set(package_dir ${CMAKE_CURRENT_BINARY_DIR}/prefix/${CMAKE_INSTALL_LIBDIR}/cmake/leveret)
     endif()
-    add_test(NAME embedding.from_${where} COMMAND ${CMAKE_CTEST_COMMAND}
-        --build-and-test ${CMAKE_CURRENT_SOURCE_DIR}/embedding
-            ${CMAKE_CURRENT_BINARY_DIR}/embedding_${where}
-        --build-generator ${CMAKE_GENERATOR}
-        --build-options -Dleveret_DIR=${package_dir} -DCMAKE_BUILD_TYPE=${CMAKE_BUILD_TYPE}
-            "-DCMAKE_CXX_FLAGS=${CMAKE_CXX_FLAGS}"
-        --test-command embedding_test)
-    set_tests_properties(embedding.from_${where} PROPERTIES LABELS integration)
+    leveret_command_test(embedding.from_${where}
+        COMMAND ${CMAKE_CTEST_COMMAND}
+            --build-and-test ${CMAKE_CURRENT_SOURCE_DIR}/embedding
+                ${CMAKE_CURRENT_BINARY_DIR}/embedding_${where}
+            --build-generator ${CMAKE_GENERATOR}
+            --build-options -Dleveret_DIR=${package_dir} -DCMAKE_BUILD_TYPE=${CMAKE_BUILD_TYPE}
+                "-DCMAKE_CXX_FLAGS=${CMAKE_CXX_FLAGS}"
+            --test-command embedding_test
+        LABELS embedding integration
+        TARGETS ${leveret_products})
 endforeach()
-add_test(NAME embedding.install COMMAND ${CMAKE_COMMAND}
-    --install ${PROJECT_BINARY_DIR} --component development
-    --prefix ${CMAKE_CURRENT_BINARY_DIR}/prefix)
-set_tests_properties(embedding.install PROPERTIES FIXTURES_SETUP prefix LABELS integration)
+leveret_command_test(embedding.install
+    COMMAND ${CMAKE_COMMAND} --install ${PROJECT_BINARY_DIR} --component development
+        --prefix ${CMAKE_CURRENT_BINARY_DIR}/prefix
+    LABELS embedding integration
+    TARGETS ${leveret_products})
+set_tests_properties(embedding.install PROPERTIES FIXTURES_SETUP prefix)
 set_tests_properties(embedding.from_install_prefix PROPERTIES FIXTURES_REQUIRED prefix)
 
 # The same from source; configured, not built.
-add_test(NAME embedding.from_source COMMAND ${CMAKE_COMMAND}
-    -S ${CMAKE_CURRENT_SOURCE_DIR}/fetch_content -B ${CMAKE_CURRENT_BINARY_DIR}/fetch_content
-    -G ${CMAKE_GENERATOR} -DLEVERET_SOURCE=${PROJECT_SOURCE_DIR})
-set_tests_properties(embedding.from_source PROPERTIES LABELS integration)
+leveret_command_test(embedding.from_source
+    COMMAND ${CMAKE_COMMAND}
+        -S ${CMAKE_CURRENT_SOURCE_DIR}/fetch_content -B ${CMAKE_CURRENT_BINARY_DIR}/fetch_content
+        -G ${CMAKE_GENERATOR} -DLEVERET_SOURCE=${PROJECT_SOURCE_DIR}
+    LABELS embedding integration)

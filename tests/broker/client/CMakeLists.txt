@@ -1,4 +1,3 @@
 leveret_test(client_test
     SOURCES amqp_url_test.cc frame_input_test.cc
-    LIBRARIES leveret_client
-    LABELS broker)
+    LIBRARIES leveret_client)

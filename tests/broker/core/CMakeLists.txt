@@ -17,14 +17,17 @@ leveret_test(core_shard_test
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_simulation_test
     SOURCES shard_clients.cc shard_simulation_test.cc
-    LIBRARIES leveret_sim_broker)
+    LIBRARIES leveret_sim_broker
+    SEEDED ShardSimulation.KeepsItsPromises)
 leveret_test(core_unit_test
     SOURCES agreed_entries_test.cc delayed_messages_test.cc import_check_test.cc pacing_test.cc peer_item_test.cc peers_test.cc policy_test.cc queue_arguments_test.cc queue_move_in_test.cc queue_record_test.cc queue_rooms.cc queue_rooms_test.cc recovery_test.cc ring_test.cc route_cache_test.cc seq_set_test.cc sessions_test.cc shard_placement_test.cc shards_test.cc stats_history_test.cc queue_order_test.cc topic_trie_test.cc ttl_history_test.cc waiters_test.cc
     LIBRARIES leveret_core)
 leveret_test(core_crash_simulation_test
     SOURCES commit_messages_test.cc crash_simulation_test.cc random_methods_test.cc restart_simulation_test.cc restart_test.cc
-    LIBRARIES leveret_sim_broker)
+    LIBRARIES leveret_sim_broker
+    SEEDED CrashSimulation.LosesNothingConfirmed RestartSimulation.AQueueHoldsWhatItHeld)
 leveret_test(core_rocks_restart_test
     SOURCES rocks_restart_test.cc
     LIBRARIES leveret_sim_broker leveret_rocks_testing
-    LABELS rocksdb)
+    LABELS rocksdb
+    SEEDED RocksRestart.TheStoreAndTheJournalHaveAllThatLives)

@@ -10,8 +10,7 @@ leveret_test(leveret_load_test
         run_report_test.cc
         sequence_check_test.cc
         server_probe_test.cc
-    LIBRARIES leveret_load
-    LABELS broker)
+    LIBRARIES leveret_load)
 
 if(TARGET leveret_app)
     leveret_test(leveret_load_run_test

@@ -13,5 +13,4 @@ leveret_test(session_test
         sasl_test.cc
         session_fixture.cc
         tag_map_test.cc
-    LIBRARIES leveret_session
-    LABELS unit)
+    LIBRARIES leveret_session)

@@ -19,16 +19,10 @@ target_link_libraries(discovery_probe PRIVATE leveret_discovery leveret_warnings
 
 set(files test_aws.py test_classic_config.py test_consul.py test_dns.py test_etcd.py test_kubernetes.py
     test_marathon.py)
-list(TRANSFORM files PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE paths)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${paths})
-execute_process(
-    COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/integration/list_cases.py ${paths}
-    OUTPUT_VARIABLE cases OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-string(REPLACE "\n" ";" cases "${cases}")
+leveret_list_python_cases(cases ${files})
 foreach(case IN LISTS cases)
-    add_test(NAME discovery.${case}
-        COMMAND /usr/bin/python3 -W ignore -m unittest -v ${case}
-        WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-    set_tests_properties(discovery.${case} PROPERTIES LABELS integration TIMEOUT 600
-        ENVIRONMENT "DISCOVERY_PROBE=$<TARGET_FILE:discovery_probe>;PYTHONDONTWRITEBYTECODE=1")
+    leveret_python_test(discovery.${case} ${case}
+        LABELS cluster discovery integration
+        TARGETS discovery_probe
+        ENVIRONMENT DISCOVERY_PROBE=$<TARGET_FILE:discovery_probe>)
 endforeach()

@@ -14,7 +14,8 @@ leveret_test(cluster_node_test
         membership_leave_test.cc
         membership_test.cc
         node_state_test.cc
-    LIBRARIES leveret_formation_testing leveret_storage_testing)
+    LIBRARIES leveret_formation_testing leveret_storage_testing
+    SEEDED FormationSimulation.NeverTwoClustersAndOneWhereAllAreToldTheSame)
 
 # ./dev soak formation
 add_executable(formation_soak formation_soak.cc)

@@ -14,7 +14,12 @@ leveret_test(cluster_raft_test
         message_test.cc
         raft_group_test.cc
         simulation_test.cc
-    LIBRARIES leveret_raft_testing)
+    LIBRARIES leveret_raft_testing
+    SEEDED
+        RaftSimulation.FiveNodes
+        RaftSimulation.OneNodeThatGrows
+        RaftSimulation.ThreeNodes
+        RaftSimulation.ThreeNodesOfChangingMembership)
 
 # ./dev soak raft
 add_executable(raft_soak raft_soak.cc)

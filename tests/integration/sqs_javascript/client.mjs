@@ -1,4 +1,5 @@
-// Amazon's SDK for JavaScript, unmodified, at the endpoint that is given. It checks the digests of all that it sends and receives.
+// Amazon's SDK for JavaScript, unmodified, at the endpoint that is given.
+// It checks the digests of all that it sends and receives.
 import assert from 'node:assert/strict'
 
 import * as sdk from '@aws-sdk/client-sqs'
@@ -28,14 +29,17 @@ async function messages () {
   const MessageBody = '<a&b>\r\n"ü" 🐇'
   const sent = await ask('SendMessage', {QueueUrl, MessageBody, MessageAttributes})
   const {Messages: [got]} = await ask('ReceiveMessage', {
-    QueueUrl, WaitTimeSeconds: 20, MessageAttributeNames: ['All'], MessageSystemAttributeNames: ['All']
+    QueueUrl, WaitTimeSeconds: 20, MessageAttributeNames: ['All'],
+    MessageSystemAttributeNames: ['All']
   })
   assert.equal(got.Body, MessageBody)
   assert.equal(got.MessageId, sent.MessageId)
   assert.equal(got.MD5OfMessageAttributes, sent.MD5OfMessageAttributes)
   assert.equal(got.Attributes.ApproximateReceiveCount, '1')
   assert.deepEqual(got.MessageAttributes, MessageAttributes)
-  await ask('ChangeMessageVisibility', {QueueUrl, ReceiptHandle: got.ReceiptHandle, VisibilityTimeout: 0})
+  await ask('ChangeMessageVisibility', {
+    QueueUrl, ReceiptHandle: got.ReceiptHandle, VisibilityTimeout: 0
+  })
   const {Messages: [again]} = await ask('ReceiveMessage', {QueueUrl, WaitTimeSeconds: 20})
   await ask('DeleteMessage', {QueueUrl, ReceiptHandle: again.ReceiptHandle})
   assert.equal((await ask('ReceiveMessage', {QueueUrl})).Messages, undefined)
@@ -49,9 +53,12 @@ async function batches () {
   })
   assert.deepEqual(sent.Successful.map(one => one.Id), ['good'])
   assert.deepEqual(sent.Failed.map(one => [one.Id, one.Code]), [['bad', 'InvalidParameterValue']])
-  const {Messages} = await ask('ReceiveMessage', {QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 20})
+  const {Messages} = await ask('ReceiveMessage', {
+    QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 20
+  })
   const removed = await ask('DeleteMessageBatch', {
-    QueueUrl, Entries: Messages.map((one, place) => ({Id: `${place}`, ReceiptHandle: one.ReceiptHandle}))
+    QueueUrl,
+    Entries: Messages.map((one, place) => ({Id: `${place}`, ReceiptHandle: one.ReceiptHandle}))
   })
   assert.deepEqual(removed.Successful, [{Id: '0'}])
   await ask('PurgeQueue', {QueueUrl})
@@ -85,7 +92,8 @@ async function errors () {
   await assert.rejects(
     ask('CreateQueue', {QueueName: 'errors', Attributes: {DelaySeconds: '1'}}), sdk.QueueNameExists)
   await assert.rejects(ask('SendMessageBatch', {QueueUrl, Entries: []}), sdk.EmptyBatchRequest)
-  await assert.rejects(ask('DeleteMessage', {QueueUrl, ReceiptHandle: 'x'}), sdk.ReceiptHandleIsInvalid)
+  await assert.rejects(
+    ask('DeleteMessage', {QueueUrl, ReceiptHandle: 'x'}), sdk.ReceiptHandleIsInvalid)
 }
 
 for (const step of [messages, batches, deadLetters, errors]) await step()

@@ -1,0 +1,104 @@
+"""Runs clang-tidy on the files of each folder together, and remembers what has passed.
+
+clang-tidy spends most of its time in the headers of the standard library, so one translation unit
+per folder is several times faster than one per file.
+"""
+
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+# `./dev lint` configures this folder with a compile command for each source file.
+BUILD = "build/lint"
+INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]', re.M)
+# A file that defines one of these functions cannot share a translation unit.
+ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
+
+
+@dataclass
+class Unit:
+    name: str
+    files: list[str]
+    options: list[str]
+
+
+def read_options(root: Path) -> dict[Path, list[str]]:
+    """Returns the macros and include folders with which each folder's sources are compiled."""
+    options: dict[Path, list[str]] = defaultdict(list)
+    for entry in json.loads((root / BUILD / "compile_commands.json").read_text()):
+        words = shlex.split(entry["command"].replace("-isystem ", "-isystem"))
+        known = options[Path(entry["file"]).parent.resolve()]
+        known += [word for word in words
+                  if word.startswith(("-D", "-I", "-isystem")) and word not in known]
+    return options
+
+
+def make_units(root: Path, files: list[str]) -> list[Unit]:
+    groups = defaultdict(list)
+    for file in files:
+        alone = file.endswith(".c") or ENTRY_POINT.search((root / file).read_text())
+        groups[file if alone else os.path.dirname(file)].append(file)
+    options = read_options(root)
+    # The build has no command for a folder of headers, or for a project that a test builds.
+    everywhere = sorted({word for words in options.values() for word in words
+                         if word.startswith("-I")})
+    return [Unit(name, members, options.get((root / members[0]).parent, everywhere))
+            for name, members in groups.items()]
+
+
+def included_files(root: Path, unit: Unit) -> list[Path]:
+    """Returns the unit's files and all that they include, except the system's headers."""
+    folders = [Path(word[2:]) for word in unit.options if word.startswith("-I")]
+    found = {root / file for file in unit.files}
+    pending = list(found)
+    while pending:
+        file = pending.pop()
+        for name in INCLUDE.findall(file.read_text()):
+            candidates = {folder / name for folder in (file.parent, *folders)} - found
+            new = [candidate for candidate in candidates if candidate.is_file()]
+            found.update(new)
+            pending += new
+    return sorted(found)
+
+
+def check_unit(root: Path, unit: Unit, version: bytes) -> str:
+    """Returns the findings, or nothing if the unit passes."""
+    is_c = unit.name.endswith(".c")
+    source = root / BUILD / "units" / (unit.name.replace("/", "-") + (".c" if is_c else ".cc"))
+    # Findings in other files are dropped: such a file is exempt, or another unit reports it.
+    only = json.dumps([{"name": f"/{file}"} for file in unit.files])
+    command = ["clang-tidy", "--quiet", f"--config-file={root / '.clang-tidy'}",
+               f"--line-filter={only}", str(source), "--",
+               "-std=c11" if is_c else "-std=c++20", "-w", *unit.options]
+    digest = hashlib.sha256(version + json.dumps(command).encode())
+    for file in (root / ".clang-tidy", *included_files(root, unit)):
+        digest.update(hashlib.sha256(file.read_bytes()).digest())
+    passed = source.with_suffix(".passed")
+    if passed.exists() and passed.read_text() == digest.hexdigest():
+        return ""
+    source.parent.mkdir(exist_ok=True)
+    source.write_text("".join(f'#include "{root / file}"\n' for file in unit.files))
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        return f"clang-tidy fails on {unit.name}:\n{done.stdout}{done.stderr}"
+    passed.write_text(digest.hexdigest())
+    return ""
+
+
+def run(root: Path, files: list[str]) -> bool:
+    version = subprocess.run(["clang-tidy", "--version"], check=True, capture_output=True).stdout
+    # The largest units start first, so that no core waits for a late one.
+    units = sorted(make_units(root, files), key=lambda unit: -len(unit.files))
+    clean = True
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        for findings in pool.map(lambda unit: check_unit(root, unit, version), units):
+            print(findings, end="", flush=True)
+            clean = clean and not findings
+    return clean

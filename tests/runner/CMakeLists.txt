@@ -1,0 +1,1 @@
+leveret_python_test(Runner runner_test LABELS quick tidy)

@@ -1,0 +1,109 @@
+# These functions register tests with ctest. Each test has labels: its areas, `unit` or
+# `integration`, and `quick` if `./dev test` runs it.
+#
+# They also write test_index.json into the build folder. needs.py reads it to find out what a
+# selection of tests needs, before anything is built.
+
+add_custom_target(quick_tests)       # The tests labelled `quick` need these programs.
+add_custom_target(sanitized_tests)   # These programs also run under ASan and UBSan.
+add_custom_target(concurrent_tests)  # These programs also run under TSan.
+
+# The tests of packages and of embedding need everything that is installed.
+set(leveret_products leveret)
+if(LEVERET_SHARED)
+    list(APPEND leveret_products leveret_c)
+endif()
+
+# `./dev` gives ctest this many slots per processor core. A unit test computes all the time and
+# takes all slots of a core. Other tests mostly wait for processes and timeouts, and take one.
+set(leveret_slots_per_core 2)
+
+# leveret_index_test(KEY VALUES...): appends an entry to the index. Each KEY of the list below
+# becomes an array of strings.
+function(leveret_index_test)
+    set(keys NAMES SOURCES SEEDED LABELS TARGETS)
+    cmake_parse_arguments(ARG "" "" "${keys}" ${ARGN})
+    set(fields "")
+    foreach(key IN LISTS keys)
+        list(TRANSFORM ARG_${key} REPLACE "^(.+)$" "\"\\1\"")
+        list(JOIN ARG_${key} ", " values)
+        string(TOLOWER ${key} key)
+        list(APPEND fields "\"${key}\": [${values}]")
+    endforeach()
+    list(JOIN fields ", " fields)
+    set_property(GLOBAL APPEND PROPERTY leveret_test_index "{${fields}}")
+endfunction()
+
+function(leveret_write_test_index)
+    get_property(entries GLOBAL PROPERTY leveret_test_index)
+    list(JOIN entries ",\n" entries)
+    file(WRITE ${PROJECT_BINARY_DIR}/test_index.json "[\n${entries}\n]\n")
+endfunction()
+
+# leveret_test(NAME SOURCES ... LIBRARIES ... [LABELS ...] [SEEDED ...]): builds a GoogleTest
+# program and registers each of its cases as a quick unit test. The folders between `tests` and the
+# program become labels. The label `concurrent` adds the program to the TSan run.
+#
+# SEEDED lists cases (`Suite.Case`) that take long for their seeds. Such a case plays a sample of
+# them, and a second test `seeds.Suite.Case`, which is not quick, plays the others
+# (tests/storage/seeds.h).
+function(leveret_test name)
+    cmake_parse_arguments(ARG "" "" "SOURCES;LIBRARIES;LABELS;SEEDED" ${ARGN})
+    add_executable(${name} ${ARG_SOURCES})
+    target_link_libraries(${name} PRIVATE ${ARG_LIBRARIES} GTest::gtest_main leveret_warnings)
+    target_precompile_headers(${name} REUSE_FROM leveret_common_headers)
+    leveret_optimise_less(${name})
+    add_dependencies(quick_tests ${name})
+    add_dependencies(sanitized_tests ${name})
+    if("concurrent" IN_LIST ARG_LABELS)
+        add_dependencies(concurrent_tests ${name})
+    endif()
+
+    file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/tests ${CMAKE_CURRENT_SOURCE_DIR})
+    string(REPLACE "/" ";" areas ${folder})
+    set(labels ${areas} ${ARG_LABELS} unit)
+    gtest_discover_tests(${name} NO_PRETTY_VALUES DISCOVERY_TIMEOUT 600)
+    # gtest_discover_tests() can set neither several labels nor a property of a single case.
+    set(script ${CMAKE_CURRENT_BINARY_DIR}/${name}_properties.cmake)
+    configure_file(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/properties.cmake.in ${script} @ONLY)
+    set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${script})
+
+    set(sources "")
+    foreach(source IN LISTS ARG_SOURCES)
+        cmake_path(ABSOLUTE_PATH source)
+        list(APPEND sources ${source})
+    endforeach()
+    leveret_index_test(SOURCES ${sources} SEEDED ${ARG_SEEDED} LABELS ${labels} TARGETS ${name})
+endfunction()
+
+# leveret_command_test(NAME COMMAND ... LABELS ... [TARGETS ...] [ENVIRONMENT ...]): registers a
+# command that runs in the current source folder. TARGETS are what must be built for it.
+function(leveret_command_test name)
+    cmake_parse_arguments(ARG "" "" "COMMAND;LABELS;TARGETS;ENVIRONMENT" ${ARGN})
+    add_test(NAME ${name} COMMAND ${ARG_COMMAND} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    # The watchdog of the Python tests fires earlier, and prints the stack of every thread.
+    set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 600
+        ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;${ARG_ENVIRONMENT}")
+    if("quick" IN_LIST ARG_LABELS AND ARG_TARGETS)
+        add_dependencies(quick_tests ${ARG_TARGETS})
+    endif()
+    leveret_index_test(NAMES ${name} LABELS ${ARG_LABELS} TARGETS ${ARG_TARGETS})
+endfunction()
+
+# leveret_python_test(NAME CASE ...): registers a module, class or method of unittest. The other
+# arguments are those of leveret_command_test(). The test counts as skipped if it skips anything.
+function(leveret_python_test name case)
+    leveret_command_test(${name} COMMAND /usr/bin/python3 -W ignore -m unittest -v ${case} ${ARGN})
+    set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION "\nOK [(]skipped=[0-9]+[)]\n*$")
+endfunction()
+
+# leveret_list_python_cases(OUT FILE...): sets OUT to the `module.Class.method` of every case.
+function(leveret_list_python_cases out)
+    list(TRANSFORM ARGN PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE paths)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${paths})
+    execute_process(
+        COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/integration/list_cases.py ${paths}
+        OUTPUT_VARIABLE cases OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+    string(REPLACE "\n" ";" cases "${cases}")
+    set(${out} ${cases} PARENT_SCOPE)
+endfunction()

@@ -1,0 +1,111 @@
+# shellcheck shell=bash
+# The stages of a test run: what each builds, and which tests it gives to ctest. `dev` sources this
+# file and supplies `say`, `install_for_tests`, `configure`, `compile` and `build_release`.
+
+# Each run of ctest leaves a JUnit file, and `report` sums them up.
+results=()
+ctest_status=0
+ctest_prefix=()
+
+# run_ctest STAGE PRESET CTEST-OPTION...: runs tests and continues after failures. A test that hangs
+# fails after 15 minutes. The two slots per core are explained in register.cmake.
+run_ctest() {
+    local file=$PWD/build/results/$1.xml
+    mkdir -p build/results
+    rm -f "$file"
+    results+=("$file")
+    "${ctest_prefix[@]}" ctest --test-dir "build/$2" --parallel $((2 * $(nproc))) --timeout 900 \
+        --output-on-failure --output-junit "$file" --test-output-truncation head \
+        --exclude-regex _NOT_BUILT --no-tests=error "${@:3}" || ctest_status=$?
+}
+
+report() {
+    /usr/bin/python3 -B tests/runner/report.py "${results[@]}"
+    return "$ctest_status"
+}
+
+sanitizer_options() {
+    export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
+    export UBSAN_OPTIONS=print_stacktrace=1
+    export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1
+}
+
+# The ThreadSanitizer of g++ 12 cannot map its shadow memory if the kernel randomises addresses
+# widely.
+without_aslr() {
+    if setarch "$(uname -m)" -R true 2>/dev/null; then
+        ctest_prefix=(setarch "$(uname -m)" -R)
+    fi
+}
+
+# begin_compile PRESET TARGET: starts a build that uses the processor time which the running tests
+# leave. finish_compile PRESET TARGET waits for it and shows its errors.
+background_build=
+begin_compile() {
+    configure "$1"
+    # The kernel may share processors between sessions first, so the build gets a session with a low
+    # priority.
+    setsid bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' bash \
+        cmake --build "build/$1" --parallel "$(nproc)" --target "$2" >"build/compile-$1.log" 2>&1 &
+    background_build=$!
+    trap 'kill -- "-$background_build" 2>/dev/null' EXIT
+}
+
+finish_compile() {
+    local began=$SECONDS
+    { echo 0 >"/proc/$background_build/autogroup"; } 2>/dev/null || true
+    wait "$background_build" || true
+    trap - EXIT
+    echo "waited $((SECONDS - began)) s for the background build of build/$1" >&2
+    compile "$@"
+}
+
+# selects_tests CTEST-OPTION...: succeeds if the options contain -R or -L.
+selects_tests() {
+    local option
+    for option in "$@"; do
+        case $option in
+        -LE*) ;;
+        -R* | -L* | --tests-regex* | --label-regex*) return 0 ;;
+        esac
+    done
+    return 1
+}
+
+run_quick_tests() {
+    install_for_tests client
+    build_release quick_tests
+    say "the quick tests"
+    run_ctest quick release --label-regex '^quick$' "$@"
+}
+
+run_selected_tests() {
+    local needs targets=() groups=()
+    install_for_tests
+    configure release -DLEVERET_TESTS=ON -DLEVERET_BENCH=ON
+    needs=$(/usr/bin/python3 -B tests/runner/needs.py build/release "$@")
+    { read -r -a targets && read -r -a groups; } <<<"$needs"$'\n'
+    install_for_tests "${groups[@]}"
+    [[ ${#targets[@]} -eq 0 ]] || compile release "${targets[@]}"
+    run_ctest selected release "$@"
+}
+
+run_other_tests() {
+    install_for_tests client service browser lint
+    build_release
+    begin_compile asan sanitized_tests
+    say "the other tests of the release build"
+    run_ctest rest release --label-exclude '^quick$' "$@"
+
+    sanitizer_options
+    say "the unit tests under ASan and UBSan"
+    finish_compile asan sanitized_tests
+    begin_compile tsan concurrent_tests
+    # The Raft simulation is the slowest by far, and plays only its sample here.
+    run_ctest asan asan --label-regex '^unit$' --exclude-regex '^seeds[.]Raft' "$@"
+
+    say "the tests labelled concurrent under TSan"
+    finish_compile tsan concurrent_tests
+    without_aslr
+    run_ctest tsan tsan --label-regex '^concurrent$' "$@"
+}
