@@ -234,7 +234,7 @@ Connect = Callable[[], Client]
 def send(broker: Any, clients: list[Client], _connect: Connect) -> None:
     clients[0].ask("CreateQueue", QueueName="send")
     usage = Usage(broker)
-    end = time.monotonic() + OPTIONS.seconds
+    end: float = time.monotonic() + OPTIONS.seconds
     usage.say(
         "sent", fill(clients, "send", lambda sent: time.monotonic() > end)
     )
@@ -250,7 +250,8 @@ def work(broker: Any, clients: list[Client], _connect: Connect) -> None:
 
 def flight(broker: Any, clients: list[Client], _connect: Connect) -> None:
     clients[0].ask("CreateQueue", QueueName="flight")
-    fill(clients, "flight", lambda sent: sent >= OPTIONS.messages)
+    wanted: int = OPTIONS.messages
+    fill(clients, "flight", lambda sent: sent >= wanted)
     usage = Usage(broker)
     usage.say("received, all in flight", take(clients, "flight", False))
     attributes = clients[0].ask(

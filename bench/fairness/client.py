@@ -25,8 +25,11 @@ class Unfair(Exception):
     """What became of the case is wrong, whatever the neighbour says."""
 
 
-class Client(RawConnection):
+# RawConnection has no type annotations, and strict mypy rejects such a base.
+class Client(RawConnection):  # type: ignore[misc]
     """Says that it understands connection.blocked."""
+
+    _at: int  # RawConnection keeps its read offset in _buffer here.
 
     def __init__(self, port: int, user: str = "guest",
                  vhost: str = "/") -> None:
@@ -124,7 +127,7 @@ class Reader(threading.Thread):
                 taken = 0
                 try:
                     # The kernel throws it away: nothing is copied.
-                    taken = key.fileobj.recv_into(  # type: ignore
+                    taken = key.fileobj.recv_into(  # type: ignore[union-attr]
                         room, len(room), socket.MSG_TRUNC)
                 except OSError:
                     pass

@@ -4,10 +4,10 @@ Declares and binds ask for no answer: Client.sync() tells how they went.
 """
 
 import struct
-from typing import Dict, List, Optional, Union
+from typing import Callable, Dict, List, Optional, Protocol, Union
 
-from raw_amqp import (FRAME_BODY, FRAME_HEADER, frame, long_string, method,
-                      short_string)
+import raw_amqp
+from raw_amqp import FRAME_BODY, FRAME_HEADER
 
 Value = Union[bool, int, str, "Table", List["Value"]]
 Table = Dict[str, Value]
@@ -16,6 +16,21 @@ PASSIVE, DURABLE, EXCLUSIVE, AUTO_DELETE, NO_WAIT = 1, 2, 4, 8, 16
 RESERVED = b"\x00\x00"
 HEADERS, DELIVERY_MODE, EXPIRATION = 0x2000, 0x1000, 0x0100
 FRAME_MAX = 131_072
+
+
+class MethodEncoder(Protocol):
+    """This is the signature of raw_amqp.method."""
+
+    def __call__(self, channel: int, class_id: int, method_id: int,
+                 arguments: bytes = b"") -> bytes:
+        """Returns the method as one frame."""
+
+
+# raw_amqp has no type annotations, so its encoders get their types here.
+frame: Callable[[int, int, bytes], bytes] = raw_amqp.frame
+long_string: Callable[[Union[str, bytes]], bytes] = raw_amqp.long_string
+method: MethodEncoder = raw_amqp.method
+short_string: Callable[[str], bytes] = raw_amqp.short_string
 
 
 def field(value: Value) -> bytes:
