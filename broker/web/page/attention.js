@@ -3,6 +3,8 @@
 import {path} from './address.js';
 import {bytes, counted, duration, number, rate} from './format.js';
 
+/** @import * as Api from './rows.js' */
+
 /**
  * `text` stands right behind `subject`; `href`: where it can be mended.
  * @typedef {{key: string, bad: boolean, subject: string, text: string, href: string}} Sentence
@@ -14,7 +16,7 @@ const BEHIND_SECONDS = 60;
 const HOLDS_SECONDS = 60;
 
 /**
- * @param {any} node
+ * @param {Api.ClusterNode} node
  * @returns {Sentence[]}
  */
 function ofNode(node) {
@@ -33,7 +35,7 @@ function ofNode(node) {
 
 /**
  * A consumer that has had messages for a while, acks none, and lets others wait.
- * @param {any} consumer
+ * @param {Api.Consumer} consumer
  * @param {number | undefined} waiting in its queue
  * @returns {Sentence[]}
  */
@@ -55,11 +57,12 @@ function ofConsumer(consumer, waiting) {
 }
 
 /**
- * @param {any} queue
+ * @param {Api.Queue} queue
  * @returns {Sentence[]}
  */
 function ofQueue(queue) {
   const href = '#' + path('queues', queue.vhost, queue.name);
+  /** @type {(kind: string, bad: boolean, text: string) => Sentence[]} */
   const say = (kind, bad, text) => [{key: `${kind} ${href}`, bad, subject: queue.name, text, href}];
   const waiting = queue.messages_ready;
   if (queue.state === 'down') return say('down', true, ' cannot be used: its node is away.');
@@ -79,7 +82,7 @@ function ofQueue(queue) {
 
 /**
  * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
- * @param {{nodes: any[], queues: any[], consumers: any[]}} facts
+ * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[]}} facts
  * @returns {Sentence[]}
  */
 export function sentencesOf({nodes, queues, consumers}) {

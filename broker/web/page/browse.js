@@ -7,11 +7,14 @@ import {Message, SHOWN_BYTES, deathsOf} from './message.js';
 import {MessageActions, move} from './message_actions.js';
 import {Trouble} from './parts.js';
 
+/** @import {OnInput} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const PAGE = 20;
 
 /**
  * What was found up to `next`, which is null at the end of the queue.
- * @typedef {{messages: any[], next: number | null, scanned: number}} Found
+ * @typedef {{messages: Api.Message[], next: number | null, scanned: number}} Found
  */
 
 /** @type {Found} */
@@ -55,6 +58,10 @@ function useFound(at, search) {
     ending.current.abort();
     setBusy(false);
   };
+  /**
+   * @param {Found} from
+   * @param {number} count
+   */
   const look = async (from, count) => {
     stop();
     const {signal} = ending.current = new AbortController();
@@ -106,6 +113,10 @@ export function Browse({at, vhost, name, search, total, onMoved, children}) {
   const [marked, setMarked] = useState(/** @type {Set<number>} */ (new Set()));
   const messages = found?.messages ?? [];
   const chosen = messages.filter(one => marked.has(one.position));
+  /**
+   * @param {Api.Message[]} ones
+   * @param {boolean} is
+   */
   const mark = (ones, is) => {
     const next = new Set(marked);
     for (const {position} of ones) next[is ? 'add' : 'delete'](position);
@@ -116,13 +127,14 @@ export function Browse({at, vhost, name, search, total, onMoved, children}) {
     anew();
     onMoved();
   };
+  /** @param {Api.Message} message */
   const sendBack = async message => {
     if (await move(at, {positions: [message.position]}, {where_it_died: true})) done();
   };
   return html`<${Trouble} refusal=${refusal}/>
     <div class="bar"><label class="check"><input type="checkbox" disabled=${!messages.length}
         checked=${messages.length > 0 && chosen.length === messages.length}
-        onChange=${event => mark(messages, event.currentTarget.checked)}/>
+        onChange=${(/** @type {OnInput} */ event) => mark(messages, event.currentTarget.checked)}/>
         <span class="unseen">Choose all that are shown</span></label>${children}
       <span class="dim grow" role="status">${found && progressOf(found, search, total)}</span>
       ${isBusy && search ? html`<button onClick=${stop}>Stop</button>`
@@ -131,7 +143,8 @@ export function Browse({at, vhost, name, search, total, onMoved, children}) {
       chosen=${chosen} canGoBack=${messages.some(one => deathsOf(one).length)}
       onDone=${done}/>`}
     <ol class="messages">${messages.map(one => html`<${Message} key=${one.position} at=${at}
-      message=${one} chosen=${marked.has(one.position)} onChoose=${is => mark([one], is)}>
+      message=${one} chosen=${marked.has(one.position)}
+      onChoose=${(/** @type {boolean} */ is) => mark([one], is)}>
       ${deathsOf(one).length > 0 && html`<button onClick=${() => sendBack(one)}>
         Send back where it died</button>`}<//>`)}</ol>
     ${!isBusy && found && found.next !== null && html`<nav class="pages">

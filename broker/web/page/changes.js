@@ -8,6 +8,8 @@
  *            same: number}} Change
  */
 
+/** @typedef {Record<string, unknown>} Entry An entry is one element of a list in the file. */
+
 /** @type {Kind[]} */
 const KINDS = [
   {list: 'vhosts', noun: 'virtual host', by: ['name']},
@@ -49,7 +51,7 @@ const plain = (field, value) =>
 
 /**
  * @param {Kind} kind
- * @param {any} one
+ * @param {Entry} one
  * @param {boolean} ofVhost
  */
 function shownName({list, by}, one, ofVhost) {
@@ -62,8 +64,8 @@ function shownName({list, by}, one, ofVhost) {
 
 /**
  * Kinds without a change are left out.
- * @param {any} file
- * @param {any} present what the HTTP API exports
+ * @param {Record<string, Entry[] | undefined>} file
+ * @param {Record<string, Entry[] | undefined>} present what the HTTP API exports
  * @param {boolean} ofVhost both are of one virtual host
  * @returns {Change[]}
  */
@@ -71,6 +73,7 @@ export function changesOf(file, present, ofVhost) {
   const kinds = KINDS.filter(({list}) => !ofVhost || OF_VHOST.includes(list));
   return kinds.map(kind => {
     const by = kind.by.filter(field => !ofVhost || field !== 'vhost');
+    /** @param {Entry} one */
     const keyOf = one => by.map(field => textOf(one[field])).join('\n');
     const known = new Map((present[kind.list] ?? []).map(one => [keyOf(one), one]));
     /** @type {Change} */

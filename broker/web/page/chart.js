@@ -3,6 +3,8 @@
 import {html, useEffect, useRef, useState} from './libraries.js';
 import {clock, number, rate, short} from './format.js';
 
+/** @import * as Api from './rows.js' */
+
 /**
  * Newest first, as the HTTP API has them.
  * @typedef {{timestamp: number, sample: number}[]} Samples
@@ -11,7 +13,7 @@ import {clock, number, rate, short} from './format.js';
  */
 
 /**
- * @param {any} from an object with `name` and its details
+ * @param {Api.Counters | undefined} from an object with `name` and its details
  * @param {string} name
  * @returns {Samples | undefined}
  */
@@ -26,7 +28,7 @@ const STEPS =
  * Oldest first, as seconds and values; `perSecond`: how quickly they grow.
  * @param {Line[]} lines
  * @param {boolean} perSecond
- * @returns {any}
+ * @returns {[number[], ...number[][]]}
  */
 function columnsOf(lines, perSecond) {
   const first = (lines.find(line => line.samples)?.samples ?? []).slice().reverse();
@@ -79,7 +81,7 @@ function optionsOf(lines, width, point) {
  */
 export function Chart({title, lines, perSecond = false, children}) {
   const box = useRef(/** @type {HTMLElement | null} */ (null));
-  const plot = useRef(/** @type {any} */ (null));
+  const plot = useRef(/** @type {import('./plot.js').Plot | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null} */ (null));
   const columns = columnsOf(lines, perSecond);
   const latest = useRef(columns);
@@ -114,6 +116,7 @@ export function Chart({title, lines, perSecond = false, children}) {
   useEffect(() => plot.current?.setData(columns), [columns.map(one => one.at(-1)).join()]);
 
   const at = pointed ?? columns[0].length - 1;
+  /** @param {number | undefined} value */
   const shown = value => (perSecond ? rate(value) || '0/s' : number(value ?? 0));
   return html`<section class="card chart">
     <header><h2>${title}</h2>

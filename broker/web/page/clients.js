@@ -6,6 +6,10 @@ import {change, link, path} from './address.js';
 import {bytes, duration, number, rate} from './format.js';
 import {Facts, Head, Pages, QueueName, Search, Trouble, act, orderBy} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import {OnForm} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const PAGE = 50;
 // Channels that are asked what they consume.
 const CONSUMING = 20;
@@ -17,7 +21,7 @@ const COLUMNS = [
 
 /**
  * The name that the client gave itself, else what it runs on.
- * @param {any} connection
+ * @param {Api.Connection} connection
  */
 function nameOf({user_provided_name: own, client_properties: {product, version} = {}, name}) {
   return own || (product ? `${product} ${version ?? ''}` : name);
@@ -26,7 +30,7 @@ function nameOf({user_provided_name: own, client_properties: {product, version} 
 /** @param {number | undefined} octets a second */
 const pace = octets => (octets && octets >= 1 ? `${bytes(octets)}/s` : '');
 
-/** @param {{connection: any}} props */
+/** @param {{connection: Api.Connection}} props */
 const Row = ({connection}) => html`<tr>
   <th scope="row"><a href=${link('connections', connection.name)}>${nameOf(connection)}</a>
     ${connection.vhost !== '/' && html`<span class="tag">${connection.vhost}</span>`}
@@ -51,18 +55,23 @@ export function Clients({query}) {
     page: String(page), page_size: String(PAGE), name, sort: order.by,
     sort_reverse: String(order.reverse), columns: COLUMNS,
   });
+  /** @type {Polled<Api.Page<Api.Connection>>} */
   const {value, refusal} =
     usePolled(signal => ask(`/connections?${asked}`, {signal}), [String(asked)]);
   const found = value && (name ? `${number(value.filtered_count)} of ` : '') +
     number(value.total_count);
+  /**
+   * @param {string} label
+   * @param {string} by
+   */
   const head = (label, by, kind = '') => html`<${Head} by=${by} order=${order} kind=${kind}
-    onOrder=${column => orderBy(order, column)}>${label}<//>`;
+    onOrder=${(/** @type {string} */ column) => orderBy(order, column)}>${label}<//>`;
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card">
       <header><h1>Clients</h1>
         <${Search} label="Find by name or address" value=${name}
-          onChange=${text => change({name: text, page: ''})}/>
+          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
         <span class="dim grow" role="status">${found}</span></header>
       <table><thead><tr>
         ${head('Client', 'user_provided_name')}
@@ -81,7 +90,7 @@ export function Clients({query}) {
     </section>`;
 }
 
-/** @param {{channels?: any[]}} props */
+/** @param {{channels?: Api.Channel[]}} props */
 const Channels = ({channels}) => html`<section class="card"><h2>Channels</h2>
   ${channels?.length === 0 ? html`<p class="dim">It has none open.</p>` : html`<table>
     <thead><tr><th scope="col">Channel</th><th scope="col">Consumers</th>
@@ -102,7 +111,7 @@ const Channels = ({channels}) => html`<section class="card"><h2>Channels</h2>
 
 /**
  * What it consumes: of its first channels that have consumers.
- * @param {any[]} channels
+ * @param {Api.Channel[]} channels
  * @param {AbortSignal} signal
  */
 async function consumersOf(channels, signal) {
@@ -112,7 +121,7 @@ async function consumersOf(channels, signal) {
   return all.flatMap(one => one.consumer_details);
 }
 
-/** @param {{consumers: any[]}} props */
+/** @param {{consumers: Api.Consumer[]}} props */
 const Consumes = ({consumers}) => html`<section class="card"><h2>Consumes</h2><table>
   <thead><tr><th scope="col">Queue</th><th scope="col">Unacked</th><th scope="col">For</th>
     <th scope="col" class="wide">Consumer tag</th></tr></thead>
@@ -126,6 +135,7 @@ const Consumes = ({consumers}) => html`<section class="card"><h2>Consumes</h2><t
 
 /** @param {{at: string}} props */
 function Close({at}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const reason = String(new FormData(event.currentTarget).get('reason')).trim();
@@ -140,7 +150,7 @@ function Close({at}) {
     <button class="danger">Close the connection</button></form>`;
 }
 
-/** @param {any} connection */
+/** @param {Api.Connection} connection */
 const factsOf = connection => ({
   'User': connection.user,
   'Virtual host': connection.vhost,
@@ -160,6 +170,7 @@ const factsOf = connection => ({
 /** @param {import('./main.js').ScreenProps} props */
 export function Client({user, names: [name]}) {
   const at = `/connections${path(name)}`;
+  /** @type {Polled<Api.Connection>} */
   const {value: connection, refusal} = usePolled(signal => ask(at, {signal}), [at]);
   const {value} = usePolled(async signal => {
     const channels = await ask(`${at}/channels`, {signal});

@@ -4,7 +4,11 @@ import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {Trouble} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import * as Api from './rows.js' */
+
 export function FeatureFlags() {
+  /** @type {Polled<Api.FeatureFlag[]>} */
   const {value, refusal} = usePolled(signal => ask('/feature-flags', {signal}), [], 60);
   return html`<${Trouble} refusal=${refusal}/>
     <section class="card"><h1>Feature flags</h1>

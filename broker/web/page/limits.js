@@ -4,12 +4,15 @@ import {html} from './libraries.js';
 import {ask} from './api.js';
 import {act} from './parts.js';
 
+/** @import {OnForm} from './events.js' */
+
 /**
  * `at`: where the HTTP API has them; `names`: what each is called there, and on the page.
  * @param {{at: string, names: [string, string][], limits: Record<string, number>,
  *          onSet: () => void}} props
  */
 export function Limits({at, names, limits, onSet}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);

@@ -6,6 +6,9 @@ import {change, path} from './address.js';
 import {clock, moment, number} from './format.js';
 import {Search, Trouble} from './parts.js';
 
+/** @import {EventAt, OnSelect} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 /** @typedef {{id: number, time: number, level: string, text: string}} Line */
 
 const LEVELS = ['debug', 'info', 'warning', 'error', 'critical'];
@@ -29,6 +32,7 @@ function useLines(node) {
       if (!node || document.hidden || isAsking) return;
       isAsking = true;
       try {
+        /** @type {Api.LogExcerpt} */
         const found = await ask(`/nodes${path(node)}/log?after=${position}`, {signal});
         const more = found.lines.map(one => ({...one, id: ++count}));
         if (found.gap)
@@ -64,6 +68,7 @@ function Lines({lines}) {
   useLayoutEffect(() => {
     if (box.current && atEnd.current) box.current.scrollTop = box.current.scrollHeight;
   }, [lines.at(-1)?.id, lines.length]);
+  /** @param {EventAt<HTMLElement>} event */
   const scrolled = event => {
     const {scrollTop, clientHeight, scrollHeight} = event.currentTarget;
     atEnd.current = scrollTop + clientHeight > scrollHeight - 20;
@@ -77,6 +82,7 @@ function Lines({lines}) {
 /** @param {import('./main.js').ScreenProps} props */
 export function Log({query}) {
   const own = usePolled(signal => ask('/overview?columns=node', {signal}), [], 60).value?.node;
+  /** @type {Api.Named[] | undefined} */
   const nodes = usePolled(signal => ask('/nodes?columns=name', {signal}), [], 60).value;
   const node = query.get('node') ?? own;
   const text = query.get('text') ?? '';
@@ -89,13 +95,14 @@ export function Log({query}) {
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card"><header><h1>Log</h1>
-      <${Search} label="Find text" value=${text} onChange=${one => change({text: one})}/>
+      <${Search} label="Find text" value=${text}
+        onChange=${(/** @type {string} */ one) => change({text: one})}/>
       <select aria-label="Least level" value=${least}
-        onChange=${event => change({level: event.currentTarget.value})}>
+        onChange=${(/** @type {OnSelect} */ event) => change({level: event.currentTarget.value})}>
         ${LEVELS.map(level => html`<option key=${level} value=${level}>${level}
           ${level === 'critical' ? '' : ' and worse'}</option>`)}</select>
-      ${nodes?.length > 1 && html`<select aria-label="Node" value=${node}
-        onChange=${event => change({node: event.currentTarget.value})}>
+      ${nodes && nodes.length > 1 && html`<select aria-label="Node" value=${node}
+        onChange=${(/** @type {OnSelect} */ event) => change({node: event.currentTarget.value})}>
         ${nodes.map(({name}) => html`<option key=${name}>${name}</option>`)}</select>`}
       <span class="dim grow">${number(shown.length)} of ${number(lines.length)} lines</span>
     </header><${Lines} lines=${shown}/></section>`;

@@ -3,10 +3,13 @@
 import {html, useState} from './libraries.js';
 import {Refusal, logIn} from './api.js';
 
+/** @import {OnForm} from './events.js' */
+
 /** @param {{onUser: (user: import('./api.js').User) => void}} props */
 export function Login({onUser}) {
   const [refused, setRefused] = useState('');
   const [waits, setWaits] = useState(false);
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);

@@ -136,6 +136,7 @@ function Frame({user}) {
     document.title = [...names].reverse().concat('Leveret').join(' · ');
     scrollTo(0, 0);
   }, [names.join('/')]);
+  /** @param {Tab[]} tabs */
   const forUser = tabs => tabs.filter(({tag}) => !tag || may(user, tag));
   const settings = forUser(SETTINGS);
   const first = names[0] === 'limits' ? 'vhosts' : names[0] ?? '';
@@ -146,7 +147,7 @@ function Frame({user}) {
   const props = {user, names: names.slice(1), query};
   const key = names.join('/');
   return html`<header class="top">
-      <a class="skip" href="#content" onClick=${event => {
+      <a class="skip" href="#content" onClick=${(/** @type {MouseEvent} */ event) => {
         event.preventDefault();
         content.current?.focus();
       }}>To the content</a>

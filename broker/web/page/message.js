@@ -5,6 +5,9 @@ import {Refusal, ask} from './api.js';
 import {clock, counted, duration, moment} from './format.js';
 import {Facts, act} from './parts.js';
 
+/** @import {OnDetails, OnInput} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 /** Of each body, at first. */
 export const SHOWN_BYTES = 2000;
 // "Show more" shows so many times as much.
@@ -12,7 +15,7 @@ const MORE = 25;
 
 /**
  * The body as text where it is text, and how many bytes of it are there.
- * @param {any} message
+ * @param {Api.Message} message
  * @returns {{text: string, isText: boolean, size: number}}
  */
 function bodyOf({payload, payload_encoding: encoding}) {
@@ -35,20 +38,20 @@ function inLines(text) {
 
 /**
  * Where it died, the last time first. Clients may send any header: others are left out.
- * @param {any} message
- * @returns {any[]}
+ * @param {Api.Message} message
+ * @returns {Api.Death[]}
  */
 export function deathsOf({properties}) {
   const deaths = properties.headers?.['x-death'];
   return Array.isArray(deaths) ? deaths.filter(one => typeof one?.queue === 'string') : [];
 }
 
-/** @param {{deaths: any[]}} props */
+/** @param {{deaths: Api.Death[]}} props */
 const Deaths = ({deaths}) => html`<ul class="deaths">${deaths.map((one, i) => html`<li key=${i}>
   Died in <b>${one.queue}</b>: ${String(one.reason)}${one.count > 1 && `, ${one.count} times`}${
   typeof one.time === 'number' && `, first at ${moment(one.time * 1000)}`}</li>`)}</ul>`;
 
-/** @param {{at: string, message: any, onLonger: (message: any) => void}} props */
+/** @param {{at: string, message: Api.Message, onLonger: (message: Api.Message) => void}} props */
 function Body({at, message, onLonger}) {
   const {text, isText, size} = bodyOf(message);
   const isCut = message.payload_bytes > size;
@@ -68,7 +71,7 @@ function Body({at, message, onLonger}) {
       <button class="quiet" onClick=${showMore}>Show more</button></p>`}`;
 }
 
-/** @param {{at: string, message: any, onLonger: (message: any) => void}} props */
+/** @param {{at: string, message: Api.Message, onLonger: (message: Api.Message) => void}} props */
 function Details({at, message, onLonger}) {
   const {headers = {}, ...properties} = message.properties;
   const deaths = deathsOf(message);
@@ -89,20 +92,21 @@ function Details({at, message, onLonger}) {
 /**
  * With `onChoose` it has a check box; `children` stand below its body. `exact`: when it came, not
  * how long ago.
- * @param {{at: string, message: any, exact?: boolean, chosen?: boolean,
+ * @param {{at: string, message: Api.Message, exact?: boolean, chosen?: boolean,
  *          onChoose?: (is: boolean) => void, children?: unknown}} props
  */
 export function Message({at, message, exact = false, chosen, onChoose, children}) {
   const [isOpen, setOpen] = useState(false);
-  const [longer, setLonger] = useState(/** @type {any} */ (null));
+  const [longer, setLonger] = useState(/** @type {Api.Message | null} */ (null));
   const [death] = deathsOf(message);
   const {text, isText} = bodyOf(message);
   const line = isText ? text.slice(0, 200) || '(empty)' : '(no text)';
   const came = message.published_at;
   return html`<li>
     ${onChoose && html`<input type="checkbox" checked=${chosen} aria-label=${line}
-      onChange=${event => onChoose(event.currentTarget.checked)}/>`}
-    <details onToggle=${event => setOpen(event.currentTarget.open)}><summary>
+      onChange=${(/** @type {OnInput} */ event) => onChoose(event.currentTarget.checked)}/>`}
+    <details onToggle=${(/** @type {OnDetails} */ event) =>
+      setOpen(event.currentTarget.open)}><summary>
       <code class="clip">${line}</code>
       ${death && html`<span class="tag wide">died in ${death.queue}</span>`}
       ${message.redelivered && html`<span class="tag wide">redelivered</span>`}

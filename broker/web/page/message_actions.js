@@ -6,6 +6,9 @@ import {path} from './address.js';
 import {counted, number} from './format.js';
 import {act, confirmed, opened} from './parts.js';
 
+/** @import {EventAt, OnForm, OnInput} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 // Names to choose from, while one is typed.
 const NAMES = 20;
 
@@ -13,6 +16,7 @@ const NAMES = 20;
  * Which messages, and where to, as the HTTP API has them.
  * @typedef {{positions: number[]} | {count: number} | {all: true}} Which
  * @typedef {{to: string} | {where_it_died: true} | {drop: true}} Where
+ * @typedef {'chosen' | 'first' | 'all'} Choice
  */
 
 /**
@@ -46,20 +50,23 @@ function QueueChoice({vhost, name, title, close}) {
     });
     const timer = setTimeout(() => {
       ask(`/queues${path(vhost)}?${asked}`, {signal: ending.signal})
-        .then(({items}) => setNames(items.map(one => one.name)), () => {});
+        .then((/** @type {Api.Page<Api.Named>} */ {items}) =>
+          setNames(items.map(one => one.name)), () => {});
     }, text ? 200 : 0);
     return () => {
       clearTimeout(timer);
       ending.abort();
     };
   }, [text]);
+  /** @param {OnForm} event */
   const submit = event => {
     event.preventDefault();
     close(text);
   };
   return html`<form onSubmit=${submit}><h2 id="question">${title}</h2>
     <label>To the queue <input name="to" list="queues" required autocomplete="off" autofocus
-      value=${text} onInput=${event => setText(event.currentTarget.value)}/></label>
+      value=${text} onInput=${(/** @type {OnInput} */ event) =>
+        setText(event.currentTarget.value)}/></label>
     <datalist id="queues">${names.filter(one => one !== name).map(one => html`
       <option key=${one} value=${one}/>`)}</datalist>
     <footer><button type="button" onClick=${() => close('')}>Keep</button>
@@ -68,11 +75,11 @@ function QueueChoice({vhost, name, title, close}) {
 
 /**
  * `canGoBack`: some messages here have died before. `total`: how many are ready.
- * @param {{at: string, vhost: string, name: string, total: number, chosen: any[],
+ * @param {{at: string, vhost: string, name: string, total: number, chosen: Api.Message[],
  *          canGoBack: boolean, onDone: () => void}} props
  */
 export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDone}) {
-  const [which, setWhich] = useState('chosen');
+  const [which, setWhich] = useState(/** @type {Choice} */ ('chosen'));
   const [count, setCount] = useState(100);
   const {messages, what} = {
     chosen: {
@@ -83,6 +90,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
     all: {messages: /** @type {Which} */ ({all: true}), what: `all ${counted(total, 'message')}`},
   }[which];
   const isNone = which === 'chosen' ? !chosen.length : !total || !(count > 0);
+  /** @param {Where} where */
   const go = async where => {
     if (await move(at, messages, where)) onDone();
   };
@@ -103,12 +111,13 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
   };
   return html`<div class="bar" role="group" aria-label="Do something with messages">
     <select aria-label="Which messages" value=${which}
-      onChange=${event => setWhich(event.currentTarget.value)}>
+      onChange=${(/** @type {EventAt<{value: Choice}>} */ event) =>
+        setWhich(event.currentTarget.value)}>
       <option value="chosen">${number(chosen.length)} chosen</option>
       <option value="first">The first …</option>
       <option value="all">All ${number(total)}</option></select>
     ${which === 'first' && html`<input type="number" min="1" aria-label="How many" value=${count}
-      onInput=${event => setCount(event.currentTarget.valueAsNumber)}/>`}
+      onInput=${(/** @type {OnInput} */ event) => setCount(event.currentTarget.valueAsNumber)}/>`}
     ${canGoBack && html`<button disabled=${isNone} onClick=${sendBack}>
       Send back where they died</button>`}
     <button disabled=${isNone} onClick=${moveAway}>Move …</button>

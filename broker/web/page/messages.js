@@ -15,7 +15,7 @@ export function Messages({query, ...props}) {
   const search = query.get('find') ?? '';
   const isTail = query.get('messages') === 'tail';
   const field = html`<${Search} label=${isTail ? 'Show those with' : 'Find text'} value=${search}
-    onChange=${text => change({find: text})}/>`;
+    onChange=${(/** @type {string} */ text) => change({find: text})}/>`;
   return isTail ? html`<${Tail} at=${props.at} search=${search}>${field}<//>`
     : html`<${Browse} ...${props} search=${search}>${field}<//>`;
 }

@@ -5,6 +5,9 @@ import {ask, usePolled} from './api.js';
 import {bytes, duration, number} from './format.js';
 import {Trouble} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import * as Api from './rows.js' */
+
 /**
  * How much of something is used; `bad`: the broker holds publishers back for it.
  * @param {{used: number, limit: number, bad?: boolean, kind?: string, children: unknown}} props
@@ -14,7 +17,7 @@ const Share = ({used, limit, bad = false, kind = '', children}) => html`
   <meter min="0" max="1" high="0.8" value=${limit ? Math.min(1, used / limit) : 0}></meter>
   ${' '}${children}</td>`;
 
-/** @param {{node: any}} props */
+/** @param {{node: Api.ClusterNode}} props */
 function Row({node}) {
   if (!node.running)
     return html`<tr><th scope="row">${node.name}</th><td colspan="4" class="bad">is away</td></tr>`;
@@ -28,7 +31,9 @@ function Row({node}) {
 }
 
 export function Nodes() {
+  /** @type {Polled<Api.ClusterNode[]>} */
   const {value: nodes, refusal} = usePolled(signal => ask('/nodes', {signal}), []);
+  /** @type {Polled<Api.Overview>} */
   const {value: overview} = usePolled(signal =>
     ask('/overview?columns=cluster_name,product_version,listeners', {signal}), [], 60);
   return html`

@@ -9,6 +9,8 @@ import {COLUMNS, QueueTable, RECENT} from './queue_table.js';
 import {Trouble} from './parts.js';
 import {sentencesOf} from './attention.js';
 
+/** @import * as Api from './rows.js' */
+
 /** How far the charts reach back, and the steps that the broker remembers: seconds. */
 const RANGES = [
   {label: '10 min', age: 600, step: 5},
@@ -29,7 +31,12 @@ const CONSUMERS = 20;
  */
 async function load(user, {age, step}, signal) {
   const samples = ['lengths', 'msg_rates'].map(one => `${one}_age=${age}&${one}_incr=${step}`);
+  /**
+   * @param {number} count
+   * @param {string} by
+   */
   const first = (count, by) => `page=1&page_size=${count}&sort=${by}&sort_reverse=true`;
+  /** @type {[Api.Overview, Api.Page<Api.Queue>, Api.Page<Api.Consumer>, Api.ClusterNode[]]} */
   const [overview, queues, consumers, nodes] = await Promise.all([
     ask(`/overview?${samples.join('&')}&columns=queue_totals,message_stats`, {signal}),
     ask(`/queues?${first(QUEUES, 'messages')}&${RECENT}&columns=${COLUMNS}`, {signal}),

@@ -5,6 +5,8 @@ import {Refusal} from './api.js';
 import {change, link} from './address.js';
 import {number} from './format.js';
 
+/** @import {OnForm, OnInput} from './events.js' */
+
 /**
  * A queue's name as a link; what is unusual of its deliveries, virtual host and type.
  * @param {{queue: {name: string, vhost: string, type?: string, paused?: boolean}}} props
@@ -163,7 +165,8 @@ export function Search({label, value, onChange}) {
     return () => clearTimeout(timer);
   }, [text]);
   return html`<input type="search" class="search" aria-label=${label} placeholder=${label}
-    title="/ leads here" value=${text} onInput=${event => setText(event.currentTarget.value)}/>`;
+    title="/ leads here" value=${text} onInput=${(/** @type {OnInput} */ event) =>
+      setText(event.currentTarget.value)}/>`;
 }
 
 /**
@@ -188,6 +191,7 @@ function objectOf(text) {
  */
 export function useJsonForm(field, send) {
   const [isWrong, setWrong] = useState(false);
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);

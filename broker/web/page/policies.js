@@ -6,6 +6,10 @@ import {link, path} from './address.js';
 import {counted, number} from './format.js';
 import {Trouble, act, confirmed, useJsonForm} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import {OnInput, OnSelect} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const SHOWN = 10;
 
 /**
@@ -13,6 +17,7 @@ const SHOWN = 10;
  * @param {string} vhost
  * @param {string} pattern
  * @param {AbortSignal} signal
+ * @returns {Promise<Api.Page<Api.Named>>}
  */
 async function matched(vhost, pattern, signal) {
   const asked = new URLSearchParams({
@@ -53,10 +58,10 @@ function NewPolicy({vhosts, onSet}) {
   return html`<section class="card"><h2>Set a policy for queues</h2><form onSubmit=${submit}>
     <div class="row"><label>Name <input name="name" required/></label>
       <label>Virtual host <select value=${vhost}
-        onChange=${event => setVhost(event.currentTarget.value)}>
+        onChange=${(/** @type {OnSelect} */ event) => setVhost(event.currentTarget.value)}>
         ${vhosts.map(one => html`<option key=${one}>${one}</option>`)}</select></label>
       <label>Pattern <input name="pattern" placeholder="^tasks\\." required value=${pattern}
-        onInput=${event => setPattern(event.currentTarget.value)}/></label>
+        onInput=${(/** @type {OnInput} */ event) => setPattern(event.currentTarget.value)}/></label>
       <label>Priority <input name="priority" type="number" value="0"/></label></div>
     <label>Definition, as JSON <input name="definition" required
       placeholder='{"max-length": 10000}' aria-invalid=${isWrong}/></label>
@@ -67,10 +72,13 @@ function NewPolicy({vhosts, onSet}) {
 
 /** @param {import('./main.js').ScreenProps} props */
 export function Policies({user}) {
+  /** @type {Polled<Api.Policy[]>} */
   const {value: policies, refusal, refresh} =
     usePolled(signal => ask('/policies', {signal}), [], 15);
+  /** @type {Api.Named[] | undefined} */
   const vhosts = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
   const mayChange = may(user, 'policymaker');
+  /** @param {Api.Policy} one */
   const remove = async one => {
     const text = 'Queues that it matches take the next policy that matches, or none.';
     if (!await confirmed({title: `Clear ${one.name}?`, text, action: 'Clear'})) return;
@@ -96,6 +104,6 @@ export function Policies({user}) {
           <td>${mayChange && html`<button class="quiet" aria-label=${`Clear ${one.name}`}
             onClick=${() => remove(one)}>Clear</button>`}</td></tr>`)}</tbody></table>`}
     </section>
-    ${mayChange && vhosts?.length > 0 && html`
+    ${mayChange && vhosts && vhosts.length > 0 && html`
       <${NewPolicy} vhosts=${vhosts.map(one => one.name)} onSet=${refresh}/>`}`;
 }

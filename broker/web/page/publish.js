@@ -4,11 +4,14 @@ import {html, useState} from './libraries.js';
 import {ask} from './api.js';
 import {act, lack, useJsonForm} from './parts.js';
 
+/** @import {OnDetails} from './events.js' */
+
 /** @param {{vhost: string, queue: string, onSent: () => void}} props */
 export function Publish({vhost, queue, onSent}) {
   const at = `/exchanges/${encodeURIComponent(vhost)}/amq.default`;
   const [why, setWhy] = useState(/** @type {string | undefined} */ (undefined));
   // A message goes by way of the default exchange, and needs its permission.
+  /** @param {OnDetails} event */
   const opened = async event => {
     if (!event.currentTarget.open) return;
     const {rights} = await ask(`${at}?columns=rights`).catch(() => ({}));

@@ -9,13 +9,16 @@ import {Facts, Trouble, act, confirmed, lack} from './parts.js';
 import {Publish} from './publish.js';
 import {RECENT} from './queue_table.js';
 
+/** @import {Polled} from './api.js' */
+/** @import * as Api from './rows.js' */
+
 // An hour: the broker remembers a minute of each queue, the page what it has seen.
 const KEPT = 720;
 
 /**
  * Puts what was seen before behind what the broker says.
  * @param {Map<string, import('./chart.js').Samples>} seen
- * @param {any} from
+ * @param {Api.Counters | undefined} from
  * @param {string} name
  * @param {import('./chart.js').Samples} [unmoved] what stands for counts that nothing has moved yet
  */
@@ -30,7 +33,7 @@ function remembered(seen, from, name, unmoved) {
   return all;
 }
 
-/** @param {{consumer: any}} props */
+/** @param {{consumer: Api.Consumer}} props */
 function Consumer({consumer}) {
   const channel = consumer.channel_details;
   return html`<tr>
@@ -44,7 +47,7 @@ function Consumer({consumer}) {
     <td class="wide clip" title=${consumer.consumer_tag}>${consumer.consumer_tag}</td></tr>`;
 }
 
-/** @param {{consumers: any[]}} props */
+/** @param {{consumers: Api.Consumer[]}} props */
 const Consumers = ({consumers}) => html`<section class="card"><h2>Consumers</h2>
   ${consumers.length === 0 ? html`<p class="dim">Nobody consumes this queue.</p>` : html`<table>
     <thead><tr><th scope="col">Client</th><th scope="col">Unacked</th><th scope="col">For</th>
@@ -54,7 +57,7 @@ const Consumers = ({consumers}) => html`<section class="card"><h2>Consumers</h2>
       <${Consumer} key=${`${one.channel_details.name} ${one.consumer_tag}`} consumer=${one}/>`)}
     </tbody></table>`}</section>`;
 
-/** @param {{bindings?: any[]}} props */
+/** @param {{bindings?: Api.Binding[]}} props */
 function Bindings({bindings}) {
   const own = bindings?.filter(one => one.source !== '');
   if (!own?.length)
@@ -70,7 +73,7 @@ function Bindings({bindings}) {
         <code>${JSON.stringify(one.arguments)}</code>`}</td></tr>`)}</tbody></table></section>`;
 }
 
-/** @param {any} queue */
+/** @param {Api.Queue} queue */
 const factsOf = queue => ({
   'Type': queue.type,
   'Node': queue.node,
@@ -85,7 +88,8 @@ const factsOf = queue => ({
 
 /**
  * Looking at messages needs more of the page, which is loaded when it is first opened.
- * @param {any} props those of Messages, in messages.js
+ * @param {Parameters<typeof import('./messages.js').Messages>[0] &
+ *         {rights?: import('./parts.js').Rights}} props
  */
 function Messages(props) {
   const [tools, setTools] = useState(/** @type {typeof import('./messages.js') | null} */ (null));
@@ -95,6 +99,10 @@ function Messages(props) {
     if (view && !tools) import('./messages.js').then(setTools, () => setFailed(true));
   }, [view]);
   const why = lack(props.rights, 'read');
+  /**
+   * @param {string} name
+   * @param {string} label
+   */
   const choice = (name, label) => html`<button aria-pressed=${view === name} disabled=${why}
     title=${why} onClick=${() => change({messages: view === name ? '' : name})}>${label}</button>`;
   return html`<section class="card"><header><h2>Messages</h2>
@@ -115,18 +123,21 @@ const Paused = ({why, onResume}) => html`<section class="card paused" role="stat
   </section>`;
 
 /**
- * @param {{at: string, name: string, queue: any, refresh: () => void, onPause: () => void}} props
+ * @param {{at: string, name: string, queue?: Api.Queue, refresh: () => void,
+ *          onPause: () => void}} props
  */
 function Actions({at, name, queue, refresh, onPause}) {
+  // The buttons are disabled until the queue is loaded.
+  const loaded = /** @type {Api.Queue} */ (queue);
   const purge = async () => {
-    const action = `Purge ${counted(queue.messages_ready, 'message')}`;
+    const action = `Purge ${counted(loaded.messages_ready, 'message')}`;
     const text = 'Messages that clients have in hand stay with them; all others are lost.';
     if (!await confirmed({title: `Purge ${name}?`, text, action})) return;
     await act(() => ask(`${at}/contents`, {method: 'DELETE'}).then(() => `${name} is purged.`));
     refresh();
   };
   const remove = async () => {
-    const text = `${counted(queue.messages, 'message')} and its bindings are lost.`;
+    const text = `${counted(loaded.messages, 'message')} and its bindings are lost.`;
     if (!await confirmed({title: `Delete ${name}?`, text, action: 'Delete'})) return;
     const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${name} is deleted.`));
     if (gone) location.hash = '#/queues';
@@ -146,13 +157,16 @@ function Actions({at, name, queue, refresh, onPause}) {
 export function Queue({names: [vhost, name], query}) {
   const at = `/queues${path(vhost, name)}`;
   const seen = useRef(/** @type {Map<string, import('./chart.js').Samples>} */ (new Map())).current;
+  /** @type {Polled<Api.Queue>} */
   const {value: queue, refusal, refresh} =
     usePolled(signal => ask(`${at}?${RECENT}`, {signal}), [at]);
+  /** @type {Polled<Api.Binding[]>} */
   const {value: bindings} = usePolled(signal => ask(`${at}/bindings`, {signal}), [at], 30);
   if (refusal?.status === 404)
     return html`<section class="card"><h1>${name}</h1>
       <p>There is no such queue in the virtual host ${vhost}, or its node is away.</p>
       <a href="#/queues">All queues</a></section>`;
+  /** @param {boolean} is */
   const pause = async is => {
     await act(async () => {
       await ask(`${at}/pause`, {method: is ? 'PUT' : 'DELETE'});
@@ -162,6 +176,12 @@ export function Queue({names: [vhost, name], query}) {
   };
   const unmoved =
     samplesOf(queue, 'messages_ready')?.map(({timestamp}) => ({timestamp, sample: 0}));
+  /**
+   * @param {string} label
+   * @param {string} colour
+   * @param {Api.Counters | undefined} from
+   * @param {string} key
+   */
   const line = (label, colour, from, key) =>
     ({label, colour, samples: remembered(seen, from, key, unmoved)});
   const stats = queue?.message_stats;

@@ -4,6 +4,9 @@ import {html} from './libraries.js';
 import {duration, number, rate} from './format.js';
 import {Head, QueueName} from './parts.js';
 
+/** @import {OnInput} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 /** What the rows show, for the `columns` of the HTTP API. */
 export const COLUMNS = [
   'name', 'vhost', 'type', 'state', 'paused', 'consumers', 'oldest_message_age',
@@ -17,7 +20,7 @@ export const RECENT = 'lengths_age=60&lengths_incr=5&msg_rates_age=60&msg_rates_
 
 /**
  * When it will be empty, if it goes on as in the last minute.
- * @param {any} queue
+ * @param {Api.Queue} queue
  */
 function clearsIn(queue) {
   if (!queue.messages) return '';
@@ -33,13 +36,14 @@ function clearsIn(queue) {
 const Count = ({value, wide}) =>
   html`<td class="${value ? '' : 'dim'} ${wide ? 'wide' : ''}">${number(value)}</td>`;
 
-/** @param {{queue: any, chosen?: boolean, onChoose?: (is: boolean) => void}} props */
+/** @param {{queue: Api.Queue, chosen?: boolean, onChoose?: (is: boolean) => void}} props */
 function Row({queue, chosen, onChoose}) {
   const pace = clearsIn(queue);
   const stats = queue.message_stats;
   return html`<tr>
     ${onChoose && html`<td class="choose"><input type="checkbox" aria-label=${queue.name}
-      checked=${chosen} onChange=${event => onChoose(event.currentTarget.checked)}/></td>`}
+      checked=${chosen} onChange=${(/** @type {OnInput} */ event) =>
+        onChoose(event.currentTarget.checked)}/></td>`}
     <th scope="row"><${QueueName} queue=${queue}/></th>
     <${Count} value=${queue.messages_ready}/>
     <${Count} value=${queue.messages_unacknowledged}/>
@@ -50,16 +54,20 @@ function Row({queue, chosen, onChoose}) {
     <${Count} value=${queue.consumers} wide=${true}/></tr>`;
 }
 
-/** @param {any} queue */
+/** @param {Api.Queue} queue */
 export const keyOf = queue => `${queue.vhost} ${queue.name}`;
 
 /**
  * `rows`: room is kept for so many. With `onOrder` and `onChoose` the user may order and choose.
- * @param {{queues?: any[], rows: number, order?: import('./parts.js').Order,
- *          onOrder?: (by: string) => void, chosen?: Map<string, any>,
- *          onChoose?: (queue: any, is: boolean) => void}} props
+ * @param {{queues?: Api.Queue[], rows: number, order?: import('./parts.js').Order,
+ *          onOrder?: (by: string) => void, chosen?: Map<string, Api.Queue>,
+ *          onChoose?: (queue: Api.Queue, is: boolean) => void}} props
  */
 export function QueueTable({queues, rows, order, onOrder, chosen, onChoose}) {
+  /**
+   * @param {string} label
+   * @param {string} [by]
+   */
   const head = (label, by, kind = '') => html`
     <${Head} by=${by} order=${order} onOrder=${onOrder} kind=${kind}>${label}<//>`;
   const height = 33 * (1 + Math.min(rows, queues?.length ?? rows));
@@ -77,5 +85,6 @@ export function QueueTable({queues, rows, order, onOrder, chosen, onChoose}) {
     </tr></thead>
     <tbody>${queues?.map(queue => html`<${Row} key=${keyOf(queue)} queue=${queue}
       chosen=${chosen?.has(keyOf(queue))}
-      onChoose=${onChoose && (is => onChoose(queue, is))}/>`)}</tbody></table>`;
+      onChoose=${onChoose && ((/** @type {boolean} */ is) =>
+        onChoose(queue, is))}/>`)}</tbody></table>`;
 }

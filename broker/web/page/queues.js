@@ -7,11 +7,15 @@ import {counted, number} from './format.js';
 import {COLUMNS, QueueTable, RECENT, keyOf} from './queue_table.js';
 import {Pages, Search, Trouble, act, confirmed, lack, orderBy} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import {OnForm} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const PAGE = 50;
 
 /**
  * Does the same to each; where it goes wrong with one, the others follow all the same.
- * @param {any[]} queues
+ * @param {Api.Queue[]} queues
  * @param {string} below `/contents` or nothing
  * @param {string} done
  */
@@ -33,6 +37,7 @@ async function deleteEach(queues, below, done) {
 
 /** @param {{vhosts: string[]}} props */
 function NewQueue({vhosts}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -54,8 +59,14 @@ function NewQueue({vhosts}) {
       <button class="main">Create</button></form></details>`;
 }
 
-/** @param {{chosen: Map<string, any>, onDone: () => void}} props */
+/** @param {{chosen: Map<string, Api.Queue>, onDone: () => void}} props */
 function Actions({chosen, onDone}) {
+  /**
+   * @param {string} action
+   * @param {string} text
+   * @param {string} below
+   * @param {string} done
+   */
   const start = async (action, text, below, done) => {
     const queues = [...chosen.values()];
     const what = queues.length === 1 ? queues[0].name : counted(queues.length, 'queue');
@@ -66,6 +77,7 @@ function Actions({chosen, onDone}) {
   const purge = () =>
     start('Purge', 'All messages that are ready are lost.', '/contents', 'purged');
   const remove = () => start('Delete', 'Their messages and bindings are lost.', '', 'deleted');
+  /** @param {keyof import('./parts.js').Rights} right */
   const lacking = right =>
     [...chosen.values()].map(one => lack(one.rights, right, one.name)).find(Boolean);
   const [noPurge, noDelete] = [lacking('read'), lacking('configure')];
@@ -77,7 +89,7 @@ function Actions({chosen, onDone}) {
 
 /** @param {import('./main.js').ScreenProps} props */
 export function Queues({names: [vhost], query}) {
-  const [chosen, setChosen] = useState(/** @type {Map<string, any>} */ (new Map()));
+  const [chosen, setChosen] = useState(/** @type {Map<string, Api.Queue>} */ (new Map()));
   const page = Number(query.get('page')) || 1;
   const name = query.get('name') ?? '';
   const order = {by: query.get('sort') ?? 'name', reverse: query.get('reverse') === 'true'};
@@ -86,11 +98,17 @@ export function Queues({names: [vhost], query}) {
     sort_reverse: String(order.reverse), columns: `${COLUMNS},rights`,
   });
   const at = `/queues${vhost ? path(vhost) : ''}?${asked}&${RECENT}`;
+  /** @type {Polled<Api.Page<Api.Queue>>} */
   const {value, refusal, refresh} = usePolled(signal => ask(at, {signal}), [at]);
+  /** @type {Api.Named[] | undefined} */
   const vhosts = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
   const found = value && (name ? `${number(value.filtered_count)} of ` : '') +
     number(value.total_count);
 
+  /**
+   * @param {Api.Queue} queue
+   * @param {boolean} is
+   */
   const choose = (queue, is) => {
     const next = new Map(chosen);
     if (is) next.set(keyOf(queue), queue);
@@ -106,11 +124,12 @@ export function Queues({names: [vhost], query}) {
     <section class="card">
       <header><h1>Queues${vhost && ` in ${vhost}`}</h1>
         <${Search} label="Find by name" value=${name}
-          onChange=${text => change({name: text, page: ''})}/>
+          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
         <span class="dim grow" role="status">${found}</span>
         <${Actions} chosen=${chosen} onDone=${done}/></header>
       <${QueueTable} queues=${value?.items} rows=${PAGE} order=${order}
-        onOrder=${by => orderBy(order, by)} chosen=${chosen} onChoose=${choose}/>
+        onOrder=${(/** @type {string} */ by) => orderBy(order, by)}
+        chosen=${chosen} onChoose=${choose}/>
       ${value?.items.length === 0 && html`<p class="dim">
         ${name ? 'No queue has this in its name.' : 'There are no queues yet.'}</p>`}
       <${Pages} page=${page} pages=${value?.page_count}/>

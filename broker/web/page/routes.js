@@ -8,6 +8,10 @@ import {
   Facts, Head, Pages, Search, Trouble, act, confirmed, lack, orderBy, useJsonForm,
 } from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import {OnForm} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const PAGE = 50;
 // The default exchange has no name; the HTTP API calls it so.
 const DEFAULT = 'amq.default';
@@ -15,7 +19,7 @@ const DEFAULT = 'amq.default';
 /** @param {string} name */
 const shownName = name => name || 'the default exchange';
 
-/** @param {{exchange: any}} props */
+/** @param {{exchange: Api.Exchange}} props */
 const Row = ({exchange}) => html`<tr>
   <th scope="row"><a href=${link('exchanges', exchange.vhost, exchange.name || DEFAULT)}>
       ${shownName(exchange.name)}</a>
@@ -35,15 +39,20 @@ export function Routes({names: [vhost], query}) {
     columns: 'name,vhost,type,message_stats.publish_in_details,message_stats.publish_out_details',
   });
   const at = `/exchanges${vhost ? path(vhost) : ''}?${asked}`;
+  /** @type {Polled<Api.Page<Api.Exchange>>} */
   const {value, refusal} = usePolled(signal => ask(at, {signal}), [at]);
+  /**
+   * @param {string} label
+   * @param {string} by
+   */
   const head = (label, by, kind = '') => html`<${Head} by=${by} order=${order} kind=${kind}
-    onOrder=${column => orderBy(order, column)}>${label}<//>`;
+    onOrder=${(/** @type {string} */ column) => orderBy(order, column)}>${label}<//>`;
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card">
       <header><h1>Exchanges${vhost && ` in ${vhost}`}</h1>
         <${Search} label="Find by name" value=${name}
-          onChange=${text => change({name: text, page: ''})}/>
+          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
         <span class="dim grow" role="status">${number(value?.filtered_count)}</span></header>
       <table><thead><tr>
         ${head('Exchange', 'name')}${head('Type', 'type', 'text')}
@@ -55,7 +64,7 @@ export function Routes({names: [vhost], query}) {
     </section>`;
 }
 
-/** @param {{vhost: string, route: any}} props */
+/** @param {{vhost: string, route: Api.Route}} props */
 const Way = ({vhost, route}) => html`<div role="status">
   <p>${route.routed ? `To ${counted(route.queue_count, 'queue')}:`
     : 'To no queue: it would be lost.'}</p>
@@ -66,7 +75,7 @@ const Way = ({vhost, route}) => html`<div role="status">
 
 /** @param {{at: string, vhost: string}} props */
 function WhereTo({at, vhost}) {
-  const [route, setRoute] = useState(/** @type {any} */ (null));
+  const [route, setRoute] = useState(/** @type {Api.Route | null} */ (null));
   const {isWrong, submit} = useJsonForm('headers', async (form, headers) => {
     const body = {routing_key: form.get('key'), properties: {headers}};
     await act(async () => {
@@ -84,10 +93,11 @@ function WhereTo({at, vhost}) {
 
 /**
  * `why`: the user may not unbind.
- * @param {{vhost: string, exchange: string, bindings: any[], why?: string,
+ * @param {{vhost: string, exchange: string, bindings: Api.Binding[], why?: string,
  *          refresh: () => void}} props
  */
 function Bindings({vhost, exchange, bindings, why, refresh}) {
+  /** @param {Api.Binding} one */
   const remove = async one => {
     const text = `${shownName(exchange)} sends it nothing by the key "${one.routing_key}" then.`;
     if (!await confirmed({title: `Unbind ${one.destination}?`, text, action: 'Unbind'})) return;
@@ -113,6 +123,7 @@ function Bindings({vhost, exchange, bindings, why, refresh}) {
 
 /** @param {{vhost: string, exchange: string, why?: string, onBound: () => void}} props */
 function Bind({vhost, exchange, why, onBound}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -133,6 +144,7 @@ function Bind({vhost, exchange, why, onBound}) {
 /** @param {import('./main.js').ScreenProps} props */
 export function Exchange({names: [vhost, name]}) {
   const at = `/exchanges${path(vhost, name)}`;
+  /** @type {Polled<Api.Exchange>} */
   const {value: exchange, refusal} = usePolled(signal => ask(at, {signal}), [at]);
   const {value: bindings, refresh} = usePolled(signal =>
     (name === DEFAULT ? Promise.resolve([]) : ask(`${at}/bindings/source`, {signal})), [at], 15);

@@ -6,15 +6,17 @@ import {counted, number} from './format.js';
 import {Message} from './message.js';
 import {Trouble} from './parts.js';
 
+/** @import * as Api from './rows.js' */
+
 const KEPT = 500;
 
 /**
  * `count`: how many came in all; `missed`: how many the broker had forgotten when it was asked.
- * @typedef {{messages: any[], count: number, missed: number, next: number}} Came
+ * @typedef {{messages: Api.Message[], count: number, missed: number, next: number}} Came
  */
 
 /**
- * @param {any} message
+ * @param {Api.Message} message
  * @param {string} text
  */
 const has = ({payload, exchange, routing_key: key, properties}, text) =>

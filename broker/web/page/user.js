@@ -7,11 +7,15 @@ import {Limits} from './limits.js';
 import {Trouble, act, confirmed} from './parts.js';
 import {TagFields, tagsOf} from './users.js';
 
+/** @import {OnForm} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 /** @type {[string, string][]} */
 const LIMITS = [['max-connections', 'Connections'], ['max-channels', 'Channels']];
 
-/** @param {{at: string, known: any, onSet: () => void}} props */
+/** @param {{at: string, known: Api.Account, onSet: () => void}} props */
 function Login({at, known, onSet}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const fields = event.currentTarget;
@@ -42,17 +46,20 @@ function Login({at, known, onSet}) {
 /**
  * Rows of permissions, and a form for another one. `fields`: names of the HTTP API, with what the
  * page calls them.
- * @param {{title: string, about: string, rows: any[], vhosts: string[],
- *          fields: [string, string, string][], onPut: (vhost: string, body: any) => Promise<any>,
- *          onRemove: (row: any) => Promise<any>, refresh: () => void}} props
+ * @param {{title: string, about: string, rows: Record<string, string>[], vhosts: string[],
+ *          fields: [string, string, string][],
+ *          onPut: (vhost: string, body: Api.Table) => Promise<unknown>,
+ *          onRemove: (row: Record<string, string>) => Promise<unknown>, refresh: () => void}} props
  */
 function Permissions({title, about, rows, vhosts, fields, onPut, onRemove, refresh}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const {vhost, ...body} = Object.fromEntries(new FormData(event.currentTarget));
     await act(() => onPut(String(vhost), body).then(() => 'The permissions are set.'));
     refresh();
   };
+  /** @param {Record<string, string>} row */
   const remove = async row => {
     await act(() => onRemove(row).then(() => 'The permissions are gone.'));
     refresh();
@@ -85,7 +92,7 @@ async function load(name, signal) {
     [at, `${at}/permissions`, `${at}/topic-permissions`, `/user-limits${path(name)}`,
       '/vhosts?columns=name'].map(one => ask(one, {signal})));
   return {about, permissions, topics, limits: limits[0]?.value ?? {},
-    vhosts: vhosts.map(one => one.name)};
+    vhosts: vhosts.map((/** @type {Api.Named} */ one) => one.name)};
 }
 
 /** @param {import('./main.js').ScreenProps} props */
@@ -112,17 +119,19 @@ export function User({user, names: [name]}) {
         about="Regular expressions for the names of queues and exchanges. An empty one allows none."
         fields=${[['configure', 'Declare and delete', '.*'], ['write', 'Publish and bind', '.*'],
           ['read', 'Consume', '.*']]}
-        onPut=${(vhost, body) => ask(`/permissions${path(vhost, name)}`, {method: 'PUT', body})}
-        onRemove=${row => ask(`/permissions${path(row.vhost, name)}`, {method: 'DELETE'})}/>
+        onPut=${(/** @type {string} */ vhost, /** @type {Api.Table} */ body) =>
+          ask(`/permissions${path(vhost, name)}`, {method: 'PUT', body})}
+        onRemove=${(/** @type {Api.Permission} */ row) =>
+          ask(`/permissions${path(row.vhost, name)}`, {method: 'DELETE'})}/>
       <${Login} at=${at} known=${value.about} onSet=${refresh}/>
       <${Permissions} title="Topic permissions" ...${shared} rows=${value.topics}
         about="Regular expressions for routing keys at one exchange. Without them, all are allowed."
         fields=${[['exchange', 'Exchange', 'amq.topic'], ['write', 'Publish with keys', '.*'],
           ['read', 'Bind with keys', '.*']]}
-        onPut=${(vhost, body) =>
+        onPut=${(/** @type {string} */ vhost, /** @type {Api.Table} */ body) =>
           ask(`/topic-permissions${path(vhost, name)}`, {method: 'PUT', body})}
-        onRemove=${row => ask(`/topic-permissions${path(row.vhost, name, row.exchange)}`,
-          {method: 'DELETE'})}/>
+        onRemove=${(/** @type {Api.TopicPermission} */ row) =>
+          ask(`/topic-permissions${path(row.vhost, name, row.exchange)}`, {method: 'DELETE'})}/>
       <${Limits} key=${JSON.stringify(value.limits)} at=${`/user-limits${path(name)}`}
         names=${LIMITS} limits=${value.limits} onSet=${refresh}/>`}`;
 }

@@ -6,6 +6,10 @@ import {change, link, only, path} from './address.js';
 import {number} from './format.js';
 import {Head, Pages, Search, Trouble, act, orderBy} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import {OnForm} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const PAGE = 50;
 /** What each allows. */
 const TAGS = [
@@ -55,6 +59,7 @@ async function addUser(form) {
 
 /** @param {{vhosts: string[]}} props */
 function NewUser({vhosts}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -80,20 +85,24 @@ export function Users({query}) {
     page: String(page), page_size: String(PAGE), name, columns: 'name,tags,limits',
     sort: order.by, sort_reverse: String(order.reverse),
   });
+  /** @type {Polled<Api.Page<Api.Account>>} */
   const {value, refusal} =
     usePolled(signal => ask(`/users?${asked}`, {signal}), [String(asked)], 15);
+  /** @type {Api.Named[] | undefined} */
   const shutOut = usePolled(
     signal => ask('/users/without-permissions?columns=name', {signal}), [], 15).value;
+  /** @type {Api.Named[] | undefined} */
   const vhosts = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
   const entersNone = new Set(shutOut?.map(one => one.name));
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card"><header><h1>Users</h1>
         <${Search} label="Find by name" value=${name}
-          onChange=${text => change({name: text, page: ''})}/>
+          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
         <span class="dim grow" role="status">${number(value?.filtered_count)}</span></header>
       <table><thead><tr>
-        <${Head} by="name" order=${order} onOrder=${by => orderBy(order, by)}>User<//>
+        <${Head} by="name" order=${order}
+          onOrder=${(/** @type {string} */ by) => orderBy(order, by)}>User<//>
         <th scope="col" class="text">Tags</th>
         <th scope="col" class="text wide">Limits</th></tr></thead>
         <tbody>${value?.items.map(one => html`<tr key=${one.name}>

@@ -7,13 +7,17 @@ import {counted, number} from './format.js';
 import {Limits} from './limits.js';
 import {Head, Pages, Search, Trouble, act, confirmed, orderBy} from './parts.js';
 
+/** @import {Polled} from './api.js' */
+/** @import {OnForm} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const PAGE = 50;
 const COLUMNS = 'name,description,tags,default_queue_type,tracing,messages';
 /** @type {[string, string][]} */
 const LIMITS = [['max-connections', 'Connections'], ['max-queues', 'Queues']];
 const TYPES = ['classic', 'quorum'];
 
-/** @param {{about?: any}} props */
+/** @param {{about?: Partial<Api.Vhost>}} props */
 const Fields = ({about = {}}) => html`
   <label>Description <input name="description" defaultValue=${about.description ?? ''}/></label>
   <label>Type of new queues <select name="default_queue_type">
@@ -22,6 +26,7 @@ const Fields = ({about = {}}) => html`
 
 /** @param {{known: string[]}} props */
 function NewVhost({known}) {
+  /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const {name: given, ...body} = Object.fromEntries(new FormData(event.currentTarget));
@@ -53,19 +58,26 @@ export function Vhosts({user, query}) {
     page: String(page), page_size: String(PAGE), name, columns: COLUMNS, sort: order.by,
     sort_reverse: String(order.reverse),
   });
+  /** @type {Polled<Api.Page<Api.Vhost>>} */
   const {value, refusal} =
     usePolled(signal => ask(`/vhosts?${asked}`, {signal}), [String(asked)], 15);
+  /** @type {Api.VhostLimits[] | undefined} */
   const limits = usePolled(signal => ask('/vhost-limits', {signal}), [], 15).value;
+  /** @type {Api.Named[] | undefined} */
   const all = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
   const isAdministrator = may(user, 'administrator');
   const of = new Map(limits?.map(one => [one.vhost, one.value]));
+  /**
+   * @param {string} label
+   * @param {string} by
+   */
   const head = (label, by, kind = '') => html`<${Head} by=${by} order=${order} kind=${kind}
-    onOrder=${column => orderBy(order, column)}>${label}<//>`;
+    onOrder=${(/** @type {string} */ column) => orderBy(order, column)}>${label}<//>`;
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card"><header><h1>Virtual hosts</h1>
         <${Search} label="Find by name" value=${name}
-          onChange=${text => change({name: text, page: ''})}/>
+          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
         <span class="dim grow" role="status">${number(value?.filtered_count)}</span></header>
       <table><thead><tr>${head('Virtual host', 'name')}
           <th scope="col" class="text wide">Description</th>${head('Messages', 'messages')}
@@ -83,12 +95,17 @@ export function Vhosts({user, query}) {
     ${isAdministrator && all && html`<${NewVhost} known=${all.map(one => one.name)}/>`}`;
 }
 
-/** @param {{at: string, about: any, onSet: () => void}} props */
+/** @param {{at: string, about: Api.Vhost, onSet: () => void}} props */
 function About({at, about, onSet}) {
+  /**
+   * @param {Api.Table} body
+   * @param {string} said
+   */
   const put = async (body, said) => {
     await act(() => ask(at, {method: 'PUT', body}).then(() => said));
     onSet();
   };
+  /** @param {OnForm} event */
   const submit = event => {
     event.preventDefault();
     return put(Object.fromEntries(new FormData(event.currentTarget)), `${about.name} is changed.`);
@@ -104,7 +121,7 @@ function About({at, about, onSet}) {
         ${about.tracing ? 'Stop tracing' : 'Trace messages'}</button></section>`;
 }
 
-/** @param {{permissions: any[]}} props */
+/** @param {{permissions: Api.Permission[]}} props */
 const Visitors = ({permissions}) => html`<section class="card"><h2>Who may enter</h2>
   ${permissions.length === 0 ? html`<p class="dim">Nobody.</p>` : html`<table><thead><tr>
       <th scope="col">User</th><th scope="col" class="text">Declare and delete</th>
