@@ -7,6 +7,9 @@ import {changesOf} from './changes.js';
 import {counted, number} from './format.js';
 import {act} from './parts.js';
 
+/** @import {EventAt, OnForm, OnInput, OnSelect} from './events.js' */
+/** @import * as Api from './rows.js' */
+
 const SHOWN = 20;
 
 /**
@@ -68,10 +71,12 @@ const Changes = ({changes}) => html`<div class="changes" role="status">
 function Import({vhost}) {
   const [found, setFound] = useState(/** @type {any} */ (null));
   // The same file, changed meanwhile, can be chosen again.
+  /** @param {OnInput} event */
   const forget = event => {
     event.currentTarget.value = '';
     setFound(null);
   };
+  /** @param {EventAt<{files: FileList}>} event */
   const look = async event => {
     const file = event.currentTarget.files[0];
     setFound(null);
@@ -82,6 +87,7 @@ function Import({vhost}) {
       return 'Nothing has been changed yet.';
     });
   };
+  /** @param {OnForm} event */
   const send = async event => {
     event.preventDefault();
     const form = event.currentTarget;
@@ -100,12 +106,13 @@ function Import({vhost}) {
 
 export function Definitions() {
   const [vhost, setVhost] = useState('');
+  /** @type {Api.Named[] | undefined} */
   const vhosts = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
   return html`<section class="card"><h1>Definitions</h1>
       <p class="dim">Users, virtual hosts, queues, exchanges, bindings and policies, without
         messages. Of a single virtual host: its queues, exchanges, bindings and policies.</p>
       <div class="row"><label>Of <select value=${vhost}
-          onChange=${event => setVhost(event.currentTarget.value)}>
+          onChange=${(/** @type {OnSelect} */ event) => setVhost(event.currentTarget.value)}>
           <option value="">the whole broker</option>
           ${vhosts?.map(({name}) => html`<option key=${name}>${name}</option>`)}</select></label>
         <button onClick=${() => act(() => save(vhost))}>Save as a file</button></div></section>
