@@ -147,7 +147,7 @@ std::vector<Finding> examine(const Config& config) {
 
 int report(const std::vector<Finding>& findings) {
     for (const Finding& one : findings)
-        std::fputs(
+        (void)std::fputs(
             fmt::format("{:<8} {}\n", kFindingWords[static_cast<std::size_t>(one.kind)], one.text)
                 .c_str(),
             stdout);

@@ -87,7 +87,7 @@ RegexAutomaton::StateId RegexAutomaton::way_on(StateId from, std::size_t symbol)
         }
     }
     std::ranges::sort(next.steps);
-    next.steps.erase(std::ranges::unique(next.steps).begin(), next.steps.end());
+    next.steps.erase(std::unique(next.steps.begin(), next.steps.end()), next.steps.end());
     const StateId to = found ? kFound : keep(std::move(next));
     // Where all was thrown away, `from` is somebody else.
     if (static_cast<std::size_t>(from) < states_.size() &&

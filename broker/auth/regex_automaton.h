@@ -43,6 +43,7 @@ private:
         bool at_begin = false;
         bool behind_word = false;
 
+        // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads a defaulted comparison.
         auto operator<=>(const State&) const = default;
     };
 

@@ -30,6 +30,7 @@ public:
         char quote = 0;
         for (; at_ < text_.size(); ++at_) {
             const char c = text_[at_];
+            // NOLINTBEGIN(bugprone-branch-clone): The order of these rules matters.
             if (c == quote)
                 quote = 0;
             else if (quote == '\'')
@@ -46,6 +47,7 @@ public:
                 out_ += c;
             else if (!put_variable())
                 return std::nullopt;
+            // NOLINTEND(bugprone-branch-clone)
         }
         const std::size_t more = text_.find_first_not_of(kShellBlanks, at_);
         if (quote != 0 || (more != std::string_view::npos && text_[more] != '#'))

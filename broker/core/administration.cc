@@ -82,7 +82,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
     add_deleted_parameters(core_.topology, request.commands);
     for (MetadataCommand& command : request.commands) make_own(command);
     if (core_.clustered()) {
-        (void)changes_.propose(std::move(request), Proposal::AnswerAdmin{id, {}});
+        (void)changes_.propose(request, Proposal::AnswerAdmin{id, {}});
         return;
     }
     answer_when_durable(id, definitions_.define_all(request));
@@ -163,7 +163,7 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
     if (core_.clustered()) {
         ChangeDefinitions change;
         change.commands.push_back(DeleteQueue{request.vhost, request.queue, entry->uid});
-        (void)changes_.propose(std::move(change), Proposal::AnswerAdmin{id, std::move(reply)});
+        (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});
         return;
     }
     const bool persistent = entry->persistent;

@@ -1,6 +1,5 @@
 #include "broker/core/agreed_entries.h"
 
-#include <ranges>
 #include <unordered_map>
 #include <utility>
 
@@ -25,7 +24,8 @@ std::vector<bool> AgreedEntries::settled() const {
     std::unordered_map<storage::QueueUid, SeqSet> later;
     std::vector<bool> out(entries_.size(), true);
     for (std::size_t i = entries_.size(); i-- > 0;) {
-        for (const QueueLogEntry& one : std::views::reverse(entries_[i].said)) {
+        for (std::size_t k = entries_[i].said.size(); k-- > 0;) {
+            const QueueLogEntry& one = entries_[i].said[k];
             if (const auto* const runs = std::get_if<storage::SettledEntry>(&one)) {
                 for (const storage::SeqRun& run : runs->runs) later[runs->queue].insert_run(run);
             } else if (const auto* const floor = std::get_if<storage::FloorEntry>(&one)) {

@@ -141,7 +141,7 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command) {
                 queue.entry.name,
                 queue.entry.vhost->name())};
     }
-    const Done valid =
+    Done valid =
         check_consume_arguments(method.arguments, queue.entry, channel.session->vhost->name());
     if (valid.has_error()) return valid;
     const bool shared = queue.entry.settings.single_active_consumer || !queue.consumers.empty();

@@ -48,7 +48,7 @@ Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
 
 }  // namespace
 
-std::uint64_t ClusterChanges::propose(ChangeDefinitions request, Proposal::Action action) {
+std::uint64_t ClusterChanges::propose(const ChangeDefinitions& request, Proposal::Action action) {
     const auto hand_out = [&](Bytes bytes, Proposal::Action what) {
         core_.output.proposals.push_back({++last_proposal_, std::move(bytes)});
         proposals_.push_back(
@@ -142,7 +142,7 @@ void ClusterChanges::on_leading() {
         if (auto* const queue = std::get_if<PutQueue>(&command)) queue->home = core_.node.id;
         seed.commands.push_back(std::move(command));
     }
-    (void)propose(std::move(seed), Proposal::Nothing{});
+    (void)propose(seed, Proposal::Nothing{});
 }
 
 /// Clients of an earlier process have gone, and so have what only they could use and what was not to survive it.
@@ -297,7 +297,7 @@ void ClusterChanges::propose_for(
     if (replicated && !user.empty())
         request.commands.emplace_back(
             PutGlobalParameter{queue_parameter_name(QueueParameter::maker, {}), user});
-    channel.session->last_proposal = propose(std::move(request), std::move(client));
+    channel.session->last_proposal = propose(request, std::move(client));
 }
 
 void ClusterChanges::delete_queue(QueueEntry& entry) {
@@ -305,7 +305,7 @@ void ClusterChanges::delete_queue(QueueEntry& entry) {
     if (std::exchange(entry.going, true)) return;
     ChangeDefinitions request;
     request.commands.push_back(DeleteQueue{entry.vhost->name(), entry.name, entry.uid});
-    const std::uint64_t number = propose(std::move(request), Proposal::Nothing{});
+    const std::uint64_t number = propose(request, Proposal::Nothing{});
     if (entry.owner) entry.owner->last_proposal = number;
 }
 

@@ -22,7 +22,7 @@ public:
         : core_(core), definitions_(definitions), sessions_(sessions), peers_(peers) {}
 
     /// Answers the number of the last proposal that it takes.
-    std::uint64_t propose(ChangeDefinitions request, Proposal::Action action);
+    std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action);
     /// The channel does nothing else until the change is made.
     void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
     /// Makes the change that the method M needs: alone at once, in a cluster when all nodes make it. Then the client has its answer by

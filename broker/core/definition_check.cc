@@ -36,7 +36,7 @@ public:
         return gone(AdminOutcome::no_such_user, c.name);
     }
     Checked operator()(const PutPermissions& c) const {
-        if (const Checked checked = user_and_vhost(c)) return checked;
+        if (Checked checked = user_and_vhost(c)) return checked;
         for (const Bytes* pattern : {&c.configure, &c.write, &c.read}) {
             if (const auto parsed = PermissionPattern::parse_new(*pattern); parsed.has_error())
                 return refusal(AdminOutcome::invalid, parsed.error().message);
@@ -45,7 +45,7 @@ public:
     }
     Checked operator()(const DeletePermissions& c) const { return user_and_vhost(c); }
     Checked operator()(const PutTopicPermissions& c) const {
-        if (const Checked checked = user_and_vhost(c)) return checked;
+        if (Checked checked = user_and_vhost(c)) return checked;
         if (const auto made = make_topic_permissions(c, &PermissionPattern::parse_new);
             made.has_error())
             return refusal(AdminOutcome::invalid, made.error().message);
@@ -53,30 +53,30 @@ public:
     }
     Checked operator()(const DeleteTopicPermissions& c) const { return user_and_vhost(c); }
     Checked operator()(const PutPolicy& c) const {
-        if (const Checked checked = vhost(c.vhost)) return checked;
+        if (Checked checked = vhost(c.vhost)) return checked;
         return sound(fault_in_policy(c));
     }
     Checked operator()(const DeletePolicy& c) const {
-        if (const Checked checked = vhost(c.vhost)) return checked;
+        if (Checked checked = vhost(c.vhost)) return checked;
         const VhostDefinitions& all = topology_.definitions(c.vhost);
         if ((c.of_operator ? all.operator_policies : all.policies).contains(c.name)) return {};
         return gone(AdminOutcome::not_found, c.name);
     }
     Checked operator()(const PutLimits& c) const {
-        if (const Checked checked = c.of_user ? user(c.name) : vhost(c.name)) return checked;
-        if (const Checked checked = sound(fault_in_limits(c))) return checked;
+        if (Checked checked = c.of_user ? user(c.name) : vhost(c.name)) return checked;
+        if (Checked checked = sound(fault_in_limits(c))) return checked;
         if (require_ == Require::nothing || c.of_user) return {};
         if (!topology_.definitions(c.name).limits.empty()) return {};
         return refusal(AdminOutcome::not_found, c.name);
     }
     Checked operator()(const PutExchange& c) const {
-        if (const Checked checked = vhost(c.vhost)) return checked;
+        if (Checked checked = vhost(c.vhost)) return checked;
         if (routing_type(c.type, c.arguments)) return {};
         return refusal(AdminOutcome::invalid, fmt::format("unknown exchange type '{}'", c.type));
     }
     Checked operator()(const PutQueue& c) const { return vhost(c.vhost); }
     Checked operator()(const PutBinding& c) const {
-        if (const Checked checked = vhost(c.vhost)) return checked;
+        if (Checked checked = vhost(c.vhost)) return checked;
         const VirtualHost& vhost = *topology_.find_vhost(c.vhost);
         if (!vhost.find_exchange(c.source)) return missing("exchange", c.source, c.vhost);
         if (c.to_queue && !vhost.find_queue(c.destination))
@@ -126,7 +126,7 @@ private:
     }
     template <class Command>
     Checked user_and_vhost(const Command& c) const {
-        if (const Checked checked = user(c.user)) return checked;
+        if (Checked checked = user(c.user)) return checked;
         return vhost(c.vhost);
     }
     static Checked sound(Bytes fault) {

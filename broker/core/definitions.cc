@@ -344,7 +344,7 @@ void Definitions::keep(const QueueEntry& queue, MetadataCommand command) {
     if (!queue.replicated) return change(command, true);
     ChangeDefinitions request;
     request.commands.push_back(std::move(command));
-    (void)changes_.propose(std::move(request), Proposal::Nothing{});
+    (void)changes_.propose(request, Proposal::Nothing{});
 }
 
 void Definitions::share_parameters(const QueueEntry& queue) {

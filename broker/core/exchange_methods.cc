@@ -35,7 +35,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
         return error;
     }
     if (name.empty()) return default_exchange_refused();
-    const Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
+    Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
     if (right.has_error()) return right;
     if (exchange) return answer(channel, declare);
     if (name.starts_with("amq.")) return reserved_name("exchange", name);
@@ -49,11 +49,11 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
     const auto alternate =
         exchange_argument(method.arguments, "alternate-exchange", "exchange", name, vhost.name());
     if (alternate.has_error()) return alternate.error();
-    const Done fed = check_forwarding(core_.topology, session, "exchange", name, *alternate);
+    Done fed = check_forwarding(core_.topology, session, "exchange", name, *alternate);
     if (fed.has_error()) return fed;
-    const Done valid = check_exchange_arguments(method);
+    Done valid = check_exchange_arguments(method);
     if (valid.has_error()) return valid;
-    const Done room = check_definition_room(
+    Done room = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, exchange_size(name, method.arguments));
     if (room.has_error()) return room;
     PutExchange put{
@@ -72,7 +72,7 @@ Done ExchangeMethods::answer(ChannelState& channel, const amqp::ExchangeDeclare&
     const VirtualHost& vhost = *channel.session->vhost;
     const Exchange* const exchange = vhost.find_exchange(method.exchange);
     if (!exchange) return not_found("exchange", method.exchange, vhost);
-    const Done same = check_equivalent(*exchange, method, vhost.name());
+    Done same = check_equivalent(*exchange, method, vhost.name());
     if (same.has_error()) return same;
     const bool made_durable = exchange->durable && !exchange->predeclared;
     sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
@@ -90,7 +90,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDelete& met
             fmt::format(
                 "deletion of system exchange '{}' in vhost '{}' not allowed", name, vhost.name())};
     }
-    const Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
+    Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
     if (right.has_error()) return right;
     const Exchange* const exchange = vhost.find_exchange(name);
     if (exchange && method.if_unused && !exchange->bindings().empty()) {

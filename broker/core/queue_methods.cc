@@ -61,7 +61,7 @@ Done check_forwarding(
     const Topology& topology, const SessionState& session, ByteView kind, ByteView name,
     const std::optional<Bytes>& target) {
     if (!target) return {};
-    const Done read = check_right(topology, session, Right::read, kind, name);
+    Done read = check_right(topology, session, Right::read, kind, name);
     if (read.has_error()) return read;
     const ByteView to = target->empty() ? ByteView("amq.default") : *target;
     return check_right(topology, session, Right::write, "exchange", to);
@@ -105,8 +105,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
                 "Cannot declare a server-named queue for type rabbit_quorum_queue"};
         declare.queue = "amq.gen-" + core_.random.name();
     }
-    const Done right =
-        check_right(core_.topology, session, Right::configure, "queue", declare.queue);
+    Done right = check_right(core_.topology, session, Right::configure, "queue", declare.queue);
     if (right.has_error()) return right;
     return vhost.find_queue(declare.queue) ? answer(channel, declare) : make(channel, declare);
 }
@@ -126,17 +125,17 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     SessionState& session = *channel.session;
     VirtualHost& vhost = *session.vhost;
     const Bytes& name = method.queue;
-    const Done limit = check_queue_limit(core_.topology, vhost, name);
+    Done limit = check_queue_limit(core_.topology, vhost, name);
     if (limit.has_error()) return limit;
-    const Done room = check_definition_room(
+    Done room = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, queue_size(name, method.arguments));
     if (room.has_error()) return room;
     const auto dead_letters =
         exchange_argument(method.arguments, "x-dead-letter-exchange", "queue", name, vhost.name());
     if (dead_letters.has_error()) return dead_letters.error();
-    const Done fed = check_forwarding(core_.topology, session, "queue", name, *dead_letters);
+    Done fed = check_forwarding(core_.topology, session, "queue", name, *dead_letters);
     if (fed.has_error()) return fed;
-    const Done valid = check_queue_arguments(method, name, vhost.name());
+    Done valid = check_queue_arguments(method, name, vhost.name());
     if (valid.has_error()) return valid;
     PutQueue put{
         vhost.name(),
@@ -162,7 +161,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
         return {};
     }
     if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
-    const Done same = check_equivalent(*queue, method, session.vhost->name());
+    Done same = check_equivalent(*queue, method, session.vhost->name());
     if (same.has_error()) return same;
     if (!queue->here) return remote_.declare(channel, *queue, method.no_wait);
     ++core_.stats.queues_declared;
@@ -192,7 +191,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (name.has_error()) return name.error();
     SessionState& session = *channel.session;
     const Bytes stripped = without_line_ends(*name);
-    const Done right = check_right(core_.topology, session, Right::configure, "queue", stripped);
+    Done right = check_right(core_.topology, session, Right::configure, "queue", stripped);
     if (right.has_error()) return right;
     QueueEntry* const entry = session.vhost->find_queue(stripped);
     if (!entry) {

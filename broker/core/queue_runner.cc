@@ -122,15 +122,14 @@ void QueueRunner::open(Queue& queue) {
             {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
     }
     core_.effects(session.lane)
-        .emplace_back(
-            std::in_place_type<Deliver>,
+        .emplace_back(Deliver{
             session.id,
             channel.id,
             was_delivered,
             consumer.no_ack,
             consumer.slot,
             index,
-            std::move(shown));
+            std::move(shown)});
 }
 
 /// The queue of an x-delayed-message exchange: the messages are taken out, held back, and routed when their time has come.

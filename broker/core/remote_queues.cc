@@ -106,7 +106,7 @@ Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool 
     amqp::QueueDeclare passive;
     passive.queue = queue.name;
     passive.passive = true;
-    const Done asked = ask_home(channel, queue, std::move(passive), silent);
+    Done asked = ask_home(channel, queue, std::move(passive), silent);
     if (!asked.has_error()) channel.last_queue = queue.name;
     return asked;
 }

@@ -129,7 +129,8 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
     session.closing = true;
     core_.effects(session.lane)
         .push_back(SessionFailed{
-            session.id, {ReplyCode::connection_forced, std::move(reason), 0, 0, true}});
+            session.id,
+            amqp::AmqpError{ReplyCode::connection_forced, std::move(reason), 0, 0, true}});
 }
 
 void Sessions::await_turn(ChannelState& channel) {

@@ -212,7 +212,7 @@ void ShardServers::let_run(NodeId shard) {
 void ShardServers::on_member_left(NodeId shard, NodeId node) {
     ChangeDefinitions change;
     change.commands.emplace_back(ChangeShard{shard, node, ShardPart::left});
-    (void)changes_.propose(std::move(change), Proposal::Nothing{});
+    (void)changes_.propose(change, Proposal::Nothing{});
 }
 
 void ShardServers::refuse_waiting() {

@@ -206,7 +206,7 @@ private:
             {[this] { return stopped(); },
              [this](const MoveCounts& counts) { progress_.show(counts); }},
             queue);
-        const Result<MoveOutcome> outcome = move.run();
+        Result<MoveOutcome> outcome = move.run();
         const MoveCounts& counts = move.counts();
         if (outcome.has_error() || outcome->end != MoveEnd::missing)
             rows_.push_back(json::object{

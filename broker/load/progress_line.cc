@@ -30,14 +30,14 @@ Bytes progress_text(const RunProgress& now, const RunProgress& before) {
 ProgressLine::ProgressLine() : terminal_(::isatty(STDERR_FILENO) == 1) {}
 
 ProgressLine::~ProgressLine() {
-    if (terminal_) std::fputs("\r\033[K", stderr);
+    if (terminal_) (void)std::fputs("\r\033[K", stderr);
 }
 
 void ProgressLine::show(const RunProgress& now) {
     if (!terminal_ && now.seconds - shown_.seconds < kSecondsBetweenLines) return;
     const Bytes text = progress_text(now, shown_);
     const Bytes line = terminal_ ? "\r" + text + "\033[K" : text + "\n";
-    std::fputs(line.c_str(), stderr);
+    (void)std::fputs(line.c_str(), stderr);
     shown_ = now;
 }
 

@@ -76,7 +76,7 @@ def check_unit(root: Path, unit: Unit, version: bytes) -> str:
     only = json.dumps([{"name": f"/{file}"} for file in unit.files])
     command = ["clang-tidy", "--quiet", f"--config-file={root / '.clang-tidy'}",
                f"--line-filter={only}", str(source), "--",
-               "-std=c11" if is_c else "-std=c++20", "-w", *unit.options]
+               "-std=c11" if is_c else "-std=c++20", "-w", "-ferror-limit=0", *unit.options]
     digest = hashlib.sha256(version + json.dumps(command).encode())
     for file in (root / ".clang-tidy", *included_files(root, unit)):
         digest.update(hashlib.sha256(file.read_bytes()).digest())

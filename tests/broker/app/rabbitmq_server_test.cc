@@ -14,6 +14,7 @@ std::string served(std::vector<std::string> words) {
     ::unsetenv(kErlangs);
     words.insert(words.begin(), "rabbitmq-server");
     std::vector<char*> argv;
+    argv.reserve(words.size());
     for (std::string& word : words) argv.push_back(word.data());
     RabbitmqServerArguments arguments(static_cast<int>(argv.size()), argv.data());
     std::string out;

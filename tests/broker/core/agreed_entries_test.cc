@@ -36,7 +36,7 @@ protected:
     }
     LogIndex write(Milliseconds came_until = kLong) {
         return entries.write(
-            came_until, [this](LogIndex index) -> ByteView { return log.at(index); }, commits);
+            came_until, [this](LogIndex index) -> ByteView { return log_.at(index); }, commits);
     }
     /// How many messages are in the next commit, and how many are settled there.
     std::pair<std::uint64_t, std::uint64_t> written() {
@@ -66,12 +66,12 @@ protected:
 
 private:
     void add(storage::RecordWriter& record, std::vector<QueueLogEntry> said, bool has_pieces) {
-        const LogIndex index{log.size() + 1};
-        log[index] = record.take();
+        const LogIndex index{log_.size() + 1};
+        log_[index] = record.take();
         entries.add(index, term, std::move(said), has_pieces, now);
     }
 
-    std::map<LogIndex, Bytes> log;
+    std::map<LogIndex, Bytes> log_;
 };
 
 using Counts = std::pair<std::uint64_t, std::uint64_t>;

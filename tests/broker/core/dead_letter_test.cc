@@ -10,7 +10,7 @@ namespace {
 
 using Bodies = std::vector<Bytes>;
 
-class DeadLetters : public testing::TestWithParam<std::size_t> {
+class DeadLettersTest : public testing::TestWithParam<std::size_t> {
 protected:
     static SimOptions options() {
         SimOptions options;
@@ -48,11 +48,11 @@ protected:
     SimBroker broker{options()};
 };
 
-INSTANTIATE_TEST_SUITE_P(Lanes, DeadLetters, testing::Values(0, 3), [](const auto& info) {
+INSTANTIATE_TEST_SUITE_P(Lanes, DeadLettersTest, testing::Values(0, 3), [](const auto& info) {
     return info.param ? "ThreeLanes" : "Inline";
 });
 
-TEST_P(DeadLetters, ReachADelayedExchangeThatIsNamedLikeTheirQueue) {
+TEST_P(DeadLettersTest, ReachADelayedExchangeThatIsNamedLikeTheirQueue) {
     SimClient& c = client();
     amqp::ExchangeDeclare exchange;
     exchange.exchange = "jobs";
@@ -70,7 +70,7 @@ TEST_P(DeadLetters, ReachADelayedExchangeThatIsNamedLikeTheirQueue) {
 }
 
 /// Two delay queues, one after the other, and a client that publishes what it got once more, with all of its headers.
-TEST_P(DeadLetters, DeathsBeforeTheLastPublishDoNotCount) {
+TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
     SimClient& c = client();
     declare(c, "long", dead_letters("", "short").add_int("x-message-ttl", 100));
     declare(c, "short", dead_letters("", "work").add_int("x-message-ttl", 100));
@@ -102,7 +102,7 @@ TEST_P(DeadLetters, DeathsBeforeTheLastPublishDoNotCount) {
     }
 }
 
-TEST_P(DeadLetters, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo) {
+TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo) {
     SimClient& c = client();
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 100));
     declare(c, "b", dead_letters("", "a").add_int("x-message-ttl", 100));
@@ -124,7 +124,7 @@ TEST_P(DeadLetters, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo) {
 }
 
 /// As RabbitMQ's, it circulates for good. Whoever has nothing to do with it notices nothing.
-TEST_P(DeadLetters, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
+TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
     SimClient& c = client();
     declare(c, "work", dead_letters("", "a"));
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 0));
@@ -154,7 +154,7 @@ TEST_P(DeadLetters, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
 /// More than a turn has room for.
 constexpr int kMany = 5000;
 
-TEST_P(DeadLetters, ManyAtOnceTakeSeveralTurnsAndKeepTheirOrder) {
+TEST_P(DeadLettersTest, ManyAtOnceTakeSeveralTurnsAndKeepTheirOrder) {
     SimClient& c = client();
     declare(c, "dead");
     declare(c, "q", dead_letters("", "dead").add_int("x-message-ttl", 1000));
@@ -174,7 +174,7 @@ TEST_P(DeadLetters, ManyAtOnceTakeSeveralTurnsAndKeepTheirOrder) {
     EXPECT_EQ(drain(c, "dead"), bodies);
 }
 
-TEST_P(DeadLetters, AGetWaitsUntilAllThatExpiredBeforeItIsGone) {
+TEST_P(DeadLettersTest, AGetWaitsUntilAllThatExpiredBeforeItIsGone) {
     SimClient& c = client();
     declare(c, "dead");
     declare(c, "q", dead_letters("", "dead"));
@@ -189,7 +189,7 @@ TEST_P(DeadLetters, AGetWaitsUntilAllThatExpiredBeforeItIsGone) {
 }
 
 /// A publisher that is faster than its queue can give others up is not read meanwhile; nothing is lost by that.
-TEST_P(DeadLetters, APublisherWaitsForAQueueThatIsBehind) {
+TEST_P(DeadLettersTest, APublisherWaitsForAQueueThatIsBehind) {
     SimClient& c = client();
     declare(c, "dead");
     declare(c, "q", dead_letters("", "dead").add_int("x-max-length", 1));
@@ -213,7 +213,7 @@ TEST_P(DeadLetters, APublisherWaitsForAQueueThatIsBehind) {
 }
 
 /// Quorum queues with x-dead-letter-strategy: at-least-once.
-class KeptDeadLetters : public DeadLetters {
+class KeptDeadLetters : public DeadLettersTest {
 protected:
     static constexpr Milliseconds kUntilTheNextTry = HeldDeaths::kPauseMin;
 

@@ -110,7 +110,7 @@ void RandomWork::publish(Client& client) {
 
 Bytes RandomWork::send_message(Client& client, std::uint16_t channel) {
     const bool transient = transient_ && chance(3);
-    const Bytes id = (transient ? kTransient : "") + std::to_string(++last_id_);
+    Bytes id = (transient ? kTransient : "") + std::to_string(++last_id_);
     Bytes body = id + " ";
     body.append(chance(large_one_in_) ? 300'000 : random_() % 1000, '.');
     amqp::PropertiesBuilder properties;

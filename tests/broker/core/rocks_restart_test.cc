@@ -64,7 +64,7 @@ private:
         events.on_read = [this](storage::ColdBatch batch) {
             tell([&] { read_ = std::move(batch); });
         };
-        events.on_page = [](storage::Page) {};
+        events.on_page = [](const storage::Page&) {};
         events.on_pages_settled = [](std::uint64_t) {};
         events.on_fatal = [](const Error&) {};  // the disk stops
         return events;

@@ -40,7 +40,8 @@ protected:
         SimBroker& broker = nodes.node(node);
         const Time now = broker.clock().now();
         const MessageLease lease{static_cast<std::uint64_t>((now.wall + time).count()), 1};
-        for (LaneIndex lane = 0; lane < broker.core().sessions().size(); ++lane) {
+        const auto lanes = static_cast<LaneIndex>(broker.core().sessions().size());
+        for (LaneIndex lane = 0; lane < lanes; ++lane) {
             CommandBatch batch;
             for (const auto& session : broker.core().sessions()[lane]) {
                 ChannelState* const channel = session ? session->channel(ChannelId(1)) : nullptr;

@@ -13,7 +13,7 @@ std::string_view header(const http::Response& response, std::string_view name) {
     return found == response.headers.end() ? std::string_view() : std::string_view(found->second);
 }
 
-std::optional<http::Response> page(std::string target, http::Headers headers = {}) {
+std::optional<http::Response> page(const std::string& target, http::Headers headers = {}) {
     http::Request request;
     request.target = target;
     request.headers = std::move(headers);

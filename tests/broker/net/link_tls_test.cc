@@ -77,7 +77,8 @@ using Modes = std::tuple<LinkTlsMode, LinkTlsMode>;
 class LinkTlsModes : public LinkTlsTest, public testing::WithParamInterface<Modes> {};
 
 TEST_P(LinkTlsModes, NodesTalkUnlessOneWantsWhatTheOtherIsNotToldToSpeak) {
-    const auto [dialer, acceptor] = GetParam();
+    const LinkTlsMode dialer = std::get<0>(GetParam());
+    const LinkTlsMode acceptor = std::get<1>(GetParam());
     const auto has = [&](LinkTlsMode mode) { return dialer == mode || acceptor == mode; };
     const bool apart = has(LinkTlsMode::off) && has(LinkTlsMode::required);
     const char* const fault = apart ? "cluster.tls.mode" : "no such line";

@@ -48,7 +48,7 @@ protected:
     }
 
     Pending begin(const char* action, boost::json::object fields) {
-        const Pending pending = put(action, std::move(fields));
+        Pending pending = put(action, std::move(fields));
         run();
         return pending;
     }
@@ -58,7 +58,7 @@ protected:
         request.verb = http::Verb::post;
         request.headers = {{"X-Amz-Target", std::string("AmazonSQS.") + action}};
         request.body = boost::json::serialize(fields);
-        const auto pending = std::make_shared<std::optional<Answer>>();
+        auto pending = std::make_shared<std::optional<Answer>>();
         ApiRequest read = read_request(request);
         if (read.action.has_error()) {
             *pending = Answer(read.action.error());
