@@ -41,6 +41,29 @@ void add_deleted_parameters(const Topology& topology, std::vector<MetadataComman
     std::ranges::move(gone, std::back_inserter(commands));
 }
 
+/// Deletes the SQS access keys of deleted users. A new user inherits no key either: version 0.2.0
+/// leaves the keys of a deleted user behind. These deletions come first, so that an import can
+/// define a user together with its keys.
+void add_deleted_access_keys(const Topology& topology, std::vector<MetadataCommand>& commands) {
+    std::set<Bytes> deleted;
+    std::set<Bytes> created;
+    for (const MetadataCommand& command : commands) {
+        if (const auto* const user = std::get_if<DeleteUser>(&command)) deleted.insert(user->name);
+        const auto* const put = std::get_if<PutUser>(&command);
+        if (put && !topology.find_user(put->name)) created.insert(put->name);
+    }
+    if (deleted.empty() && created.empty()) return;
+    for (const auto& [name, value] : topology.global_parameters()) {
+        const auto parameter = vhost_parameter(name);
+        if (!parameter || parameter->component != kAccessKeyComponent) continue;
+        const Bytes user = user_of_access_key(value).value_or(Bytes());
+        if (created.contains(user))
+            commands.emplace(commands.begin(), DeleteGlobalParameter{name});
+        else if (deleted.contains(user))
+            commands.emplace_back(DeleteGlobalParameter{name});
+    }
+}
+
 /// What it holds is known there only.
 AdminReply elsewhere(const QueueEntry& queue) {
     return {
@@ -66,6 +89,7 @@ void Administration::make_own(MetadataCommand& command) {
 void Administration::administer(AdminId id, ChangeDefinitions& request) {
     const bool is_too_early = core_.clustered() && !core_.all_replicate_by_policy &&
                               std::erase_if(request.commands, makes_policy_decide) > 0;
+    add_deleted_access_keys(core_.topology, request.commands);
     if (request.is_import) {
         imports_.push_back(std::make_unique<Import>(core_.topology, id, std::move(request)));
         if (is_too_early) imports_.back()->reply().passed_over.emplace_back(kTooEarly);

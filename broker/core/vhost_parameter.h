@@ -18,6 +18,14 @@ struct VhostParameter {
     bool operator==(const VhostParameter&) const = default;
 };
 
+/// The component of SQS access keys. A value is `{"user":"NAME","secret":"SECRET"}`.
+inline constexpr ByteView kAccessKeyComponent = "sqs-key";
+/// The component of the SQS attributes and tags of a queue.
+inline constexpr ByteView kSqsQueueComponent = "sqs-queue";
+
+/// Returns the user of an access key. The value is JSON without white space, as it is stored.
+[[nodiscard]] std::optional<Bytes> user_of_access_key(ByteView value);
+
 /// The global parameter's name. Nothing: a part of it has a zero, which only `name` may.
 [[nodiscard]] std::optional<Bytes> global_name(const VhostParameter& parameter);
 /// The way back; nothing: it is a global parameter and nothing else.

@@ -113,6 +113,11 @@ json::object parameter_json(ByteView component, ByteView vhost, ByteView name, j
         {"name", json_text(name)}};
 }
 
+/// An access key is a credential, so it is restricted like a password hash.
+bool is_restricted(const Call& call, std::string_view component) {
+    return component == kAccessKeyComponent && !call.visitor.administrator;
+}
+
 std::vector<json::object> parameters(const Call& call, std::string_view component) {
     std::vector<json::object> rows;
     for (const Bytes& vhost : call.open_vhosts()) {
@@ -129,6 +134,7 @@ std::vector<json::object> parameters(const Call& call, std::string_view componen
     for (const auto& [global, value] : call.api.core.topology().global_parameters()) {
         const auto kept = vhost_parameter(global);
         if (!kept || (!component.empty() && kept->component != component)) continue;
+        if (is_restricted(call, kept->component)) continue;
         if (std::ranges::find(vhosts, kept->vhost) == vhosts.end()) continue;
         boost::system::error_code error;
         rows.push_back(
@@ -167,6 +173,7 @@ void put_parameter(const CallPtr& call) {
 }
 
 void delete_parameter(const CallPtr& call) {
+    if (is_restricted(*call, call->names[0])) return call->refuse("Not administrator user");
     if (call->names[0] == kOperatorPolicy) return delete_policy_named(call, call->names[2], true);
     if (call->names[0] == kVhostLimits && call->names[2] == "limits")
         return call->remove(PutLimits{false, call->vhost, {}});
