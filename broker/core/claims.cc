@@ -43,7 +43,7 @@ bool Claims::begin(ChannelState& channel, Attach& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
     if (!entry || !entry->here) {
         // It is gone, or yet another node serves it by now. A client's own node knows which.
-        if (entry && !sessions_.is_guest(*channel.session))
+        if (entry && channel.remote && !sessions_.is_guest(*channel.session))
             replication_.moving.add(key_of(channel), command.slot);
         else
             core_.effects(channel.session->lane)
@@ -80,8 +80,10 @@ bool Claims::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) 
     for (const ClaimedMessage& one : messages) {
         const bool is_known =
             queue.claimed->knows(one.seq) || (queue.held && queue.held->knows(one.seq));
-        if (is_known || !queue.record.lives(one.seq) || queue.is_settled(one.seq)) continue;
-        if (one.seq >= cold.from && one.seq < cold.to) {
+        const bool is_stored = queue.record.lives(one.seq) && !queue.is_settled(one.seq);
+        // After a failover, the number of a message that was not stored may belong to another one.
+        if (is_known || (!is_stored && queue.entry.replicated)) continue;
+        if (is_stored && one.seq >= cold.from && one.seq < cold.to) {
             queue.claimed->await(one.seq, until_ms);
         } else if (auto entry = queue.order.take_at(one.seq)) {
             queue.count_unacked(*entry->message);

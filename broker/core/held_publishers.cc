@@ -1,5 +1,6 @@
 #include "broker/core/held_publishers.h"
 
+#include "broker/core/leases.h"
 #include "broker/core/peers.h"
 #include "broker/core/remote_publishes.h"
 #include "broker/core/sessions.h"
@@ -109,6 +110,11 @@ void HeldPublishers::block(SessionState& session) {
 
 void HeldPublishers::hold_back(ChannelState& channel, Publish& command) {
     SessionState& session = *channel.session;
+    if (session.internal && command.publish_seqno && session.client_properties.find(kNackOnAlarm)) {
+        core_.effects(session.lane).push_back(nack(channel, command.publish_seqno));
+        ++nacks_;
+        return;
+    }
     sessions_.pause(channel);
     channel.alarmed = true;
     channel.deferred.push_front(std::move(command));

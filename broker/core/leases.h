@@ -9,6 +9,9 @@ namespace lvt::broker {
 
 class Core;
 
+/// A client property of an internal session. An alarm nacks the session's publishes at once.
+inline constexpr ByteView kNackOnAlarm = "nack_on_alarm";
+
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command);
 /// `queue`: null where it is at another node. It must not await any of them.
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command);
