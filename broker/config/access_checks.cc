@@ -179,6 +179,8 @@ Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral
         return ListenAddress{ip.empty() ? everywhere : ip, port};
     };
     SqsConfig& sqs = draft.config.sqs;
+    if (sqs.keys_only && sqs.accepts_any_key)
+        return Error{ErrorKind::invalid, "sqs.accept_any_key contradicts sqs.keys_only"};
     sqs.tls = finished(draft.sqs_tls);
     if (draft.sqs_port) sqs.listener = address(draft.sqs_ip, *draft.sqs_port);
     if (draft.sqs_tls_port) {

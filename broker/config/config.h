@@ -139,6 +139,8 @@ struct SqsConfig {
     std::string vhost = "/";
     /// Clients of the machine itself need a key too.
     bool keys_only = false;
+    /// Clients of other machines may use any key, and then act as the default user.
+    bool accepts_any_key = false;
     /// A queue that a client names and that is not there is made.
     bool creates_queues = false;
 

@@ -36,6 +36,11 @@ const KeyRule kSqsKeyRules[] = {
      [](Draft& d, const std::string&, const std::string& value) {
          return parse_boolean(value, d.config.sqs.creates_queues);
      }},
+    {"sqs.accept_any_key",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return parse_boolean(value, d.config.sqs.accepts_any_key);
+     }},
     {"sqs.keys_only",
      nullptr,
      [](Draft& d, const std::string&, const std::string& value) {
