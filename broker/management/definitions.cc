@@ -283,18 +283,19 @@ private:
         else if (component == "vhost-limits")
             add(PutLimits{false, vhost_of(item), item.table("value")});
         else
-            idle_parameter(item, component);
+            stored_parameter(item, component);
     }
 
-    /// Of a plugin that is not here.
-    void idle_parameter(const Item& item, const Bytes& component) {
+    /// The SQS endpoint reads its parameters itself. All others belong to absent plugins.
+    void stored_parameter(const Item& item, const Bytes& component) {
         const VhostParameter parameter{vhost_of(item), component, item.text("name")};
         const json::value* const value = item.find("value");
         if (!value) throw Fault{item.where() + ": field 'value' is missing"};
         auto name = global_name(parameter);
         if (!name) return ignore(fmt::format("parameter '{}' of {}", parameter.name, component));
-        note(fmt::format(
-            "parameter '{}' of {} is kept, but does nothing here", parameter.name, component));
+        if (component != kAccessKeyComponent && component != kSqsQueueComponent)
+            note(fmt::format(
+                "parameter '{}' of {} is kept, but does nothing here", parameter.name, component));
         add(PutGlobalParameter{std::move(*name), json::serialize(*value)});
     }
 
