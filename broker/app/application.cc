@@ -154,7 +154,11 @@ Result<void> Application::build() {
              [this] { return certificates(); },
              [this] { return cluster_status(); },
              members()});
-        if (sqs_) sqs_->open([this] { return accepting_; });
+        const auto on_sqs_request = [this](std::size_t bytes) {
+            watch_->wake();
+            watch_->count_read(bytes);
+        };
+        if (sqs_) sqs_->open([this] { return accepting_; }, on_sqs_request);
         LVT_TRY(open_control());
         if (!cluster_) LVT_TRY(load_definitions());
         run();
@@ -402,8 +406,7 @@ void Application::run() {
         core_thread_->loop().post([this] { open_alone(); });
     }
     management_->start(control_ || cluster_, [this](Error error) { fail(std::move(error)); });
-    if (sqs_)
-        sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
+    if (sqs_) sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
     if (!prometheus_) return;
     prometheus_->start(
         {management_->memory(),

@@ -1,5 +1,6 @@
 #include "broker/app/sqs_server.h"
 
+#include "broker/config/budgets.h"
 #include "broker/http/server.h"
 #include "broker/net/socket_address.h"
 #include "broker/net/tls_stream.h"
@@ -36,12 +37,16 @@ SqsServer::SqsServer(Parts parts) : parts_(parts) {}
 
 SqsServer::~SqsServer() { stop(); }
 
-void SqsServer::open(std::function<bool()> accepts_clients) {
+void SqsServer::open(
+    std::function<bool()> accepts_clients, std::function<void(std::size_t)> on_request) {
     CoreThread& thread = parts_.thread;
     const std::size_t lane = thread.add_inner_lane([this](EffectBatch& batch) {
         endpoint_->on_effects(batch);
         arm();
     });
+    // The other half of the memory for unacknowledged messages is left to AMQP consumers.
+    const std::uint64_t in_flight_bytes_max = budgets_of(parts_.config, 0).unacked_bytes_max / 2;
+    const std::uint64_t watermark = parts_.config.memory_limit_bytes;
     endpoint_ = std::make_unique<sqs::Endpoint>(sqs::EndpointParts{
         parts_.core,
         parts_.clock,
@@ -52,11 +57,20 @@ void SqsServer::open(std::function<bool()> accepts_clients) {
         thread.index_of_inner(lane),
         [&thread](AdminRequest request, std::function<void(AdminReply)> done) {
             thread.administer(std::move(request), std::move(done));
-        }});
+        },
+        in_flight_bytes_max,
+        watermark / 4,
+        watermark / 16});
     sqs::AccessRules access;
     access.vhost = parts_.config.sqs.vhost;
     access.default_user = parts_.config.default_user.name;
     access.keys_only = parts_.config.sqs.keys_only;
+    access.accepts_any_key = parts_.config.sqs.accepts_any_key;
+    if (access.accepts_any_key)
+        parts_.log.log(
+            LogLevel::warning,
+            "sqs.accept_any_key is set: every client that reaches the SQS port acts as user '{}'",
+            access.default_user);
     access.loopback_users = {
         parts_.config.loopback_users.begin(), parts_.config.loopback_users.end()};
     handler_ = std::make_unique<sqs::Handler>(sqs::HandlerParts{
@@ -71,7 +85,8 @@ void SqsServer::open(std::function<bool()> accepts_clients) {
             });
         },
         std::move(accepts_clients),
-        [this](const std::string& peer) { return watch(peer); }});
+        [this](const std::string& peer) { return watch(peer); },
+        std::move(on_request)});
 }
 
 void SqsServer::arm() {

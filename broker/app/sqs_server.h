@@ -48,8 +48,8 @@ public:
     SqsServer(const SqsServer&) = delete;
     SqsServer& operator=(const SqsServer&) = delete;
 
-    /// Before the core's thread starts. `accepts_clients`: the core's thread.
-    void open(std::function<bool()> accepts_clients);
+    /// Before the core's thread starts. Both functions are called on that thread.
+    void open(std::function<bool()> accepts_clients, std::function<void(std::size_t)> on_request);
     /// Starts the thread and accepts. `memory`: of all that speak HTTP with this node.
     void start(std::shared_ptr<http::MemoryBudget> memory, FatalHandler on_fatal);
     /// Any thread: nobody is accepted any more.

@@ -9,6 +9,7 @@ leveret_library(leveret_sqs COLD CORE_HEADERS
         amqp_call.cc
         api_error.cc
         core_session.cc
+        deduplicator.cc
         digest.cc
         endpoint.cc
         endpoint_messages.cc
@@ -17,6 +18,7 @@ leveret_library(leveret_sqs COLD CORE_HEADERS
         fields.cc
         fifo_queue.cc
         handler.cc
+        lapsed_leases.cc
         lease_book.cc
         leased_queue.cc
         message_form.cc

@@ -13,7 +13,8 @@ namespace json = boost::json;
 namespace {
 
 Bytes key_parameter(ByteView vhost, ByteView id) {
-    return broker::global_name({Bytes(vhost), "sqs-key", Bytes(id)}).value_or(Bytes());
+    return broker::global_name({Bytes(vhost), Bytes(broker::kAccessKeyComponent), Bytes(id)})
+        .value_or(Bytes());
 }
 
 Bytes text_in(const json::object& object, const char* name) {
@@ -47,10 +48,11 @@ broker::MetadataCommand delete_access_key(ByteView vhost, ByteView id) {
 
 ApiResult<Bytes> user_of(
     const broker::Topology& topology, const AccessRules& rules,
-    const std::optional<Signature>& signature, bool loopback, Milliseconds wall) {
+    const std::optional<Signature>& signature, bool loopback, Milliseconds wall, bool from_page) {
     const auto key =
         signature ? find_access_key(topology, rules.vhost, signature->access_key) : std::nullopt;
     if (loopback && !rules.keys_only) return key ? key->user : rules.default_user;
+    if (rules.accepts_any_key && signature && !key && !from_page) return rules.default_user;
     if (!signature)
         return ApiError{
             ErrorCode::missing_authentication_token, "Request is missing Authentication Token"};

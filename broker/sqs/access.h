@@ -27,13 +27,17 @@ struct AccessRules {
     Bytes default_user = "guest";
     /// Clients of the machine itself need a key too.
     bool keys_only = false;
+    /// A client of any machine that signs with an unknown key acts as the default user.
+    bool accepts_any_key = false;
     /// Users that may log in from the machine itself only.
     std::set<Bytes> loopback_users;
 };
 
-/// The user. `loopback`: the client is on the machine itself. From elsewhere nobody comes in without a key and its signature.
+/// Returns the user. `loopback` means a program on this machine, and `from_page` a web page in a
+/// browser. A page always needs a known key and its signature.
 [[nodiscard]] ApiResult<Bytes> user_of(
     const broker::Topology& topology, const AccessRules& rules,
-    const std::optional<Signature>& signature, bool loopback, Milliseconds wall);
+    const std::optional<Signature>& signature, bool loopback, Milliseconds wall,
+    bool from_page = false);
 
 }  // namespace lvt::sqs

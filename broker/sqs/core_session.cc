@@ -1,5 +1,7 @@
 #include "broker/sqs/core_session.h"
 
+#include "broker/core/leases.h"
+
 #include <limits>
 #include <utility>
 
@@ -7,6 +9,18 @@ namespace lvt::sqs {
 
 using broker::ConsumerSlot;
 using broker::DeliveryIndex;
+
+namespace {
+
+std::unique_ptr<amqp::BasicConsume> consume_method(ConsumerSlot slot, const Bytes& queue) {
+    auto method = std::make_unique<amqp::BasicConsume>();
+    method->queue = queue;
+    method->consumer_tag = "sqs-" + std::to_string(slot);
+    method->no_wait = true;
+    return method;
+}
+
+}  // namespace
 
 CoreSession::CoreSession(Submit submit, Bytes vhost)
     : submit_(std::move(submit)), vhost_(std::move(vhost)) {}
@@ -22,8 +36,10 @@ void CoreSession::begin() {
     login.peer = "SQS";
     batch_.emplace_back(broker::Login{id_, std::move(login)});
     constexpr std::uint16_t channel_max = std::numeric_limits<std::uint16_t>::max();
-    batch_.emplace_back(
-        broker::OpenVhost{id_, broker::VhostRequest{vhost_, {}, channel_max, 0, 0}});
+    amqp::Table properties;
+    properties.add_bool(broker::kNackOnAlarm, true);
+    batch_.emplace_back(broker::OpenVhost{
+        id_, broker::VhostRequest{vhost_, std::move(properties), channel_max, 0, 0}});
 }
 
 broker::ChannelId CoreSession::open(std::shared_ptr<ChannelUser> user) {
@@ -53,11 +69,16 @@ void CoreSession::publish(ChannelId channel, std::uint64_t seqno, broker::Messag
 }
 
 void CoreSession::consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue) {
-    auto method = std::make_unique<amqp::BasicConsume>();
-    method->queue = queue;
-    method->consumer_tag = "sqs-" + std::to_string(slot);
-    method->no_wait = true;
-    batch_.emplace_back(broker::Consume{id_, channel, slot, std::move(method)});
+    batch_.emplace_back(broker::Consume{id_, channel, slot, consume_method(slot, queue)});
+}
+
+void CoreSession::claim(
+    ChannelId channel, ConsumerSlot slot, const Bytes& queue, storage::Seq seq) {
+    broker::ClaimList claims;
+    claims.next = 1;
+    claims.messages.push_back({0, seq, broker::ClaimState::held});
+    batch_.emplace_back(
+        broker::Attach{id_, channel, slot, consume_method(slot, queue), std::move(claims)});
 }
 
 void CoreSession::cancel(

@@ -65,6 +65,9 @@ public:
     /// The slot, which is to be free, gets what clients hold since before the process. Answered with on_confirm() of this number.
     void take_held(
         ChannelId channel, broker::ConsumerSlot slot, std::uint64_t number, const Bytes& queue);
+    /// Starts a consumer in a free slot. If the ready message `seq` exists, it becomes the slot's
+    /// unacknowledged delivery 0, without a Deliver. Requires that the queue is on this node.
+    void claim(ChannelId channel, broker::ConsumerSlot slot, const Bytes& queue, storage::Seq seq);
     /// Hands over what has gathered. After each round of calls; on_effects() does it by itself.
     void flush();
 

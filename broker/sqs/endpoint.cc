@@ -7,14 +7,27 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <type_traits>
 #include <utility>
 
 namespace lvt::sqs {
 
+namespace {
+
+std::size_t lapsed_entries_max(std::uint64_t bytes_max) {
+    constexpr std::uint64_t least = 1'000;
+    constexpr std::uint64_t most = 1'000'000;
+    return bytes_max == 0 ? most
+                          : std::clamp(bytes_max / LapsedLeases::kBytesPerEntry, least, most);
+}
+
+}  // namespace
+
 Endpoint::Endpoint(EndpointParts parts)
     : parts_(std::move(parts)),
       session_(parts_.submit, parts_.vhost),
+      lapsed_(lapsed_entries_max(parts_.lapsed_bytes_max)),
       moves_(
           {session_,
            publisher_,
@@ -22,7 +35,10 @@ Endpoint::Endpoint(EndpointParts parts)
            parts_.clock,
            parts_.random,
            [this](const Bytes& queue) -> LeasedQueue& { return leased(queue); },
-           [this](ByteView queue) { return find(queue) != nullptr; }}) {}
+           [this](ByteView user, const Bytes& queue) -> std::optional<MoveTarget> {
+               if (!find(queue) || !may(user, Right::write, queue)) return std::nullopt;
+               return move_target(queue);
+           }}) {}
 
 Endpoint::~Endpoint() = default;
 
@@ -71,6 +87,7 @@ void Endpoint::begin(const Caller& caller, One& action, const Done& done) {
         if (!parts_.creates_queues || find(action.queue) || !is_queue_name(action.queue))
             return carry_out(caller, action, done);
         CreateQueue create{action.queue, {}, {}};
+        if (is_fifo(action.queue)) create.attributes["FifoQueue"] = "true";
         begin(caller, create, [this, caller, action, done](const MakeAnswer& make) mutable {
             if (make().has_error()) return done(make);
             carry_out(caller, action, done);
@@ -91,10 +108,14 @@ void Endpoint::on_timer() {
     session_.flush();
 }
 
-bool Endpoint::may(ByteView user, Right right, ByteView name) const {
+bool Endpoint::may(ByteView user, Right right, ByteView queue) const {
     const broker::Topology& topology = parts_.core.topology();
     const broker::VirtualHost* const vhost = topology.find_vhost(parts_.vhost);
-    return vhost && broker::has_right(topology, user, *vhost, right, name);
+    if (!vhost) return false;
+    // As over AMQP, the default exchange leads to every queue.
+    return broker::has_right(topology, user, *vhost, right, queue) ||
+           (right == Right::write &&
+            broker::has_right(topology, user, *vhost, right, "amq.default"));
 }
 
 /// Queues that belong to one connection, or that go when nobody consumes them, are none of SQS's.
@@ -106,8 +127,7 @@ const broker::QueueEntry* Endpoint::find(ByteView queue) const {
 
 const broker::QueueEntry* Endpoint::find(
     const Caller& caller, const Bytes& queue, Right right, const Done& done) const {
-    // As over AMQP, where the default exchange leads to every queue.
-    if (!may(caller.user, right, right == Right::write ? "amq.default" : ByteView(queue))) {
+    if (!may(caller.user, right, queue)) {
         answer(
             done,
             ApiError{
@@ -144,6 +164,9 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
         timetable_,
         parts_.clock,
         parts_.random,
+        in_flight_,
+        lapsed_,
+        [this](ByteView name) { return find(name); },
         [this](ByteView name) {
             const broker::QueueEntry* const found = find(name);
             return found ? contents_of(*found).order.ready() : 0;
@@ -174,7 +197,8 @@ std::optional<HeldMessage> Endpoint::look(
         held->entry.seq,
         held->entry.delivery_count,
         held->entry.message->persistent(),
-        lease ? *lease : broker::MessageLease()};
+        lease ? *lease : broker::MessageLease(),
+        held->entry.message->charge()};
 }
 
 void answer(const Done& done, Answer answer) {

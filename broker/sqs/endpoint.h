@@ -45,6 +45,10 @@ struct EndpointParts {
     /// Which that is.
     broker::LaneIndex lane = 0;
     std::function<void(broker::AdminRequest, std::function<void(broker::AdminReply)>)> administer;
+    /// These limits are in bytes of memory; 0 means none.
+    std::uint64_t in_flight_bytes_max = 0;
+    std::uint64_t deduplication_bytes_max = 0;
+    std::uint64_t lapsed_bytes_max = 0;
 };
 
 class Endpoint {
@@ -84,13 +88,17 @@ private:
     std::optional<HeldMessage> look(
         broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const;
     LeasedQueue& leased(const Bytes& queue);
-    Bytes next_sequence_number();
-    Bytes new_message_id();
+    std::uint64_t next_sequence_number();
 
     // endpoint_moves.cc
     void carry_out(const Caller& caller, StartMessageMoveTask& action, const Done& done);
     void carry_out(const Caller& caller, ListMessageMoveTasks& action, const Done& done);
     void carry_out(const Caller& caller, CancelMessageMoveTask& action, const Done& done);
+    MoveTarget move_target(const Bytes& queue) const;
+    /// See Receive::dead_letter.
+    bool dead_letter(
+        const Bytes& source, const Bytes& target, const Handout& handout,
+        std::function<void(bool)> done);
 
     // endpoint_queues.cc
     void carry_out(const Caller& caller, CreateQueue& action, const Done& done);
@@ -110,10 +118,13 @@ private:
     /// Writes them, with the policy that a RedrivePolicy needs.
     void write(const Bytes& queue, const QueueNotes& notes, Answer answer_then, const Done& done);
     /// Of attributes that speak of other queues or of users.
-    std::optional<ApiError> fault_of_relations(const Bytes& queue, const Texts& attributes) const;
-    std::optional<ApiError> fault_of_redrive(ByteView queue, const Bytes& policy) const;
+    std::optional<ApiError> fault_of_relations(
+        const Caller& caller, const Bytes& queue, const Texts& attributes) const;
+    std::optional<ApiError> fault_of_redrive(
+        const Caller& caller, ByteView queue, const Bytes& policy) const;
     std::optional<ApiError> fault_of_policy(const Bytes& queue, const Bytes& policy) const;
     std::optional<Redrive> redrive_of(const broker::QueueEntry& queue) const;
+    bool is_dead_letter_queue(const broker::QueueEntry& queue) const;
     template <class Visit>
     void for_each_queue(ByteView from, Visit&& visit) const;
     void carry_out(const Caller& caller, AddPermission& action, const Done& done);
@@ -125,7 +136,9 @@ private:
     const broker::QueueEntry* find(
         const Caller& caller, const Bytes& queue, Right right, const Done& done) const;
     const broker::QueueEntry* find(ByteView queue) const;
-    bool may(ByteView user, Right right, ByteView name) const;
+    bool may(ByteView user, Right right, ByteView queue) const;
+    /// Returns whether a memory or disk alarm is known to be on.
+    bool is_alarmed() const { return session_.is_blocked() || parts_.core.alarm().any(); }
     QueueNotes notes_of(ByteView queue) const;
     std::int64_t wall_s() const;
 
@@ -133,8 +146,10 @@ private:
     Timetable timetable_;
     CoreSession session_;
     Publisher publisher_{session_};
+    InFlightMemory in_flight_{parts_.in_flight_bytes_max, 0};
+    LapsedLeases lapsed_;
     std::map<Bytes, std::unique_ptr<LeasedQueue>, std::less<>> leased_;
-    std::map<Bytes, Deduplicator, std::less<>> sent_;
+    Deduplicator sent_{timetable_, parts_.clock, parts_.deduplication_bytes_max};
     std::uint64_t last_sequence_number_ = 0;
     MoveTasks moves_;
     QueueTurns changes_;

@@ -35,13 +35,30 @@ json::object batch_json(json::array successful, json::array failed) {
     return out;
 }
 
+/// Formats a random UUID (RFC 4122, 4.4).
+Bytes message_id_of(const SentBefore& sent) {
+    const std::uint64_t high = sent.message_id[0];
+    const std::uint64_t low = sent.message_id[1];
+    return fmt::format(
+        "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
+        high >> 32,
+        high >> 16 & 0xffff,
+        high & 0xfff,
+        (low >> 48 & 0x3fff) | 0x8000,
+        low & 0xffff'ffff'ffff);
+}
+
+Bytes sequence_number_of(const SentBefore& sent) {
+    return sent.sequence_number == 0 ? Bytes() : fmt::format("{:020}", sent.sequence_number);
+}
+
 json::object sent_json(const SendEntry& entry, const SentBefore& sent) {
-    json::object out{{"MessageId", sent.message_id}, {"MD5OfMessageBody", entry.body_md5}};
+    json::object out{{"MessageId", message_id_of(sent)}, {"MD5OfMessageBody", entry.body_md5}};
     if (!entry.id.empty()) out["Id"] = entry.id;
     if (!entry.attributes_md5.empty()) out["MD5OfMessageAttributes"] = entry.attributes_md5;
     if (!entry.system_attributes_md5.empty())
         out["MD5OfMessageSystemAttributes"] = entry.system_attributes_md5;
-    if (!sent.sequence_number.empty()) out["SequenceNumber"] = sent.sequence_number;
+    if (sent.sequence_number != 0) out["SequenceNumber"] = sequence_number_of(sent);
     return out;
 }
 
@@ -49,7 +66,8 @@ ApiError error_of_publish(PublishEnd end) {
     if (end == PublishEnd::lost) return stops();
     return {
         ErrorCode::service_unavailable,
-        "The queue is full, or the broker is out of memory or disk."};
+        "The queue did not accept the message: its leader is not reachable, it has reached its "
+        "length limit, or the broker is out of memory or disk."};
 }
 
 std::vector<amqp::Method> make_delay_exchange(const Bytes& queue) {
@@ -91,6 +109,7 @@ std::int64_t delay_of(const SendEntry& entry, const QueueNotes& notes, bool fifo
 /// One SendMessage or batch on its way.
 struct Endpoint::Sending {
     SendMessages action;
+    storage::QueueUid queue;
     Done done;
     json::array successful;
     std::vector<std::optional<ApiError>> errors;
@@ -120,15 +139,25 @@ struct Endpoint::Sending {
 void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done& done) {
     const broker::QueueEntry* const queue = find(caller, action.queue, Right::write, done);
     if (!queue) return;
-    if (session_.is_blocked())
+    if (is_alarmed())
         return answer(
             done, ApiError{ErrorCode::service_unavailable, "The broker is out of memory or disk."});
     const QueueNotes notes = notes_of(action.queue);
+    if (is_fifo(action.queue) && !notes.flag("ContentBasedDeduplication") &&
+        std::ranges::any_of(
+            action.entries, [](const SendEntry& one) { return one.deduplication_id.empty(); }))
+        return answer(
+            done,
+            ApiError{
+                ErrorCode::invalid_parameter_value,
+                "The queue should either have ContentBasedDeduplication enabled or "
+                "MessageDeduplicationId provided explicitly"});
     const bool delays =
         std::any_of(action.entries.begin(), action.entries.end(), [&](const SendEntry& one) {
             return delay_of(one, notes, is_fifo(action.queue)) > 0;
         });
-    auto sending = std::make_shared<Sending>(Sending{std::move(action), done, {}, {}, 0});
+    auto sending =
+        std::make_shared<Sending>(Sending{std::move(action), queue->uid, done, {}, {}, 0});
     if (!delays || has_delay_exchange(*queue)) return send(caller, sending);
     call_amqp(
         session_,
@@ -169,68 +198,58 @@ std::optional<ApiError> Endpoint::send_one(
                 bytes_max)};
     const Time now = parts_.clock.now();
     Envelope envelope;
-    Bytes seen_as;
+    SentBefore sent;
+    std::optional<Deduplicator::Key> key;
     if (is_fifo(queue)) {
-        envelope.deduplication_id = entry.deduplication_id;
-        if (envelope.deduplication_id.empty() && notes.flag("ContentBasedDeduplication"))
-            envelope.deduplication_id = sha256_of(entry.body);
-        if (envelope.deduplication_id.empty())
-            return ApiError{
-                ErrorCode::invalid_parameter_value,
-                "The queue should either have ContentBasedDeduplication enabled or "
-                "MessageDeduplicationId provided explicitly"};
-        seen_as = envelope.deduplication_id;
+        envelope.deduplication_id =
+            entry.deduplication_id.empty() ? sha256_of(entry.body) : entry.deduplication_id;
+        Bytes seen_as = envelope.deduplication_id;
         if (attribute_of(notes, "DeduplicationScope", true) == "messageGroup")
             seen_as += ' ' + entry.group_id;
-        if (const SentBefore* const before = sent_[queue].find(seen_as, now.monotonic)) {
-            publisher_.after(before->publish, [sending, place, before = *before](PublishEnd end) {
-                sending->end(place, end, before);
+        key = Deduplicator::key_of(sending->queue, seen_as);
+        if (const auto before = sent_.find(*key)) {
+            publisher_.after(before->publish, [sending, place, first = *before](PublishEnd end) {
+                sending->end(place, end, first);
             });
             return std::nullopt;
         }
-        envelope.sequence_number = next_sequence_number();
+        if (sent_.is_full())
+            return ApiError{
+                ErrorCode::service_unavailable,
+                fmt::format(
+                    "The deduplication IDs of the last five minutes have reached their limit of {} "
+                    "bytes of memory. Retry later.",
+                    parts_.deduplication_bytes_max)};
+        sent.sequence_number = next_sequence_number();
     }
+    sent.message_id = {parts_.random.next(), parts_.random.next()};
     const std::int64_t delay_s = delay_of(entry, notes, is_fifo(queue));
     envelope.exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
     envelope.routing_key = queue;
-    envelope.message_id = new_message_id();
+    envelope.message_id = message_id_of(sent);
+    envelope.sequence_number = sequence_number_of(sent);
     envelope.user = caller.user;
     envelope.sent_ms = now.wall.count();
     envelope.delay_ms = delay_s * kMsInSecond;
     envelope.retention_ms =
         static_cast<std::uint64_t>(notes.number("MessageRetentionPeriod") * kMsInSecond);
-    SentBefore sent{envelope.message_id, envelope.sequence_number};
     sent.publish = publisher_.publish(
         make_message(session_.pool(), entry, envelope),
-        [this, sending, place, sent, seen_as](PublishEnd end) {
+        [this, sending, place, sent, key](PublishEnd end) {
             // It may be sent again then.
-            if (end != PublishEnd::durable && !seen_as.empty())
-                sent_[sending->action.queue].remove(seen_as);
+            if (end != PublishEnd::durable && key) sent_.remove(*key);
             sending->end(place, end, sent);
         });
-    if (!seen_as.empty()) sent_[queue].add(seen_as, std::move(sent), now.monotonic);
+    if (key) sent_.add(*key, sending->queue, sent);
     return std::nullopt;
 }
 
 /// Ascends over restarts, as long as the clock does.
-Bytes Endpoint::next_sequence_number() {
+std::uint64_t Endpoint::next_sequence_number() {
     constexpr int counter_bits = 20;
     const auto wall = static_cast<std::uint64_t>(parts_.clock.now().wall.count());
     last_sequence_number_ = std::max(last_sequence_number_ + 1, wall << counter_bits);
-    return fmt::format("{:020}", last_sequence_number_);
-}
-
-Bytes Endpoint::new_message_id() {
-    const std::uint64_t high = parts_.random.next();
-    const std::uint64_t low = parts_.random.next();
-    // A random UUID (RFC 4122, 4.4).
-    return fmt::format(
-        "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
-        high >> 32,
-        high >> 16 & 0xffff,
-        high & 0xfff,
-        (low >> 48 & 0x3fff) | 0x8000,
-        low & 0xffff'ffff'ffff);
+    return last_sequence_number_;
 }
 
 void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Done& done) {
@@ -245,8 +264,13 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
     receive.visibility = seconds_or(action.visibility_s, notes, "VisibilityTimeout");
     receive.wait = seconds_or(action.wait_s, notes, "ReceiveMessageWaitTimeSeconds");
     receive.attempt_id = action.attempt_id;
-    if (const auto redrive = redrive_of(*queue))
+    if (const auto redrive = redrive_of(*queue)) {
         receive.receives_max = static_cast<std::uint64_t>(redrive->receives_max);
+        receive.dead_letter = [this, source = queue->name, target = redrive->dead_letter_queue](
+                                  const Handout& handout, std::function<void(bool)> ended) {
+            return dead_letter(source, target, handout, std::move(ended));
+        };
+    }
     receive.is_gone = caller.is_gone;
     receive.done = [done, action = std::move(action), region = caller.region](
                        ApiResult<std::vector<Handout>> got) {
@@ -274,6 +298,7 @@ void Endpoint::settle(
             if (!complete) return answer(done, stops());
             settle(caller, action, done, settle_one);
         });
+    const std::uint64_t task_before = queue.last_task();
     json::array successful;
     json::array failed;
     for (const FailedEntry& one : action.failed) failed.push_back(failed_json(one.id, one.error));
@@ -290,13 +315,12 @@ void Endpoint::settle(
     }
     json::object all;
     if (action.is_batch) all = batch_json(std::move(successful), std::move(failed));
-    // Acknowledgements alone wait for no disk.
-    if constexpr (std::is_same_v<Settles, DeleteMessages>)
-        answer(done, std::move(all));
-    else
-        queue.when_durable([done, all = std::move(all)](bool safe) {
-            answer(done, safe ? Answer(all) : Answer(stops()));
-        });
+    queue.when_tasks_end(task_before, [leases = &queue, done, all = std::move(all)] {
+        // Acknowledgements alone wait for no disk.
+        if (std::is_same_v<Settles, DeleteMessages>) return answer(done, all);
+        leases->when_durable(
+            [done, all](bool safe) { answer(done, safe ? Answer(all) : Answer(stops())); });
+    });
 }
 
 void Endpoint::carry_out(const Caller& caller, DeleteMessages& action, const Done& done) {

@@ -1,4 +1,4 @@
-// StartMessageMoveTask and its siblings.
+// Moves between queues: dead letters, and StartMessageMoveTask with its siblings.
 #include "broker/core/virtual_host.h"
 #include "broker/sqs/endpoint.h"
 
@@ -19,7 +19,35 @@ ApiError invalid_arn(ByteView arn, const char* name) {
         fmt::format("Value {} for parameter {} is invalid.", arn, name)};
 }
 
+ApiError no_such_resource(const char* name) {
+    return {
+        ErrorCode::resource_not_found,
+        fmt::format("The resource that you specified for the {} parameter doesn't exist.", name)};
+}
+
 }  // namespace
+
+MoveTarget Endpoint::move_target(const Bytes& queue) const {
+    const Milliseconds retention =
+        std::chrono::seconds(notes_of(queue).number("MessageRetentionPeriod"));
+    return {queue, retention.count()};
+}
+
+bool Endpoint::dead_letter(
+    const Bytes& source, const Bytes& target, const Handout& handout,
+    std::function<void(bool)> done) {
+    const broker::QueueEntry* const queue = find(target);
+    const bool has_leader = queue && (queue->here || queue->server.value() != 0);
+    if (!has_leader || target == source || is_alarmed()) return false;
+    publisher_.publish(
+        dead_letter_of(session_.pool(), handout, source, move_target(target)),
+        [this, target, uid = queue->uid, ended = std::move(done)](PublishEnd end) {
+            // A publish to a queue that was deleted meanwhile is confirmed too.
+            const broker::QueueEntry* const still = find(target);
+            ended(end == PublishEnd::durable && still && still->uid == uid);
+        });
+    return true;
+}
 
 void Endpoint::carry_out(const Caller& caller, StartMessageMoveTask& action, const Done& done) {
     const auto source = queue_of_arn(action.source_arn);
@@ -27,14 +55,23 @@ void Endpoint::carry_out(const Caller& caller, StartMessageMoveTask& action, con
     if (!source) return answer(done, invalid_arn(action.source_arn, "SourceArn"));
     if (!action.destination_arn.empty() && (!destination || destination == source))
         return answer(done, invalid_arn(action.destination_arn, "DestinationArn"));
+    if (!find(*source)) return answer(done, no_such_resource("SourceArn"));
+    if (destination && !find(*destination)) return answer(done, no_such_resource("DestinationArn"));
     const broker::QueueEntry* const queue = find(caller, *source, Right::read, done);
     if (!queue || !find(caller, destination.value_or(*source), Right::write, done)) return;
+    if (!is_dead_letter_queue(*queue))
+        return answer(
+            done,
+            ApiError{
+                ErrorCode::invalid_parameter_value,
+                "Source queue must be configured as a Dead Letter Queue."});
     auto handle = moves_.start(
         {*source,
          destination.value_or(Bytes()),
          action.messages_per_second.value_or(0),
          queue->here ? queue->here->order.ready() : std::numeric_limits<std::uint64_t>::max(),
-         caller.region});
+         caller.region,
+         caller.user});
     if (handle.has_error()) return answer(done, std::move(handle).error());
     answer(done, json::object{{"TaskHandle", *handle}});
 }

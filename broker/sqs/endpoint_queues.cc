@@ -24,9 +24,11 @@ constexpr std::int32_t kPolicyPriority = 1'000'000;
 
 Bytes policy_name(ByteView queue) { return Bytes("sqs.") + Bytes(queue); }
 
-/// `counts`: the core counts how often the queue hands a message out, and gives it up by itself.
+/// The endpoint moves what SQS clients have received too often. This policy applies the same
+/// dead-letter queue to AMQP consumers. `entry` is null if the queue was deleted meanwhile.
 broker::MetadataCommand redrive_policy(
-    const Bytes& vhost, const Bytes& queue, const Redrive& redrive, bool counts) {
+    const Bytes& vhost, const Bytes& queue, const Redrive& redrive,
+    const broker::QueueEntry* entry) {
     broker::PutPolicy out;
     out.vhost = vhost;
     out.name = policy_name(queue);
@@ -36,7 +38,14 @@ broker::MetadataCommand redrive_policy(
     out.priority = kPolicyPriority;
     out.definition.add_string("dead-letter-exchange", "")
         .add_string("dead-letter-routing-key", redrive.dead_letter_queue);
-    if (counts) out.definition.add_long("delivery-limit", redrive.receives_max - 1);
+    // A FIFO queue delivers more messages to the endpoint than clients receive.
+    if (!entry || entry->settings.type != broker::QueueType::quorum || is_fifo(queue)) return out;
+    // The message returns to the queue after its last receive, so that a late delete finds it.
+    out.definition.add_long("delivery-limit", redrive.receives_max);
+    // At-least-once requires reject-publish, which would change what a length limit does.
+    if (!entry->settings.max_length && !entry->settings.max_length_bytes)
+        out.definition.add_string("dead-letter-strategy", "at-least-once")
+            .add_string("overflow", "reject-publish");
     return out;
 }
 
@@ -47,8 +56,10 @@ json::object url_json(const Caller& caller, ByteView queue) {
 ApiError error_of_call(const amqp::AmqpError& error) {
     if (error.code == amqp::ReplyCode::access_refused)
         return {ErrorCode::access_denied, error.text};
-    if (error.code == amqp::ReplyCode::precondition_failed ||
-        error.code == amqp::ReplyCode::resource_locked)
+    // AMQP has one code for a limit and for a cluster without a majority.
+    const bool is_limit = error.code == amqp::ReplyCode::precondition_failed &&
+                          error.text.find("the cluster has no majority") == Bytes::npos;
+    if (is_limit || error.code == amqp::ReplyCode::resource_locked)
         return {ErrorCode::over_limit, error.text};
     return {ErrorCode::service_unavailable, error.text};
 }
@@ -58,11 +69,18 @@ Answer done_or_error(const broker::AdminReply& reply, Answer done) {
     return ApiError{ErrorCode::service_unavailable, reply.text};
 }
 
-std::optional<ApiError> fault_of_tags(const Texts& tags) {
+std::optional<ApiError> fault_of_tag_count(const Texts& tags) {
     if (tags.size() <= kTagsMax) return std::nullopt;
     return ApiError{
         ErrorCode::invalid_parameter_value,
         fmt::format("Too many tags added for queue. Maximum allowed: {}", kTagsMax)};
+}
+
+std::size_t bytes_of(const QueueNotes& notes) {
+    std::size_t bytes = 0;
+    for (const Texts* const texts : {&notes.attributes, &notes.tags})
+        for (const auto& [key, value] : *texts) bytes += key.size() + value.size();
+    return bytes;
 }
 
 }  // namespace
@@ -70,8 +88,8 @@ std::optional<ApiError> fault_of_tags(const Texts& tags) {
 void Endpoint::carry_out(const Caller& caller, CreateQueue& action, const Done& done) {
     const bool fifo = is_fifo(action.queue);
     if (auto fault = fault_of(action.attributes, fifo)) return answer(done, std::move(*fault));
-    if (auto fault = fault_of_tags(action.tags)) return answer(done, std::move(*fault));
-    if (auto fault = fault_of_relations(action.queue, action.attributes))
+    if (auto fault = fault_of_tag_count(action.tags)) return answer(done, std::move(*fault));
+    if (auto fault = fault_of_relations(caller, action.queue, action.attributes))
         return answer(done, std::move(*fault));
     if (!find(action.queue)) return declare(caller, action, done);
     if (!may(caller.user, Right::configure, action.queue))
@@ -83,7 +101,7 @@ void Endpoint::carry_out(const Caller& caller, CreateQueue& action, const Done& 
         return write(action.queue, made, url_json(caller, action.queue), done);
     }
     for (const auto& [name, value] : action.attributes) {
-        if (attribute_of(*notes, name, fifo).value_or("") == value) continue;
+        if (has_attribute(*notes, name, value, fifo)) continue;
         return answer(
             done,
             ApiError{
@@ -99,6 +117,12 @@ void Endpoint::carry_out(const Caller& caller, CreateQueue& action, const Done& 
 void Endpoint::declare(const Caller& caller, const CreateQueue& action, const Done& done) {
     if (!may(caller.user, Right::configure, action.queue))
         return answer(done, ApiError{ErrorCode::access_denied, "Access to the queue is denied."});
+    if (is_fifo(action.queue) && !action.attributes.contains("FifoQueue"))
+        return answer(
+            done,
+            ApiError{
+                ErrorCode::invalid_parameter_value,
+                "A queue whose name ends with .fifo needs the attribute FifoQueue."});
     amqp::QueueDeclare method;
     method.queue = action.queue;
     method.durable = true;
@@ -122,21 +146,27 @@ void Endpoint::declare(const Caller& caller, const CreateQueue& action, const Do
 }
 
 std::optional<ApiError> Endpoint::fault_of_relations(
-    const Bytes& queue, const Texts& attributes) const {
+    const Caller& caller, const Bytes& queue, const Texts& attributes) const {
     if (const auto policy = attributes.find("RedrivePolicy"); policy != attributes.end())
-        if (auto fault = fault_of_redrive(queue, policy->second)) return fault;
+        if (auto fault = fault_of_redrive(caller, queue, policy->second)) return fault;
     const auto policy = attributes.find("Policy");
     return policy == attributes.end() ? std::nullopt : fault_of_policy(queue, policy->second);
 }
 
-std::optional<ApiError> Endpoint::fault_of_redrive(ByteView queue, const Bytes& policy) const {
+std::optional<ApiError> Endpoint::fault_of_redrive(
+    const Caller& caller, ByteView queue, const Bytes& policy) const {
     const auto redrive = read_redrive(policy);
     if (redrive.has_error()) return redrive.error();
     if (!*redrive) return std::nullopt;
     const Bytes& target = (*redrive)->dead_letter_queue;
+    // Otherwise a sender that is limited to one queue could send to any other through it.
+    if (may(caller.user, Right::write, queue) && !may(caller.user, Right::write, target))
+        return ApiError{ErrorCode::access_denied, "Access to the dead letter target is denied."};
     const char* reason = nullptr;
     if (!find(target))
         reason = "Dead letter target does not exist.";
+    else if (is_fifo(target) != is_fifo(queue))
+        reason = "Dead-letter queue must be same type of queue as the source.";
     else if (!lets_redrive(notes_of(target), queue))
         reason = "The RedriveAllowPolicy of the dead letter target does not let this queue.";
     if (!reason) return std::nullopt;
@@ -150,8 +180,7 @@ std::optional<ApiError> Endpoint::fault_of_policy(const Bytes& queue, const Byte
     const auto grants = read_policy(policy, queue);
     if (grants.has_error()) return grants.error();
     for (const Grant& one : *grants) {
-        if (may(one.user, one.right, one.right == Right::write ? "amq.default" : ByteView(queue)))
-            continue;
+        if (may(one.user, one.right, queue)) continue;
         return ApiError{
             ErrorCode::unsupported_operation,
             fmt::format(
@@ -182,6 +211,12 @@ void Endpoint::carry_out(const Caller& caller, RemovePermission& action, const D
 void Endpoint::set_policy(const Bytes& queue, ApiResult<Bytes> policy, const Done& done) {
     if (policy.has_error()) return answer(done, std::move(policy).error());
     QueueNotes notes = notes_of(queue);
+    if (policy->size() > std::max(kAttributeBytesMax, notes.text("Policy").size()))
+        return answer(
+            done,
+            ApiError{
+                ErrorCode::over_limit,
+                fmt::format("A Policy can have at most {} bytes.", kAttributeBytesMax)});
     notes.attributes["Policy"] = std::move(*policy);
     notes.modified_s = wall_s();
     write(queue, notes, json::object(), done);
@@ -205,17 +240,19 @@ std::optional<Redrive> Endpoint::redrive_of(const broker::QueueEntry& queue) con
 
 void Endpoint::write(
     const Bytes& queue, const QueueNotes& notes, Answer answer_then, const Done& done) {
+    // Attributes and tags stay in memory, and no other limit counts them.
+    constexpr std::size_t small_bytes = 1024;
+    if (parts_.core.alarm().memory &&
+        bytes_of(notes) > std::max(small_bytes, bytes_of(notes_of(queue))))
+        return answer(
+            done, ApiError{ErrorCode::service_unavailable, "The broker is out of memory."});
     broker::ChangeDefinitions change;
     change.commands.push_back(put_notes(parts_.vhost, queue, notes));
     const auto policy = notes.attributes.find("RedrivePolicy");
     const auto redrive =
         read_redrive(policy == notes.attributes.end() ? ByteView() : ByteView(policy->second));
-    // Of a FIFO queue, more is handed out than clients receive.
-    const broker::QueueEntry* const entry = find(queue);
-    const bool counts =
-        entry && entry->settings.type == broker::QueueType::quorum && !is_fifo(queue);
     if (redrive.has_value() && *redrive)
-        change.commands.push_back(redrive_policy(parts_.vhost, queue, **redrive, counts));
+        change.commands.push_back(redrive_policy(parts_.vhost, queue, **redrive, find(queue)));
     else
         change.commands.emplace_back(broker::DeletePolicy{parts_.vhost, policy_name(queue)});
     parts_.administer(
@@ -227,7 +264,6 @@ void Endpoint::write(
 
 void Endpoint::carry_out(const Caller& caller, DeleteQueue& action, const Done& done) {
     if (!find(caller, action.queue, Right::configure, done)) return;
-    sent_.erase(action.queue);
     amqp::QueueDelete queue;
     queue.queue = action.queue;
     amqp::ExchangeDelete delayed;
@@ -250,7 +286,8 @@ void Endpoint::carry_out(const Caller& caller, DeleteQueue& action, const Done& 
 }
 
 void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& done) {
-    if (!find(caller, action.queue, Right::read, done)) return;
+    const broker::QueueEntry* const entry = find(caller, action.queue, Right::read, done);
+    if (!entry) return;
     LeasedQueue& leases = leased(action.queue);
     if (!leases.is_complete())
         return leases.when_complete([this, caller, action, done](bool complete) mutable {
@@ -258,7 +295,7 @@ void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& d
             answer(done, stops());
         });
     leases.remove_all();
-    sent_.erase(action.queue);
+    if (is_fifo(action.queue)) sent_.remove_all_of(entry->uid);
     amqp::QueuePurge queue;
     queue.queue = action.queue;
     // With all that it holds back. The next delayed message makes it anew.
@@ -288,6 +325,19 @@ void Endpoint::for_each_queue(ByteView from, Visit&& visit) const {
         if (queue.persistent && !queue.auto_delete && is_queue_name(queue.name) && !visit(queue))
             return;
     }
+}
+
+/// A queue also counts if AMQP arguments or policies route dead letters to it.
+bool Endpoint::is_dead_letter_queue(const broker::QueueEntry& queue) const {
+    return std::ranges::any_of(queue.vhost->queues(), [&](const auto& one) {
+        const broker::QueueEntry& source = *one.second;
+        const auto& exchange = source.settings.dead_letter_exchange;
+        if (exchange == "" && source.settings.dead_letter_routing_key == queue.name) return true;
+        for (const broker::Exchange* const bound : queue.bound_from)
+            if (exchange && *exchange == bound->name()) return true;
+        const auto redrive = redrive_of(source);
+        return redrive && redrive->dead_letter_queue == queue.name;
+    });
 }
 
 void Endpoint::carry_out(const Caller& caller, ListQueues& action, const Done& done) {
@@ -397,7 +447,7 @@ void Endpoint::carry_out(const Caller& caller, SetQueueAttributes& action, const
     if (!find(caller, action.queue, Right::configure, done)) return;
     if (auto fault = fault_of(action.attributes, is_fifo(action.queue)))
         return answer(done, std::move(*fault));
-    if (auto fault = fault_of_relations(action.queue, action.attributes))
+    if (auto fault = fault_of_relations(caller, action.queue, action.attributes))
         return answer(done, std::move(*fault));
     QueueNotes notes = notes_of(action.queue);
     for (auto& [name, value] : action.attributes) notes.attributes[name] = std::move(value);
@@ -409,7 +459,7 @@ void Endpoint::carry_out(const Caller& caller, TagQueue& action, const Done& don
     if (!find(caller, action.queue, Right::configure, done)) return;
     QueueNotes notes = notes_of(action.queue);
     for (auto& [key, value] : action.tags) notes.tags[key] = std::move(value);
-    if (auto fault = fault_of_tags(notes.tags)) return answer(done, std::move(*fault));
+    if (auto fault = fault_of_tag_count(notes.tags)) return answer(done, std::move(*fault));
     write(action.queue, notes, json::object(), done);
 }
 

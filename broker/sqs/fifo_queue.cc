@@ -29,6 +29,7 @@ void FifoQueue::begin() {
 
 void FifoQueue::receive(Receive call) {
     if (auto before = given_before(call)) return answer(call, std::move(*before));
+    if (auto fault = fault_of_memory(call)) return call.done(std::move(*fault));
     if (rest_timer_) tools_.timetable.remove(*std::exchange(rest_timer_, std::nullopt));
     begin();
     Milliseconds wait = call.wait;
@@ -37,11 +38,24 @@ void FifoQueue::receive(Receive call) {
         free_groups_.empty() && entries_.size() < kLookAhead && tools_.ready(name_) > 0;
     if (more || !is_complete()) wait = std::max(wait, kFetchWait);
     const auto added = calls_.insert(calls_.end(), {std::move(call), std::nullopt});
-    added->timer = tools_.timetable.add(now() + wait, [this, added] {
-        added->timer.reset();
-        end_call(added, std::vector<Handout>());
-    });
+    added->timer = tools_.timetable.add(now() + wait, [this, added] { end_wait(added); });
     serve();
+}
+
+void FifoQueue::end_wait(Calls::iterator call) {
+    call->timer.reset();
+    if (!has_tasks() || std::exchange(call->overdue, true))
+        return end_call(call, std::vector<Handout>());
+    call->timer = tools_.timetable.add(now() + kFetchWait, [this, call] { end_wait(call); });
+}
+
+void FifoQueue::on_progress() {
+    serve();
+    while (!has_tasks()) {
+        const auto overdue = std::ranges::find(calls_, true, &Call::overdue);
+        if (overdue == calls_.end()) return;
+        end_call(overdue, std::vector<Handout>());
+    }
 }
 
 void FifoQueue::on_deliver(broker::Deliver& deliver) {
@@ -52,13 +66,11 @@ void FifoQueue::on_deliver(broker::Deliver& deliver) {
     const auto known = look(deliver);
     const Place place{known ? known->seq : 0, deliver.slot, deliver.index};
     group.waiting.insert(place);
-    if (*group.waiting.begin() == place) {
-        if (group.waiting.size() > 1) free_groups_.erase(*std::next(group.waiting.begin()));
-        list_group(name, group);
-    }
+    list_group(name, group);
     Entry& entry = entries_[place];
     entry.message = std::move(deliver.message);
     entry.group = std::move(name);
+    entry.id_seed = id_seed_of(known);
     if (!known) return;
     entry.known = known;
     entry.receives = known->receives - 1;
@@ -74,13 +86,31 @@ void FifoQueue::take_over(broker::Deliver& deliver) {
     entry.known = look(deliver);
     entry.receives = lease->receives;
     entry.first_received_ms = tools_.clock.now().wall.count();
+    entry.id_seed = id_seed_of(entry.known);
     Group& group = groups_[entry.group];
-    ++group.in_flight;
-    if (!group.waiting.empty()) free_groups_.erase(*group.waiting.begin());
+    group.in_flight.insert(place_of(*lease));
+    list_group(entry.group, group);
 }
 
-void FifoQueue::list_group(const Bytes& name, const Group& group) {
-    if (group.in_flight == 0 && !group.waiting.empty()) free_groups_[*group.waiting.begin()] = name;
+void FifoQueue::list_group(const Bytes& name, Group& group) {
+    const bool is_free =
+        !group.waiting.empty() &&
+        (group.in_flight.empty() || *group.waiting.begin() < *group.in_flight.begin());
+    if (is_free == (group.turn != 0)) return;
+    if (is_free) {
+        group.turn = ++last_turn_;
+        free_groups_[group.turn] = name;
+    } else {
+        free_groups_.erase(std::exchange(group.turn, 0));
+    }
+}
+
+Handout FifoQueue::handout_of_entry(const Entry& entry) const {
+    Handout handout = handout_of(entry.message);
+    if (entry.receives > 0) handout.first_received_ms = entry.first_received_ms;
+    handout.receive_count = entry.receives;
+    handout.id_seed = entry.id_seed;
+    return handout;
 }
 
 void FifoQueue::serve() {
@@ -115,10 +145,7 @@ std::optional<std::vector<Handout>> FifoQueue::given_before(const Receive& call)
     for (const Receipt& receipt : attempt->receipts) {
         const auto lease = leases_.find(receipt);
         if (!lease || lease->until != attempt->until) return std::nullopt;
-        const Entry& entry = entries_[place_of(*lease)];
-        Handout handout = handout_of(entry.message);
-        handout.first_received_ms = entry.first_received_ms;
-        handout.receive_count = entry.receives;
+        Handout handout = handout_of_entry(entries_[place_of(*lease)]);
         handout.receipt_handle = receipt.text();
         out.push_back(std::move(handout));
     }
@@ -138,28 +165,33 @@ std::vector<Handout> FifoQueue::take(const Receive& call) {
 
 void FifoQueue::take_of_group(const Bytes& name, const Receive& call, std::vector<Handout>& out) {
     Group& group = groups_[name];
+    group.turn = 0;
     const Milliseconds received = now();
-    while (out.size() < call.messages_max && !group.waiting.empty()) {
+    // Only the messages before the first one in flight are available.
+    const auto end = group.in_flight.empty() ? group.waiting.end()
+                                             : group.waiting.lower_bound(*group.in_flight.begin());
+    bool has_dead_letter = false;
+    while (out.size() < call.messages_max && group.waiting.begin() != end) {
         const Place place = *group.waiting.begin();
         const auto [seq, slot, index] = place;
-        group.waiting.erase(group.waiting.begin());
         Entry& entry = entries_[place];
-        if (call.receives_max > 0 && entry.receives >= call.receives_max) {
-            tools_.session.settle(channel(), slot, index, broker::Outcome::discard);
-            entries_.erase(place);
-            continue;
+        Handout handout = handout_of_entry(entry);
+        Lease lease{slot, entry.receives, index, seq, received, received + call.visibility};
+        lease.bytes = entry.message->charge();
+        if (dead_letter(call, handout, lease)) {
+            has_dead_letter = true;
+        } else if (has_dead_letter) {
+            // The dead letter returns to the group if its move fails.
+            return;
+        } else {
+            entry.first_received_ms = handout.first_received_ms;
+            handout.receive_count = lease.receives = ++entry.receives;
+            handout.receipt_handle =
+                add_lease(lease, call.in_memory ? std::nullopt : entry.known).text();
+            out.push_back(std::move(handout));
         }
-        Handout handout = handout_of(entry.message);
-        if (entry.receives++ == 0) entry.first_received_ms = handout.received_ms;
-        handout.first_received_ms = entry.first_received_ms;
-        handout.receive_count = entry.receives;
-        const Lease lease{slot, entry.receives, index, seq, received, received + call.visibility};
-        handout.receipt_handle =
-            add_lease(lease, call.in_memory ? std::nullopt : entry.known).text();
-        ++group.in_flight;
-        out.push_back(std::move(handout));
+        group.in_flight.insert(group.waiting.extract(group.waiting.begin()));
     }
-    if (group.waiting.empty() && group.in_flight == 0) groups_.erase(name);
 }
 
 void FifoQueue::end_call(Calls::iterator call, ApiResult<std::vector<Handout>> outcome) {
@@ -175,18 +207,17 @@ void FifoQueue::end_of_flight(const Lease& lease, bool removed) {
     const auto found = entries_.find(place_of(lease));
     const Bytes name = found->second.group;
     Group& group = groups_[name];
-    --group.in_flight;
+    group.in_flight.erase(place_of(lease));
     if (removed) {
         tools_.session.settle(channel(), lease.slot, lease.index, broker::Outcome::ack);
         entries_.erase(found);
     } else {
         group.waiting.insert(place_of(lease));
     }
-    if (group.waiting.empty() && group.in_flight == 0)
-        groups_.erase(name);
-    else
-        list_group(name, group);
-    serve();
+    list_group(name, group);
+    if (group.waiting.empty() && group.in_flight.empty()) groups_.erase(name);
+    // Messages that expire together are served together, by on_progress().
+    if (removed) serve();
     rest_if_idle();
 }
 
@@ -258,13 +289,19 @@ void FifoQueue::add_progress(std::vector<broker::SlotProgress>& progress) {
     progress.push_back({channel(), slot_, end});
 }
 
-std::optional<ApiError> FifoQueue::late_fault(ByteView receipt_handle) const {
+std::optional<ApiError> FifoQueue::settle_late(
+    const Receipt& receipt, std::optional<Milliseconds> visibility) {
+    if (visibility)
+        return ApiError{
+            ErrorCode::message_not_inflight,
+            "The specified message isn't in flight: its visibility timeout is over, or it was "
+            "deleted."};
     return ApiError{
         ErrorCode::invalid_parameter_value,
         fmt::format(
             "Value {} for parameter ReceiptHandle is invalid. Reason: The receipt handle has "
             "expired.",
-            receipt_handle)};
+            receipt.text())};
 }
 
 }  // namespace lvt::sqs

@@ -1,4 +1,4 @@
-// FifoQueue: groups of messages, each in its order. While a message of a group is in the hands of a client, nobody gets another one of that group.
+// FifoQueue: groups of messages, each in its order. No message is delivered while an earlier one of its group is in flight.
 //
 // The core knows one order for all of a queue. So the queue's next messages are here, unacknowledged, as long as anybody receives from it; the rest waits
 // at the core. When nobody has received for a while, they go back as if they had never left.
@@ -44,23 +44,31 @@ private:
         std::optional<HeldMessage> known;
         std::uint32_t receives = 0;
         std::int64_t first_received_ms = 0;
+        std::uint64_t id_seed = 0;
     };
     struct Group {
         std::set<Place> waiting;
-        std::size_t in_flight = 0;
+        std::set<Place> in_flight;
+        /// Its key in free_groups_, or 0.
+        std::uint64_t turn = 0;
     };
     struct Call {
         Receive receive;
         std::optional<Timetable::Entry> timer;
+        /// Its wait time has ended, but it waits for the groups behind dead letters.
+        bool overdue = false;
     };
     using Calls = std::list<Call>;
 
     void begin();
     void serve();
-    /// At most so many, of the groups whose first message is oldest.
+    /// At most so many, from the groups that have been free longest.
     std::vector<Handout> take(const Receive& call);
     void take_of_group(const Bytes& name, const Receive& call, std::vector<Handout>& out);
-    void list_group(const Bytes& name, const Group& group);
+    /// Adds the group to free_groups_, or removes it from there, as its messages require.
+    void list_group(const Bytes& name, Group& group);
+    Handout handout_of_entry(const Entry& entry) const;
+    void end_wait(Calls::iterator call);
     /// A client holds it already.
     void take_over(broker::Deliver& deliver);
     /// What the client was given when it asked by that name before; nothing where it was not, or has changed any of it.
@@ -74,10 +82,11 @@ private:
     /// Nothing: those who wait are told that there is nothing.
     void lose_all(const std::optional<amqp::AmqpError>& error) override;
     broker::ConsumerSlot begin_taking() override { return ++last_taking_slot_; }
-    void on_complete() override { serve(); }
+    void on_progress() override;
     void on_removed(const Lease& lease) override { end_of_flight(lease, true); }
     void on_expired(const Lease& lease) override { end_of_flight(lease, false); }
-    std::optional<ApiError> late_fault(ByteView receipt_handle) const override;
+    std::optional<ApiError> settle_late(
+        const Receipt& receipt, std::optional<Milliseconds> visibility) override;
 
     /// Deliveries for the consumer before this one may be on their way.
     static constexpr broker::ConsumerSlot kSlots = 16;
@@ -87,8 +96,9 @@ private:
     broker::ConsumerSlot last_taking_slot_ = kSlots;
     std::map<Place, Entry> entries_;
     std::unordered_map<Bytes, Group> groups_;
-    /// Groups that have somebody waiting and nothing in flight, by their first message.
-    std::map<Place, Bytes> free_groups_;
+    /// The groups whose first message is not in flight, in the order in which they became free.
+    std::map<std::uint64_t, Bytes> free_groups_;
+    std::uint64_t last_turn_ = 0;
     Calls calls_;
     ReceiveAttempts attempts_;
     std::optional<Timetable::Entry> rest_timer_;

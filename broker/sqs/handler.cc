@@ -14,6 +14,7 @@ struct ApiCall {
     ApiRequest request;
     std::optional<Signature> signature;
     bool loopback = false;
+    bool from_page = false;
     Caller caller;
     Bytes id;
     http::Respond respond;
@@ -35,10 +36,13 @@ Bytes base_url_of(const http::Request& request) {
     return fmt::format("{}://{}", tls ? "https" : "http", request.header("host"));
 }
 
-/// A program of the machine itself. Browsers say that a page asks: it may come from anywhere, and is not to act as the default user.
+/// A web page may come from anywhere, so it must not act as the default user.
+bool is_from_page(const http::Request& request) {
+    return !request.header("origin").empty() || !request.header("sec-fetch-site").empty();
+}
+
 bool is_local_program(const http::Request& request) {
-    return request.loopback && request.header("origin").empty() &&
-           request.header("sec-fetch-site").empty();
+    return request.loopback && !is_from_page(request);
 }
 
 }  // namespace
@@ -47,14 +51,17 @@ void Handler::admit(http::Request head, std::function<void()> proceed, http::Res
     // Its signature is looked at with the body.
     auto signature = read_signature(head);
     const bool loopback = is_local_program(head);
-    parts_.post([this, signature = std::move(signature), loopback, proceed, refuse] {
+    const Protocol protocol =
+        head.header("x-amz-target").empty() ? Protocol::query : Protocol::json;
+    parts_.post([this, signature = std::move(signature), loopback, protocol, proceed, refuse] {
         const bool known =
             signature &&
-            find_access_key(parts_.core.topology(), parts_.access.vhost, signature->access_key);
+            (parts_.access.accepts_any_key ||
+             find_access_key(parts_.core.topology(), parts_.access.vhost, signature->access_key));
         if (known || (loopback && !parts_.access.keys_only)) return proceed();
-        refuse([] {
+        refuse([protocol] {
             return write_answer(
-                Protocol::json,
+                protocol,
                 {},
                 ApiError{
                     ErrorCode::invalid_client_token_id,
@@ -82,15 +89,19 @@ void Handler::handle(http::Request request, http::Respond respond) {
     if (request.verb == http::Verb::get && request.target == "/health")
         return tell_health(std::move(respond));
     // What is posted must be copyable.
-    const auto call = std::make_shared<ApiCall>(
-        ApiCall{read_request(request), read_signature(request), is_local_program(request)});
+    const auto call = std::make_shared<ApiCall>(ApiCall{
+        read_request(request),
+        read_signature(request),
+        is_local_program(request),
+        is_from_page(request)});
     call->caller.base_url = base_url_of(request);
     if (call->signature && !call->signature->region().empty())
         call->caller.region = call->signature->region();
     call->caller.is_gone = parts_.watch(request.peer);
     call->id = fmt::format("{:016x}{:016x}", random_.next(), random_.next());
     call->respond = std::move(respond);
-    parts_.post([this, call] {
+    parts_.post([this, call, bytes = request.body.size()] {
+        parts_.on_request(bytes);
         if (!parts_.accepts_clients())
             return call->refuse({ErrorCode::service_unavailable, "The broker serves nobody now."});
         auto user = user_of(
@@ -98,7 +109,8 @@ void Handler::handle(http::Request request, http::Respond respond) {
             parts_.access,
             call->signature,
             call->loopback,
-            parts_.clock.now().wall);
+            parts_.clock.now().wall,
+            call->from_page);
         if (user.has_error()) return call->refuse(std::move(user).error());
         if (call->request.action.has_error()) return call->refuse(call->request.action.error());
         call->caller.user = std::move(*user);

@@ -21,6 +21,8 @@ struct HandlerParts {
     std::function<bool()> accepts_clients;
     /// The server's thread: tells, on any, whether the client of that name has hung up.
     std::function<std::function<bool()>(const std::string& peer)> watch;
+    /// Reports the size of each request to the watcher of memory and disk, on the core's thread.
+    std::function<void(std::size_t bytes)> on_request;
 };
 
 /// The server's thread.

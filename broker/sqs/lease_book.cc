@@ -10,6 +10,8 @@ namespace lvt::sqs {
 namespace {
 
 constexpr std::size_t kPartDigits = 16;
+/// The endpoint and the core keep about this much for a lease, beside its message.
+constexpr std::uint64_t kLeaseBytes = 512;
 
 std::optional<std::uint64_t> part_of(ByteView text, std::size_t place) {
     const ByteView digits = text.substr(place * kPartDigits, kPartDigits);
@@ -43,6 +45,7 @@ Receipt LeaseBook::add(const Lease& lease) {
 void LeaseBook::add(const Receipt& receipt, const Lease& lease) {
     leases_[receipt.lease] = {lease, receipt.book, receipt.secret};
     ends_.emplace(lease.until, receipt.lease);
+    gauge_ += lease.bytes + kLeaseBytes;
 }
 
 std::optional<Lease> LeaseBook::find(const Receipt& receipt) const {
@@ -62,6 +65,7 @@ std::optional<Lease> LeaseBook::take(std::uint64_t number) {
     if (!entry) return std::nullopt;
     const Lease& lease = entry.mapped().lease;
     ends_.erase({lease.until, number});
+    gauge_ -= lease.bytes + kLeaseBytes;
     return lease;
 }
 
@@ -75,15 +79,16 @@ void LeaseBook::set_until(const Receipt& receipt, Milliseconds until) {
 
 std::optional<Lease> LeaseBook::take_expired(Milliseconds now) {
     if (ends_.empty() || ends_.begin()->first > now) return std::nullopt;
-    const std::uint64_t id = ends_.begin()->second;
-    ends_.erase(ends_.begin());
-    return leases_.extract(id).mapped().lease;
+    return take(ends_.begin()->second);
 }
 
 std::vector<Lease> LeaseBook::take_all() {
     std::vector<Lease> out;
     out.reserve(leases_.size());
-    for (const auto& [id, entry] : std::exchange(leases_, {})) out.push_back(entry.lease);
+    for (const auto& [id, entry] : std::exchange(leases_, {})) {
+        gauge_ -= entry.lease.bytes + kLeaseBytes;
+        out.push_back(entry.lease);
+    }
     ends_.clear();
     return out;
 }

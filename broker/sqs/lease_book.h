@@ -24,6 +24,8 @@ struct Lease {
     /// Monotonic.
     Milliseconds received{0};
     Milliseconds until{0};
+    /// The memory that the message takes.
+    std::uint64_t bytes = 0;
 };
 
 /// 48 hexadecimal digits. Of a lease that the disk knows: the queue's uid, the message's seq, and the secret that stands beside it.
@@ -39,12 +41,15 @@ struct Receipt {
     static std::optional<Receipt> parse(ByteView text);
     Bytes text() const;
     bool is_in_memory() const { return lease >= kInMemory; }
+
+    bool operator==(const Receipt&) const = default;
 };
 
 class LeaseBook {
 public:
-    /// Must outlive it.
-    explicit LeaseBook(Random& random) : random_(random), id_(random.next()) {}
+    /// Both must outlive it. `gauge` counts the memory of the leased messages of all books.
+    LeaseBook(Random& random, std::uint64_t& gauge)
+        : random_(random), gauge_(gauge), id_(random.next()) {}
 
     /// In memory only.
     Receipt add(const Lease& lease);
@@ -75,6 +80,7 @@ private:
     };
 
     Random& random_;
+    std::uint64_t& gauge_;
     /// Handles of other books, as of an earlier process, are well-formed and lead to nothing.
     const std::uint64_t id_;
     std::uint64_t last_ = Receipt::kInMemory;

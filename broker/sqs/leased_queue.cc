@@ -2,9 +2,19 @@
 
 #include <fmt/format.h>
 
+#include <memory>
+#include <utility>
+
 namespace lvt::sqs {
 
 namespace {
+
+/// A dead letter stays leased for at most this long while it is copied.
+constexpr Milliseconds kDeadLetterTimeout{600'000};
+/// A message that its dead-letter queue has rejected is visible again after this time.
+constexpr Milliseconds kDeadLetterRetry{5'000};
+/// A queue with fewer leases may exceed the memory limit, so that one queue does not stop all.
+constexpr std::size_t kFewLeases = 16;
 
 ApiError invalid_handle(ByteView handle) {
     return {
@@ -57,7 +67,7 @@ void LeasedQueue::on_confirm(const broker::Confirm& confirm) {
 
 void LeasedQueue::run_waiting(bool complete) {
     for (const auto& then : std::exchange(until_complete_, {})) then(complete);
-    on_complete();
+    on_progress();
 }
 
 void LeasedQueue::on_failed(const amqp::AmqpError& error) {
@@ -76,7 +86,7 @@ std::optional<ApiError> LeasedQueue::remove(ByteView receipt_handle) {
     const auto receipt = Receipt::parse(receipt_handle);
     if (!receipt) return invalid_handle(receipt_handle);
     const auto lease = leases_.take(*receipt);
-    if (!lease) return late_fault(receipt_handle);
+    if (!lease) return settle_late(*receipt, std::nullopt);
     on_removed(*lease);
     return std::nullopt;
 }
@@ -86,26 +96,18 @@ std::optional<ApiError> LeasedQueue::set_visibility(
     const auto receipt = Receipt::parse(receipt_handle);
     if (!receipt) return invalid_handle(receipt_handle);
     const auto lease = leases_.find(*receipt);
-    if (!lease)
-        return ApiError{
-            ErrorCode::message_not_inflight,
-            "The specified message isn't in flight: its visibility timeout is over, or it was "
-            "deleted."};
+    if (!lease) return settle_late(*receipt, visibility);
     if (visibility == Milliseconds(0)) {
         leases_.take(*receipt);
         note(*receipt, *lease, 0);
         // Before it is back in the queue.
         send_notes();
         on_expired(*lease);
+        on_progress();
         return std::nullopt;
     }
     const Milliseconds until = now() + visibility;
-    if (until - lease->received > std::chrono::seconds(kVisibilityMaxS))
-        return ApiError{
-            ErrorCode::invalid_parameter_value,
-            fmt::format(
-                "Total VisibilityTimeout for the message is beyond the limit [{} seconds]",
-                kVisibilityMaxS)};
+    if (auto fault = fault_of_total(until - lease->received)) return fault;
     extend(*receipt, until);
     return std::nullopt;
 }
@@ -142,7 +144,8 @@ std::optional<Lease> LeasedQueue::take_lease(const broker::Deliver& deliver) {
         deliver.index,
         known->seq,
         time.monotonic,
-        time.monotonic + (until - time.wall)};
+        time.monotonic + (until - time.wall),
+        known->bytes};
     insert({known->queue.value(), known->seq, known->lease.secret}, lease);
     return lease;
 }
@@ -158,6 +161,83 @@ void LeasedQueue::extend(const Receipt& receipt, Milliseconds until) {
     leases_.set_until(receipt, until);
     note(receipt, *leases_.find(receipt), wall_ms(until));
     arm();
+}
+
+void LeasedQueue::resume_lease(const Receipt& receipt, const Lease& lease) {
+    insert(receipt, lease);
+    note(receipt, lease, wall_ms(lease.until));
+    send_notes();
+}
+
+bool LeasedQueue::dead_letter(const Receive& call, const Handout& handout, Lease lease) {
+    if (call.receives_max == 0 || lease.receives < call.receives_max) return false;
+    const auto move = std::make_shared<std::pair<Receipt, std::uint64_t>>();
+    const bool started = call.dead_letter(handout, [this, move](bool arrived) {
+        end_dead_letter(move->first, arrived);
+        end_task(move->second);
+    });
+    if (!started) return false;
+    lease.until = now() + kDeadLetterTimeout;
+    move->first = add_lease(lease, std::nullopt);
+    move->second = begin_task();
+    return true;
+}
+
+void LeasedQueue::end_dead_letter(const Receipt& receipt, bool arrived) {
+    // A purge or a failure of the channel may have ended the lease.
+    if (!leases_.find(receipt)) return;
+    if (!arrived) return extend(receipt, now() + kDeadLetterRetry);
+    if (const auto lease = leases_.take(receipt)) on_removed(*lease);
+}
+
+std::uint64_t LeasedQueue::begin_task() {
+    tasks_.insert(++last_task_);
+    return last_task_;
+}
+
+void LeasedQueue::end_task(std::uint64_t task) {
+    tasks_.erase(task);
+    for (TaskWaiter& waiter : std::exchange(task_waiters_, {})) {
+        const auto next = tasks_.upper_bound(waiter.after);
+        if (next != tasks_.end() && *next <= waiter.last)
+            task_waiters_.push_back(std::move(waiter));
+        else
+            waiter.then();
+    }
+    on_progress();
+}
+
+void LeasedQueue::when_tasks_end(std::uint64_t after, std::function<void()> then) {
+    if (tasks_.upper_bound(after) == tasks_.end()) return then();
+    task_waiters_.push_back({after, last_task_, std::move(then)});
+}
+
+std::optional<ApiError> LeasedQueue::fault_of_memory(const Receive& call) const {
+    const InFlightMemory& memory = tools_.in_flight;
+    const std::uint64_t limit = leases_.size() < kFewLeases ? 2 * memory.limit : memory.limit;
+    // A move task holds one batch at a time.
+    if (limit == 0 || memory.used < limit || call.in_memory) return std::nullopt;
+    return ApiError{
+        ErrorCode::over_limit,
+        fmt::format(
+            "Messages in flight take {} bytes of memory, and the limit is {} "
+            "(unacked_memory_ratio). Delete messages before you receive more.",
+            memory.used,
+            limit)};
+}
+
+std::optional<ApiError> LeasedQueue::fault_of_total(Milliseconds hidden_for) {
+    if (hidden_for <= std::chrono::seconds(kVisibilityMaxS)) return std::nullopt;
+    return ApiError{
+        ErrorCode::invalid_parameter_value,
+        fmt::format(
+            "Total VisibilityTimeout for the message is beyond the limit [{} seconds]",
+            kVisibilityMaxS)};
+}
+
+std::uint64_t LeasedQueue::id_seed_of(const std::optional<HeldMessage>& known) const {
+    constexpr std::uint64_t golden_ratio = 0x9e37'79b9'7f4a'7c15;
+    return known ? known->queue.value() * golden_ratio + known->seq : tools_.random.next();
 }
 
 void LeasedQueue::note(const Receipt& receipt, const Lease& lease, std::uint64_t until_ms) {
@@ -205,9 +285,14 @@ void LeasedQueue::expire() {
     timer_.reset();
     while (const auto lease = leases_.take_expired(now())) on_expired(*lease);
     arm();
+    on_progress();
 }
 
-ApiError LeasedQueue::error_of(const amqp::AmqpError& error) {
+ApiError LeasedQueue::error_of(const amqp::AmqpError& error) const {
+    // AMQP also says "not found" of a queue that exists and has no reachable leader.
+    if (error.code == amqp::ReplyCode::not_found && tools_.find(name_))
+        return {
+            ErrorCode::service_unavailable, "The queue's leader is not reachable. Retry later."};
     if (error.code == amqp::ReplyCode::not_found)
         return {ErrorCode::queue_does_not_exist, "The specified queue does not exist."};
     if (error.code == amqp::ReplyCode::access_refused)

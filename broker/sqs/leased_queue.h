@@ -3,7 +3,9 @@
 #pragma once
 
 #include "broker/core/message_lease.h"
+#include "broker/core/queue_entry.h"
 #include "broker/sqs/core_session.h"
+#include "broker/sqs/lapsed_leases.h"
 #include "broker/sqs/lease_book.h"
 #include "broker/sqs/message_form.h"
 #include "broker/sqs/timetable.h"
@@ -11,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace lvt::sqs {
@@ -25,6 +28,15 @@ struct HeldMessage {
     bool persistent = false;
     /// As a client has held it since before this process.
     broker::MessageLease lease;
+    /// See Message::charge().
+    std::uint64_t bytes = 0;
+};
+
+/// The memory of the messages in flight of all queues, in bytes.
+struct InFlightMemory {
+    /// A limit of 0 means none.
+    std::uint64_t limit = 0;
+    std::uint64_t used = 0;
 };
 
 /// What all queues work with; it outlives them.
@@ -33,6 +45,10 @@ struct QueueTools {
     Timetable& timetable;
     const Clock& clock;
     Random& random;
+    InFlightMemory& in_flight;
+    LapsedLeases& lapsed;
+    /// Returns null if the queue does not exist.
+    std::function<const broker::QueueEntry*(ByteView queue)> find;
     /// Messages that the broker has ready in the queue of that name.
     std::function<std::uint64_t(ByteView queue)> ready;
     /// Clients have held messages of it since before this process.
@@ -49,8 +65,11 @@ struct Receive {
     Milliseconds visibility{0};
     /// 0: only what there is.
     Milliseconds wait{0};
-    /// A FIFO queue gives up a message that was received so often; 0: never.
+    /// A message that was received this often goes to `dead_letter`; 0 means never.
     std::uint64_t receives_max = 0;
+    /// Starts to copy a message to the dead-letter queue, and later reports whether it arrived.
+    /// Returns false if that queue cannot accept messages at present.
+    std::function<bool(const Handout&, std::function<void(bool arrived)>)> dead_letter;
     /// Who has the messages ends with the process: the disk need not know.
     bool in_memory = false;
     /// Of a FIFO queue: who asks again by this name gets the same messages.
@@ -64,14 +83,16 @@ struct Receive {
 class LeasedQueue : public ChannelUser {
 public:
     LeasedQueue(QueueTools tools, Bytes name)
-        : tools_(std::move(tools)), name_(std::move(name)), leases_(tools_.random) {}
+        : tools_(std::move(tools)),
+          name_(std::move(name)),
+          leases_(tools_.random, tools_.in_flight.used) {}
     ~LeasedQueue() override;
 
     virtual void receive(Receive call) = 0;
 
     // These know all handles while is_complete().
 
-    /// The message is done with. A handle of old may be: see remove_late().
+    /// The message is done with. An expired handle goes to settle_late().
     std::optional<ApiError> remove(ByteView receipt_handle);
     /// From now on; 0 gives it back at once.
     std::optional<ApiError> set_visibility(ByteView receipt_handle, Milliseconds visibility);
@@ -85,10 +106,18 @@ public:
     /// Calls `then(true)` when the disk knows of all leases that were given or changed before; false: it never may.
     void when_durable(std::function<void(bool)> then);
 
+    /// A task is the move of a dead letter, or the claim of a message for an expired handle.
+    /// Tasks have ascending numbers.
+    std::uint64_t last_task() const { return last_task_; }
+    /// Calls `then` when the tasks that have begun after task `after` have ended, possibly at once.
+    void when_tasks_end(std::uint64_t after, std::function<void()> then);
+
     /// Messages that are here, and that a client could receive.
     virtual std::uint64_t held() const { return 0; }
     /// It has nobody and nothing.
-    virtual bool is_idle() const { return !taking_ && waiting_.empty() && leases_.size() == 0; }
+    virtual bool is_idle() const {
+        return !taking_ && waiting_.empty() && leases_.size() == 0 && !has_tasks();
+    }
 
     void on_confirm(const broker::Confirm& confirm) final;
     void on_failed(const amqp::AmqpError& error) final;
@@ -97,13 +126,15 @@ protected:
     /// What the message's end means to the queue.
     virtual void on_removed(const Lease& lease) = 0;
     virtual void on_expired(const Lease& lease) = 0;
-    /// What a client is told who deletes a message that is not its own any more.
-    virtual std::optional<ApiError> late_fault(ByteView receipt_handle) const = 0;
+    /// Handles a receipt without a lease: a change of visibility, or a delete if there is none.
+    virtual std::optional<ApiError> settle_late(
+        const Receipt& receipt, std::optional<Milliseconds> visibility) = 0;
     /// A slot that is free, for messages that clients hold already...
     virtual broker::ConsumerSlot begin_taking() = 0;
     /// ... and has all that there is for it.
     virtual void end_taking(broker::ConsumerSlot /*slot*/) {}
-    virtual void on_complete() {}
+    /// Leases were taken over or have expired, or a task has ended.
+    virtual void on_progress() {}
     /// The channel is gone, with all that it held.
     virtual void lose_all(const std::optional<amqp::AmqpError>& error) = 0;
 
@@ -115,12 +146,25 @@ protected:
     /// A client holds it already; nothing: it does no more.
     std::optional<Lease> take_lease(const broker::Deliver& deliver);
     void extend(const Receipt& receipt, Milliseconds until);
+    /// Makes an expired receipt a lease again.
+    void resume_lease(const Receipt& receipt, const Lease& lease);
+    /// Starts to move the message to the dead-letter queue if `lease.receives` has reached the
+    /// limit. The message stays leased until it has arrived. Returns false if no move starts.
+    bool dead_letter(const Receive& call, const Handout& handout, Lease lease);
+    std::uint64_t begin_task();
+    void end_task(std::uint64_t task);
+    bool has_tasks() const { return !tasks_.empty(); }
+    /// Returns an error if the messages in flight have used up their memory.
+    std::optional<ApiError> fault_of_memory(const Receive& call) const;
+    /// Returns an error if a message would be hidden for longer than SQS allows.
+    static std::optional<ApiError> fault_of_total(Milliseconds hidden_for);
+    std::uint64_t id_seed_of(const std::optional<HeldMessage>& known) const;
     Milliseconds now() const { return tools_.clock.now().monotonic; }
     Handout handout_of(const broker::MessagePtr& message) const;
     void forget_leases();
     /// The client hears of them when the disk does.
     void answer(Receive& call, std::vector<Handout> messages);
-    static ApiError error_of(const amqp::AmqpError& error);
+    ApiError error_of(const amqp::AmqpError& error) const;
 
     const QueueTools tools_;
     const Bytes name_;
@@ -133,6 +177,7 @@ private:
     /// Of a monotonic time.
     std::uint64_t wall_ms(Milliseconds when) const;
     void run_waiting(bool complete);
+    void end_dead_letter(const Receipt& receipt, bool arrived);
     void arm();
     void expire();
 
@@ -151,6 +196,14 @@ private:
     };
     std::optional<Taking> taking_;
     std::vector<std::function<void(bool)>> until_complete_;
+    struct TaskWaiter {
+        std::uint64_t after = 0;
+        std::uint64_t last = 0;
+        std::function<void()> then;
+    };
+    std::uint64_t last_task_ = 0;
+    std::set<std::uint64_t> tasks_;
+    std::vector<TaskWaiter> task_waiters_;
 };
 
 }  // namespace lvt::sqs

@@ -1,5 +1,6 @@
 #include "broker/sqs/message_form.h"
 
+#include "broker/core/death_headers.h"
 #include "broker/sqs/digest.h"
 #include "broker/sqs/read_message.h"
 #include "protocol/amqp/properties.h"
@@ -9,7 +10,9 @@
 
 #include <algorithm>
 #include <bit>
+#include <cctype>
 #include <charconv>
+#include <functional>
 
 namespace lvt::sqs {
 
@@ -24,6 +27,9 @@ constexpr ByteView kGroupId = "x-sqs-group-id";
 constexpr ByteView kDeduplicationId = "x-sqs-deduplication-id";
 constexpr ByteView kSequenceNumber = "x-sqs-sequence-number";
 constexpr ByteView kTraceHeader = "x-sqs-trace-header";
+/// A dead letter has these headers: its earlier receives, and its MessageId if that was derived.
+constexpr ByteView kEarlierReceives = "x-sqs-receive-count";
+constexpr ByteView kDerivedId = "x-sqs-message-id";
 constexpr ByteView kDelay = "x-delay";
 constexpr ByteView kDeliveryCount = "x-delivery-count";
 /// As RabbitMQ's message_timestamp interceptor has it.
@@ -141,9 +147,22 @@ std::optional<MessageAttribute> attribute_of(ByteView name, const FieldValue& va
     return out.value.empty() ? std::nullopt : std::optional(std::move(out));
 }
 
+bool is_uuid(ByteView text) {
+    constexpr ByteView form = "00000000-0000-0000-0000-000000000000";
+    return std::equal(form.begin(), form.end(), text.begin(), text.end(), [](char wanted, char c) {
+        return wanted == '-' ? c == '-' : std::isxdigit(static_cast<unsigned char>(c)) != 0;
+    });
+}
+
+ByteView amqp_id_of(const broker::Message& message) {
+    return amqp::Properties(message.properties()).message_id().value_or("");
+}
+
 std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
     const amqp::Properties properties(message.properties());
     std::vector<MessageAttribute> out;
+    if (const ByteView id = amqp_id_of(message); !id.empty() && !is_uuid(id) && is_message_text(id))
+        out.push_back({"amqp.message_id", "String", Bytes(id)});
     for (const TextProperty& one : kTextProperties) {
         const auto text = (properties.*one.get)();
         if (text && !text->empty() && is_message_text(*text))
@@ -163,29 +182,38 @@ std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
             out.push_back(std::move(*attribute));
         }
     }
-    std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
     return out;
 }
 
 bool is_wanted(const std::vector<Bytes>& wanted, ByteView name) {
     return std::any_of(wanted.begin(), wanted.end(), [&](const Bytes& one) {
-        if (one == "All" || one == "ALL" || one == name) return true;
+        if (one == "All" || one == "ALL" || one == "*" || one == name) return true;
         return one.ends_with(".*") && name.starts_with(ByteView(one).substr(0, one.size() - 2));
     });
 }
 
-/// Any name for messages that came without one; the same each time.
-Bytes message_id(const broker::Message& message) {
-    const auto id = amqp::Properties(message.properties()).message_id();
-    if (id && !id->empty()) return Bytes(*id);
-    const Bytes hash = md5_of(message.body());
+/// Clients parse a MessageId as a UUID, and name the entries of batches by it.
+Bytes message_id(const Handout& handout) {
+    const broker::Message& message = *handout.message;
+    if (const ByteView id = amqp_id_of(message); is_uuid(id)) return Bytes(id);
+    if (Bytes id = header_text(message, kDerivedId); is_uuid(id)) return id;
+    const Bytes hash = md5_of(fmt::format("{} {}", handout.id_seed, md5_of(message.body())));
+    // The result is a name-based UUID (RFC 4122, 4.3).
     return fmt::format(
-        "{}-{}-{}-{}-{}",
+        "{}-{}-3{}-8{}-{}",
         hash.substr(0, 8),
         hash.substr(8, 4),
-        hash.substr(12, 4),
-        hash.substr(16, 4),
+        hash.substr(13, 3),
+        hash.substr(17, 3),
         hash.substr(20));
+}
+
+/// Includes the receives from the queues that the message was in before it became a dead letter.
+std::int64_t all_receives(const Handout& handout) {
+    const auto header = header_of(*handout.message, kEarlierReceives);
+    const std::int64_t earlier = header ? header->integer().value_or(0) : 0;
+    return static_cast<std::int64_t>(handout.receive_count) +
+           std::clamp<std::int64_t>(earlier, 0, INT32_MAX);
 }
 
 std::int64_t sent_ms(const Handout& handout) {
@@ -206,18 +234,41 @@ json::object system_attributes(
     const auto user = amqp::Properties(message.properties()).user_id();
     add("SenderId", Bytes(user.value_or("anonymous")));
     add("SentTimestamp", std::to_string(sent_ms(handout)));
-    add("ApproximateReceiveCount", std::to_string(handout.receive_count));
+    add("ApproximateReceiveCount", std::to_string(all_receives(handout)));
     add("ApproximateFirstReceiveTimestamp", std::to_string(handout.first_received_ms));
     add("MessageGroupId", header_text(message, kGroupId));
     const Bytes dead_in = first_death_queue(message);
     // A FIFO queue that takes dead letters has its own, which do not keep its clients from sending theirs.
     const Bytes deduplication_id = header_text(message, kDeduplicationId);
     add("MessageDeduplicationId",
-        dead_in.empty() || deduplication_id.empty() ? deduplication_id : message_id(message));
+        dead_in.empty() || deduplication_id.empty() ? deduplication_id : message_id(handout));
     add("SequenceNumber", header_text(message, kSequenceNumber));
     add("AWSTraceHeader", header_text(message, kTraceHeader));
     if (!dead_in.empty()) add("DeadLetterQueueSourceArn", arn_of(dead_in, region));
     return out;
+}
+
+/// Returns whether a header describes one delivery or route, and so must not be copied.
+bool is_of_delivery(ByteView name) {
+    return name == kDelay || name == kDeliveryCount || name == kEarlierReceives || name == "CC" ||
+           name == "BCC";
+}
+
+broker::MessagePtr copy_for(
+    broker::MessagePool& pool, const broker::Message& message, const amqp::Table& headers,
+    ByteView queue, std::int64_t retention_ms) {
+    amqp::PropertiesBuilder properties{amqp::Properties(message.properties())};
+    std::optional<std::uint64_t> expiration;
+    if (message.expiration_ms()) {
+        expiration = static_cast<std::uint64_t>(std::max<std::int64_t>(retention_ms, 1));
+        properties.set_text(property::kExpiration, std::to_string(*expiration));
+    }
+    const Bytes built =
+        properties.set_headers(headers).set_delivery_mode(amqp::kPersistent).build();
+    return broker::MessageBuilder::build(
+        pool,
+        {"", queue, built, message.body().size(), message.priority(), true, expiration},
+        message.body());
 }
 
 }  // namespace
@@ -260,13 +311,14 @@ json::object received_message(
     Bytes body(message.body());
     if (!is_message_text(body)) {
         body = base64_encoded(body);
-        attributes.insert(attributes.begin(), {"amqp.body_encoding", "String", "base64"});
+        attributes.push_back({"amqp.body_encoding", "String", "base64"});
     }
+    std::ranges::sort(attributes, {}, &MessageAttribute::name);
     std::erase_if(attributes, [&](const MessageAttribute& one) {
         return !is_wanted(wanted.attribute_names, one.name);
     });
     json::object out{
-        {"MessageId", message_id(message)},
+        {"MessageId", message_id(handout)},
         {"ReceiptHandle", handout.receipt_handle},
         {"MD5OfBody", md5_of(body)},
         {"Body", body}};
@@ -298,29 +350,39 @@ std::optional<std::uint64_t> delivery_count(const broker::Message& message) {
     return count && *count >= 0 ? std::optional(static_cast<std::uint64_t>(*count)) : std::nullopt;
 }
 
+std::uint64_t fingerprint_of(const broker::Message& message) {
+    const std::hash<ByteView> hash;
+    const ByteView id = amqp_id_of(message);
+    return is_uuid(id) ? hash(id) : std::rotl<std::uint64_t>(hash(id), 1) ^ hash(message.body());
+}
+
 broker::MessagePtr moved_message(
-    broker::MessagePool& pool, const broker::Message& message, ByteView queue) {
-    const amqp::Properties before(message.properties());
+    broker::MessagePool& pool, const broker::Message& message, const MoveTarget& target) {
     amqp::Table headers;
-    if (const auto all = before.headers()) {
+    if (const auto all = amqp::Properties(message.properties()).headers()) {
         for (const auto& [name, value] : amqp::TableView(*all)) {
-            const bool of_its_way = name.starts_with("x-death") || name == kDelay ||
-                                    name.starts_with("x-first-death") || name == kDeliveryCount;
-            if (!of_its_way) headers.add_value(name, value);
+            const bool is_death = name.starts_with("x-death") || name.starts_with("x-first-death");
+            if (!is_death && !is_of_delivery(name)) headers.add_value(name, value);
         }
     }
-    amqp::PropertiesBuilder properties(before);
-    const Bytes built = properties.set_headers(headers).build();
-    return broker::MessageBuilder::build(
-        pool,
-        {"",
-         queue,
-         built,
-         message.body().size(),
-         message.priority(),
-         true,
-         message.expiration_ms()},
-        message.body());
+    return copy_for(pool, message, headers, target.queue, target.retention_ms);
+}
+
+broker::MessagePtr dead_letter_of(
+    broker::MessagePool& pool, const Handout& handout, ByteView source, const MoveTarget& target) {
+    const broker::Message& message = *handout.message;
+    const amqp::Table with_deaths =
+        broker::DeathHeaders(message, source, "rejected", Milliseconds(handout.received_ms))
+            .build(true);
+    amqp::Table headers;
+    for (const auto& [name, value] : with_deaths.view())
+        if (!is_of_delivery(name) && name != kDerivedId) headers.add_value(name, value);
+    headers.add_long(kEarlierReceives, all_receives(handout));
+    if (!is_uuid(amqp_id_of(message))) headers.add_string(kDerivedId, message_id(handout));
+    // In a standard queue the retention period counts from the first send, as at Amazon.
+    const std::int64_t sent = std::clamp<std::int64_t>(sent_ms(handout), 0, handout.received_ms);
+    const std::int64_t age_ms = is_fifo(source) ? 0 : handout.received_ms - sent;
+    return copy_for(pool, message, headers, target.queue, target.retention_ms - age_ms);
 }
 
 Bytes arn_of(ByteView queue, ByteView region) {

@@ -38,6 +38,8 @@ struct Handout {
     std::uint64_t receive_count = 1;
     std::int64_t received_ms = 0;
     std::int64_t first_received_ms = 0;
+    /// Makes the MessageId unique if the message has no UUID of its own.
+    std::uint64_t id_seed = 0;
 };
 /// An element of Messages. `region`: for names of queues in full.
 [[nodiscard]] boost::json::object received_message(
@@ -49,9 +51,21 @@ struct Handout {
 [[nodiscard]] Bytes first_death_queue(const broker::Message& message);
 /// How often quorum queues handed the message out before.
 [[nodiscard]] std::optional<std::uint64_t> delivery_count(const broker::Message& message);
+/// Returns a hash that all deliveries of a message share.
+[[nodiscard]] std::uint64_t fingerprint_of(const broker::Message& message);
+
+/// The queue that a message moves to.
+struct MoveTarget {
+    Bytes queue;
+    /// The queue's MessageRetentionPeriod. It applies to messages that have an expiration.
+    std::int64_t retention_ms = 0;
+};
 /// The same message for another queue: without its deaths, delays and counts.
 [[nodiscard]] broker::MessagePtr moved_message(
-    broker::MessagePool& pool, const broker::Message& message, ByteView queue);
+    broker::MessagePool& pool, const broker::Message& message, const MoveTarget& target);
+/// Copies a message of `source` for the dead-letter queue, with its MessageId and receive count.
+[[nodiscard]] broker::MessagePtr dead_letter_of(
+    broker::MessagePool& pool, const Handout& handout, ByteView source, const MoveTarget& target);
 
 [[nodiscard]] Bytes arn_of(ByteView queue, ByteView region);
 

@@ -86,13 +86,14 @@ void MoveTasks::move(const TaskPtr& task, const std::vector<Handout>& messages) 
     for (const Handout& one : messages) {
         const Bytes queue = task->order.destination.empty() ? first_death_queue(*one.message)
                                                             : task->order.destination;
-        if (queue.empty() || !parts_.exists(queue)) {
+        const auto target = parts_.target(task->order.user, queue);
+        if (!target) {
             task->fail("CouldNotDetermineMessageSource");
             moved_one(task, one.receipt_handle, PublishEnd::refused);
             continue;
         }
         parts_.publisher.publish(
-            moved_message(parts_.session.pool(), *one.message, queue),
+            moved_message(parts_.session.pool(), *one.message, *target),
             [this, task, handle = one.receipt_handle](PublishEnd end) {
                 moved_one(task, handle, end);
             });

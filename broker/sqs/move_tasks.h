@@ -22,6 +22,8 @@ struct MoveOrder {
     /// It ends with so many: what fails again does not go round.
     std::uint64_t messages_to_move = 0;
     Bytes region;
+    /// The user must be allowed to send to each destination.
+    Bytes user;
 };
 
 class MoveTasks {
@@ -33,7 +35,8 @@ public:
         const Clock& clock;
         Random& random;
         std::function<LeasedQueue&(const Bytes& queue)> leased;
-        std::function<bool(ByteView queue)> exists;
+        /// Returns nothing if the queue does not exist, or the user may not send to it.
+        std::function<std::optional<MoveTarget>(ByteView user, const Bytes& queue)> target;
     };
 
     /// All must outlive it.

@@ -17,8 +17,6 @@ namespace json = boost::json;
 
 namespace {
 
-constexpr const char* kComponent = "sqs-queue";
-
 enum class Kind { number, flag, word, redrive, redrive_allow, policy, unsupported };
 
 struct AttributeRule {
@@ -87,7 +85,8 @@ std::optional<RedriveAllow> read_redrive_allow(ByteView policy) {
     const json::value value = json::parse(policy, error);
     if (error || !value.is_object()) return std::nullopt;
     const json::value* const permission = value.get_object().if_contains("redrivePermission");
-    const json::value* const sources = value.get_object().if_contains("sourceQueueArns");
+    const json::value* sources = value.get_object().if_contains("sourceQueueArns");
+    if (sources && sources->is_null()) sources = nullptr;
     if (!permission || !permission->is_string()) return std::nullopt;
     const bool by_queue = permission->get_string() == "byQueue";
     RedriveAllow out{permission->get_string() == "allowAll", {}};
@@ -108,6 +107,7 @@ std::optional<RedriveAllow> read_redrive_allow(ByteView policy) {
 }
 
 bool is_valid(const AttributeRule& rule, const Bytes& value) {
+    if (value.size() > kAttributeBytesMax) return false;
     if (rule.kind == Kind::redrive_allow) return value.empty() || read_redrive_allow(value);
     if (rule.kind == Kind::number) {
         const auto number = attribute_number(value);
@@ -127,8 +127,11 @@ Texts texts_of(const json::object& notes, const char* name) {
     Texts out;
     const json::value* const values = notes.if_contains(name);
     if (!values || !values->is_object()) return out;
-    for (const auto& [key, value] : values->get_object())
-        if (const auto* const text = value.if_string()) out[Bytes(key)] = Bytes(*text);
+    // A definitions file may have numbers, booleans and objects where the API has strings.
+    for (const auto& [key, value] : values->get_object()) {
+        if (value.is_null()) continue;
+        out[Bytes(key)] = value.is_string() ? Bytes(value.get_string()) : json::serialize(value);
+    }
     return out;
 }
 
@@ -139,16 +142,18 @@ std::int64_t seconds_of(const json::object& notes, const char* name) {
 
 Bytes parameter_name(ByteView vhost, ByteView queue) {
     // Neither has a zero in it: a virtual host's name cannot, and the queue's is the last part.
-    return broker::global_name({Bytes(vhost), kComponent, Bytes(queue)}).value_or(Bytes());
+    return broker::global_name({Bytes(vhost), Bytes(broker::kSqsQueueComponent), Bytes(queue)})
+        .value_or(Bytes());
 }
 
 }  // namespace
 
 std::int64_t QueueNotes::number(ByteView attribute) const {
     const auto found = attributes.find(attribute);
-    const ByteView text =
-        found == attributes.end() ? find_rule(attribute)->fallback : ByteView(found->second);
-    return attribute_number(text).value_or(0);
+    const AttributeRule& rule = *find_rule(attribute);
+    // A definitions file may have set an invalid value.
+    const bool is_set = found != attributes.end() && is_valid(rule, found->second);
+    return attribute_number(is_set ? ByteView(found->second) : rule.fallback).value_or(0);
 }
 
 bool QueueNotes::flag(ByteView attribute) const {
@@ -252,9 +257,21 @@ std::optional<Bytes> attribute_of(const QueueNotes& notes, ByteView name, bool f
     const AttributeRule* const rule = find_rule(name);
     if (!rule || (rule->only_fifo && !fifo)) return std::nullopt;
     const auto found = notes.attributes.find(name);
-    Bytes value = found == notes.attributes.end() ? Bytes(rule->fallback) : found->second;
+    const bool is_set = found != notes.attributes.end() &&
+                        (rule->kind == Kind::policy || is_valid(*rule, found->second));
+    Bytes value = is_set ? found->second : Bytes(rule->fallback);
     if (value.empty() || rule->kind == Kind::unsupported) return std::nullopt;
     return value;
+}
+
+bool has_attribute(const QueueNotes& notes, ByteView name, const Bytes& value, bool fifo) {
+    const AttributeRule* const rule = find_rule(name);
+    if (rule && rule->kind == Kind::unsupported) return value.empty() || value == rule->fallback;
+    const Bytes present = attribute_of(notes, name, fifo).value_or("");
+    if (!rule || rule->kind != Kind::redrive) return present == value;
+    const auto ours = read_redrive(present);
+    const auto theirs = read_redrive(value);
+    return ours.has_value() && theirs.has_value() && *ours == *theirs;
 }
 
 std::vector<ByteView> settable_attributes() {

@@ -9,6 +9,9 @@
 
 namespace lvt::sqs {
 
+/// This is Amazon's quota for a Policy. No other attribute needs as much.
+inline constexpr std::size_t kAttributeBytesMax = 8192;
+
 struct QueueNotes {
     /// As clients set them; what is not there has its default.
     Texts attributes;
@@ -28,6 +31,8 @@ struct QueueNotes {
 struct Redrive {
     Bytes dead_letter_queue;
     std::int64_t receives_max = 0;
+
+    bool operator==(const Redrive&) const = default;
 };
 /// Of a RedrivePolicy; nothing where it is empty.
 [[nodiscard]] ApiResult<std::optional<Redrive>> read_redrive(ByteView policy);
@@ -46,6 +51,9 @@ struct Redrive {
 [[nodiscard]] std::optional<ApiError> fault_of(const Texts& attributes, bool fifo);
 /// What a queue with these notes answers for the attribute; nothing where it has none to show.
 [[nodiscard]] std::optional<Bytes> attribute_of(const QueueNotes& notes, ByteView name, bool fifo);
+/// Returns whether the attribute has this value, or one that means the same.
+[[nodiscard]] bool has_attribute(
+    const QueueNotes& notes, ByteView name, const Bytes& value, bool fifo);
 /// All that clients may set.
 [[nodiscard]] std::vector<ByteView> settable_attributes();
 /// The counts, times and names that the broker makes itself.

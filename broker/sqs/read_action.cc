@@ -2,6 +2,7 @@
 
 #include "broker/sqs/fields.h"
 #include "broker/sqs/read_message.h"
+#include "protocol/base/utf8.h"
 
 #include <boost/json/array.hpp>
 #include <fmt/format.h>
@@ -28,6 +29,43 @@ Bytes name_field(Fields& fields) {
             ErrorCode::invalid_parameter_value,
             "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length");
     return name;
+}
+
+/// Reads tags and checks their sizes against Amazon's quotas, which count characters.
+Texts tags_field(Fields& fields, const char* name) {
+    constexpr std::size_t key_max = 128;
+    constexpr std::size_t value_max = 256;
+    const auto fits = [](ByteView text, std::size_t characters_max) {
+        std::size_t characters = 0;
+        for (; !text.empty() && characters <= characters_max; ++characters)
+            text.remove_prefix(std::max<std::size_t>(unicode_sequence_size(text), 1));
+        return characters <= characters_max;
+    };
+    Texts tags = fields.text_map(name);
+    for (const auto& [key, value] : tags) {
+        if (!key.empty() && fits(key, key_max) && fits(value, value_max)) continue;
+        fields.note(
+            ErrorCode::invalid_parameter_value,
+            fmt::format(
+                "A tag's key must have 1 to {} characters, and its value at most {}.",
+                key_max,
+                value_max));
+    }
+    return tags;
+}
+
+/// Amazon accepts booleans in any case, such as the "True" that Python writes.
+Texts attributes_field(Fields& fields) {
+    Texts attributes = fields.text_map("Attributes");
+    for (auto& [name, value] : attributes) {
+        for (const ByteView word : {ByteView("true"), ByteView("false")}) {
+            const bool is_word = std::ranges::equal(value, word, [](char a, char b) {
+                return std::tolower(static_cast<unsigned char>(a)) == b;
+            });
+            if (is_word) value = word;
+        }
+    }
+    return attributes;
 }
 
 bool is_entry_id(ByteView id) {
@@ -119,6 +157,10 @@ ApiResult<Action> read_send_batch(Fields& fields, const json::object&) {
     SendMessages out{queue_field(fields)};
     const auto read = [&](const json::object& one) { return read_message(one, out.queue); };
     if (auto fault = read_entries(fields, out, read)) return std::move(*fault);
+    // Amazon rejects the whole batch, because its other messages would overtake this one.
+    for (const FailedEntry& entry : out.failed)
+        if (entry.error == missing_group_id())
+            return ApiError{ErrorCode::invalid_parameter_value, entry.error.message};
     std::size_t bytes = 0;
     for (const SendEntry& entry : out.entries) bytes += entry.bytes();
     if (bytes > kMessageBytesMax)
@@ -151,8 +193,8 @@ ApiResult<Action> read_receive(Fields& fields, const json::object&) {
 }
 
 ApiResult<Action> read_create(Fields& fields, const json::object&) {
-    CreateQueue out{name_field(fields), fields.text_map("Attributes"), fields.text_map("tags")};
-    for (auto& [key, value] : fields.text_map("Tags")) out.tags[key] = value;
+    CreateQueue out{name_field(fields), attributes_field(fields), tags_field(fields, "tags")};
+    for (auto& [key, value] : tags_field(fields, "Tags")) out.tags[key] = value;
     return Action(std::move(out));
 }
 
@@ -206,7 +248,7 @@ constexpr Reader kReaders[] = {
      }},
     {"SetQueueAttributes",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
-         return Action(SetQueueAttributes{queue_field(fields), fields.text_map("Attributes")});
+         return Action(SetQueueAttributes{queue_field(fields), attributes_field(fields)});
      }},
     {"CreateQueue", read_create},
     {"DeleteQueue",
@@ -226,7 +268,7 @@ constexpr Reader kReaders[] = {
      }},
     {"TagQueue",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
-         return Action(TagQueue{queue_field(fields), fields.text_map("Tags")});
+         return Action(TagQueue{queue_field(fields), tags_field(fields, "Tags")});
      }},
     {"UntagQueue",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {

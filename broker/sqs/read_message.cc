@@ -35,9 +35,12 @@ bool is_attribute_name(ByteView name) {
     };
     return !name.empty() && name.size() <= kAttributeNameMax && !has_prefix("aws.") &&
            !has_prefix("amazon.") && !name.starts_with('.') && !name.ends_with('.') &&
-           name.find("..") == ByteView::npos &&
+           name.find("..") == ByteView::npos && is_message_text(name) &&
            std::all_of(name.begin(), name.end(), [](unsigned char c) {
-               return std::isalnum(c) || c == '_' || c == '-' || c == '.';
+               // Amazon accepts letters beyond ASCII. UTF-8 sequences that start with C2 or E2 are
+               // mostly symbols and punctuation.
+               const bool is_letter = c >= 0x80 && c != 0xC2 && c != 0xE2;
+               return is_letter || std::isalnum(c) || c == '_' || c == '-' || c == '.';
            });
 }
 
@@ -137,9 +140,7 @@ std::optional<ApiError> fault_for_kind(const SendEntry& entry, ByteView queue) {
     }
     if (entry.delay_s.value_or(0) != 0)
         return not_of_this_kind(std::to_string(*entry.delay_s), "DelaySeconds");
-    if (entry.group_id.empty())
-        return ApiError{
-            ErrorCode::missing_parameter, "The request must contain the parameter MessageGroupId."};
+    if (entry.group_id.empty()) return missing_group_id();
     return std::nullopt;
 }
 
@@ -170,6 +171,10 @@ std::optional<ApiError> fault_of_name(ByteView value, const char* parameter) {
         value,
         parameter,
         parameter));
+}
+
+ApiError missing_group_id() {
+    return {ErrorCode::missing_parameter, "The request must contain the parameter MessageGroupId."};
 }
 
 ApiError not_of_this_kind(ByteView value, const char* parameter) {

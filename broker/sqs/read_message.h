@@ -17,5 +17,6 @@ namespace lvt::sqs {
 
 /// `queue`: what is asked of a message depends on its kind.
 [[nodiscard]] ApiResult<SendEntry> read_message(const boost::json::object& fields, ByteView queue);
+[[nodiscard]] ApiError missing_group_id();
 
 }  // namespace lvt::sqs

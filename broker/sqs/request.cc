@@ -92,7 +92,9 @@ ApiRequest read_request(const http::Request& request) {
         return out;
     }
     const std::size_t question = request.target.find('?');
-    const bool in_target = request.verb == http::Verb::get && question != std::string::npos;
+    // A presigned POST has its parameters in the URL too.
+    const bool in_target =
+        (request.verb == http::Verb::get || request.body.empty()) && question != std::string::npos;
     auto fields =
         object_of_form(in_target ? ByteView(request.target).substr(question + 1) : request.body);
     if (fields.has_error()) return {Protocol::query, {}, std::move(fields).error()};

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <chrono>
 #include <cstdlib>
 #include <vector>
@@ -52,12 +53,12 @@ Bytes canonical_query(ByteView target) {
     if (question == ByteView::npos) return {};
     std::vector<std::pair<Bytes, Bytes>> pairs;
     for (const ByteView pair : split_at(target.substr(question + 1), '&')) {
-        if (pair.empty()) continue;
+        if (pair.empty() || pair.starts_with("X-Amz-Signature=")) continue;
         const std::size_t equals = std::min(pair.find('='), pair.size());
         const ByteView value = pair.substr(std::min(equals + 1, pair.size()));
         pairs.emplace_back(
-            encoded(http::percent_decoded(pair.substr(0, equals)), false),
-            encoded(http::percent_decoded(value), false));
+            encoded(http::percent_decoded(pair.substr(0, equals), true), false),
+            encoded(http::percent_decoded(value, true), false));
     }
     std::sort(pairs.begin(), pairs.end());
     Bytes out;
@@ -102,25 +103,14 @@ std::optional<Milliseconds> time_of(const Bytes& signed_at) {
            std::chrono::minutes(number(11, 2)) + std::chrono::seconds(number(13, 2));
 }
 
-}  // namespace
-
-Bytes Signature::region() const {
-    const std::vector<ByteView> parts = split_at(scope, '/');
-    return parts.size() == kScopeParts ? Bytes(parts[1]) : Bytes();
-}
-
-std::optional<Signature> read_signature(const http::Request& request) {
-    const ByteView header = request.header("authorization");
-    const ByteView credential = part_named(header, "Credential=");
+/// `signed_headers` is empty if the request is not signed with version 4.
+std::optional<Signature> completed(
+    Signature out, const http::Request& request, ByteView credential, ByteView signed_headers) {
     const std::size_t slash = credential.find('/');
     if (slash == 0 || slash == ByteView::npos) return std::nullopt;
-    Signature out;
     out.access_key = Bytes(credential.substr(0, slash));
     out.scope = Bytes(credential.substr(slash + 1));
-    out.signed_at = Bytes(request.header("x-amz-date"));
-    out.signature = Bytes(part_named(header, "Signature="));
-    const ByteView signed_headers = part_named(header, "SignedHeaders=");
-    if (header.starts_with(kAlgorithm) && !signed_headers.empty())
+    if (!signed_headers.empty())
         out.text = fmt::format(
             "{}\n{}\n{}\n{}",
             kAlgorithm,
@@ -130,13 +120,53 @@ std::optional<Signature> read_signature(const http::Request& request) {
     return out;
 }
 
+std::optional<Signature> read_presigned(const http::Request& request) {
+    constexpr std::chrono::seconds week = std::chrono::days(7);
+    const http::Query query(request.target);
+    Signature out;
+    out.signed_at = Bytes(query.text("X-Amz-Date"));
+    out.signature = Bytes(query.text("X-Amz-Signature"));
+    const ByteView expires = query.text("X-Amz-Expires");
+    std::uint32_t seconds = 0;
+    std::from_chars(expires.data(), expires.data() + expires.size(), seconds);
+    out.valid_for = std::min(std::chrono::seconds(seconds), week);
+    const ByteView headers = query.text("X-Amz-SignedHeaders");
+    const std::vector<ByteView> names = split_at(headers, ';');
+    // An unsigned X-Amz-Target would let the holder of the URL choose another action.
+    const bool covers_action = request.header("x-amz-target").empty() ||
+                               std::ranges::find(names, ByteView("x-amz-target")) != names.end();
+    const bool is_signed = query.text("X-Amz-Algorithm") == kAlgorithm && covers_action;
+    return completed(
+        std::move(out), request, query.text("X-Amz-Credential"), is_signed ? headers : ByteView());
+}
+
+}  // namespace
+
+Bytes Signature::region() const {
+    const std::vector<ByteView> parts = split_at(scope, '/');
+    return parts.size() == kScopeParts ? Bytes(parts[1]) : Bytes();
+}
+
+std::optional<Signature> read_signature(const http::Request& request) {
+    const ByteView header = request.header("authorization");
+    if (header.empty()) return read_presigned(request);
+    Signature out;
+    out.signed_at = Bytes(request.header("x-amz-date"));
+    out.signature = Bytes(part_named(header, "Signature="));
+    return completed(
+        std::move(out),
+        request,
+        part_named(header, "Credential="),
+        header.starts_with(kAlgorithm) ? part_named(header, "SignedHeaders=") : ByteView());
+}
+
 bool is_signed_with(const Signature& signature, ByteView secret, Milliseconds wall) {
-    constexpr std::chrono::minutes good_for{15};
+    constexpr std::chrono::minutes skew_max{15};
     const auto signed_at = time_of(signature.signed_at);
     const std::vector<ByteView> scope = split_at(signature.scope, '/');
     if (signature.text.empty() || !signed_at || scope.size() != kScopeParts ||
         scope[0] != ByteView(signature.signed_at).substr(0, scope[0].size()) ||
-        std::chrono::abs(*signed_at - wall) > good_for)
+        *signed_at - wall > skew_max || wall - *signed_at > signature.valid_for)
         return false;
     Bytes key = Bytes("AWS4") + Bytes(secret);
     for (const ByteView part : scope) key = hmac_sha256(key, part);

@@ -20,14 +20,16 @@ struct Signature {
     Bytes text;
     /// Hexadecimal.
     Bytes signature;
+    /// The signature expires this long after `signed_at`.
+    std::chrono::seconds valid_for = std::chrono::minutes(15);
 
     Bytes region() const;
 };
 
-/// Of the header Authorization. Nothing where it names no key.
+/// Reads the Authorization header, or a presigned URL. Returns nothing if neither names a key.
 [[nodiscard]] std::optional<Signature> read_signature(const http::Request& request);
 
-/// `wall`: a signature is good for a quarter of an hour.
+/// `wall` is the present time. The client's clock may be a quarter of an hour ahead of it.
 [[nodiscard]] bool is_signed_with(const Signature& signature, ByteView secret, Milliseconds wall);
 
 }  // namespace lvt::sqs

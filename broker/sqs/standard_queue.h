@@ -6,7 +6,6 @@
 
 #include <deque>
 #include <map>
-#include <unordered_map>
 #include <utility>
 
 namespace lvt::sqs {
@@ -25,24 +24,23 @@ public:
 
 private:
     enum class Phase : std::uint8_t {
-        asking,  // takes what there is; its cancel is on its way behind it
-        parked,  // takes what comes first
-        taking,  // gets what clients held before
-        ending,  // its cancel is on its way
-        ended,   // its messages are with clients
-    };
-    /// How often clients of SQS have had a message, and since when.
-    struct History {
-        std::uint32_t receives = 0;
-        std::int64_t first_ms = 0;
+        asking,    // takes what there is; its cancel is on its way behind it
+        parked,    // takes what comes first
+        taking,    // gets what clients held before
+        claiming,  // fetches the message of an expired handle
+        ending,    // its cancel is on its way
+        ended,     // its messages are with clients
     };
     struct Slot {
         Receive call;
         Phase phase = Phase::asking;
         Milliseconds deadline{0};
         std::vector<broker::Deliver> got;
-        /// By the index of their delivery; what is done with has no id any more.
-        std::vector<std::pair<Bytes, History>> given;
+        /// The position is the index of the delivery.
+        std::vector<LastReceive> given;
+        /// A claiming slot has the expired handle, and its task.
+        Receipt claimed;
+        std::uint64_t task = 0;
         std::size_t leases = 0;
         std::optional<Timetable::Entry> timer;
     };
@@ -56,9 +54,13 @@ private:
     std::vector<Handout> lease_out(
         broker::ConsumerSlot number, Slot& slot, const Receive& call,
         std::vector<broker::Deliver> got);
-    History history_of(
-        const Bytes& id, const broker::Deliver& deliver,
-        const std::optional<HeldMessage>& known) const;
+    LastReceive describe(
+        const broker::Message& message, const std::optional<HeldMessage>& known) const;
+    LastReceive last_receive_of(
+        const broker::Deliver& deliver, const std::optional<HeldMessage>& known);
+    bool apply_late(broker::ConsumerSlot number, Slot& slot, Lease lease, LastReceive last);
+    LastReceive* find_lapsed(const broker::QueueEntry& queue, const Receipt& receipt);
+    void end_claim(broker::ConsumerSlot number, Slot& slot);
     void take_back(broker::ConsumerSlot number, const broker::Deliver& deliver);
     void take_over(Slot& slot, const broker::Deliver& deliver);
     void give_up(broker::ConsumerSlot number);
@@ -66,7 +68,8 @@ private:
     void free_if_over(broker::ConsumerSlot number);
     void on_removed(const Lease& lease) override;
     void on_expired(const Lease& lease) override;
-    std::optional<ApiError> late_fault(ByteView) const override { return std::nullopt; }
+    std::optional<ApiError> settle_late(
+        const Receipt& receipt, std::optional<Milliseconds> visibility) override;
     broker::ConsumerSlot begin_taking() override;
     void end_taking(broker::ConsumerSlot number) override;
     void lose_all(const std::optional<amqp::AmqpError>& error) override;
@@ -79,8 +82,6 @@ private:
     std::deque<broker::ConsumerSlot> cancelling_;
     /// Parked, and have got something in this turn.
     std::vector<broker::ConsumerSlot> served_;
-    /// Of messages that have gone back, by their ids.
-    std::unordered_map<Bytes, History> returned_;
 };
 
 }  // namespace lvt::sqs

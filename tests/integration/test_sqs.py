@@ -4,6 +4,7 @@ Debian's botocore speaks the query protocol. What newer SDKs send is said here
 word for word.
 """
 
+import base64
 import http.client
 import json
 import os
@@ -14,6 +15,7 @@ import threading
 import time
 import unittest
 import unittest.mock
+import urllib.parse
 import uuid
 
 import boto3
@@ -38,6 +40,13 @@ def client_of(broker):
             retries={"max_attempts": 0}, read_timeout=60
         ),
     )
+
+
+def shown_json(word):
+    """Returns the manual's JSON block that contains the word."""
+    blocks = manual_blocks.blocks("json", of=ROOT / "docs/sqs.md")
+    (text,) = [one.text for one in blocks if word in one.text]
+    return text
 
 
 @needs_own_broker
@@ -186,8 +195,7 @@ class Scale(SqsCase):
         )
 
     def test_backend(self):
-        (shown,) = manual_blocks.blocks("json", of=ROOT / "docs/sqs.md")
-        here = shown.text.replace("9324", str(self.sqs_port))
+        here = shown_json("partitions").replace("9324", str(self.sqs_port))
         (self.directory / "endpoints.json").write_text(here)
         self.enterContext(
             unittest.mock.patch.dict(
@@ -265,8 +273,12 @@ class BesideAmqp(SqsCase):
         self.assertEqual(
             (
                 "hello",
-                "mine",
+                str(uuid.UUID(got["MessageId"])),
                 {
+                    "amqp.message_id": {
+                        "DataType": "String",
+                        "StringValue": "mine",
+                    },
                     "n": {"DataType": "Number", "StringValue": "42"},
                     "colour": {"DataType": "String", "StringValue": "red"},
                 },
@@ -531,10 +543,163 @@ class Replicated(OperateCase):
         # Only the node that serves the queue counts.
         self.assertEqual(["0", "1"], sorted(in_flight))
 
+    def test_late_deletes_and_dead_letters_on_every_node(self):
+        cluster = self.cluster(replicate="durable")
+        first = client_of(cluster.nodes[0].broker)
+        dead = first.create_queue(QueueName="dead")["QueueUrl"]
+        policy = {
+            "deadLetterTargetArn": "arn:aws:sqs:r:1:dead",
+            "maxReceiveCount": 1,
+        }
+        for number, node in enumerate(cluster.nodes):
+            sqs = client_of(node.broker)
+            url = first.create_queue(
+                QueueName=f"q{number}",
+                Attributes={
+                    "VisibilityTimeout": "0",
+                    "RedrivePolicy": json.dumps(policy),
+                },
+            )["QueueUrl"]
+            # The declaration brings this node up to date.
+            sqs.create_queue(QueueName=f"later{number}")
+            for body in "done", "poison", "last":
+                sqs.send_message(QueueUrl=url, MessageBody=body)
+                (got,) = sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20)[
+                    "Messages"
+                ]
+                self.assertEqual(body, got["Body"])
+                if body != "poison":
+                    sqs.delete_message(
+                        QueueUrl=url, ReceiptHandle=got["ReceiptHandle"]
+                    )
+            (got,) = sqs.receive_message(
+                QueueUrl=dead, WaitTimeSeconds=20, VisibilityTimeout=600
+            )["Messages"]
+            self.assertEqual("poison", got["Body"])
+
+    def test_without_a_majority_clients_retry(self):
+        cluster = self.cluster(replicate="durable")
+        home, survivor, other = cluster.nodes
+        url = client_of(home.broker).create_queue(QueueName="q")["QueueUrl"]
+        sqs = client_of(survivor.broker)
+        # The declaration brings this node up to date.
+        sqs.create_queue(QueueName="own")
+        home.broker.kill()
+        other.broker.kill()
+        for call in (
+            lambda: sqs.create_queue(QueueName="new"),
+            lambda: sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20),
+        ):
+            with self.assertRaises(botocore.exceptions.ClientError) as caught:
+                call()
+            self.assertEqual(
+                "ServiceUnavailable", caught.exception.response["Error"]["Code"]
+            )
+
+
+class StandIn(SqsCase):
+    def test_queues_from_the_file_in_the_manual(self):
+        path = self.directory / "definitions.json"
+        path.write_text(shown_json("sqs-queue"))
+        self.broker.stop()
+        self.broker.settings.append(f"load_definitions={path}")
+        broker = self.broker.start()
+        self.assertNotIn("does nothing", broker.log_text())
+        sqs = client_of(broker)
+        url = sqs.get_queue_url(QueueName="orders")["QueueUrl"]
+        self.assertEqual(
+            {"VisibilityTimeout": "60"},
+            sqs.get_queue_attributes(
+                QueueUrl=url, AttributeNames=["VisibilityTimeout"]
+            )["Attributes"],
+        )
+        sqs.send_message(QueueUrl=url, MessageBody="poison")
+        for _ in range(3):
+            sqs.receive_message(
+                QueueUrl=url, VisibilityTimeout=0, WaitTimeSeconds=20
+            )
+        self.assertNotIn("Messages", sqs.receive_message(QueueUrl=url))
+        dead = sqs.receive_message(QueueUrl=url + "-dead", WaitTimeSeconds=20)
+        self.assertEqual("poison", dead["Messages"][0]["Body"])
+
 
 class Keys(SqsCase):
-    settings = ("sqs.tcp.port=0", "sqs.keys_only=true")
+    settings = (
+        "sqs.tcp.port=0",
+        "sqs.keys_only=true",
+        "management.tcp.ip=127.0.0.1",
+        "management.tcp.port=0",
+    )
     durable = True
+
+    def ctl(self, line):
+        data = str(self.directory / "data")
+        command = [self.broker.binary, "ctl", "--data-dir", data, "-q"]
+        subprocess.run([*command, *line.split()], check=True)
+
+    def http(self, port, method, target, login=None):
+        connection = http.client.HTTPConnection("127.0.0.1", port)
+        self.addCleanup(connection.close)
+        headers = {}
+        if login:
+            headers["Authorization"] = b"Basic " + base64.b64encode(login)
+        connection.request(method, target, headers=headers)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+
+    def test_only_administrators_see_secrets(self):
+        self.ctl("add_sqs_key guest AK hush")
+        self.ctl("add_user planner pw")
+        self.ctl("set_user_tags planner policymaker monitoring")
+        self.ctl("set_permissions planner .* .* .*")
+        port = self.broker.http_port
+        key = "parameters/sqs-key/%2F/AK"
+        status, _ = self.http(port, "DELETE", f"/api/{key}", b"planner:pw")
+        self.assertEqual(401, status)
+        for path in (
+            "parameters",
+            "parameters/sqs-key",
+            "parameters/sqs-key/%2F",
+            key,
+            "definitions",
+            "definitions/%2F",
+        ):
+            for login, sees in (b"planner:pw", False), (b"guest:guest", True):
+                _, text = self.http(port, "GET", f"/api/{path}", login)
+                self.assertEqual(sees, "hush" in text, (path, login))
+        _, text = self.http(port, "GET", "/api/global-parameters", b"planner:pw")
+        self.assertNotIn("hush", text + self.broker.log_text())
+
+    def test_a_key_ends_with_its_user(self):
+        self.ctl("add_user shop pw")
+        self.ctl("add_sqs_key shop any key")
+        self.ctl("delete_user shop")
+        self.ctl("add_user shop pw")
+        self.ctl("set_permissions shop .* .* .*")
+        with self.assertRaises(botocore.exceptions.ClientError) as caught:
+            self.boto().list_queues()
+        self.assertEqual(
+            "InvalidClientTokenId", caught.exception.response["Error"]["Code"]
+        )
+
+    def test_presigned_urls(self):
+        self.ctl("add_sqs_key guest any key")
+        sqs = self.boto()
+        url = sqs.create_queue(QueueName="orders")["QueueUrl"]
+        for method in "GET", "POST":
+            signed = urllib.parse.urlsplit(
+                sqs.generate_presigned_url(
+                    "send_message",
+                    Params={"QueueUrl": url, "MessageBody": "a b+c"},
+                    HttpMethod=method,
+                )
+            )
+            target = f"/?{signed.query}"
+            self.assertEqual(200, self.http(self.sqs_port, method, target)[0])
+            changed = target.replace("%2Bc", "+c")
+            self.assertEqual(403, self.http(self.sqs_port, method, changed)[0])
+            (got,) = sqs.receive_message(QueueUrl=url)["Messages"]
+            self.assertEqual("a b+c", got["Body"])
 
     def test_signatures(self):
         control = [

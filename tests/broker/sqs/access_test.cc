@@ -46,6 +46,37 @@ TEST_F(AccessTest, TheMachineItselfNeedsNoKey) {
     EXPECT_EQ(user(signed_request(), true, kSignedAt).value(), "shop");
 }
 
+TEST_F(AccessTest, AnyKeyIsAcceptedWhenConfigured) {
+    rules_.accepts_any_key = true;
+    rules_.loopback_users = {"guest"};
+    // A known key still needs its secret.
+    EXPECT_EQ(user(signed_request(), false, 0s).error().code, ErrorCode::signature_does_not_match);
+    ASSERT_TRUE(topology_.apply(delete_access_key("/", "AKID")).has_value());
+    EXPECT_EQ(user(signed_request(), false, 0s).value(), "guest");
+    EXPECT_TRUE(user({}, false, 0s).has_error());
+    EXPECT_TRUE(
+        user_of(topology_, rules_, read_signature(signed_request()), false, 0s, true).has_error());
+}
+
+TEST_F(AccessTest, APresignedUrlIsValidUntilItExpires) {
+    http::Request request;
+    request.verb = http::Verb::get;
+    request.headers = {{"Host", "127.0.0.1:9324"}};
+    // Botocore's SigV4QueryAuth made this URL.
+    request.target =
+        "/?Action=ListQueues&X-Amz-Algorithm=AWS4-HMAC-SHA256"
+        "&X-Amz-Credential=AKID%2F20260131%2Feu-west-1%2Fsqs%2Faws4_request"
+        "&X-Amz-Date=20260131T123045Z&X-Amz-Expires=3600&X-Amz-SignedHeaders=host"
+        "&X-Amz-Signature=34fddced65e956d14af1cb5eb0e7844a116e3dc3f2e50600fc65a43acc39fae3";
+    EXPECT_EQ(user(request, false, kSignedAt + 1h).value(), "shop");
+    EXPECT_TRUE(user(request, false, kSignedAt + 1h + 1s).has_error());
+    http::Request other = request;
+    other.target += "&QueueNamePrefix=a";
+    EXPECT_TRUE(user(other, false, kSignedAt).has_error());
+    request.headers.emplace_back("X-Amz-Target", "AmazonSQS.ListQueues");
+    EXPECT_TRUE(user(request, false, kSignedAt).has_error());
+}
+
 TEST_F(AccessTest, OthersNeedASignature) {
     EXPECT_EQ(user({}, false, 0s).error().code, ErrorCode::missing_authentication_token);
     http::Request request = signed_request();

@@ -27,6 +27,8 @@ protected:
         bool creates_queues = false;
         bool durable = false;
         std::uint64_t journal_bytes_max = 0;
+        std::uint64_t in_flight_bytes_max = 0;
+        std::uint64_t deduplication_bytes_max = 0;
     };
 
     EndpointTest() : EndpointTest(Options{}) {}
@@ -153,6 +155,47 @@ protected:
         end_turn();
     }
 
+    void define(std::vector<broker::MetadataCommand> commands) {
+        broker::AdminRequest request = broker::ChangeDefinitions{
+            std::move(commands), broker::ChangeDefinitions::Require::nothing};
+        core_->administer(broker::AdminId(1'000'000), request, clock_.now());
+        end_turn();
+        run();
+    }
+    /// Declares a queue as an AMQP client or a definitions file does.
+    void declare(const char* queue, amqp::Table arguments = {}) {
+        broker::PutQueue put;
+        put.vhost = "/";
+        put.name = queue;
+        put.durable = true;
+        put.arguments = std::move(arguments);
+        define({std::move(put)});
+    }
+    void declare_quorum(const char* queue) {
+        amqp::Table arguments;
+        arguments.add_string("x-queue-type", "quorum");
+        declare(queue, std::move(arguments));
+    }
+    static std::string redrive_to(const std::string& queue, int receives) {
+        return boost::json::serialize(boost::json::object{
+            {"deadLetterTargetArn", "arn:aws:sqs:r:1:" + queue}, {"maxReceiveCount", receives}});
+    }
+    void set(const char* queue, const char* name, const std::string& value) {
+        call("SetQueueAttributes", {{"QueueUrl", queue}, {"Attributes", {{name, value}}}});
+    }
+    Answer hide(const char* queue, const boost::json::value& message, int seconds) {
+        return ask(
+            "ChangeMessageVisibility",
+            {{"QueueUrl", queue},
+             {"ReceiptHandle", message.at("ReceiptHandle")},
+             {"VisibilityTimeout", seconds}});
+    }
+    void set_alarm(broker::AlarmState alarm) {
+        core_->on_alarm(alarm, clock_.now());
+        end_turn();
+        run();
+    }
+
     void advance(Milliseconds by) {
         clock_.advance(by);
         core_->on_timer(clock_.now());
@@ -271,7 +314,9 @@ private:
                     asked_[id] = done;
                     core_->administer(id, *shared, clock_.now());
                 });
-            }};
+            },
+            options_.in_flight_bytes_max,
+            options_.deduplication_bytes_max};
     }
     void store(broker::StoreRequest& request) {
         if (auto* const append = std::get_if<broker::AppendRequest>(&request))

@@ -50,6 +50,43 @@ TEST_F(FifoQueueTest, WhatComesBackIsFirstAgain) {
     EXPECT_EQ(system(again[0], "SequenceNumber").size(), 20u);
 }
 
+TEST_F(FifoQueueTest, MessagesBeforeTheFirstOneInFlightAreAvailable) {
+    for (const char* const body : {"a", "b", "c"}) put("g", body);
+    const auto got = take();
+    ASSERT_EQ(bodies(got), "abc");
+    ASSERT_TRUE(hide("q.fifo", got[1], 60).has_value());
+    advance(30s);
+    EXPECT_EQ(bodies(take()), "a");
+    EXPECT_EQ(bodies(take()), "");
+}
+
+TEST_F(FifoQueueTest, GroupsTakeTurns) {
+    for (const char* const name : {"a", "b", "c"}) put(name, name);
+    std::string order;
+    for (int i = 0; i < 6; ++i)
+        order += bodies(receive("q.fifo", {{"MaxNumberOfMessages", 1}, {"VisibilityTimeout", 0}}));
+    EXPECT_EQ(order, "abcabc");
+}
+
+TEST_F(FifoQueueTest, ABatchWithAnIncompleteEntryIsRejectedAsAWhole) {
+    const boost::json::object good{
+        {"Id", "1"},
+        {"MessageBody", "a"},
+        {"MessageGroupId", "g"},
+        {"MessageDeduplicationId", "a"}};
+    for (const char* const missing : {"MessageGroupId", "MessageDeduplicationId"}) {
+        boost::json::object bad = good;
+        bad["Id"] = "2";
+        bad.erase(missing);
+        EXPECT_EQ(
+            error(
+                "SendMessageBatch",
+                {{"QueueUrl", "q.fifo"}, {"Entries", boost::json::array{bad, good}}}),
+            ErrorCode::invalid_parameter_value);
+    }
+    EXPECT_EQ(counts("q.fifo"), "0 0 0");
+}
+
 TEST_F(FifoQueueTest, WhoAsksAgainByTheSameNameGetsTheSame) {
     for (const char* const body : {"a", "b", "c"}) put("g", body);
     const auto ask_as = [&](const char* name) {

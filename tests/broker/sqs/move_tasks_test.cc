@@ -37,6 +37,25 @@ TEST_F(MoveTasksTest, MessagesGoBackToWhereTheyCameFrom) {
     EXPECT_EQ(task().at("ApproximateNumberOfMessagesMoved").to_number<int>(), 3);
 }
 
+TEST_F(MoveTasksTest, SourceAndDestinationAreChecked) {
+    EXPECT_EQ(
+        error("StartMessageMoveTask", {{"SourceArn", "arn:aws:sqs:r:1:q"}}),
+        ErrorCode::invalid_parameter_value);
+    EXPECT_EQ(
+        error(
+            "StartMessageMoveTask",
+            {{"SourceArn", kDead}, {"DestinationArn", "arn:aws:sqs:r:1:none"}}),
+        ErrorCode::resource_not_found);
+}
+
+TEST_F(MoveTasksTest, TheUserMustBeAllowedToSendToTheOrigin) {
+    let("limited", "^$", "^dead$", ".*");
+    caller_.user = "limited";
+    call("StartMessageMoveTask", {{"SourceArn", kDead}});
+    EXPECT_EQ(text(task().at("Status")), "FAILED");
+    EXPECT_EQ(counts("dead"), "3 0 0");
+}
+
 TEST_F(MoveTasksTest, OnesPaceIsKeptAndATaskIsCancelled) {
     create("other");
     const auto started = call(

@@ -1,4 +1,5 @@
 // Queues and what is said of them.
+#include "broker/sqs/access.h"
 #include "tests/broker/sqs/endpoint_fixture.h"
 
 namespace lvt::sqs {
@@ -147,6 +148,66 @@ TEST_F(QueueAttributesTest, ListsComeInPages) {
     EXPECT_EQ(names(second), "a3 ");
     EXPECT_FALSE(second.contains("NextToken"));
     EXPECT_EQ(call("ListQueues", {{"QueueNamePrefix", "c"}}), boost::json::object());
+}
+
+TEST_F(QueueAttributesTest, EquivalentValuesAreTheSame) {
+    create("dead.fifo", {{"FifoQueue", "True"}});
+    for (int i = 0; i < 2; ++i)
+        create(
+            "q.fifo",
+            {{"FifoQueue", "TRUE"},
+             {"KmsDataKeyReusePeriodSeconds", "300"},
+             {"RedrivePolicy", redrive_to("dead.fifo", 2)},
+             {"RedriveAllowPolicy", R"({"redrivePermission":"denyAll","sourceQueueArns":null})"}});
+    create("q.fifo", {{"RedrivePolicy", attribute("q.fifo", "RedrivePolicy")}});
+    EXPECT_EQ(attribute("q.fifo", "FifoQueue"), "true");
+}
+
+TEST_F(QueueAttributesTest, QueueTypesMustAgree) {
+    EXPECT_EQ(error("CreateQueue", {{"QueueName", "q.fifo"}}), ErrorCode::invalid_parameter_value);
+    create("dead.fifo", {{"FifoQueue", "true"}});
+    EXPECT_EQ(
+        error(
+            "CreateQueue",
+            {{"QueueName", "q"}, {"Attributes", {{"RedrivePolicy", redrive_to("dead.fifo", 1)}}}}),
+        ErrorCode::invalid_parameter_value);
+}
+
+TEST_F(QueueAttributesTest, ASenderCanBeLimitedToOneQueue) {
+    create("q");
+    create("r");
+    let("sender", "^q$", "^q$", "^$");
+    caller_.user = "sender";
+    send("q", "a");
+    EXPECT_EQ(
+        error("SendMessage", {{"QueueUrl", "r"}, {"MessageBody", "a"}}), ErrorCode::access_denied);
+    EXPECT_EQ(
+        error(
+            "SetQueueAttributes",
+            {{"QueueUrl", "q"}, {"Attributes", {{"RedrivePolicy", redrive_to("r", 1)}}}}),
+        ErrorCode::access_denied);
+    let("sender", "^$", "^amq\\.default$", "^$");
+    send("r", "a");
+}
+
+TEST_F(QueueAttributesTest, AccessKeysEndWithTheirUser) {
+    const char* const user = "a\"b\\c\n\x01";
+    const auto has_key = [&](const char* id) {
+        return find_access_key(core_->topology(), "/", id).has_value();
+    };
+    let(user, ".*", ".*", ".*");
+    define(
+        {put_access_key("/", {"own", "s", user}),
+         put_access_key("/", {"other", R"("user":"orphan")", "guest"}),
+         put_access_key("/", {"orphaned", "s", "orphan"})});
+    let(user, ".*", ".*", "^$");
+    EXPECT_TRUE(has_key("own"));
+    define({broker::DeleteUser{user}});
+    EXPECT_FALSE(has_key("own"));
+    define({broker::PutUser{"orphan", "", {}}, put_access_key("/", {"new", "s", "orphan"})});
+    EXPECT_FALSE(has_key("orphaned"));
+    EXPECT_TRUE(has_key("new"));
+    EXPECT_TRUE(has_key("other"));
 }
 
 TEST_F(QueueAttributesTest, RightsAreThoseOfTheUser) {

@@ -95,6 +95,20 @@ TEST_F(RestartTest, WhatEndedMeanwhileIsThereAtOnce) {
     EXPECT_EQ(bodies("q"), "ab");
 }
 
+TEST_F(RestartTest, AnExpiredHandleSurvivesIt) {
+    create("q", {{"VisibilityTimeout", "1"}});
+    for (const char* const body : {"a", "b", "c"}) send("q", body);
+    const auto got = receive("q");
+    ASSERT_EQ(bodies(got), "abc");
+    advance(2s);
+    kill();
+    remove("q", got[0]);
+    change("q", got[1], 60);
+    EXPECT_EQ(counts("q"), "1 1 0");
+    kill();
+    EXPECT_EQ(bodies("q"), "c");
+}
+
 TEST_F(RestartTest, ADeletedMessageStaysAway) {
     create("q", {{"VisibilityTimeout", "5"}});
     send("q", "a");
@@ -146,12 +160,12 @@ TEST_F(RestartTest, AGroupStaysLocked) {
     kill();
     EXPECT_EQ(bodies("q.fifo"), "x");
     EXPECT_EQ(counts("q.fifo"), "1 3 0");
-    change("q.fifo", got[0], 0);
-    // The second one is still away.
+    change("q.fifo", got[1], 0);
+    // The first message is still in flight.
     EXPECT_EQ(bodies("q.fifo"), "");
-    remove("q.fifo", got[1]);
+    remove("q.fifo", got[0]);
     const auto rest = receive("q.fifo");
-    EXPECT_EQ(bodies(rest), "ac");
+    EXPECT_EQ(bodies(rest), "bc");
     EXPECT_EQ(receives(rest), "21");
 }
 

@@ -2,6 +2,8 @@
 #include "protocol/amqp/properties.h"
 #include "tests/broker/sqs/endpoint_fixture.h"
 
+#include <set>
+
 namespace lvt::sqs {
 namespace {
 
@@ -78,7 +80,8 @@ TEST_F(StandardQueueTest, VisibilityIsChanged) {
     const auto again = receive("q");
     EXPECT_EQ(bodies(again), "a");
     // The old handle is over.
-    EXPECT_EQ(error("ChangeMessageVisibility", change(got[0], 5)), ErrorCode::message_not_inflight);
+    EXPECT_EQ(
+        error("ChangeMessageVisibility", change(got[0], 5)), ErrorCode::invalid_parameter_value);
     advance(1s);
     EXPECT_EQ(
         error("ChangeMessageVisibility", change(again[0], 43'200)),
@@ -287,10 +290,11 @@ TEST_F(WithAmqpTest, SqsSeesWhatItHasPublished) {
     publish("q", ByteView("\0\0", 2), ByteView("\0\1", 2));
     const auto got = receive("q");
     ASSERT_EQ(got.size(), 2u);
-    EXPECT_EQ(text(got[0].at("MessageId")), "mine");
+    EXPECT_EQ(text(got[0].at("MessageId")).size(), 36u);
     EXPECT_EQ(
         got[0].at("MessageAttributes").as_object(),
         (boost::json::object{
+            {"amqp.message_id", {{"DataType", "String"}, {"StringValue", "mine"}}},
             {"amqp.type", {{"DataType", "String"}, {"StringValue", "order"}}},
             {"colour", {{"DataType", "String"}, {"StringValue", "red"}}},
             {"f", {{"DataType", "String"}, {"StringValue", "true"}}},
@@ -299,6 +303,48 @@ TEST_F(WithAmqpTest, SqsSeesWhatItHasPublished) {
     EXPECT_EQ(text(got[1].at("Body")), "AAE=");
     EXPECT_EQ(
         text(got[1].at("MessageAttributes").at("amqp.body_encoding").at("StringValue")), "base64");
+}
+
+TEST_F(WithAmqpTest, EqualMessagesHaveDistinctIdsThatSurviveRedelivery) {
+    create("q", {{"VisibilityTimeout", "1"}});
+    const Bytes named =
+        amqp::PropertiesBuilder().set_text(amqp::property::kMessageId, "ID:1").build();
+    for (int i = 0; i < 2; ++i) {
+        publish("q", ByteView("\0\0", 2), "a");
+        publish("q", named, "a");
+    }
+    const auto ids = [&] {
+        std::set<std::string> out;
+        for (const auto& one : receive("q")) out.insert(text(one.at("MessageId")));
+        return out;
+    };
+    const auto first = ids();
+    ASSERT_EQ(first.size(), 4u);
+    for (const std::string& id : first) {
+        EXPECT_EQ(id.size(), 36u);
+        EXPECT_EQ(id.find_first_not_of("0123456789abcdef-"), std::string::npos);
+    }
+    // The fifth requeue moves the messages to the tail.
+    for (int i = 0; i < 7; ++i) {
+        advance(1s);
+        EXPECT_EQ(ids(), first);
+    }
+}
+
+TEST_F(WithAmqpTest, ALateDeleteRemovesOnlyItsOwnOfTwoEqualMessages) {
+    create("q", {{"VisibilityTimeout", "1"}});
+    for (int i = 0; i < 2; ++i) publish("q", ByteView("\0\0", 2), "a");
+    const auto got = receive("q");
+    ASSERT_EQ(got.size(), 2u);
+    advance(1s);
+    ASSERT_TRUE(get("q"));
+    remove("q", got[0]);
+    const auto rest = receive("q");
+    ASSERT_EQ(rest.size(), 1u);
+    EXPECT_EQ(rest[0].at("MessageId"), got[1].at("MessageId"));
+    advance(1s);
+    remove("q", rest[0]);
+    EXPECT_FALSE(get("q"));
 }
 
 TEST_F(WithAmqpTest, APollIsServedByAPublish) {
