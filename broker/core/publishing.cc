@@ -230,6 +230,14 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     VirtualHost& vhost = *channel.session->vhost;
     Exchange* const exchange =
         message.exchange().empty() ? nullptr : vhost.find_exchange(message.exchange());
+    for (const Bytes& key : *command.more_keys) {
+        if (!exchange) break;
+        const auto topic =
+            check_topic_right(core_.topology, *channel.session, Right::write, *exchange, key);
+        if (topic.has_value()) continue;
+        sessions_.fail(channel, publish_error(topic.error().code, topic.error().text));
+        return nullptr;
+    }
     vhost.route(exchange, message, copies_route_, *command.more_keys);
     return &copies_route_;
 }

@@ -94,6 +94,43 @@ TEST_P(AdminBehaviour, DeletedUserIsDisconnected) {
     EXPECT_EQ(close_text(client), "CONNECTION_FORCED - user 'u' is deleted");
 }
 
+TEST_P(AdminBehaviour, TopicPermissionsHoldForCcAndBcc) {
+    add_user("u");
+    change({PutTopicPermissions{"u", "/", "amq.topic", "^a", ".*"}});
+    for (const char* const header : {"CC", "BCC"}) {
+        SimClient& client = broker_.connect("u", "p", "/");
+        client.open_channel(1);
+        client.declare_queue(1, header);
+        amqp::QueueBind bind;
+        bind.queue = header;
+        bind.exchange = "amq.topic";
+        bind.routing_key = "*.copy";
+        client.call<amqp::QueueBindOk>(1, bind);
+        const auto publish = [&](ByteView exchange, ByteView key) {
+            Bytes keys;
+            amqp::append_value(keys, {'S', "a.other"});
+            amqp::append_value(keys, {'S', key});
+            amqp::Table headers;
+            headers.add_value(header, {'A', keys});
+            const Bytes properties = amqp::PropertiesBuilder().set_headers(headers).build();
+            client.publish_with(1, exchange, "a.b", properties, key);
+        };
+        publish("amq.topic", "a.copy");
+        publish("amq.direct", "y.copy");
+        publish("amq.topic", "x.copy");
+        EXPECT_EQ(
+            close_text(client),
+            "ACCESS_REFUSED - access to topic 'x.copy' in exchange 'amq.topic' in vhost '/' "
+            "refused for user 'u'");
+        client.send(1, amqp::ChannelCloseOk{});
+        client.open_channel(2);
+        const auto allowed = client.get(2, header);
+        ASSERT_TRUE(allowed);
+        EXPECT_EQ(allowed->body, "a.copy");
+        EXPECT_FALSE(client.get(2, header));
+    }
+}
+
 TEST_P(AdminBehaviour, TopicPermissionsHoldForPublishAndBind) {
     add_user("u");
     change({PutTopicPermissions{"u", "/", "amq.topic", "^a", "^{username}$"}});
