@@ -92,6 +92,16 @@ std::string cluster_name_of(const Settings& settings) {
     return name == "undefined" ? "default" : name;
 }
 
+/// Nodes that share an agent overwrite each other's registration unless their IDs differ. The ID is
+/// RabbitMQ's "service:address" for a node with a service address and the default cluster port.
+std::string default_service_id(
+    const std::string& service, const std::string& address, const Self& self) {
+    constexpr std::uint16_t kDefaultClusterPort = 25672;
+    std::string id = fmt::format("{}:{}", service, address.empty() ? self.host : address);
+    if (self.port != kDefaultClusterPort) id += fmt::format(":{}", self.port);
+    return id;
+}
+
 class Consul final : public PeerDiscovery {
 public:
     Consul(Context context, std::string address, HttpOptions http)
@@ -109,10 +119,9 @@ public:
                        static_cast<std::uint16_t>(settings_.integer("port")))),
                .token = settings_.text("acl_token")},
               std::move(http), context.log, context.clock) {
-        const std::string service = settings_.text("svc");
         service_id_ = settings_.text("svc_id");
         if (service_id_.empty())
-            service_id_ = address_.empty() ? service : fmt::format("{}:{}", service, address_);
+            service_id_ = default_service_id(settings_.text("svc"), address_, self_);
         place_ = fmt::format("{}/{}", settings_.text("lock_prefix"), cluster_);
     }
 
@@ -303,6 +312,8 @@ Result<std::string> service_address(const Context& context) {
         return settings.text("svc_addr");
     }
     std::string host{name_host(context.self.name)};
+    // A node's name ends with its cluster port unless that is the default one.
+    if (const auto parsed = parse_host_port(host)) host = parsed->host;
     if (!context.self.long_names && !settings.boolean("use_longname") && !is_address(host))
         host = host.substr(0, host.find('.'));
     return host;

@@ -35,6 +35,15 @@ std::string escaped_key(std::string_view key) {
 
 }  // namespace
 
+bool AclGrace::tolerates(int status, Milliseconds now) {
+    if (status != 403) {
+        forbidden_since_.reset();
+        return false;
+    }
+    if (!forbidden_since_) forbidden_since_ = now;
+    return now - *forbidden_since_ < kDuration;
+}
+
 ConsulClient::ConsulClient(
     ConsulOptions options, HttpOptions http, LogSink& log, const Clock& clock)
     : options_(std::move(options)), http_(std::move(http), log), log_(log), clock_(clock) {}
@@ -49,6 +58,17 @@ DiscoveryResult<HttpResponse> ConsulClient::ask(std::string_view what, HttpReque
     DiscoveryResult<HttpResponse> response = http_.perform(request);
     if (response.has_error() || response->ok()) return response;
     return fault_of(fmt::format("consul: {}", what), *response);
+}
+
+DiscoveryResult<HttpResponse> ConsulClient::ask_with_grace(
+    std::string_view what, const HttpRequest& request) {
+    DiscoveryResult<HttpResponse> response = http_.perform(request);
+    const bool retry =
+        acl_grace_.tolerates(response.has_value() ? response->status : 0, clock_.now().monotonic);
+    if (response.has_error() || response->ok()) return response;
+    DiscoveryError error = fault_of(fmt::format("consul: {}", what), *response);
+    if (retry) error.failure = Failure::transient;
+    return error;
 }
 
 DiscoveryResult<json::value> ConsulClient::ask_json(std::string_view what, HttpRequest request) {
@@ -69,7 +89,7 @@ DiscoveryResult<json::value> ConsulClient::services(
     }
     if (!tag.empty()) path += fmt::format("{}tag={}", separator, url_escaped(tag));
     static constexpr std::string_view kWhat = "list of services";
-    DiscoveryResult<HttpResponse> response = ask(kWhat, request("GET", path));
+    DiscoveryResult<HttpResponse> response = ask_with_grace(kWhat, request("GET", path));
     if (response.has_error()) return std::move(response).error();
     std::optional<json::value> out = response->json();
     if (!out) return nonsense(fmt::format("consul: {}", kWhat), *response);
@@ -93,7 +113,7 @@ DiscoveryResult<void> ConsulClient::put(std::string_view path, const json::objec
     HttpRequest put = request("PUT", path);
     put.headers.emplace_back("Content-Type", "application/json");
     put.body = json::serialize(body);
-    DiscoveryResult<HttpResponse> response = ask("registration", std::move(put));
+    DiscoveryResult<HttpResponse> response = ask_with_grace("registration", put);
     if (response.has_error()) return std::move(response).error();
     // Consul says nothing at all; whoever talks here is somebody else.
     if (!response->body.empty()) return nonsense("consul: registration", *response);

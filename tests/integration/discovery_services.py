@@ -193,6 +193,8 @@ class OfDouble(Service):
 
 class ConsulAgent(OfDouble):
     mechanism = "consul"
+    # A node retries a 403 for a minute, because a Consul that restarts answers so.
+    outcomes = {**OUTCOMES, "403": "transient"}
 
     def make(self, **where):
         return Consul(self.case, token="t0ken", **where)
@@ -200,7 +202,7 @@ class ConsulAgent(OfDouble):
     def lines(self, node):
         return [f"consul.host={self.network.server}", f"consul.port={self.port}",
                 "consul.acl_token=t0ken", f"consul.svc_addr={node.host}",
-                "consul.cluster_name=orders", f"consul.svc_id=mq-{node.number}"]
+                "consul.cluster_name=orders"]
 
 
 class StatefulSet(Service):

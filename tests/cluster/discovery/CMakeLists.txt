@@ -2,6 +2,7 @@ leveret_test(discovery_test
     SOURCES
         autocluster_test.cc
         aws_test.cc
+        consul_client_test.cc
         dcos_login_test.cc
         http_client_test.cc
         mistakes_test.cc

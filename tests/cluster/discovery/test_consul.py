@@ -37,23 +37,37 @@ class TestConsul(Case):
         registration = self.consul.requests[0].json()
         del registration["Check"]["Notes"]
         self.assertEqual(registration, {
-            "ID": "mq:node1", "Name": "mq", "Address": "node1", "Port": 5673,
+            "ID": "mq:node1:25673", "Name": "mq", "Address": "node1", "Port": 5673,
             "Check": {"TTL": "12s", "Status": "passing", "DeregisterCriticalServiceAfter": "90s"},
             "Tags": ["staging", "qa"],
             "Meta": {"owner": "team-x", "cluster": "staging", "erlang-node-name": "rabbit@node1",
                      "leveret-node-id": "id-1", "leveret-peer": "node1:25673"}})
         node.do("list")
         self.assertEqual(self.consul.lines(), [
-            "PUT /v1/agent/service/register", "PUT /v1/agent/check/pass/service:mq:node1",
+            "PUT /v1/agent/service/register", "PUT /v1/agent/check/pass/service:mq:node1:25673",
             "GET /v1/health/service/mq?passing&tag=staging"])
         self.assertEqual(node.do("about")["maintenance_interval_ms"], 4000)
+
+    def test_nodes_that_share_an_agent_have_a_registration_each(self):
+        places = [("mq", 25672), ("mq", 25673), ("other", 25672)]
+        for automatic in ("false", "true"):
+            self.consul.services.clear()
+            for number, (host, port) in enumerate(places, 1):
+                name = f"rabbit@{host}" + ("" if port == 25672 else f":{port}")
+                self.probe("consul", [
+                    "consul.host=127.0.0.1", f"consul.port={self.consul.port}",
+                    f"consul.svc_addr_auto={automatic}"], number,
+                    arguments=["--name", name, "--host", host, "--port", str(port)]).do("register")
+            self.assertEqual(list(self.consul.services),
+                             ["rabbitmq:mq", "rabbitmq:mq:25673", "rabbitmq:other"])
+        self.assertEqual(self.consul.services["rabbitmq:mq:25673"]["Address"], "mq")
 
     def test_sick_nodes_are_left_out(self):
         nodes = [self.node(number, "include_nodes_with_warnings=true") for number in (1, 2, 3)]
         for node in nodes:
             node.do("register")
-        self.consul.services["rabbitmq:node1"]["status"] = "warning"
-        self.consul.services["rabbitmq:node2"]["status"] = "critical"
+        self.consul.services["rabbitmq:node1:25673"]["status"] = "warning"
+        self.consul.services["rabbitmq:node2:25674"]["status"] = "critical"
         self.assertEqual(nodes[0].names(), ["rabbit@node1", "rabbit@node3"])
         self.assertEqual(self.node(4).names(), ["rabbit@node3"])
 
@@ -152,8 +166,8 @@ class TestConsul(Case):
         self.assertEqual(node.names(), ["rabbit@node1"])
         self.assertFalse(node.has_logged("5ecret-t0ken"))
         self.assertTrue(node.has_logged("X-Consul-Token: ********"))
-        self.assert_fails(self.node(2).ask("list"), "permanent", "403", "Permission denied")
-        self.assert_fails(self.node(3, "acl_token=guess").ask("register"), "permanent", "403")
+        self.assert_fails(self.node(2).ask("list"), "transient", "403", "Permission denied")
+        self.assert_fails(self.node(3, "acl_token=guess").ask("register"), "transient", "403")
 
     def test_the_environment_beats_the_file(self):
         node = self.node(1, "svc=file", "cluster_name=file", environment={
@@ -187,7 +201,8 @@ class TestConsul(Case):
             with self.subTest(fault=fault):
                 server.fault = fault
                 for command in ("list", "lock", "create_mark x"):
-                    self.assert_fails(node.ask(command), outcome)
+                    retried = (fault, command) == ("403", "list")
+                    self.assert_fails(node.ask(command), "transient" if retried else outcome)
 
     def test_settings_that_are_wrong(self):
         self.assertIn("consul.scheme: expected one of http, https",

@@ -109,7 +109,7 @@ class TestRabbitMq(RabbitMqCase):
         double.keys.clear()
         double.forget()
         node = self.probe("consul", [line.replace(" = ", "=") for line in lines],
-                          arguments=["--name", self.node_name])
+                          arguments=["--name", self.node_name, "--port", "25672"])
         for command in ("lock", "list", "register", "unlock", "unregister"):
             node.do(command)
         ours = {str(one).partition("?")[0]: one for one in double.requests}
