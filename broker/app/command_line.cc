@@ -18,6 +18,7 @@ struct Options {
     std::string file;
     std::string data_dir;
     bool ephemeral = false;
+    bool isolated = false;
     bool detached = false;
     bool until_input_ends = false;
     std::vector<std::string> set;
@@ -37,6 +38,10 @@ void add_serve_options(CLI::App& serve, Options& options) {
         options.ephemeral,
         "in memory, on loopback and a free port; standard output says which");
     serve.add_flag(
+        "--isolated",
+        options.isolated,
+        "ignore the machine's configuration files and all environment variables");
+    serve.add_flag(
         "--detached", options.detached, "go on in the background as soon as the broker is there");
     serve.add_flag(
         "--until-stdin-ends",
@@ -50,6 +55,7 @@ std::optional<ConfigArguments> config_arguments(const Options& options) {
     if (!options.file.empty()) result.file = options.file;
     if (!options.data_dir.empty()) result.data_dir = options.data_dir;
     result.ephemeral = options.ephemeral;
+    result.isolated = options.isolated;
     result.detached = options.detached;
     result.until_input_ends = options.until_input_ends;
     for (const std::string& one : options.set) {

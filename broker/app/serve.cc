@@ -18,6 +18,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <iterator>
 
 namespace lvt::broker {
@@ -182,7 +183,8 @@ Ended serve_once(
 }  // namespace
 
 Result<Config> load_process_config(const ConfigArguments& arguments) {
-    ConfigSources sources = process_sources(arguments.file);
+    ConfigSources sources = arguments.isolated ? ConfigSources{} : process_sources(arguments.file);
+    if (arguments.isolated && arguments.file) sources.files.push_back(*arguments.file);
     sources.ephemeral = arguments.ephemeral;
     sources.set = arguments.set;
     if (arguments.data_dir) sources.set.emplace_back("data_dir", arguments.data_dir->string());
@@ -190,6 +192,8 @@ Result<Config> load_process_config(const ConfigArguments& arguments) {
 }
 
 int run_serve(const ConfigArguments& arguments) {
+    // Peer discovery and the notification of systemd read the environment themselves.
+    if (arguments.isolated) ::clearenv();
     Background background;
     if (arguments.detached)
         if (const std::optional<int> code = background.begin()) return *code;

@@ -21,6 +21,8 @@ struct ConfigArguments {
     bool detached = false;
     /// It stops when standard input ends, as it does when the process that started it is gone.
     bool until_input_ends = false;
+    /// Only the command line configures the broker: no default file and no variable is read.
+    bool isolated = false;
 };
 
 [[nodiscard]] Result<Config> load_process_config(const ConfigArguments& arguments);

@@ -1,12 +1,12 @@
 export interface Options {
-    /** Keys and values as in leveret.conf. */
+    /** Keys and values as in leveret.conf. The machine's files and variables are ignored. */
     settings?: Record<string, string | number | boolean>;
     /** Where durable queues are kept. Without it all is in memory. */
     dataDir?: string;
 }
 
 export interface Broker {
-    /** Of the virtual host "/": amqp://guest:guest@127.0.0.1:41235/%2F */
+    /** Of the default user in the default virtual host: amqp://guest:guest@127.0.0.1:41235/%2F */
     readonly url: string;
     /** What the broker has logged. */
     readonly log: string;

@@ -17,11 +17,16 @@ const binary = path.join(__dirname, 'bin', 'leveret');
 const LOG_LENGTH_MAX = 1 << 20;
 
 class Broker {
-    /** @param {string[]} commandLine */
-    constructor(commandLine) {
+    /**
+     * @param {string[]} commandLine
+     * @param {Record<string, string | number | boolean>} settings
+     */
+    constructor(commandLine, settings) {
         this.url = '';
+        this._settings = settings;
         this._log = '';
-        // The broker stops when the other end of its standard input is closed: by stop(), or because this process is gone.
+        // The broker stops when the other end of its standard input is closed, which happens
+        // however this process ends.
         this._process = spawn(binary, commandLine, { stdio: ['pipe', 'pipe', 'pipe'] });
         this._process.stdin.on('error', () => {}); // it may be gone already
         this._process.stderr.setEncoding('utf8').on('data', (/** @type {string} */ text) => {
@@ -40,7 +45,7 @@ class Broker {
     async _started() {
         for await (const line of readline.createInterface({ input: this._process.stdout })) {
             if (line.startsWith('listening amqp://') && !this.url) {
-                this.url = `amqp://guest:guest@${line.split('//')[1]}/%2F`;
+                this.url = this._urlAt(line.split('//')[1]);
             }
             if (line.startsWith('Server startup complete')) {
                 this._process.stdout.resume();
@@ -50,6 +55,20 @@ class Broker {
         }
         await this._gone;
         throw new Error(`the broker did not start\n${this._log}`);
+    }
+
+    /**
+     * Returns the URL of the default user in the default virtual host.
+     * @param {string} address
+     */
+    _urlAt(address) {
+        const {
+            default_user: user = 'guest',
+            default_pass: password = 'guest',
+            default_vhost: vhost = '/',
+        } = this._settings;
+        const login = `${encodeURIComponent(user)}:${encodeURIComponent(password)}`;
+        return `amqp://${login}@${address}/${encodeURIComponent(vhost)}`;
     }
 
     /**
@@ -68,23 +87,25 @@ class Broker {
     /** Resolves when the broker is gone. A second call does nothing. */
     async stop() {
         if (this._process.exitCode === null) this._hold(true);
-        this._process.stdin.end();
+        // Closing the pipe is not enough: another process may hold a copy.
+        this._process.kill('SIGTERM');
         await this._gone;
     }
 }
 
 /**
  * A running broker: in memory, or with its durable queues in `dataDir`. `settings` are keys and values as in leveret.conf.
+ * Nothing else configures the broker: it ignores the machine's files and the environment.
  * @param {{settings?: Record<string, string | number | boolean>, dataDir?: string}} [options]
  * @returns {Promise<Broker>}
  */
 async function start({ settings = {}, dataDir } = {}) {
     const given = { 'listeners.tcp.default': '127.0.0.1:0', ...settings };
     const broker = new Broker([
-        'serve', '--until-stdin-ends',
-        ...(dataDir === undefined ? ['--ephemeral'] : ['--data-dir', dataDir]),
+        'serve', '--isolated', '--ephemeral', '--until-stdin-ends',
+        ...(dataDir === undefined ? [] : ['--data-dir', dataDir]),
         ...Object.entries(given).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
-    ]);
+    ], given);
     await broker._started();
     return broker;
 }

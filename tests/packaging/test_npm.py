@@ -18,6 +18,7 @@ PACKAGES = Path(os.environ["PACKAGES"])
 PASSES_A_MESSAGE = """
 const assert = require('node:assert');
 const { execFileSync } = require('node:child_process');
+const { existsSync, writeFileSync } = require('node:fs');
 const test = require('node:test');
 const leveret = require('leveret');
 
@@ -36,6 +37,22 @@ test('a message passes, in a broker of its own', async () => {
     assert.throws(() => amqp('get', one.url, '--queue=q'));
     assert.equal(amqp('declare-queue', other.url, '--queue=p'), 'p\\n');
     await other.stop();
+});
+
+test('only the settings configure the broker', async () => {
+    writeFileSync('site.conf', 'no_such_key = 1');
+    process.env.RABBITMQ_CONFIG_FILE = 'site.conf';
+    const settings = {
+        default_user: 'shop', default_pass: 'p@ss/:word', default_vhost: 'a/b',
+        'close_barrier.enabled': false,
+    };
+    for (const dataDir of [undefined, 'data']) {
+        const broker = await leveret.start({ settings, dataDir });
+        assert.equal(amqp('declare-queue', broker.url, '--queue=q'), 'q\\n');
+        await broker.stop();
+        assert.match(broker.log, /configuration files: none/);
+    }
+    assert.ok(existsSync('data/journal'));
 });
 
 test('a wrong setting is named', async () => {

@@ -29,6 +29,60 @@ broker = leveret.start()
 print(broker._process.pid, flush=True)
 os.kill(os.getpid(), signal.SIGKILL)
 """
+# The child lives until its standard input ends, which the test delays.
+KILLED_WITH_A_CHILD = """
+import os, signal, sys, leveret
+broker = leveret.start()
+if os.fork() == 0:
+    sys.stdin.read()
+    sys.exit()
+print(broker._process.pid, flush=True)
+os.kill(os.getpid(), signal.SIGKILL)
+"""
+STRICT_TESTS = """
+import multiprocessing, signal
+import kombu, pytest
+from leveret import start
+
+@pytest.fixture(scope="session")
+def leveret_settings():
+    return {"default_user": "shop", "default_pass": "p@ss/:word",
+            "default_vhost": "a/b", "close_barrier.enabled": False,
+            "management.path_prefix": "/mq"}
+
+def connect(url):
+    with kombu.Connection(url) as connection:
+        connection.ensure_connection(max_retries=0)
+        return connection.userid, connection.virtual_host
+
+def test_the_settings_decide_the_login(leveret, amqp_url):
+    assert connect(leveret.url) == ("shop", "a/b")
+    assert connect(amqp_url)[0] == "shop"
+
+def test_a_child_that_lives_on(amqp_url):
+    multiprocessing.Process(target=signal.pause, daemon=True).start()
+
+def test_a_child_cannot_stop_the_broker(leveret):
+    child = multiprocessing.Process(target=leveret.stop)
+    child.start()
+    child.join()
+    assert child.exitcode == 0
+    connect(leveret.url)
+
+def test_the_machine_configures_nothing(tmp_path, monkeypatch):
+    (tmp_path / "site.conf").write_text("no_such_key = 1")
+    monkeypatch.setenv("RABBITMQ_CONFIG_FILE", str(tmp_path / "site.conf"))
+    monkeypatch.setenv("RABBITMQ_DEFAULT_USER", "app")
+    for data_dir in (None, tmp_path / "data"):
+        with start(data_dir=data_dir) as broker:
+            assert connect(broker.url) == ("guest", "/")
+        assert "configuration files: none" in broker.log()
+    assert (tmp_path / "data/journal").exists()
+
+def test_a_failed_start_leaves_nothing_open():
+    with pytest.raises(RuntimeError, match="unknown key 'heartbaet'"):
+        start({"heartbaet": 1})
+"""
 
 
 class WheelTest(unittest.TestCase):
@@ -86,6 +140,27 @@ class WheelTest(unittest.TestCase):
             "        assert connection.SimpleQueue('orders').qsize() == 0\n")
         said = self.run_command("env/bin/python -m pytest -q test_page.py")
         self.assertIn("3 passed", said)
+
+    def test_pytest_with_forks_settings_and_warnings_as_errors(self) -> None:
+        (self.directory / "test_strict.py").write_text(STRICT_TESTS)
+        # Debian's kombu uses deprecated interfaces when it is imported.
+        said = self.run_command(
+            "timeout 300 env/bin/python -X dev -m pytest -q -W error "
+            "-W ignore::DeprecationWarning:kombu.utils.compat test_strict.py")
+        self.assertIn("5 passed", said)
+        self.assertNotIn("ResourceWarning", said)
+
+    def test_a_forked_child_does_not_keep_the_broker_alive(self) -> None:
+        with subprocess.Popen(
+                [self.directory / "env/bin/python", "-c", KILLED_WITH_A_CHILD],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
+            assert parent.stdout
+            try:
+                watched = os.pidfd_open(int(parent.stdout.readline()))
+            except ProcessLookupError:
+                return
+            with os.fdopen(watched) as gone:
+                self.assertTrue(select.select([gone], [], [], 60)[0])
 
     def test_unittest(self) -> None:
         (self.directory / "orders.py").write_text(

@@ -6,13 +6,16 @@ import atexit
 import base64
 import contextlib
 import http.client
+import os
 import subprocess
 import tempfile
-import threading
 import uuid
 from pathlib import Path
 from typing import Iterator, Mapping
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
+
+# These brokers were started by this process and have not been stopped.
+_running: set[Broker] = set()
 
 
 def binary() -> str:
@@ -20,50 +23,57 @@ def binary() -> str:
     return str(Path(__file__).with_name("bin") / "leveret")
 
 
+def _setting_text(value: object) -> str:
+    """Returns the value as leveret.conf spells it."""
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
 class Broker:
     """Runs from the constructor's return to stop().
 
-    `settings` are keys and values as in leveret.conf. With `data_dir` durable
-    queues are kept there; without it all is in memory.
+    `settings` are keys and values as in leveret.conf. Nothing else configures
+    the broker: it ignores the machine's files and the environment. With
+    `data_dir` durable queues are kept there; without it all is in memory.
     """
 
     def __init__(self, settings: Mapping[str, object] | None = None,
                  data_dir: str | Path | None = None) -> None:
-        command = [binary(), "serve", "--until-stdin-ends"]
         given = {"listeners.tcp.default": "127.0.0.1:0",
                  "management.tcp.ip": "127.0.0.1", "management.tcp.port": 0,
                  **(settings or {})}
-        if data_dir is None:
-            command.append("--ephemeral")
-        else:
+        self._settings = {key: _setting_text(value)
+                          for key, value in given.items()}
+        command = [binary(), "serve", "--isolated", "--ephemeral",
+                   "--until-stdin-ends"]
+        if data_dir is not None:
             command += ["--data-dir", str(data_dir)]
-        for key, value in given.items():
+        for key, value in self._settings.items():
             command += ["--set", f"{key}={value}"]
-        self._log = tempfile.TemporaryFile()
-        # The broker stops when the other end of its standard input is closed,
-        # by stop() or because this process is gone, however it ended.
-        self._process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=self._log, text=True)
+        self._user = self._settings.get("default_user", "guest")
+        self._password = self._settings.get("default_pass", "guest")
         self._listening: dict[str, str] = {}
-        assert self._process.stdout
-        for line in self._process.stdout:
-            if line.startswith("listening "):
-                url = urlsplit(line.split()[1])
-                self._listening[url.scheme] = url.netloc
-            if line.startswith("Server startup complete"):
-                break
-        else:
-            self.stop()
-            raise RuntimeError(f"the broker did not start\n{self.log()}")
-        # What follows must not fill the pipe.
-        threading.Thread(target=self._process.stdout.read, daemon=True).start()
+        self._final_log = ""
+        self._log = tempfile.TemporaryFile()
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(self._log.close)
+            # The broker stops when the other end of its standard input is
+            # closed, which happens however this process ends.
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                stderr=self._log, text=True)
+            _running.add(self)
+            on_failure.callback(self.stop)
+            if not self._await_ready():
+                self.stop()
+                raise RuntimeError(f"the broker did not start\n{self.log()}")
+            on_failure.pop_all()
         atexit.register(self.stop)
 
     @property
     def url(self) -> str:
-        """Of the virtual host "/": amqp://guest:guest@127.0.0.1:41235/%2F"""
-        return self._url_of("%2F")
+        """The URL of the default user in the default virtual host, for example
+        amqp://guest:guest@127.0.0.1:41235/%2F"""
+        return self._url_of(self._settings.get("default_vhost", "/"))
 
     @contextlib.contextmanager
     def virtual_host(self) -> Iterator[str]:
@@ -77,15 +87,22 @@ class Broker:
 
     def log(self) -> str:
         """What the broker has logged."""
-        self._log.seek(0)
-        return self._log.read().decode(errors="replace")
+        if self._log.closed:
+            return self._final_log
+        # The broker shares the file's offset, so reading must not move it.
+        file = self._log.fileno()
+        data = os.pread(file, os.fstat(file).st_size, 0)
+        return data.decode(errors="replace")
 
     def stop(self) -> None:
-        """Returns when the broker is gone. A second call does nothing."""
-        atexit.unregister(self.stop)
-        assert self._process.stdin
-        self._process.stdin.close()
+        """Returns when the broker is gone. A second call does nothing, and
+        neither does a call in a forked child."""
+        if self not in _running:
+            return
+        # Closing the pipe is not enough: another process may hold a copy.
+        self._process.terminate()
         self._process.wait()
+        self._release()
 
     def __enter__(self) -> Broker:
         return self
@@ -93,20 +110,61 @@ class Broker:
     def __exit__(self, *_: object) -> None:
         self.stop()
 
+    def _await_ready(self) -> bool:
+        """Reads the listeners' addresses. Returns False if the broker ends."""
+        assert self._process.stdout
+        # The broker ignores SIGPIPE, so later output is discarded.
+        with self._process.stdout as lines:
+            for line in lines:
+                if line.startswith("listening "):
+                    url = urlsplit(line.split()[1])
+                    self._listening[url.scheme] = url.netloc
+                if line.startswith("Server startup complete"):
+                    return True
+        return False
+
+    def _release(self) -> None:
+        """Closes the files that this process holds for the broker."""
+        _running.discard(self)
+        atexit.unregister(self.stop)
+        self._final_log = self.log()
+        self._log.close()
+        assert self._process.stdin
+        self._process.stdin.close()
+        # In a forked child, this tells Popen that it has nothing to wait for.
+        self._process.poll()
+
     def _url_of(self, virtual_host: str) -> str:
-        return f"amqp://guest:guest@{self._listening['amqp']}/{virtual_host}"
+        user, password, path = (
+            quote(part, safe="")
+            for part in (self._user, self._password, virtual_host))
+        return f"amqp://{user}:{password}@{self._listening['amqp']}/{path}"
 
     def _request(self, method: str, path: str) -> None:
-        """To the HTTP API, as guest."""
+        """Calls the HTTP API as the default user."""
+        prefix = self._settings.get("management.path_prefix", "").strip("/")
+        if prefix:
+            path = f"/{prefix}{path}"
+        login = base64.b64encode(f"{self._user}:{self._password}".encode())
         connection = http.client.HTTPConnection(self._listening["http"])
         with contextlib.closing(connection):
-            secret = base64.b64encode(b"guest:guest").decode()
             connection.request(method, path, headers={
-                "Authorization": f"Basic {secret}", "Content-Length": "0"})
+                "Authorization": f"Basic {login.decode()}",
+                "Content-Length": "0"})
             answer = connection.getresponse()
             text = answer.read().decode(errors="replace")
             if answer.status >= 300:
                 raise RuntimeError(f"{method} {path}: {answer.status} {text}")
+
+
+def _release_in_child() -> None:
+    """A forked child may use its parent's brokers, but it must neither keep
+    them alive nor stop them."""
+    for broker in list(_running):
+        broker._release()
+
+
+os.register_at_fork(after_in_child=_release_in_child)
 
 
 def start(settings: Mapping[str, object] | None = None,
