@@ -72,7 +72,7 @@ const KeyRule
             {"tcp_listen_options.recbuf",
              nullptr,
              TAKE(take_integer(value, 1, kSocketBytesMax, d.config.tcp.recbuf))},
-            {"tcp_listen_options.linger.on", "false", TAKE(parse_boolean(value, d.linger))},
+            {"tcp_listen_options.linger.on", "true", TAKE(parse_boolean(value, d.linger))},
             {"tcp_listen_options.linger.timeout",
              "0",
              TAKE(take_integer(value, 0, 65535, d.linger_timeout_s))},

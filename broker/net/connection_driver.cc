@@ -32,7 +32,9 @@ constexpr unsigned kUnansweredMin = 3;
 }  // namespace
 
 ConnectionDriver::ConnectionDriver(Lane& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls)
-    : lane_(lane), id_(id), socket_(lane.loop(), fd), tls_(std::move(tls)) {}
+    : lane_(lane), id_(id), socket_(lane.loop(), fd), tls_(std::move(tls)) {
+    arm_linger(fd, lane.socket_options());
+}
 
 ConnectionDriver::~ConnectionDriver() = default;
 
@@ -167,9 +169,11 @@ void ConnectionDriver::drop(Time now) {
 
 [[gnu::noinline]] void ConnectionDriver::close_socket() {
     if (socket_.fd() < 0) return;
+    prepare_close(socket_.fd(), lane_.socket_options(), peer_has_ended_);
     if (tls_) tls_->say_goodbye();
     if (peer_has_ended_) return socket_.close();
-    // Unread input would make close() answer with a reset, which can overtake the last frames sent.
+    // The FIN precedes any reset, so a client that reads sees a normal end of the stream. Unread
+    // input would make close() reset at once and discard the last frames.
     ::shutdown(socket_.fd(), SHUT_WR);
     for (int i = 0; i < 8; ++i)
         if (::recv(socket_.fd(), lane_.read_buffer(), Lane::kReadBytes, MSG_DONTWAIT) <= 0) break;

@@ -13,9 +13,19 @@ struct SocketOptions {
     std::optional<int> recbuf;  // bytes
     /// How long the peer's TCP may leave sent data unacknowledged; 0 = the system's limit.
     Milliseconds user_timeout{30'000};
+    /// Zero: the connection ends with a reset. Above zero: it ends with FIN, and unsent data is
+    /// discarded after this many seconds. Empty: it ends with FIN, within the system's limits.
+    std::optional<int> linger_s = 0;
 };
 
 /// What the kernel is to know of them. Sockets have it from the listening one that they were accepted from.
 void set_options(int listening, const SocketOptions& options);
+
+/// Applies `linger_s` to a connection in case the process dies without closing it.
+void arm_linger(int fd, const SocketOptions& options);
+
+/// Applies `linger_s` to the close that follows, which neither blocks nor discards sent data.
+/// A peer that has closed its side (`peer_has_ended`) cannot write again and gets no reset.
+void prepare_close(int fd, const SocketOptions& options, bool peer_has_ended);
 
 }  // namespace lvt::broker
