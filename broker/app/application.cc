@@ -11,9 +11,6 @@
 #include "broker/app/sqs_server.h"
 #include "broker/config/descriptor_shares.h"
 #include "broker/config/machine.h"
-#include "broker/config/text_file.h"
-#include "broker/management/counted_json.h"
-#include "broker/management/definitions.h"
 #include "broker/management/global_parameters.h"
 #include "protocol/base/assert.h"
 #include "storage/posix_fs.h"
@@ -82,7 +79,12 @@ SessionOptions session_options(const Config& config) {
 }
 
 SocketOptions socket_options(const Config& config) {
-    return {config.tcp.nodelay, config.tcp.sndbuf, config.tcp.recbuf, config.tcp_user_timeout};
+    return {
+        config.tcp.nodelay,
+        config.tcp.sndbuf,
+        config.tcp.recbuf,
+        config.tcp_user_timeout,
+        config.tcp.linger_s};
 }
 
 LaneOptions lane_options(const Config& config, LaneIndex index) {
@@ -156,7 +158,7 @@ Result<void> Application::build() {
              members()});
         if (sqs_) sqs_->open([this] { return accepting_; });
         LVT_TRY(open_control());
-        if (!cluster_) LVT_TRY(load_definitions());
+        if (!cluster_) LVT_TRY(read_definition_files());
         run();
     } catch (const std::exception& failure) {
         return Error{ErrorKind::io, fmt::format("cannot start: {}", failure.what())};
@@ -238,13 +240,13 @@ Result<void> Application::bind(const std::vector<ListenAddress>& addresses, bool
     const Config& config = options_.config;
     for (std::size_t i = 0; i < addresses.size(); ++i) {
         const ListenAddress& address = addresses[i];
-        // A node of a cluster serves clients when it is a member.
+        // The port refuses clients until the node is a member and has imported its definitions.
         const ListenerOptions options{
             address.host,
             address.port,
             std::max(config.tcp.backlog, 1024),
             tls,
-            ClusterServer::is_wanted(config),
+            ClusterServer::is_wanted(config) || !config.load_definitions.empty(),
             descriptor_shares(open_files_max()).clients_end,
             socket_options(config)};
         Result<std::shared_ptr<Listener>> listener =
@@ -301,50 +303,6 @@ void Application::make_lanes() {
     }
 }
 
-/// They are in place before the first connection is accepted: what is posted here runs first.
-Result<void> Application::load_definitions() {
-    const std::filesystem::path& path = options_.config.load_definitions;
-    if (path.empty()) return {};
-    std::vector<std::filesystem::path> files;
-    std::error_code error;
-    if (std::filesystem::is_directory(path, error)) {
-        for (const auto& entry : std::filesystem::directory_iterator(path, error))
-            if (entry.path().extension() == ".json") files.push_back(entry.path());
-        std::sort(files.begin(), files.end());
-        if (error)
-            return Error{
-                ErrorKind::invalid,
-                fmt::format("load_definitions: {}: {}", path.string(), error.message())};
-        if (files.empty())
-            log_.log(LogLevel::warning, "load_definitions: {} has no *.json", path.string());
-    } else {
-        files.push_back(path);
-    }
-    for (const std::filesystem::path& file : files) {
-        const std::uint64_t memory = definitions_memory_max(options_.config.memory_total_bytes);
-        const auto text = read_text_file(file, memory / 2);
-        if (text.has_error())
-            return Error{ErrorKind::invalid, "load_definitions: " + text.error().message};
-        auto definitions = read_definitions_within(memory, *text, "/", random_, passwords_);
-        if (definitions.has_error()) {
-            return Error{
-                ErrorKind::invalid,
-                fmt::format("{}: {}", file.string(), definitions.error().message)};
-        }
-        for (const std::string& line : definitions->ignored)
-            log_.log(LogLevel::warning, "{}: {}", file.string(), line);
-        core_thread_->administer(
-            import_of(std::move(*definitions)), [this, file](const AdminReply& reply) {
-                for (const std::string& line : passed_over_by_import(reply))
-                    log_.log(LogLevel::warning, "{}: {}", file.string(), line);
-                const std::string fault = fault_of_import(reply);
-                if (!fault.empty())
-                    fail({ErrorKind::invalid, fmt::format("{}: {}", file.string(), fault)});
-            });
-    }
-    return {};
-}
-
 Result<void> Application::open_control() {
     if (!options_.control_socket || options_.config.data_dir.empty()) return {};
     Result<std::unique_ptr<BrokerControl>> control = BrokerControl::open(
@@ -370,7 +328,10 @@ Result<void> Application::open_control() {
             options_.on_restart_requested,
             options_.app_stopped,
             options_.set_log_level,
-            options_.rotate_logs});
+            options_.rotate_logs,
+            [this] {
+                return definitions_ == Definitions::importing || !definition_files_.empty();
+            }});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);
     return {};
@@ -399,7 +360,7 @@ void Application::run() {
     if (cluster_) {
         start_cluster();
     } else {
-        core_thread_->loop().post([this] { open_alone(); });
+        core_thread_->loop().post([this] { import_definition_files(); });
     }
     management_->start(control_ || cluster_, [this](Error error) { fail(std::move(error)); });
     if (sqs_)

@@ -16,6 +16,7 @@
 #include "storage/durable_store.h"
 
 #include <condition_variable>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -63,7 +64,7 @@ struct ApplicationOptions {
 
 class Application {
 public:
-    /// Returns when clients can connect; for a node of a cluster before that, see ApplicationOptions::on_ready.
+    /// Returns before clients can connect; ApplicationOptions::on_ready tells when they can.
     /// ErrorKind::invalid is the configuration's fault (the text names the key).
     [[nodiscard]] static Result<std::unique_ptr<Application>> start(ApplicationOptions options);
     /// As stop().
@@ -97,7 +98,6 @@ private:
     std::vector<TlsCertificate> certificates() const;
     Result<void> bind_listeners();
     Result<void> bind(const std::vector<ListenAddress>& addresses, bool tls);
-    Result<void> load_definitions();
     Result<void> open_control();
     void make_lanes();
     void run();
@@ -127,10 +127,17 @@ private:
     template <class Action>
     void feed_core(Action action);
     void forget_others(const std::vector<cluster::NodeId>& members);
-    /// The core's thread: a node without a cluster.
+    // application_listeners.cc; all but read_definition_files() run on the core's thread.
+    /// Parses the files of load_definitions into definition_files_.
+    Result<void> read_definition_files();
+    /// Imports the files one after the other, then opens the ports.
+    void import_definition_files();
+    /// Opens a node without a cluster.
     void open_alone();
-    /// The core's thread: the node is a member, and the cluster has its first definitions.
+    /// Continues the start once the node is a member and the cluster has its first definitions.
     void open_if_ready();
+    /// Accepts clients for the first time and reports that the broker is ready.
+    void open_to_clients();
     void send_batches(std::vector<PeerBatch>& batches);
     void accept_connections();
     void take_connection(const Listener& listener, int fd);
@@ -176,6 +183,14 @@ private:
     bool joined_ = false;
     /// By peer: the stream that the core knows of.
     std::map<cluster::NodeId, std::uint64_t> streams_;
+    struct DefinitionFile {
+        std::string path;
+        ChangeDefinitions import;
+    };
+    /// The files of load_definitions that wait for their import, in order.
+    std::deque<DefinitionFile> definition_files_;
+    enum class Definitions : std::uint8_t { waiting, importing, imported };
+    Definitions definitions_ = Definitions::waiting;
     bool opened_ = false;
     /// Not after stop_app(), until start_app().
     bool app_wanted_ = true;

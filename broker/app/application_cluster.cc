@@ -178,29 +178,4 @@ void Application::send_batches(std::vector<PeerBatch>& batches) {
     cluster_->send(std::move(out));
 }
 
-void Application::open_alone() {
-    if (!app_wanted_) {
-        for (const auto& listener : listeners_) listener->close();
-        return;
-    }
-    opened_ = true;
-    accept_connections();
-    if (options_.on_ready) options_.on_ready();
-}
-
-void Application::open_if_ready() {
-    if (opened_ || !joined_ || !app_wanted_ || !core_->topology().applied().seeded) return;
-    if (founding_->is_awaited()) return;
-    founding_->warn();
-    opened_ = true;
-    if (const Result<void> loaded = load_definitions(); loaded.has_error())
-        return fail(loaded.error());
-    for (const auto& listener : listeners_) {
-        if (const Result<void> listening = listener->listen(); listening.has_error())
-            return fail(listening.error());
-    }
-    accept_connections();
-    if (options_.on_ready) options_.on_ready();
-}
-
 }  // namespace lvt::broker

@@ -64,6 +64,8 @@ Result<void> Application::start_app() {
         open_if_ready();
         return {};
     }
+    // The end of the import opens the ports.
+    if (definitions_ != Definitions::imported) return {};
     for (const auto& listener : listeners_) {
         Result<void> opened = listener->reopen();
         if (opened.has_value()) continue;

@@ -90,6 +90,7 @@ public:
           node_facts_(std::move(hooks.node_facts)),
           set_log_level_(std::move(hooks.set_log_level)),
           rotate_logs_(std::move(hooks.rotate_logs)),
+          is_booting_(std::move(hooks.is_booting)),
           pids_(PidNames::of_process(config.node_name, clock.now().wall)),
           lists_(core, thread.loop(), pids_, hooks.members),
           quorum_(core, thread, hooks.members, config.node_name),
@@ -242,6 +243,7 @@ private:
             {"disk_free_bytes", volume.has_value() ? volume->free_bytes : 0},
             {"disk_free_limit_bytes", watch_.disk_free_limit_bytes()},
             {"app_running", operate_.app_running()},
+            {"booting", is_booting_()},
             {"under_maintenance", operate_.under_maintenance()},
             {"instance", instance_},
             {"connections", core.connections},
@@ -270,6 +272,7 @@ private:
     std::function<ToldFacts()> node_facts_;
     std::function<void(std::optional<LogLevel>)> set_log_level_;
     std::function<void()> rotate_logs_;
+    std::function<bool()> is_booting_;
     const PidNames pids_;
     ListControl lists_;
     QuorumControl quorum_;

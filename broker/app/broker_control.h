@@ -50,6 +50,8 @@ struct ControlHooks {
     /// As those of ApplicationOptions.
     std::function<void(std::optional<LogLevel>)> set_log_level;
     std::function<void()> rotate_logs;
+    /// True while the files of load_definitions are being imported.
+    std::function<bool()> is_booting;
 };
 
 class BrokerControl {

@@ -1,5 +1,6 @@
 #include "broker/app/http_listeners.h"
 
+#include "broker/app/cluster_server.h"
 #include "broker/config/descriptor_shares.h"
 #include "broker/config/machine.h"
 #include "broker/net/socket_address.h"
@@ -18,7 +19,10 @@ constexpr std::size_t kHandshakesMax = 256;
 }  // namespace
 
 HttpListeners::HttpListeners(Parts parts)
-    : parts_(parts), admission_(parts.config.pre_login_connections_max, parts.clock, parts.log) {}
+    : parts_(parts),
+      // A cluster node serves HTTP before it is a member, so that health checks can report that.
+      late_(!parts.config.load_definitions.empty() && !ClusterServer::is_wanted(parts.config)),
+      admission_(parts.config.pre_login_connections_max, parts.clock, parts.log) {}
 
 Result<std::unique_ptr<HttpListeners>> HttpListeners::bind(Parts parts, const Places& places) {
     std::unique_ptr<HttpListeners> out(new HttpListeners(parts));
@@ -38,6 +42,7 @@ Result<void> HttpListeners::bind(
         {.host = address->host,
          .port = address->port,
          .tls = tls,
+         .late = late_,
          .descriptors_end = descriptor_shares(open_files_max()).http_end},
         parts_.loop,
         parts_.clock,
@@ -66,6 +71,18 @@ void HttpListeners::start(std::function<void(Arrival)> arrived, const FatalHandl
             parts_.loop.post([this, shared] { arrived_(std::move(*shared)); });
         });
     }
+    if (!late_) accept_soon();
+}
+
+Result<void> HttpListeners::open_ports() {
+    const std::lock_guard lock(mutex_);
+    if (!late_ || closed_) return {};
+    for (const auto& listener : listeners_) LVT_TRY(listener->listen());
+    accept_soon();
+    return {};
+}
+
+void HttpListeners::accept_soon() {
     parts_.loop.post([this] {
         for (const auto& listener : listeners_)
             listener->start([this, from = listener.get()](int fd) { accept(*from, fd); });
@@ -84,10 +101,16 @@ void HttpListeners::accept(const Listener& listener, int fd) {
 }
 
 void HttpListeners::close() {
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
     for (const auto& listener : listeners_) listener->close();
 }
 
 void HttpListeners::close_soon() {
+    {
+        const std::lock_guard lock(mutex_);
+        closed_ = true;
+    }
     parts_.loop.post([listeners = listeners_] {
         for (const auto& listener : listeners) listener->close();
     });

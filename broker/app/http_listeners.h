@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -41,6 +42,9 @@ public:
 
     /// Accepts when the loop runs. `arrived`: on its thread.
     void start(std::function<void(Arrival)> arrived, const FatalHandler& on_fatal);
+    /// Opens the ports that refuse connections until load_definitions is imported, as those of a
+    /// node without a cluster do. Does nothing for other ports, or after a close. Any thread.
+    [[nodiscard]] Result<void> open_ports();
     /// The loop's thread.
     void close();
     /// Any thread: nothing is accepted any more, and handshakes under way are given up.
@@ -59,8 +63,13 @@ private:
     explicit HttpListeners(Parts parts);
     Result<void> bind(const char* keys, const std::optional<ListenAddress>& address, bool tls);
     void accept(const Listener& listener, int fd);
+    void accept_soon();
 
     const Parts parts_;
+    /// The ports are bound, but do not listen before open_ports().
+    const bool late_;
+    std::mutex mutex_;
+    bool closed_ = false;  // guarded by mutex_
     std::vector<std::shared_ptr<Listener>> listeners_;
     /// Null where no listener wants it.
     std::shared_ptr<TlsContext> tls_;

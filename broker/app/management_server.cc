@@ -176,6 +176,8 @@ void ManagementServer::answer_member(
         });
 }
 
+Result<void> ManagementServer::open_ports() { return listeners_->open_ports(); }
+
 void ManagementServer::close_listeners() { listeners_->close_soon(); }
 
 void ManagementServer::stop() {

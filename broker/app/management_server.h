@@ -79,6 +79,8 @@ public:
     /// Any thread: a request that another member's user has made there, about this node alone. `done` is called on the server's thread.
     void answer_member(
         MemberRequest request, std::function<void(unsigned status, std::string body)> done);
+    /// See HttpListeners::open_ports().
+    [[nodiscard]] Result<void> open_ports();
     /// Any thread: nothing is accepted any more.
     void close_listeners();
     /// Ends the thread.

@@ -244,6 +244,8 @@ void OperateControl::start_app(ControlHandler::Done done) {
         if (started.has_error())
             return done(ControlAnswer::refusal(started.error().message, kOperateUnavailable));
         app_ = App::running;
+        // A single node that is still importing its definitions replies when clients can connect.
+        if (!members_.ask) return await_startup(std::move(done));
     }
     done(done_with(true));
     tell_waiting();

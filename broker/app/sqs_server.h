@@ -52,6 +52,8 @@ public:
     void open(std::function<bool()> accepts_clients);
     /// Starts the thread and accepts. `memory`: of all that speak HTTP with this node.
     void start(std::shared_ptr<http::MemoryBudget> memory, FatalHandler on_fatal);
+    /// See HttpListeners::open_ports().
+    [[nodiscard]] Result<void> open_ports() { return listeners_->open_ports(); }
     /// Any thread: nobody is accepted any more.
     void close_listeners();
     /// After the core's thread has ended.

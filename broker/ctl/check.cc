@@ -171,6 +171,12 @@ int check_alarms(VerbContext& context, bool local_only) {
     return context.options.verb == "alarms" ? pass(context, text) : fail_check(context, text);
 }
 
+/// True while the broker imports the files of load_definitions.
+bool is_booting(const VerbContext& context) {
+    const json::value* const booting = context.status.if_contains("booting");
+    return booting && booting->is_bool() && booting->get_bool();
+}
+
 int check_running(VerbContext& context) {
     const std::string& verb = context.options.verb;
     if (verb == "node_health_check")
@@ -180,7 +186,7 @@ int check_running(VerbContext& context) {
     else
         context.banner(fmt::format("Asking node {} for its status ...", context.node));
     const json::value* const app = context.status.if_contains("app_running");
-    if (app && app->is_bool() && !app->get_bool()) {
+    if (is_booting(context) || (app && app->is_bool() && !app->get_bool())) {
         const std::string text = fmt::format(
             "RabbitMQ on node {} is not running or has not fully booted yet (check with "
             "is_booting)",
@@ -349,6 +355,8 @@ int run_check(VerbContext& context) {
     if (verb == "check_if_node_is_mirror_sync_critical") return check_needed(context, kByMirrors);
     if (verb == "is_booting") {
         context.banner(fmt::format("Asking node {} for its boot status ...", context.node));
+        if (is_booting(context))
+            return pass(context, fmt::format("RabbitMQ on node {} is booting", context.node));
         return pass(
             context,
             fmt::format(
