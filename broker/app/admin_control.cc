@@ -462,16 +462,19 @@ bool AdminControl::import(
         return true;
     }
     for (const std::string& line : definitions->ignored) log_.log(LogLevel::warning, "{}", line);
-    thread_.administer(
-        import_of(std::move(*definitions)), [done, &log = log_](const AdminReply& reply) {
+    auto respond =
+        [done, &log = log_, ignored = std::move(definitions->ignored)](const AdminReply& reply) {
             for (const std::string& line : passed_over_by_import(reply))
                 log.log(LogLevel::warning, "{}", line);
+            const std::string fault = fault_of_import(reply);
+            if (!fault.empty()) return done(ControlAnswer::refusal(fault, kFailed));
             ControlAnswer answer;
             answer.value = true;
-            const std::string fault = fault_of_import(reply);
-            if (!fault.empty()) answer = ControlAnswer::refusal(fault, kFailed);
+            if (json::array warnings = import_warnings(ignored, reply); !warnings.empty())
+                answer.value = json::object{{"warnings", std::move(warnings)}};
             done(std::move(answer));
-        });
+        };
+    thread_.administer(import_of(std::move(*definitions)), std::move(respond));
     return true;
 }
 

@@ -1,5 +1,6 @@
 #include "broker/core/import_check.h"
 
+#include "broker/core/argument_check.h"
 #include "broker/core/argument_rules.h"
 #include "broker/core/definition_size.h"
 
@@ -79,7 +80,11 @@ public:
     }
     Refusal operator()(const PutExchange& c) {
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
-        if (!exchanges_.emplace(c.vhost, c.name).second || has_exchange(c.vhost, c.name)) return {};
+        if (has_exchange(c.vhost, c.name)) {
+            note_difference(c);
+            return {};
+        }
+        if (!exchanges_.emplace(c.vhost, c.name).second) return {};
         if (!routing_type(c.type, c.arguments))
             return unsound(fmt::format("unknown type '{}' of exchange '{}'", c.type, c.name));
         amqp::ExchangeDeclare declare;
@@ -93,6 +98,7 @@ public:
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
         // There is nothing to do.
         left_out_ = has_queue(c.vhost, c.name);
+        if (left_out_) note_difference(c);
         if (left_out_ || !queues_.emplace(c.vhost, c.name).second) return {};
         if (!has_known_type(c)) return {};
         if (Refusal wrong = refused_where(
@@ -131,6 +137,31 @@ public:
     }
 
 private:
+    /// Reports an existing exchange that differs from its definition, because it stays unchanged.
+    void note_difference(const PutExchange& c) {
+        const VirtualHost* const vhost = topology_.find_vhost(c.vhost);
+        if (!vhost) return;
+        amqp::ExchangeDeclare declare;
+        declare.type = c.type;
+        declare.durable = c.durable;
+        declare.auto_delete = c.auto_delete;
+        declare.internal = c.internal;
+        declare.arguments = c.arguments;
+        const auto same = check_equivalent(*vhost->find_exchange(c.name), declare, c.vhost);
+        if (same.has_error())
+            passed_over_.push_back("a change to an existing exchange: " + same.error().text);
+    }
+    /// Reports an existing queue that differs from its definition, because it stays unchanged.
+    void note_difference(const PutQueue& c) {
+        amqp::QueueDeclare declare;
+        declare.durable = c.durable;
+        declare.auto_delete = c.auto_delete;
+        declare.arguments = c.arguments;
+        const auto same =
+            check_equivalent(*topology_.find_vhost(c.vhost)->find_queue(c.name), declare, c.vhost);
+        if (same.has_error())
+            passed_over_.push_back("a change to an existing queue: " + same.error().text);
+    }
     Refusal vhost_missing(const Bytes& name) const {
         if (vhosts_.contains(name) || topology_.find_vhost(name)) return {};
         return refused(AdminOutcome::no_such_vhost, name);

@@ -11,6 +11,7 @@
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <set>
@@ -19,6 +20,10 @@ namespace lvt::broker {
 namespace {
 
 namespace json = boost::json;
+
+/// Files often list these exchanges. Every virtual host has them, so skipping them loses nothing.
+constexpr std::string_view kBuiltInExchanges[] = {
+    "amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.rabbitmq.trace", "amq.topic"};
 
 /// What is wrong with a file; caught by read_definitions.
 struct Fault {
@@ -107,6 +112,7 @@ public:
         return {value->get_object(), where_ + "." + std::string(key)};
     }
     bool has(std::string_view key) const { return object_.contains(key); }
+    const json::object& fields() const { return object_; }
     const std::string& where() const { return where_; }
 
 private:
@@ -226,7 +232,16 @@ private:
                 about.default_queue_type = from.text("default_queue_type");
         };
         take(item);
-        if (item.has("metadata")) take(item.object("metadata"));
+        if (item.has("metadata")) {
+            const Item metadata = item.object("metadata");
+            take(metadata);
+            for (const auto& [key, value] : metadata.fields()) {
+                const bool known =
+                    key == "description" || key == "tags" || key == "default_queue_type";
+                if (!known && !value.is_null() && value != json::value(false))
+                    ignore(fmt::format("'{}' of virtual host '{}'", std::string_view(key), name));
+            }
+        }
         if (!about.description.empty() || !about.tags.empty() || !about.default_queue_type.empty())
             add(about);
         if (amqp::Table limits = item.table("limits"); !limits.empty())
@@ -300,7 +315,10 @@ private:
 
     void exchange(const Item& item) {
         const Bytes name = item.text("name");
-        if (name.empty() || name.starts_with("amq.")) return;
+        if (name.empty() || std::ranges::count(kBuiltInExchanges, std::string_view(name)) > 0)
+            return;
+        if (name.starts_with("amq."))
+            return ignore(fmt::format("exchange '{}': the prefix 'amq.' is reserved", name));
         add(PutExchange{
             vhost_of(item),
             name,
@@ -401,6 +419,18 @@ std::vector<std::string> passed_over_by_import(const AdminReply& reply) {
     std::vector<std::string> out;
     for (const Bytes& one : reply.passed_over)
         out.push_back("definitions: passed over " + log_text(one, kLogLineMax));
+    return out;
+}
+
+json::array import_warnings(const std::vector<std::string>& ignored, const AdminReply& reply) {
+    constexpr std::size_t kWarningsMax = 1000;
+    const std::vector<std::string> passed_over = passed_over_by_import(reply);
+    json::array out;
+    for (const std::vector<std::string>* const lines : {&ignored, &passed_over})
+        for (const std::string& line : *lines)
+            if (out.size() < kWarningsMax) out.emplace_back(line);
+    if (const std::size_t more = ignored.size() + passed_over.size() - out.size(); more > 0)
+        out.emplace_back(fmt::format("definitions: {} more warnings are in the log", more));
     return out;
 }
 

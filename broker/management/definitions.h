@@ -7,6 +7,7 @@
 #include "protocol/base/random.h"
 #include "protocol/base/result.h"
 
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
 #include <string>
@@ -20,7 +21,7 @@ class Topology;
 struct ReadDefinitions {
     /// In an order in which each finds what it needs.
     std::vector<MetadataCommand> commands;
-    /// What was left out, one line each: for the log.
+    /// What was left out or changed, one line each.
     std::vector<std::string> ignored;
 };
 
@@ -46,6 +47,10 @@ enum class ImportScope : unsigned char {
 [[nodiscard]] std::string fault_of_import(const AdminReply& reply);
 /// What an import has left out, one line each: for the log.
 [[nodiscard]] std::vector<std::string> passed_over_by_import(const AdminReply& reply);
+/// The warnings for the client that asked for an import: `ignored` (of ReadDefinitions), then what
+/// the core left out. A very long list is cut, and its last line counts the rest.
+[[nodiscard]] boost::json::array import_warnings(
+    const std::vector<std::string>& ignored, const AdminReply& reply);
 
 /// Everything that survives a restart, but what every virtual host has by itself: Topology::durable_commands(). Any thread.
 [[nodiscard]] boost::json::object write_definitions(

@@ -103,13 +103,16 @@ void import(const CallPtr& call) {
     for (const std::string& line : definitions->ignored)
         call->api.log.log(LogLevel::warning, "{}", line);
     if (!call->visitor.owner) permit_in_new_vhosts(*call, definitions->commands);
-    call->api.administer(import_of(std::move(*definitions)), [call](const AdminReply& reply) {
+    auto respond = [call, ignored = std::move(definitions->ignored)](const AdminReply& reply) {
         for (const std::string& line : passed_over_by_import(reply))
             call->api.log.log(LogLevel::warning, "{}", line);
         const std::string fault = fault_of_import(reply);
-        if (fault.empty()) return call->done(204);
-        call->bad_request(fault);
-    });
+        if (!fault.empty()) return call->bad_request(fault);
+        json::array warnings = import_warnings(ignored, reply);
+        if (warnings.empty()) return call->done(204);
+        call->value(json::object{{"warnings", std::move(warnings)}});
+    };
+    call->api.administer(import_of(std::move(*definitions)), std::move(respond));
 }
 
 constexpr Endpoint kDefinitionsEndpoints[] = {

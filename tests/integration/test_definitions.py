@@ -2,13 +2,14 @@
 and from the file of load_definitions at the start."""
 
 import json
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
 import pika
 
-from leveret_broker import Broker, needs_own_broker
+from leveret_broker import LEVERET, Broker, needs_own_broker
 from management_api import ManagementCase
 
 
@@ -34,7 +35,8 @@ class ImportOverHttp(ManagementCase):
         self.done(204, "DELETE", "/queues/shop/orders")
         self.done(204, "PUT", "/users/bob",
                   {"password": "new", "tags": "management"})
-        self.done(204, "POST", "/definitions/shop", backup)
+        answer = self.done(200, "POST", "/definitions/shop", backup)
+        self.assertIn("ignored vhosts, users", answer.json["warnings"][0])
         self.get("/queues/shop/orders")
         self.get("/whoami", user="bob", password="new")
         self.assertEqual([], self.get("/queues/%2F"))
@@ -55,6 +57,39 @@ class ImportOverHttp(ManagementCase):
         given = self.get("/permissions/closed/admin")
         self.assertEqual("", given["configure"])
         self.done(404, "GET", "/permissions/shop/guest")
+
+    def test_the_reply_names_what_was_not_imported(self):
+        exchange = {"name": "x", "vhost": "/", "type": "direct"}
+        first = {"queues": [queue("q")], "exchanges": [exchange]}
+        self.done(204, "POST", "/definitions", first)
+        self.done(204, "POST", "/definitions", first)
+        file = {
+            "vhosts": [{"name": "/", "metadata": {"unheard_of": True}}],
+            "exchanges": [{**exchange, "type": "topic"},
+                          {**exchange, "name": "amq.mine"},
+                          {**exchange, "name": "amq.direct"}],
+            "queues": [queue("q", **{"x-max-length": 5})],
+            "bindings": [binding("nowhere", "q")]}
+        lines = self.done(200, "POST", "/definitions", file).json["warnings"]
+        expected = ["'unheard_of' of virtual host '/'", "exchange 'amq.mine'",
+                    "'type' for exchange 'x'", "'x-max-length' for queue 'q'",
+                    "no exchange 'nowhere'"]
+        self.assertEqual(len(expected), len(lines), lines)
+        for words, line in zip(expected, lines):
+            self.assertIn(words, line)
+        done = subprocess.run(
+            [LEVERET, "ctl", "--data-dir", self.directory / "data",
+             "--formatter", "json", "import_definitions"],
+            input=json.dumps(file), capture_output=True, text=True, check=True)
+        self.assertEqual(lines, json.loads(done.stdout)["warnings"])
+        self.assertEqual([f"Warning: {line}" for line in lines],
+                         done.stderr.splitlines())
+
+    def test_a_long_list_of_warnings_is_cut(self):
+        file = {"bindings": [binding("nowhere", f"q{i}") for i in range(1005)]}
+        lines = self.done(200, "POST", "/definitions", file).json["warnings"]
+        self.assertEqual(["definitions: 5 more warnings are in the log"],
+                         lines[1000:])
 
     def test_a_refused_import_changes_nothing(self):
         answer = self.done(400, "POST", "/definitions", {
@@ -80,7 +115,7 @@ class ImportOverHttp(ManagementCase):
     def test_parameters_of_shovels_are_kept(self):
         shovel = {"vhost": "/", "component": "shovel", "name": "drain",
                   "value": {"src-uri": "amqp://127.0.0.1:5673"}}
-        self.done(204, "POST", "/definitions", {"parameters": [shovel]})
+        self.done(200, "POST", "/definitions", {"parameters": [shovel]})
         self.assertEqual([shovel], self.get("/definitions")["parameters"])
         self.assertEqual([shovel], self.get("/parameters/shovel/%2F"))
         names = [one["name"] for one in self.get("/global-parameters")]

@@ -67,6 +67,7 @@ const Changes = ({changes}) => html`<div class="changes" role="status">
 /** @param {{vhost: string}} props */
 function Import({vhost}) {
   const [found, setFound] = useState(/** @type {any} */ (null));
+  const [warnings, setWarnings] = useState(/** @type {string[]} */ ([]));
   // The same file, changed meanwhile, can be chosen again.
   const forget = event => {
     event.currentTarget.value = '';
@@ -75,6 +76,7 @@ function Import({vhost}) {
   const look = async event => {
     const file = event.currentTarget.files[0];
     setFound(null);
+    setWarnings([]);
     if (!file) return;
     await act(async () => {
       const {content, changes} = await lookInto(file, vhost);
@@ -86,7 +88,11 @@ function Import({vhost}) {
     event.preventDefault();
     const form = event.currentTarget;
     const done = await act(() => ask(placeOf(vhost), {method: 'POST', body: found.content})
-      .then(() => 'The definitions are imported.'));
+      .then(answer => {
+        setWarnings(answer?.warnings ?? []);
+        return answer ? 'The definitions are imported, with warnings.'
+          : 'The definitions are imported.';
+      }));
     if (!done) return;
     form.reset();
     setFound(null);
@@ -95,7 +101,9 @@ function Import({vhost}) {
     <label>File <input type="file" class="file" accept=".json,application/json"
       onClick=${forget} onChange=${look}/></label>
     ${found && html`<${Changes} changes=${found.changes}/>
-      <button class="main" disabled=${!found.changes.length}>Import</button>`}</form></section>`;
+      <button class="main" disabled=${!found.changes.length}>Import</button>`}</form>
+    ${warnings.length > 0 && html`<h3>Warnings</h3>
+      <ul>${warnings.map(line => html`<li>${line}</li>`)}</ul>`}</section>`;
 }
 
 export function Definitions() {
