@@ -11,6 +11,7 @@ leveret_library(leveret_ctl COLD
         control_server.cc
         control_socket.cc
         ctl_output.cc
+        definition_verbs.cc
         drain_verb.cc
         list_verbs.cc
         message_verbs.cc
@@ -21,6 +22,7 @@ leveret_library(leveret_ctl COLD
         quorum_verbs.cc
         route_verb.cc
         run_ctl.cc
+        target_node.cc
         verb.cc
         wait_verbs.cc
     LIBRARIES leveret_protocol leveret_config leveret_auth leveret_client leveret_drain leveret_net

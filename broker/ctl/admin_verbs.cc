@@ -1,26 +1,18 @@
-// Verbs about users, virtual hosts, permissions, policies, limits and definitions.
-#include "broker/config/text_file.h"
+// Verbs about users, virtual hosts, permissions, policies and limits.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
-#include "protocol/base/text_encoding.h"
-#include "protocol/base/utf8.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
-#include <filesystem>
-#include <fstream>
 #include <iostream>
-#include <iterator>
 
 namespace lvt::broker {
 namespace {
 
 namespace json = boost::json;
 
-/// What the broker takes in one request.
-constexpr std::size_t kImportBytesMax = 64 * 1024 * 1024;
 constexpr const char* kUserAdded =
     "Done. Don't forget to grant the user permissions to some virtual hosts! See 'rabbitmqctl help "
     "set_permissions' to learn more.";
@@ -248,79 +240,11 @@ int run_list_limits(VerbContext& context) {
     return 0;
 }
 
-int run_export(VerbContext& context) {
-    const std::string path = word(context.options, 0);
-    if (path != "-")
-        context.banner(fmt::format("Exporting definitions in JSON to a file at \"{}\" ...", path));
-    const auto answer = ask(context, {});
-    if (answer.has_error()) return fail(context, answer.error());
-    const std::string text = json::serialize(*answer);
-    if (path == "-") {
-        if (context.options.formatter == Formatter::json)
-            print_message(context.out, text, context.options);
-        else
-            context.out << text;
-        return 0;
-    }
-    std::ofstream file(path, std::ios::binary | std::ios::trunc);
-    file << text;
-    file.close();
-    if (file) return 0;
-    return complain(context, {fmt::format("cannot write {}", path), kExitSoftware});
-}
-
-int run_import(VerbContext& context) {
-    const std::string path = context.options.args.empty() ? "-" : word(context.options, 0);
-    std::string text;
-    if (path == "-") {
-        context.banner("Importing definitions in JSON from standard input ...");
-        text.assign(std::istreambuf_iterator<char>(std::cin), {});
-    } else {
-        context.banner(
-            fmt::format("Importing definitions in JSON from a file at \"{}\" ...", path));
-        Result<std::string> read = read_text_file(path, kImportBytesMax);
-        if (read.has_error())
-            return complain(
-                context, {fmt::format("cannot read {}", read.error().message), kExitData});
-        text = std::move(*read);
-    }
-    std::string_view encoding = foreign_encoding(text);
-    if (encoding.empty() && !is_utf8(text)) encoding = "no UTF-8";
-    if (!encoding.empty())
-        return complain(
-            context, {fmt::format("{} is {}; save it as UTF-8", path, encoding), kExitData});
-    const auto answer = ask(context, {text});
-    if (answer.has_error()) return fail(context, answer.error());
-    context.banner(
-        "Successfully started definition import. This process is asynchronous and can take some "
-        "time.");
-    return finish(context);
-}
-
-std::optional<ArgumentFault> check_import(const CtlOptions& options) {
-    if (options.args.empty() || options.args.front() == "-") return std::nullopt;
-    std::error_code error;
-    if (std::filesystem::exists(options.args.front(), error)) return std::nullopt;
-    return ArgumentFault{
-        fmt::format("Bad argument: File {} does not exist", options.args.front()), kExitData};
-}
-
-std::optional<ArgumentFault> check_export(const CtlOptions& options) {
-    const std::filesystem::path directory =
-        std::filesystem::path(options.args.front()).parent_path();
-    std::error_code error;
-    if (directory.empty() || std::filesystem::is_directory(directory, error)) return std::nullopt;
-    return ArgumentFault{
-        fmt::format("Bad argument: Directory {} does not exist", directory.string()), kExitData};
-}
-
 constexpr std::string_view kPolicyOptions[] = {"priority", "apply-to"};
 constexpr std::string_view kVhostOptions[] = {"description", "tags", "default-queue-type"};
 constexpr std::string_view kPasswordOptions[] = {"pre-hashed-password"};
 constexpr std::string_view kGlobalOption[] = {"global"};
 constexpr std::string_view kUserLimitsOptions[] = {"global", "user"};
-constexpr std::string_view kImportOptions[] = {"format", "skip-if-unchanged"};
-constexpr std::string_view kExportOptions[] = {"format"};
 
 constexpr std::string_view kPolicyColumns[] = {
     "vhost", "name", "pattern", "apply-to", "definition", "priority"};
@@ -460,22 +384,6 @@ constexpr Verb kAdminVerbs[] = {
      .columns = kUserLimitColumns,
      .columns_shown = 2,
      .options = kUserLimitsOptions},
-    {.name = "export_definitions",
-     .usage = "<file_path | \"-\"> [--format <json | erlang>] [--timeout <timeout>]",
-     .help = "Exports definitions in JSON",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_export,
-     .options = kExportOptions,
-     .check = check_export},
-    {.name = "import_definitions",
-     .usage = "<file_path | \"-\"> [--format <json | erlang>] [--skip-if-unchanged] [--timeout "
-              "<timeout>]",
-     .help = "Imports definitions in JSON from a file",
-     .args_max = 1,
-     .run = run_import,
-     .options = kImportOptions,
-     .check = check_import},
 };
 
 }  // namespace

@@ -173,7 +173,6 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
     app.add_flag("-q,--quiet", options.quiet);
     app.add_flag("-s,--silent", options.silent);
     app.add_flag("--no-table-headers", no_headers);
-    app.add_flag("-l,--longnames", flag);
     std::map<std::string, std::string> values;
     std::map<std::string, bool> flags;
     for (const VerbOption& option : kVerbOptions) {
@@ -182,7 +181,9 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
         else
             app.add_flag(option.flags, flags[option.name]);
     }
-    app.add_flag("--dry-run", flag);
+    app.add_flag("--dry-run", options.dry_run);
+    // These three configure Erlang's tools and its distribution, so they have nothing to change.
+    app.add_flag("-l,--longnames", flag);
     app.add_option("--erlang-cookie", ignored);
     app.add_option("--script-name", ignored);
     app.add_option("words", words);
@@ -190,7 +191,9 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
     LVT_TRY(parse_masked(app, argc, argv));
     for (std::string& word : words) unmask(word);
     for (auto& [name, value] : values) unmask(value);
+    unmask(node);
 
+    options.node_given = !node.empty();
     options.program = program_name(argv[0]);
     options.command_line = command_line_of(argc, argv);
     options.invalid = unknown_options(app);

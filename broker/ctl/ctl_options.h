@@ -27,6 +27,10 @@ struct CtlOptions {
     std::filesystem::path data_dir;
     /// What -n says, completed; else what the environment says. For messages while no broker answers.
     std::string node;
+    /// Whether -n was there. The broker that answers must then be that node (target_node.h).
+    bool node_given = false;
+    /// The command is checked, but not run.
+    bool dry_run = false;
     std::string vhost = "/";
     /// Whether -p was there.
     bool vhost_given = false;

@@ -138,8 +138,11 @@ int run_close_all_connections(VerbContext& context) {
             limit > 0 ? std::to_string(limit) : "all",
             options.vhost,
             reason));
-    const Asked rows =
-        ask_to_operate(context, "list_connections", {{"columns", json::array{"pid", "vhost"}}});
+    // As in RabbitMQ, --global means every virtual host of this node, not every node.
+    const Asked rows = ask_to_operate(
+        context,
+        "list_connections",
+        {{"columns", json::array{"pid", "vhost"}}, {"local", options.has("global")}});
     if (rows.exit_code != 0) return rows.exit_code;
     const std::vector<std::string> pids = pids_to_close(options, rows.value);
     const std::size_t at_once = delay_ms > 0 ? 1 : kClosesPerRequest;

@@ -2,6 +2,7 @@
 
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/missing_plugins.h"
+#include "broker/ctl/target_node.h"
 #include "broker/ctl/verb.h"
 
 #include <fmt/format.h>
@@ -57,6 +58,9 @@ std::optional<ArgumentFault> fault_in_options(const CtlOptions& options, const V
     for (const auto& [option, value] : options.given)
         if (std::find(verb.options.begin(), verb.options.end(), option) == verb.options.end())
             invalid += fmt::format("\n--{} : {}", option, value);
+    // These verbs move queues of every virtual host, which -p would only appear to limit.
+    const bool moves_all = verb.name == "rebalance" || verb.name == "grow" || verb.name == "shrink";
+    if (moves_all && options.vhost_given) invalid += fmt::format("\n--vhost : {}", options.vhost);
     if (invalid.empty()) return std::nullopt;
     return ArgumentFault{"Invalid options for this command:" + invalid};
 }
@@ -159,6 +163,12 @@ Result<ControlClient> connect(const CtlOptions& options) {
     }
 }
 
+/// Does not repeat the arguments, because they may contain a password.
+int skip_for_dry_run(const CtlOptions& options, std::ostream& out) {
+    if (!options.no_banner()) out << fmt::format("Dry run: {} was not run.\n", options.verb);
+    return 0;
+}
+
 int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, std::ostream& err) {
     Result<ControlClient> client = connect(options);
     if (client.has_error()) return no_node(err, options, client.error());
@@ -168,11 +178,15 @@ int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, 
     if (boost::json::object* object = status->if_object()) context.status = std::move(*object);
     if (const boost::json::value* node = context.status.if_contains("node"))
         context.node = cell_text(*node);
+    if (const auto wrong = wrong_target(options, context.node, *client)) {
+        err << *wrong;
+        return kExitUnavailable;
+    }
     const boost::json::value* const app = context.status.if_contains("app_running");
     const bool stopped = app && app->is_bool() && !app->get_bool();
     if (stopped && !verb.without_app) return app_is("stopped", err, options, verb);
     if (!stopped && verb.wants_app_stopped) return app_is("running", err, options, verb);
-    return verb.run(context);
+    return options.dry_run ? skip_for_dry_run(options, out) : verb.run(context);
 }
 
 /// rabbitmq-plugins: what RabbitMQ has as plugins is part of the broker here or not there. Scripts that turn some on or off go on.
@@ -260,8 +274,8 @@ int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& 
         print_message(out, LEVERET_VERSION, options);
         return 0;
     }
-    if (verb->run_alone) return verb->run_alone(options, out, err);
-    return run_on_node(options, *verb, out, err);
+    if (!verb->run_alone) return run_on_node(options, *verb, out, err);
+    return options.dry_run ? skip_for_dry_run(options, out) : verb->run_alone(options, out, err);
 }
 
 int run_ctl(int argc, const char* const* argv) {

@@ -197,6 +197,7 @@ std::span<const Verb> verbs() {
              {list_verbs(),
               operate_verbs(),
               admin_verbs(),
+              definition_verbs(),
               cluster_verbs(),
               node_verbs(),
               wait_verbs(),

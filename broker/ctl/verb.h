@@ -75,6 +75,7 @@ struct Verb {
 [[nodiscard]] std::span<const Verb> list_verbs();
 [[nodiscard]] std::span<const Verb> operate_verbs();
 [[nodiscard]] std::span<const Verb> admin_verbs();
+[[nodiscard]] std::span<const Verb> definition_verbs();
 [[nodiscard]] std::span<const Verb> cluster_verbs();
 [[nodiscard]] std::span<const Verb> node_verbs();
 [[nodiscard]] std::span<const Verb> wait_verbs();

@@ -1,5 +1,6 @@
 // Verbs that wait: for a broker to start, known by its pid file or its number, and for members of the cluster.
 #include "broker/ctl/ctl_output.h"
+#include "broker/ctl/target_node.h"
 #include "broker/ctl/verb.h"
 
 #include <boost/json/array.hpp>
@@ -81,6 +82,7 @@ public:
             if (!is_alive(*pid)) return fail("process_not_running", kExitUnavailable);
             if (!patience_->wait()) return timed_out();
         }
+        if (const int code = check_target(*client); code != 0) return code;
         say(fmt::format(
             "Waiting for applications 'rabbit_and_plugins' to start on node '{}'", options_.node));
         const auto answer = client->ask("await_startup", {}, patience_->left());
@@ -107,6 +109,19 @@ private:
             options_.node,
             limit_.count());
         return kExitTimeout;
+    }
+
+    int check_target(ControlClient& client) const {
+        if (!options_.node_given) return 0;
+        const auto status = client.ask("status", {}, patience_->left());
+        if (status.has_error())
+            return status.error().exit_code == kExitTimeout
+                       ? timed_out()
+                       : fail(status.error().message, status.error().exit_code);
+        const auto wrong = wrong_target(options_, cell_text(status->at("node")), client);
+        if (!wrong) return 0;
+        err_ << *wrong;
+        return kExitUnavailable;
     }
 
     std::optional<ControlClient> connect() const {
