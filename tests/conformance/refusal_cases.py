@@ -193,7 +193,8 @@ def rights_before_messages(t):
     user.publish("", t.q("q"), "1", immediate=True)
 
 
-@case("1.5/users", "1.4/permissions")
+@case("1.5/users", "1.4/permissions",
+      differs="RabbitMQ 3.10 does not check CC and BCC keys; Leveret does, as RabbitMQ 4.2 does")
 def topic_rights_of_all_operations(t):
     """Topic permissions: publish and bind on topic exchanges, queues and exchanges as destinations, keys with variables."""
     user = Limited(t, (".*", ".*", ".*"))
