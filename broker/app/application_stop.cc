@@ -14,6 +14,9 @@ namespace {
 constexpr Milliseconds kCloseGrace{500};
 /// How long other nodes have after that for what their queues owe clients of this one. Then they are treated as gone.
 constexpr Milliseconds kPeerGrace{1'000};
+/// How long sockets stay open for close-ok once the core has stopped. py-amqp writes close-ok
+/// before it reports the reason, so an earlier reset would hide the reason from it.
+constexpr Milliseconds kCloseOkGrace{100};
 /// How often stop_app looks whether they have gone.
 constexpr Milliseconds kLookInterval{5};
 /// How long the core has to finish after that; a disk that takes longer is left with an unclean stop.
@@ -119,7 +122,12 @@ void Application::stop_gracefully() {
     });
     std::unique_lock lock(mutex_);
     const auto over = [this] { return stopped_ || failed_; };
-    if (changed_.wait_for(lock, kCloseGrace, over)) return;
+    if (changed_.wait_for(lock, kCloseGrace, over)) {
+        const Milliseconds end = clock_.now().monotonic + kCloseOkGrace;
+        while (!failed_ && connection_count() > 0 && clock_.now().monotonic < end)
+            changed_.wait_for(lock, Milliseconds{1});
+        return;
+    }
     for (const auto& lane : lanes_) lane->drop_connections();
     if (cluster_) {
         if (changed_.wait_for(lock, kPeerGrace, over)) return;
