@@ -99,6 +99,7 @@ leveret_library(leveret_core CORE_HEADERS
         import_check.cc
         late_acks.cc
         limit_counts.cc
+        message_clock.cc
         metadata_command.cc
         move_job.cc
         peek_job.cc

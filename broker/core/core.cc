@@ -128,7 +128,7 @@ ClusterState CoreState::cluster_state() const {
 
 void CoreState::note_input(Time now) {
     core_.now = now;
-    if (!core_.turn_began) core_.turn_began = now.wall;
+    if (!core_.turn_began) core_.turn_began = core_.clock.at(now);
     sampler_.note_activity(now.monotonic);
 }
 
@@ -218,6 +218,8 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (core_.stopping && !stop_ticket_) write_clean_stop();
     sessions_.end_turn();
     core_.turn_began.reset();
+    if (core_.clock.differs(now) && core_.to_run.empty()) [[unlikely]]
+        core_.clock.reconcile(now, core_.topology, core_.log);
     if (!peers_.all().empty()) {
         guests_.tell_guests();
         client_limits_.tell_peers();

@@ -4,6 +4,7 @@
 #include "broker/core/commit_builder.h"
 #include "broker/core/core_options.h"
 #include "broker/core/credit.h"
+#include "broker/core/message_clock.h"
 #include "broker/core/topology.h"
 #include "broker/core/turn.h"
 #include "broker/core/turn_work.h"
@@ -32,15 +33,15 @@ struct CoreContext {
     bool is_short() const {
         return alarm.any() || commits.unsynced_bytes() > options.unsynced_bytes_max;
     }
-    /// Wall clock, milliseconds since 1970.
-    std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(now.wall.count()); }
+    /// Returns the wall clock without its steps (see MessageClock), in milliseconds since 1970.
+    std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(clock.at(now).count()); }
     EffectBatch& effects(LaneIndex lane) { return output.effects[lane]; }
     void wait(Waiter waiter) { waiters.add(std::move(waiter)); }
     /// The queue has something to hand out or to give up: it has its turn at the end of the core's.
     void list_to_run(Queue& queue) {
         if (queue.listed_to_run) return;
         queue.listed_to_run = true;
-        queue.fresh_since = turn_began.value_or(now.wall);
+        queue.fresh_since = turn_began.value_or(clock.at(now));
         to_run.push_back(queue.uid);
     }
     /// The message is done with: acked, discarded, moved.
@@ -62,6 +63,7 @@ struct CoreContext {
     Random& random;
     LogSink& log;
     Time now;
+    MessageClock clock;
     /// Wall clock when the turn began: what came in this turn has not expired before consumers had their chance.
     std::optional<Milliseconds> turn_began;
     /// The broker is about to end.

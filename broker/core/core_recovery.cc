@@ -10,6 +10,7 @@ using storage::Seq;
 
 Result<void> CoreState::finish_recovery(Lsn last, Time now) {
     core_.now = now;
+    core_.clock.set(now);
     core_.commits.set_last(last);
     definitions_.apply_changed_policies();
     core_.topology.for_each_queue([this](Queue& queue) { upkeep_.restore(queue); });

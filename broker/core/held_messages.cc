@@ -4,13 +4,13 @@ namespace lvt::broker {
 
 using storage::Seq;
 
-std::unique_ptr<HeldMessages> HeldMessages::find(const QueueRecord& record, std::uint64_t now_ms) {
+std::unique_ptr<HeldMessages> HeldMessages::find(
+    const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms) {
     std::unique_ptr<HeldMessages> out;
     for (const auto& [seq, lease] : record.leases().all()) {
-        if (lease.until_ms <= now_ms) continue;
+        if (lease.until_ms <= system_ms) continue;
         if (!out) out = std::make_unique<HeldMessages>();
-        out->awaited_.emplace(seq, lease.until_ms);
-        out->ends_.emplace(lease.until_ms, seq);
+        out->await(seq, now_ms + (lease.until_ms - system_ms));
     }
     return out;
 }

@@ -16,8 +16,11 @@ namespace lvt::broker {
 
 class HeldMessages {
 public:
-    /// As the record says at `now_ms`, wall clock; null where there are none. The queue has just been restored: all that lives is in the store.
-    static std::unique_ptr<HeldMessages> find(const QueueRecord& record, std::uint64_t now_ms);
+    /// Returns the leases that have not ended at `system_ms` on the system clock, or null. Their
+    /// ends are converted to the MessageClock, which shows `now_ms`. Requires that the queue has
+    /// just been restored, so that all live messages are in the store.
+    static std::unique_ptr<HeldMessages> find(
+        const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms);
 
     /// One that is to be read from the store.
     void await(storage::Seq seq, std::uint64_t until_ms);

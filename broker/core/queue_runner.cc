@@ -31,7 +31,7 @@ void QueueRunner::run_all() {
 
 void QueueRunner::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
-        queue.fresh_since = core_.turn_began.value_or(core_.now.wall);
+        queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
     if (!queue.needs_upkeep) return hand_out(queue);
     ++runs_;
     if (queue.delayed) {

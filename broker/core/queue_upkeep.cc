@@ -54,7 +54,8 @@ void QueueUpkeep::apply_settings(QueueEntry& entry, const QueueEntry* like) {
 
 void QueueUpkeep::restore(Queue& queue) {
     queue.restore();
-    queue.held = HeldMessages::find(queue.record, core_.wall_ms());
+    queue.held = HeldMessages::find(
+        queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
     if (!queue.held) return;
     arm(queue, core_.now.monotonic);
     paging_.request_page_in(queue, true);
@@ -66,7 +67,8 @@ std::optional<Milliseconds> QueueUpkeep::release_held(
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
     if (!due.empty()) returns_.give_back(queue, std::move(due), ReturnedBy::loss);
     if (const auto end = held->next_end())
-        return core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*end)) - core_.now.wall;
+        return core_.now.monotonic +
+               Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
     held.reset();
     return std::nullopt;
 }

@@ -1,0 +1,42 @@
+// MessageClock measures the age of messages for TTLs and delays. It starts at the wall clock and
+// then advances with the monotonic clock, so a step of the wall clock changes no duration.
+//
+// Stored timestamps are compared with the wall clock after a restart. After a step, the clock
+// therefore returns to the wall clock as soon as no message depends on it.
+#pragma once
+
+#include "protocol/base/clock.h"
+#include "protocol/base/log_sink.h"
+
+#include <chrono>
+#include <optional>
+
+namespace lvt::broker {
+
+class Topology;
+
+class MessageClock {
+public:
+    /// A smaller difference from the wall clock is ignored.
+    static constexpr Milliseconds kTolerance{1000};
+
+    /// Sets the clock to the wall clock.
+    void set(Time now) { origin_ = wall_origin_ = now.wall - now.monotonic; }
+    /// Returns milliseconds since 1970. Before set(), this is the wall clock.
+    Milliseconds at(Time now) const { return origin_ ? *origin_ + now.monotonic : now.wall; }
+    /// Returns true if the wall clock has stepped away from this clock.
+    bool differs(Time now) const { return std::chrono::abs(at(now) - now.wall) > kTolerance; }
+    /// Logs a new step, and returns to the wall clock if no queue has a timed message. Requires
+    /// differs(), and that no turn or queue run that has read the clock is in progress.
+    void reconcile(Time now, const Topology& topology, LogSink& log);
+
+private:
+    /// The value of this clock when the monotonic clock was zero.
+    std::optional<Milliseconds> origin_;
+    /// The same for the wall clock, as of its last known step.
+    Milliseconds wall_origin_{0};
+    /// The monotonic time before which the queues are not checked again.
+    Milliseconds next_check_{0};
+};
+
+}  // namespace lvt::broker
