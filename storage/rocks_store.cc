@@ -270,7 +270,7 @@ void RocksStore::retire_early() {
 }
 
 void RocksStore::reclaim(QueueUid queue, Seq floor) {
-    if (cold_ == nullptr) return;
+    if (cold_ == nullptr || lanes_.get(queue).lanes.empty()) return;
     const Lock lock(mutex_);
     Reclaim& reclaim = reclaims_[queue];
     reclaim.floor = floor;

@@ -89,6 +89,8 @@ private:
     bool can_retire() const;
     Result<void> retire(Lsn target, const StateSnapshot& snapshot);
     Result<void> write_chunks(Lsn target, const StateSnapshot& snapshot);
+    /// Returns the highest seq of the queue that was ever retired, or 0.
+    Seq highest_retired(QueueUid queue) const;
     std::shared_ptr<const LiveIndex> publish_live(const StateSnapshot& snapshot);
     Result<void> forget_gone();
     Result<void> insist(const std::function<Result<void>()>& operation);
@@ -101,7 +103,7 @@ private:
 
     Result<void> run_reclaimer();
     std::map<QueueUid, Reclaim> ready_reclaims();
-    void publish_floors(const std::map<QueueUid, Reclaim>& ready);
+    void publish_floors(std::map<QueueUid, Reclaim>& ready);
     Result<void> reclaim_messages(const std::map<QueueUid, Reclaim>& ready);
     Result<void> reclaim_bodies();
 

@@ -202,6 +202,12 @@ Result<void> RocksStore::write_chunks(Lsn target, const StateSnapshot& snapshot)
     return write();
 }
 
+Seq RocksStore::highest_retired(QueueUid queue) const {
+    Seq high = 0;
+    for (const StoredLanes::Lane& lane : lanes_.get(queue).lanes) high = std::max(high, lane.high);
+    return high;
+}
+
 /// The index of a snapshot that is durable, in force from now on. round_ is held, or no thread runs yet.
 std::shared_ptr<const LiveIndex> RocksStore::publish_live(const StateSnapshot& snapshot) {
     auto live = std::make_shared<LiveIndex>(snapshot.queues);
@@ -214,10 +220,7 @@ std::shared_ptr<const LiveIndex> RocksStore::publish_live(const StateSnapshot& s
             deleted.push_back(queue);
             continue;
         }
-        Seq high = 0;
-        for (const StoredLanes::Lane& lane : lanes_.get(queue).lanes)
-            high = std::max(high, lane.high);
-        live->set_high(queue, high);
+        live->set_high(queue, highest_retired(queue));
     }
     const Lock lock(mutex_);
     for (const QueueUid queue : deleted) reclaims_[queue] = Reclaim{0, {}, true};
@@ -376,9 +379,15 @@ std::map<QueueUid, RocksStore::Reclaim> RocksStore::ready_reclaims() {
     return ready;
 }
 
-/// Lets the filter know before a compaction uses it.
-void RocksStore::publish_floors(const std::map<QueueUid, Reclaim>& ready) {
+/// Gives the floors to the filter before a compaction uses it. Removes from `ready` the queues that
+/// have had no message retired since their last reclaim.
+void RocksStore::publish_floors(std::map<QueueUid, Reclaim>& ready) {
     const std::lock_guard round(round_);
+    std::erase_if(ready, [this](const auto& entry) {
+        const auto before = reclaimed_.find(entry.first);
+        return !entry.second.deleted && before != reclaimed_.end() &&
+               highest_retired(entry.first) < before->second;
+    });
     auto live = std::make_shared<LiveIndex>(*this->live());
     for (const auto& [queue, reclaim] : ready) {
         if (reclaim.deleted || live->floor_of(queue) == 0) continue;
@@ -386,12 +395,7 @@ void RocksStore::publish_floors(const std::map<QueueUid, Reclaim>& ready) {
         floor = std::max(floor, reclaim.floor);
         live->raise_floor(queue, floor);
     }
-    for (const QueueUid queue : lanes_.queues()) {
-        Seq high = 0;
-        for (const StoredLanes::Lane& lane : lanes_.get(queue).lanes)
-            high = std::max(high, lane.high);
-        live->set_high(queue, high);
-    }
+    for (const QueueUid queue : lanes_.queues()) live->set_high(queue, highest_retired(queue));
     const Lock lock(mutex_);
     live_ = live;
     cold_.load()->set_live(live);

@@ -11,6 +11,8 @@ namespace lvt::broker {
 namespace {
 
 constexpr Milliseconds kInterval{1000};
+/// Other programs can fill the volume of an idle node.
+constexpr Milliseconds kIdleCheckInterval{5000};
 
 /// Looked at whenever a quarter of the memory that is left could have been read, or this part of the disk: an octet that was read may be
 /// in the journal, in a page and twice in the store, until it is compacted. Within these bounds.
@@ -38,7 +40,9 @@ ResourceWatch::ResourceWatch(
           if (hooks_.on_second) hooks_.on_second();
           trim();
           check();
-      }) {}
+      }) {
+    check_soon();
+}
 
 void ResourceWatch::wake() {
     const Milliseconds now = clock_.now().monotonic;
@@ -59,11 +63,21 @@ void ResourceWatch::check() {
     const bool disk = disk_is_short();
     const bool memory = memory_is_short();
     report({memory, disk, memory && spares_small()});
-    const bool connected = hooks_.anyone_connected();
-    if (connected || alarm_ != AlarmState{})
-        wake();
-    else
-        ::malloc_trim(0);  // the last one has gone: give back what the allocator holds
+    schedule();
+}
+
+void ResourceWatch::schedule() {
+    const bool active = hooks_.anyone_connected() || alarm_ != AlarmState{} ||
+                        unwatched_bytes_ != granted_bytes_;
+    // A node that becomes idle releases the memory that the allocator holds.
+    if (!active && granted_bytes_ != 0) ::malloc_trim(0);
+    const std::uint64_t safe = std::min(memory_left_bytes_ / 4, disk_left_bytes_ / kDiskShare);
+    // On an idle node, the first byte causes a check.
+    granted_bytes_ =
+        active ? static_cast<std::int64_t>(std::clamp(safe, kUnwatchedMin, kUnwatchedMax)) : 0;
+    unwatched_bytes_ = granted_bytes_;
+    const Milliseconds now = clock_.now().monotonic;
+    timer_.arm_at_latest(now + (active ? kInterval : kIdleCheckInterval), now);
 }
 
 /// Not while memory grows: what is freed then is used again.
@@ -96,12 +110,8 @@ bool ResourceWatch::memory_is_short() {
         ::malloc_trim(0);
         used = anonymous_memory_bytes();
     }
-    const std::uint64_t memory_left = limits_.memory_bytes == 0    ? kUnwatchedMax * 4
-                                      : used < limits_.memory_bytes ? limits_.memory_bytes - used
-                                                                    : 0;
-    const std::uint64_t unwatched = std::min(memory_left / 4, disk_left_bytes_ / kDiskShare);
-    unwatched_bytes_ =
-        static_cast<std::int64_t>(std::clamp(unwatched, kUnwatchedMin, kUnwatchedMax));
+    const std::uint64_t limit = limits_.memory_bytes;
+    memory_left_bytes_ = limit == 0 ? kUnwatchedMax * 4 : limit - std::min(limit, used);
     return limits_.memory_bytes != 0 && used > limits_.memory_bytes;
 }
 

@@ -1,5 +1,6 @@
-// ResourceWatch: looks at memory and disk once a second while somebody is connected, and tells the core when one is short. Sooner
-// where so much is read from sockets that memory could be used up before that.
+// ResourceWatch checks memory and disk from its construction on, and raises the core's alarms. It
+// checks once per second while the node is active, and every five seconds while it is idle. It
+// checks sooner when so much data has arrived that memory or disk could run out before then.
 #pragma once
 
 #include <atomic>
@@ -31,7 +32,7 @@ public:
     struct Hooks {
         std::function<bool()> anyone_connected;
         std::function<void(AlarmState)> on_alarm;
-        /// Once a second while it watches; may be empty.
+        /// Called with each periodic check; may be empty.
         std::function<void()> on_second = nullptr;
         /// Whether the store has met a full disk, or a quota that no figure of the volume shows; may be empty.
         std::function<bool()> store_is_full = nullptr;
@@ -40,9 +41,9 @@ public:
     ResourceWatch(
         WatchLimits limits, EventLoop& loop, const Clock& clock, LogSink& log, Hooks hooks);
 
-    /// Somebody connects: watch from now on.
+    /// Schedules a check within a second, for a client that connects.
     void wake();
-    /// Any thread: so many octets came from a socket.
+    /// Counts bytes that came from a client or a peer, or went to the journal. Any thread.
     void count_read(std::size_t bytes) {
         const auto size = static_cast<std::int64_t>(bytes);
         if (unwatched_bytes_.fetch_sub(size, std::memory_order_relaxed) <= size) check_soon();
@@ -60,6 +61,8 @@ private:
     /// Gives back what the allocator holds, where much may be.
     void trim();
     bool memory_is_short();
+    /// Sets the bytes that may be counted before the next check, and schedules that check.
+    void schedule();
     bool disk_is_short();
     bool spares_small() const;
     void report(AlarmState now_on);
@@ -73,6 +76,9 @@ private:
     AlarmState alarm_;
     /// What may be read before the disk could be short.
     std::uint64_t disk_left_bytes_ = 0;
+    std::uint64_t memory_left_bytes_ = 0;
+    /// The value that the last check gave to unwatched_bytes_; 0 while the node is idle.
+    std::int64_t granted_bytes_ = 0;
     // Monotonic.
     Milliseconds next_trim_{0};
     Milliseconds trim_pause_{0};

@@ -467,13 +467,13 @@ void CommitBuilder::on_durable(Lsn lsn, const Topology& topology, std::vector<St
         for (const QueueLogEntry& entry : commit.said) {
             const storage::QueueUid uid = queue_of(entry);
             Queue* const queue = queues.find(uid);
-            if (!queue) {
-                if (QueueRecord* const replica = topology.find_record(uid))
-                    replica->apply(commit.last, entry);
-                continue;
-            }
-            queue->apply(commit.last, entry);
-            if (const auto floor = queue->take_reclaimable())
+            if (queue)
+                queue->apply(commit.last, entry);
+            else if (QueueRecord* const replica = topology.find_record(uid))
+                replica->apply(commit.last, entry);
+            QueueEntry* const known = queue ? &queue->entry : topology.find_entry(uid);
+            if (!known || !known->unreclaimed) continue;
+            if (const auto floor = known->take_reclaimable())
                 out.emplace_back(std::in_place_type<ReclaimRequest>, uid, *floor);
         }
         for (const NoteApplied& mark : commit.marks) recorded_[mark.origin] = mark.number;

@@ -26,6 +26,7 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
             definitions_.change(command, true);
     }
     definitions_.restore();
+    paging_.reclaim_when_empty();
     return replication_.shards.restore(recovery_.take_shard_logs(), last);
 }
 

@@ -119,6 +119,7 @@ public:
     void on_peer_down(cluster::NodeId id, bool gone, Time now);
     Result<void> on_peer_batch(cluster::NodeId id, ByteView bytes, Time now) {
         note_input(now);
+        core_.output.grown_bytes += bytes.size();
         return peers_.on_batch(id, bytes);
     }
     void name_peer(cluster::NodeId id, ByteView name) { peers_.of(id).name = name; }

@@ -300,6 +300,16 @@ void Paging::drop_pages(const Queue& queue) {
 void Paging::on_retired(storage::Lsn last) {
     next_page_out_ = Milliseconds{0};
     core_.topology.for_each_queue([&](Queue& queue) { queue.stored.on_retired(last); });
+    reclaim_when_empty();
+}
+
+void Paging::reclaim_when_empty() {
+    core_.topology.for_each_entry([&](QueueEntry& entry) {
+        const QueueRecord* const record = entry.record();
+        entry.unreclaimed = record && record->next_seq() > 1;
+        if (const auto floor = entry.take_reclaimable())
+            core_.output.store.push_back(ReclaimRequest{entry.uid, *floor});
+    });
 }
 
 }  // namespace lvt::broker

@@ -59,6 +59,10 @@ public:
     void on_pages_settled(std::uint64_t bytes);
     void on_retired(storage::Lsn last);
 
+    /// Has the store reclaim the space of every queue and replica: now if it is empty, and
+    /// otherwise when it becomes empty. Called at the start and after each retirement.
+    void reclaim_when_empty();
+
 private:
     void page_out();
     std::size_t peek_bytes() const;

@@ -19,6 +19,13 @@ const QueueRecord* QueueEntry::record() const {
     return here->persistent ? &here->record : nullptr;
 }
 
+std::optional<Seq> QueueEntry::take_reclaimable() {
+    const QueueRecord* const kept = unreclaimed ? record() : nullptr;
+    if (!kept || kept->count() > 0) return std::nullopt;
+    unreclaimed = false;
+    return kept->settled().floor();
+}
+
 void StoredMessages::on_committed(Lsn lsn, Seq commit_end) {
     if (!commits.empty() && commits.back().first == lsn) {
         commits.back().second = std::max(commits.back().second, commit_end);
@@ -62,12 +69,6 @@ const Queue& contents_of(const QueueEntry& entry) {
     static QueueEntry none;
     static const Queue empty(none, gauge, totals);
     return empty;
-}
-
-std::optional<Seq> Queue::take_reclaimable() {
-    if (record.count() > 0 || stored.end <= stored.reclaimed_end) return std::nullopt;
-    stored.reclaimed_end = stored.end;
-    return record.settled().floor();
 }
 
 SeqSet Queue::returned() const {

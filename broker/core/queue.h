@@ -64,8 +64,6 @@ struct PersistentMessages {
 struct StoredMessages {
     /// Those below.
     storage::Seq end = 1;
-    /// The store was told that it may forget what is below.
-    storage::Seq reclaimed_end = 1;
     /// (lsn, end): messages below `end` are in commits up to `lsn`. Ascending; some may be merged.
     std::vector<std::pair<storage::Lsn, storage::Seq>> commits;
 
@@ -87,8 +85,6 @@ struct Queue {
 
     /// Its commit is durable.
     void apply(storage::Lsn lsn, const QueueLogEntry& committed);
-    /// Nothing that the store has of it is needed any more, nor below that. Once.
-    std::optional<storage::Seq> take_reclaimable();
     /// Makes the order anew of what the record says: all that lives is in the store.
     void restore();
     /// Ready messages that were handed out before.

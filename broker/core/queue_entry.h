@@ -9,6 +9,7 @@
 #include "storage/types.h"
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -66,11 +67,16 @@ struct QueueEntry {
     std::unique_ptr<Queue> here;
     /// Of a replicated queue that another node serves: what this one's disk has of it. Null: nothing.
     std::unique_ptr<QueueRecord> replica;
+    /// The store may have retired messages of the queue since it last reclaimed their space.
+    bool unreclaimed = false;
 
     /// The node that serves it, or the shard where none does.
     cluster::NodeId destination() const { return server.value() ? server : home; }
     /// What this node's disk has of it; null: nothing is kept here.
     const QueueRecord* record() const;
+    /// If the record is empty and the queue is `unreclaimed`, clears that flag and returns the seq
+    /// below which the store can drop everything.
+    std::optional<storage::Seq> take_reclaimable();
 };
 
 }  // namespace lvt::broker

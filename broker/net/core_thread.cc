@@ -25,6 +25,15 @@ void guard(const FatalHandler& on_fatal, const std::function<void()>& work) {
     }
 }
 
+std::uint64_t published_bytes(const CommandBatch& batch) {
+    std::uint64_t bytes = 0;
+    for (const LaneCommand& command : batch) {
+        if (const auto* const publish = std::get_if<Publish>(&command))
+            bytes += publish->message->charge();
+    }
+    return bytes;
+}
+
 }  // namespace
 
 void run_guarded(EventLoop& loop, const FatalHandler& on_fatal) {
@@ -84,6 +93,8 @@ void CoreThread::submit_inner(std::size_t inner_lane, CommandBatch batch) {
     auto shared = std::make_shared<CommandBatch>(std::move(batch));
     loop_.post([this, inner_lane, shared] {
         const Time now = clock_.now();
+        if (const std::uint64_t bytes = published_bytes(*shared); bytes > 0 && on_growth_)
+            on_growth_(bytes);
         core_.apply(index_of_inner(inner_lane), *shared, now);
         end_of_turn(now);
     });
@@ -177,7 +188,11 @@ void CoreThread::end_turn_soon() {
 
 void CoreThread::carry_out(Time now) {
     TurnOutput& output = core_.end_turn(now);
-    for (StoreRequest& request : output.store) perform(request);
+    for (StoreRequest& request : output.store) {
+        if (const auto* const append = std::get_if<AppendRequest>(&request))
+            output.grown_bytes += append->record.size();
+        perform(request);
+    }
     if (!output.store.empty() && store_->has_lone_commit()) loop_.want_slow_work();
     for (std::size_t i = 0; i < lanes_.size(); ++i)
         if (!output.effects[i].empty()) lanes_[i]->give(output.effects[i]);
