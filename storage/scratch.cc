@@ -1,5 +1,6 @@
 #include "storage/scratch.h"
 
+#include "storage/crc32c.h"
 #include "storage/named_thread.h"
 
 #include <algorithm>
@@ -94,14 +95,11 @@ void Scratch::serve_take(PageId id, std::unique_lock<std::mutex>& lock) {
         events_.on_page({id, std::move(*unwritten).take().join()});
     } else if (const auto found = places_.extract(id)) {
         const Place place = found.mapped();
-        Bytes bytes(place.size, '\0');
-        const Result<std::size_t> got = file_->read(place.offset, bytes.data(), place.size);
-        if (got.has_error())
-            fail(got.error());
-        else if (*got < place.size)
-            fail({ErrorKind::corrupt, path_.string() + ": a page is cut off"});
+        Result<Bytes> bytes = read_page(place);
+        if (bytes.has_error())
+            fail(std::move(bytes).error());
         else
-            events_.on_page({id, std::move(bytes)});
+            events_.on_page({id, std::move(*bytes)});
         give_space_back(place);
     }
     lock.lock();
@@ -128,7 +126,7 @@ void Scratch::serve_write(std::unique_lock<std::mutex>& lock) {
     Bytes bytes = std::move(page).take().join();
     const Result<void> written = write_at_end(bytes);
     if (written.has_value()) {
-        places_[id] = {end_, bytes.size()};
+        places_[id] = {end_, bytes.size(), crc32c(0, bytes)};
         end_ += bytes.size();
         events_.on_pages_settled(bytes.size());
     } else if (written.error().kind != ErrorKind::no_space) {
@@ -140,6 +138,22 @@ void Scratch::serve_write(std::unique_lock<std::mutex>& lock) {
     if (written.has_value()) return;
     full_ = true;
     writes_.emplace_front(id, std::move(bytes));
+}
+
+Result<Bytes> Scratch::read_page(const Place& place) {
+    Bytes bytes(place.size, '\0');
+    const Result<std::size_t> got = file_->read(place.offset, bytes.data(), place.size);
+    if (got.has_error()) return got.error();
+    if (*got == place.size && crc32c(0, bytes) == place.crc) return bytes;
+    // The kind is not `corrupt`, because no durable data is damaged and a restart is the repair.
+    return Error{
+        ErrorKind::io,
+        fmt::format(
+            "{} is damaged: the page at offset {} {}. Check the disk and start the broker again: "
+            "persistent messages in durable queues do not depend on this file",
+            path_.string(),
+            place.offset,
+            *got < place.size ? "is truncated" : "has a wrong checksum")};
 }
 
 Result<void> Scratch::write_at_end(ByteView bytes) {

@@ -2,6 +2,7 @@
 // taken back or dropped is a hole in it. No page is ever synced. What a process leaves of the file the next one removes, in the background.
 //
 // A page stays in memory until it is written; on a full disk it stays there and is tried again.
+// Its checksum stays in memory. A page that comes back changed is a fatal error.
 #pragma once
 
 #include "protocol/base/log_sink.h"
@@ -51,6 +52,7 @@ private:
     struct Place {
         std::uint64_t offset = 0;
         std::uint64_t size = 0;
+        std::uint32_t crc = 0;
     };
 
     void run();
@@ -60,6 +62,7 @@ private:
     void serve_write(std::unique_lock<std::mutex>& lock);
     /// Nothing where it is not among the pages that wait to be written.
     std::optional<Draft> take_unwritten(PageId id);
+    Result<Bytes> read_page(const Place& place);
     Result<void> write_at_end(ByteView bytes);
     void give_space_back(const Place& place);
     void fail(Error error);

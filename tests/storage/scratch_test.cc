@@ -22,9 +22,25 @@ protected:
                  settled += bytes;
                  changed.notify_all();
              },
-             [](Error error) { FAIL() << error.message; }});
+             [this](Error error) {
+                 const std::lock_guard lock(mutex);
+                 failure = std::move(error);
+                 changed.notify_all();
+             }});
     }
-    ~ScratchTest() override { scratch.stop(); }
+    ~ScratchTest() override {
+        scratch.stop();
+        EXPECT_FALSE(failure) << failure.value_or(Error{}).message;
+    }
+
+    /// Requests a page, and returns the text of the fatal error that must come in its place.
+    std::string take_damaged(std::uint64_t id) {
+        scratch.take(PageId(id));
+        std::unique_lock lock(mutex);
+        changed.wait(lock, [&] { return failure || pages.contains(PageId(id)); });
+        EXPECT_FALSE(pages.contains(PageId(id)));
+        return std::exchange(failure, std::nullopt).value_or(Error{}).message;
+    }
 
     Bytes take(std::uint64_t id) {
         scratch.take(PageId(id));
@@ -44,6 +60,7 @@ protected:
     std::condition_variable changed;
     std::map<PageId, Bytes> pages;
     std::uint64_t settled = 0;
+    std::optional<Error> failure;
 };
 
 TEST_F(ScratchTest, GivesBackWhatWasWrittenInAnyOrder) {
@@ -56,6 +73,22 @@ TEST_F(ScratchTest, GivesBackWhatWasWrittenInAnyOrder) {
     wait_until_settled(100 * 50 * 51 / 2);
     scratch.write(PageId(51), Bytes("anew"));
     EXPECT_EQ(take(51), "anew");
+}
+
+TEST_F(ScratchTest, APageWithAFlippedBitIsNotReturned) {
+    for (std::uint64_t id = 1; id <= 3; ++id) scratch.write(PageId(id), Bytes(1000, 'a'));
+    wait_until_settled(3000);
+    fs.flip("/d/scratch", 1999);
+    EXPECT_EQ(take(1), Bytes(1000, 'a'));
+    EXPECT_EQ(take(3), Bytes(1000, 'a'));
+    EXPECT_NE(take_damaged(2).find("offset 1000 has a wrong checksum"), std::string::npos);
+}
+
+TEST_F(ScratchTest, ATruncatedPageIsNotReturned) {
+    scratch.write(PageId(1), Bytes(1000, '\0'));
+    wait_until_settled(1000);
+    ASSERT_TRUE(fs.open("/d/scratch", OpenMode::existing).value()->truncate(999).has_value());
+    EXPECT_NE(take_damaged(1).find("is truncated"), std::string::npos);
 }
 
 TEST_F(ScratchTest, AnEmptyFileGoesAtTheEnd) {
