@@ -68,11 +68,19 @@ public:
 
     void OnBackgroundError(
         rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
-        if (on_error_ && !status->IsShutdownInProgress() && !status->IsAborted())
-            on_error_(to_error(*status, dir_));
-        // It is tried again. Nothing else hears of a full disk (PatientFiles).
-        if (reason == rocksdb::BackgroundErrorReason::kCompaction && status->IsNoSpace())
+        if (status->IsShutdownInProgress() || status->IsAborted()) return;
+        Error error = to_error(*status, dir_);
+        // A compaction that finds no space or a damaged table has changed nothing.
+        if (reason == rocksdb::BackgroundErrorReason::kCompaction && error.kind != ErrorKind::io)
             *status = rocksdb::Status::OK();
+        else
+            error.kind = ErrorKind::io;
+        if (on_error_) on_error_(std::move(error));
+    }
+    /// This is the only way into ErrorHandler::RecoverFromNoSpace, which can deadlock.
+    void OnErrorRecoveryBegin(
+        rocksdb::BackgroundErrorReason, rocksdb::Status, bool* auto_recovery) override {
+        *auto_recovery = false;
     }
     void OnTableFileCreationStarted(const rocksdb::TableFileCreationBriefInfo& table) override {
         if (table.reason == rocksdb::TableFileCreationReason::kCompaction)

@@ -33,7 +33,8 @@ public:
         std::shared_ptr<rocksdb::FileSystem> file_system;
         /// Must outlive it.
         LogSink* log = nullptr;
-        /// Something failed in the background; `no_space`: a compaction, which is tried again. On RocksDB's threads.
+        /// Reports a background failure, on RocksDB's threads. `no_space` and `corrupt` mean that a
+        /// compaction failed and the database still works. Every other kind is final.
         std::function<void(Error)> on_error;
         /// What has to be written finds no room. Answers when `try_again` has found some, or false where the store stops. Likewise.
         std::function<bool(const std::string& refusal, const std::function<bool()>& try_again)>

@@ -68,9 +68,14 @@ Result<void> RocksStore::open_cold() {
     options.file_system = rocks_files_;
     options.log = &log_;
     options.on_error = [this](Error error) {
-        if (error.kind != ErrorKind::no_space) return fatal(std::move(error));
-        log_.log(LogLevel::error, "{}", error.message);
-        make_room_for_chunks();
+        if (error.kind == ErrorKind::corrupt) {
+            note_damage(error);
+        } else if (error.kind == ErrorKind::no_space) {
+            log_.log(LogLevel::error, "{}", error.message);
+            make_room_for_chunks();
+        } else {
+            return fatal(std::move(error));
+        }
         const Lock lock(mutex_);
         compaction_failed_ = cold_ != nullptr;
         reclaimer_wake_.notify_one();

@@ -95,6 +95,9 @@ private:
     Result<void> forget_gone();
     Result<void> insist(const std::function<Result<void>()>& operation);
     bool compaction_fits(std::uint64_t cold_bytes);
+    /// Compacts a range, waiting for space. A damaged table is logged and leaves the range as is.
+    Result<void> compact(ChunkDb::Space space, ByteView lower, ByteView upper);
+    void note_damage(const Error& error);
 
     Result<void> run_reader();
     Result<ColdBatch> find(const ColdRead& read);
@@ -118,6 +121,8 @@ private:
     std::atomic<bool> journal_waits_{false};
     std::atomic<int> chunks_wait_{0};
     std::atomic<std::uint64_t> appended_{0};
+    /// A compaction has met a damaged table. Automatic compactions would retry it forever.
+    std::atomic<bool> damaged_{false};
 
     std::unique_ptr<ChunkDb> db_;
     /// Tells that db_ is there, to threads that did not open it.

@@ -261,6 +261,7 @@ Result<void> RocksStore::insist(const std::function<Result<void>()>& operation) 
 /// A compaction writes all that it keeps before it removes what it has read. Where the volume could be filled by that, beside the journal at
 /// its budget and the memtables, files wait for drained ranges (compact()) or for space.
 bool RocksStore::compaction_fits(std::uint64_t cold_bytes) {
+    if (damaged_) return false;
     const Result<std::uint64_t> free = fs_.free_bytes(options_.dir);
     if (free.has_error()) return true;
     const std::uint64_t journal = journal_.log().bytes();
@@ -268,6 +269,19 @@ bool RocksStore::compaction_fits(std::uint64_t cold_bytes) {
                                  std::min(options_.journal_bytes_max, journal) +
                                  2 * options_.memtable_bytes;
     return *free >= std::min(cold_bytes, kCompactionBytesMax) + others;
+}
+
+Result<void> RocksStore::compact(Space space, ByteView lower, ByteView upper) {
+    Result<void> result = insist([&] { return cold_.load()->compact(space, lower, upper); });
+    if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
+    note_damage(result.error());
+    return {};
+}
+
+void RocksStore::note_damage(const Error& error) {
+    if (damaged_.exchange(true)) return;
+    log_.log(
+        LogLevel::critical, "the space of a damaged table cannot be reclaimed: {}", error.message);
 }
 
 // The reader.
@@ -416,12 +430,12 @@ Result<void> RocksStore::reclaim_messages(const std::map<QueueUid, Reclaim>& rea
                 small_bytes_ += bytes;
                 continue;
             }
-            LVT_TRY(insist([&] { return db.compact(Space::messages, lower, upper); }));
+            LVT_TRY(compact(Space::messages, lower, upper));
         }
     }
     if (small_bytes_ >= kGatheredBytesMax && compaction_fits(cold_bytes())) {
         small_bytes_ = 0;
-        LVT_TRY(insist([&] { return db.compact(Space::messages, {}, {}); }));
+        LVT_TRY(compact(Space::messages, {}, {}));
     }
     for (auto queue = deleted_.begin(); queue != deleted_.end();) {
         const auto cursor = db.scan(
@@ -445,9 +459,10 @@ Result<void> RocksStore::reclaim_bodies() {
     ChunkDb& db = *cold_.load();
     bodies_dirty_ = false;
     const bool worth_it = db.bytes(Space::bodies, {}, {}) >= kBodiesBytesMin;
-    if (worth_it) LVT_TRY(insist([&] { return db.compact(Space::bodies, {}, {}); }));
+    if (worth_it) LVT_TRY(compact(Space::bodies, {}, {}));
     const auto cursor = db.scan(Space::bodies, {}, {});
     cursor->seek({});
+    if (damaged_ && cursor->status().has_error()) return {};
     LVT_TRY(cursor->status());
     // Their bodies are gone: what waits is only that their chunks are, too.
     if (worth_it || !cursor->valid()) {

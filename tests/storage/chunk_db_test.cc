@@ -6,9 +6,11 @@
 #include "tests/storage/rocks_files.h"
 
 #include <gtest/gtest.h>
+#include <rocksdb/file_system.h>
 
 #include <atomic>
-#include <semaphore>
+#include <future>
+#include <mutex>
 
 namespace lvt::storage {
 namespace {
@@ -17,6 +19,33 @@ namespace {
 constexpr auto kSpace = ChunkDb::Space::bodies;
 
 Bytes key_of(std::uint64_t number) { return "key" + std::to_string(number); }
+
+/// Fails directory syncs for lack of space while `full` is set, as btrfs and NFS can.
+class FullDirectories final : public rocksdb::FileSystemWrapper {
+public:
+    using FileSystemWrapper::FileSystemWrapper;
+    const char* Name() const override { return "leveret.full_directories"; }
+    rocksdb::IOStatus NewDirectory(
+        const std::string&, const rocksdb::IOOptions&, std::unique_ptr<rocksdb::FSDirectory>* out,
+        rocksdb::IODebugContext*) override {
+        *out = std::make_unique<Directory>(full);
+        return rocksdb::IOStatus::OK();
+    }
+
+    std::atomic<bool> full{false};
+
+private:
+    class Directory final : public rocksdb::FSDirectory {
+    public:
+        explicit Directory(const std::atomic<bool>& full) : full_(full) {}
+        rocksdb::IOStatus Fsync(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
+            return full_ ? rocksdb::IOStatus::NoSpace("sync") : rocksdb::IOStatus::OK();
+        }
+
+    private:
+        const std::atomic<bool>& full_;
+    };
+};
 
 class ChunkDbTest : public testing::Test {
 protected:
@@ -81,18 +110,19 @@ protected:
 /// RocksDB 7.8 remembers the compaction's error otherwise, and the flush is neither installed nor taken back: whoever flushes next waits for ever.
 TEST_F(ChunkDbTest, AFlushGoesOnBesideACompactionThatFindsNoRoom) {
     std::atomic<int> tables{-1000};
-    std::binary_semaphore flush_goes_on{0};
-    std::binary_semaphore compaction_failed{0};
+    std::promise<void> flush_goes_on;
+    std::promise<void> compaction_failed;
+    std::once_flag first_failure;
     on_create = [&](const Path& path) {
         if (path.extension() != ".sst") return;
         const int number = ++tables;
-        if (number == 1) flush_goes_on.acquire();
+        if (number == 1) flush_goes_on.get_future().wait();
         if (number == 2) fs.set_capacity(fs.used_bytes());
     };
     options.memtable_bytes = 24 << 20;
     options.on_error = [&](const Error& error) {
         on_error(error);
-        compaction_failed.release();
+        std::call_once(first_failure, [&] { compaction_failed.set_value(); });
     };
     open();
     // They overlap, so that they cannot just be moved.
@@ -106,12 +136,14 @@ TEST_F(ChunkDbTest, AFlushGoesOnBesideACompactionThatFindsNoRoom) {
     // The first memtable is full, and its flush waits.
     while (tables == 0) write(number++, 1 << 20);
     db->let_compact_itself(true);
-    compaction_failed.acquire();
+    compaction_failed.get_future().wait();
     fs.set_capacity(kPlenty);
-    flush_goes_on.release();
+    flush_goes_on.set_value();
     flush();
     lose_power();
     for (std::uint64_t i = 10; i < number; ++i) EXPECT_TRUE(has(i)) << i;
+    // RocksDB's threads use the local variables.
+    db.reset();
 }
 
 /// Wherever the room ends: in a table, in the manifest, or before one of them is made.
@@ -130,6 +162,42 @@ TEST_F(ChunkDbTest, AFlushWaitsForRoomAndIsDurableWhenItAnswers) {
         for (std::uint64_t i = 0; i < number; ++i) ASSERT_TRUE(has(i)) << i;
     }
     EXPECT_GT(waits, 10);
+}
+
+/// A directory sync cannot wait for space, so RocksDB learns of this failure.
+TEST_F(ChunkDbTest, AFlushThatFailsForLackOfSpaceIsFinal) {
+    const auto files = std::make_shared<FullDirectories>(rocks_files_on(fs));
+    std::atomic<int> final_errors{0};
+    options.file_system = files;
+    options.on_error = [&](const Error& error) { final_errors += error.kind == ErrorKind::io; };
+    db = ChunkDb::open(options).value();
+    write(1, 1000);
+    files->full = true;
+    EXPECT_TRUE(db->flush().has_error());
+    files->full = false;
+    // RocksDB's own recovery would start at once, and make one of these flushes succeed.
+    for (int i = 0; i < 1000; ++i) ASSERT_TRUE(db->flush().has_error()) << i;
+    db.reset();
+    EXPECT_GT(final_errors, 0);
+}
+
+TEST_F(ChunkDbTest, WritesGoOnAfterACompactionMeetsADamagedTable) {
+    options.on_error = [](const Error& error) { EXPECT_EQ(error.kind, ErrorKind::corrupt); };
+    open();
+    write(1, 100'000);
+    write(9, 100'000);
+    flush();
+    const std::vector<std::string> names = fs.list("/store").value();
+    for (const std::string& name : names)
+        if (name.ends_with(".sst")) fs.flip(Path("/store") / name, 50'000);
+    write(5, 100'000);
+    flush();
+    const Result<void> compacted = db->compact(kSpace, {}, {});
+    ASSERT_TRUE(compacted.has_error());
+    EXPECT_EQ(compacted.error().kind, ErrorKind::corrupt);
+    write(6, 1000);
+    flush();
+    for (const std::uint64_t number : {5u, 6u, 9u}) EXPECT_TRUE(has(number)) << number;
 }
 
 TEST_F(ChunkDbTest, ACompactionWithoutRoomGivesBackWhatItHasTakenAndIsTriedAgain) {
