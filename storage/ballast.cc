@@ -1,6 +1,7 @@
 #include "storage/ballast.h"
 
 #include <algorithm>
+#include <bit>
 
 namespace lvt::storage {
 namespace {
@@ -8,6 +9,9 @@ namespace {
 /// How many times its size has to be free before it is made, and how many times what is missing before that is taken up again.
 constexpr std::uint64_t kRoomToBegin = 4;
 constexpr std::uint64_t kRoomToRefill = 2;
+/// A start creates RocksDB's manifest, log and options, a segment and the control socket.
+constexpr std::uint64_t kInodesToStart = 12;
+constexpr std::uint64_t kSpareInodes = 2 * kInodesToStart;
 
 }  // namespace
 
@@ -20,17 +24,53 @@ Result<void> Ballast::adopt() {
     if (file.has_error()) return file.error();
     const Result<std::uint64_t> size = (*file)->size();
     if (size.has_error()) return size.error();
-    size_ = adopted_ = *size;
+    if (*size > bytes_) LVT_TRY((*file)->truncate(bytes_));
+    size_ = adopted_ = std::min(*size, bytes_);
+    wanted_ = std::max(wanted_.load(), size_);
     return {};
+}
+
+void Ballast::balance_inodes() {
+    const std::optional<std::uint64_t> found = fs_.free_inodes(path_.parent_path());
+    if (!found) return;
+    std::uint64_t free = *found;
+    const Path directory = path_.parent_path() / "spare-inodes";
+    const auto spare = [&](std::uint64_t number) { return directory / std::to_string(number); };
+    if (free < kInodesToStart) {
+        for (std::uint64_t i = kSpareInodes; i > 0 && free < kInodesToStart; --i)
+            if (fs_.remove(spare(i)).has_value()) ++free;
+        log_.log(
+            LogLevel::critical,
+            "the volume of {} has {} free inodes; {} reserved ones were released for this start",
+            path_.parent_path().string(),
+            *found,
+            free - *found);
+        return;
+    }
+    if (free <= kInodesToStart + kSpareInodes || fs_.make_directory(directory).has_error()) return;
+    for (std::uint64_t i = 1; i <= kSpareInodes; ++i) {
+        const Result<bool> there = fs_.exists(spare(i));
+        if (there.has_value() && !*there) (void)fs_.open(spare(i), OpenMode::create);
+    }
+}
+
+bool Ballast::count_data(std::uint64_t bytes) {
+    data_bytes_ += bytes;
+    const std::uint64_t wanted = wanted_.load(std::memory_order_relaxed);
+    // With twice the data, there is space for a second segment long before the first one is full.
+    if (wanted == bytes_ || 2 * data_bytes_ <= wanted) return false;
+    wanted_ = std::min(bytes_, std::bit_ceil(2 * data_bytes_));
+    return true;
 }
 
 void Ballast::fill() {
     const std::lock_guard lock(mutex_);
-    if (size_ >= bytes_) return;
+    const std::uint64_t wanted = wanted_;
+    if (size_ >= wanted) return;
     const Result<std::uint64_t> free = fs_.free_bytes(path_.parent_path());
-    const std::uint64_t missing = bytes_ - size_;
+    const std::uint64_t missing = wanted - size_;
     if (free.has_error() || *free / (used_ ? kRoomToRefill : kRoomToBegin) < missing) return;
-    if (grow(bytes_) && std::exchange(used_, false))
+    if (grow(wanted) && std::exchange(used_, false))
         log_.log(LogLevel::warning, "the disk has room again: {} is whole", path_.string());
 }
 

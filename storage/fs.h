@@ -8,6 +8,7 @@
 
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -80,6 +81,10 @@ public:
     virtual Result<void> sync_directory(const Path& directory) = 0;
     /// What an unprivileged process may still write.
     virtual Result<std::uint64_t> free_bytes(const Path& directory) = 0;
+    /// Returns how many more files can be created, or nothing if the volume reports no limit.
+    virtual std::optional<std::uint64_t> free_inodes(const Path& /*directory*/) {
+        return std::nullopt;
+    }
     /// An exclusive lock that ends with the process; `invalid` where another one holds it.
     virtual Result<std::unique_ptr<FileLock>> lock(const Path& path) = 0;
 };

@@ -241,6 +241,12 @@ Result<std::uint64_t> PosixFs::free_bytes(const Path& directory) {
     return static_cast<std::uint64_t>(status.f_bavail) * status.f_frsize;
 }
 
+std::optional<std::uint64_t> PosixFs::free_inodes(const Path& directory) {
+    struct statvfs status {};
+    if (::statvfs(directory.c_str(), &status) != 0 || status.f_files == 0) return std::nullopt;
+    return status.f_favail;
+}
+
 Result<std::unique_ptr<FileLock>> PosixFs::lock(const Path& path) {
     const int descriptor =
         uninterrupted([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640); });

@@ -46,6 +46,7 @@ Result<void> RocksStore::open_directory() {
     const Path path = options_.dir / "FORMAT";
     const Result<std::optional<Bytes>> format = load_file(fs_, path, 256);
     if (format.has_error()) return format.error();
+    if (!*format || **format == kFormat) ballast_.balance_inodes();
     if (!*format) return store_file(fs_, path, kFormat);
     if (**format == kFormat) {
         StoreCopy::clean(options_.dir);
@@ -129,6 +130,7 @@ Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
     if (cold.has_error()) return cold.error();
     if (*cold) {
         LVT_TRY(with_room([this] { return open_cold(); }));
+        (void)ballast_.count_data(cold_bytes());
         Result<std::optional<StateSnapshot>> snapshot = load_cold();
         if (snapshot.has_error()) return std::move(snapshot).error();
         if (*snapshot) LVT_TRY(visitor.on_snapshot(std::move(**snapshot)));
@@ -138,8 +140,10 @@ Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
 
 /// Twice: only when all is known that was settled is it known what is there.
 Result<Lsn> RocksStore::replay(RecoveryVisitor& visitor) {
-    Result<Lsn> last = journal_.open(
-        applied_, [&](Lsn lsn, ByteView record) { return visitor.on_commit(lsn, record); });
+    Result<Lsn> last = journal_.open(applied_, [&](Lsn lsn, ByteView record) {
+        (void)ballast_.count_data(record.size());
+        return visitor.on_commit(lsn, record);
+    });
     if (last.has_error()) return last;
     appended_ = last->value();
     LVT_TRY(recovered_.recover(sources(), applied_, *last, visitor));
@@ -235,6 +239,11 @@ void RocksStore::copy_to(Path target, std::function<void(Result<void>)> done) {
 void RocksStore::append(Lsn lsn, Draft record) {
     appended_.store(lsn.value(), std::memory_order_relaxed);
     large_commits_.note(lsn, record);
+    if (ballast_.count_data(record.size())) {
+        const Lock lock(mutex_);
+        ballast_grows_ = true;
+        retirer_wake_.notify_one();
+    }
     journal_.append(lsn, std::move(record));
 }
 

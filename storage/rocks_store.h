@@ -6,6 +6,7 @@
 // DIR/store/    RocksDB; made when the first segment is retired, so an empty start does not wait for it
 // DIR/scratch   pages out of memory; what an earlier process left of it is removed
 // DIR/ballast   space to fall back on when the disk is full
+// DIR/spare-inodes/  empty files that are removed when a start finds no free inodes
 #pragma once
 
 #include "storage/ballast.h"
@@ -165,6 +166,8 @@ private:
     bool failed_ = false;
     /// One has found no room since the reclaimer looked.
     bool compaction_failed_ = false;
+    /// The retirer should make the ballast larger.
+    bool ballast_grows_ = false;
     Lsn applied_;
     Lsn early_;
     std::optional<Lsn> wanted_;

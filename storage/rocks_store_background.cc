@@ -107,12 +107,13 @@ Result<void> RocksStore::run_retirer() {
         ballast_.fill();
         Lock lock(mutex_);
         const auto awaited = [this] {
-            return stopping_ || can_retire() || next_target() || copy_is_due();
+            return stopping_ || ballast_grows_ || can_retire() || next_target() || copy_is_due();
         };
         retirer_wake_.wait(lock, [&] { return awaited() || ballast_.is_used(); });
         if (ballast_.is_used() && !retirer_wake_.wait_for(lock, kFullDiskInterval, awaited))
             continue;
         if (stopping_) return {};
+        if (std::exchange(ballast_grows_, false)) continue;
         if (copy_is_due()) {
             copy(lock);
             continue;

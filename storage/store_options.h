@@ -15,7 +15,7 @@ struct StoreOptions {
     std::uint64_t memtable_bytes = 32ull << 20;
     /// RocksDB's block cache.
     std::uint64_t cache_bytes = 64ull << 20;
-    /// A file of nothing that is removed when the disk is full, so that the journal can go on for a while; 0 = none.
+    /// The largest size of the Ballast, which lets the journal go on when the disk is full; 0 = none.
     std::uint64_t ballast_bytes = 64ull << 20;
     /// RocksDB's table files that are open at once; 0 = all.
     int open_tables_max = 0;

@@ -8,6 +8,7 @@
 #include "broker/ctl/control_client.h"
 #include "broker/net/event_loop.h"
 #include "broker/net/listener.h"
+#include "storage/posix_fs.h"
 
 #include <sys/stat.h>
 #include <sys/timex.h>
@@ -90,6 +91,8 @@ Finding examine_data_directory(const Config& config) {
         "data directory {}: {:.1f} GB are free",
         config.data_dir.string(),
         static_cast<double>(volume->free_bytes) / kBytesOfGigabyte);
+    if (storage::PosixFs().free_inodes(config.data_dir) == 0u)
+        return {Kind::problem, text + ", but no inodes: delete other files on its volume"};
     if (volume->free_bytes >= config.disk_free_limit_bytes) return {Kind::ok, text};
     return {
         Kind::problem,

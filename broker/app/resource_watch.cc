@@ -67,8 +67,8 @@ void ResourceWatch::check() {
 }
 
 void ResourceWatch::schedule() {
-    const bool active = hooks_.anyone_connected() || alarm_ != AlarmState{} ||
-                        unwatched_bytes_ != granted_bytes_;
+    const bool active =
+        hooks_.anyone_connected() || alarm_ != AlarmState{} || unwatched_bytes_ != granted_bytes_;
     // A node that becomes idle releases the memory that the allocator holds.
     if (!active && granted_bytes_ != 0) ::malloc_trim(0);
     const std::uint64_t safe = std::min(memory_left_bytes_ / 4, disk_left_bytes_ / kDiskShare);

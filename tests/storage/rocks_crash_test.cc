@@ -169,6 +169,33 @@ TEST(RocksCrash, AFullDiskUsesTheBallastThenWaitsForRoom) {
     EXPECT_EQ(fs.content("/data/ballast").size(), options.ballast_bytes);
 }
 
+TEST(Ballast, GrowsWithTheDataUpToItsLimit) {
+    constexpr std::uint64_t kInitial = Ballast::kInitialBytes;
+    FaultyFs fs;
+    NullLogSink log;
+    ASSERT_TRUE(fs.make_directory("/data").has_value());
+    Ballast ballast(fs, "/data/ballast", kInitial + 4096, log);
+    EXPECT_FALSE(ballast.count_data(kInitial / 2));
+    ballast.fill();
+    EXPECT_EQ(fs.used_bytes(), kInitial);
+    EXPECT_TRUE(ballast.count_data(1));
+    EXPECT_FALSE(ballast.count_data(4 * kInitial));
+    ballast.fill();
+    EXPECT_EQ(fs.used_bytes(), kInitial + 4096);
+
+    // A start keeps the size, and refills to it.
+    Ballast next(fs, "/data/ballast", 4 * kInitial, log);
+    ASSERT_TRUE(next.adopt().has_value());
+    ASSERT_TRUE(next.give(1024));
+    next.fill();
+    EXPECT_FALSE(next.is_used());
+    EXPECT_EQ(fs.used_bytes(), kInitial + 4096);
+
+    Ballast smaller(fs, "/data/ballast", 4096, log);
+    ASSERT_TRUE(smaller.adopt().has_value());
+    EXPECT_EQ(fs.used_bytes(), 4096u);
+}
+
 TEST(RocksCrash, AStopDoesNotWaitForRoom) {
     FaultyFs fs;
     RocksLife life(fs, small_options(), 9, {.large_one_in = 0, .settles = 0}, rocks_files_on(fs));

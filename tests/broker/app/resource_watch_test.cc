@@ -32,35 +32,50 @@ TEST(ResourceWatch, LooksAtOnceWhereMuchWasRead) {
     EventLoop loop;
     SystemClock clock;
     NullLogSink log;
-    bool told = false;
+    int checks = 0;
     ResourceWatch watch(
-        {1, 0, 0, {}}, loop, clock, log,
-        {[] { return false; },
-         [&](AlarmState alarm) {
-             told = alarm.memory;
-             loop.stop();
+        {},
+        loop,
+        clock,
+        log,
+        {[] { return true; },
+         [](AlarmState) {},
+         nullptr,
+         [&] {
+             ++checks;
+             return false;
          }});
-    watch.count_read(64 * 1024 * 1024);
+    int checks_before = 0;
+    loop.post([&] {
+        checks_before = checks;
+        watch.count_read(std::size_t{1} << 30);
+        loop.post([&] { loop.stop(); });
+    });
     loop.run();
-    EXPECT_TRUE(told);
+    EXPECT_GT(checks, checks_before);
 }
 
-TEST(ResourceWatch, SleepsWhenNobodyIsConnected) {
+TEST(ResourceWatch, KeepsCheckingWhenNoClientIsConnected) {
     EventLoop loop;
-    SystemClock clock;
+    const SystemClock clock;
     NullLogSink log;
-    int asked = 0;
+    int checks = 0;
+    AlarmState told;
     ResourceWatch watch(
-        {}, loop, clock, log,
-        {[&] {
-             ++asked;
-             loop.post([&loop] { loop.stop(); });
-             return false;
+        {},
+        loop,
+        clock,
+        log,
+        {[] { return false; },
+         [&](AlarmState alarm) {
+             told = alarm;
+             loop.stop();
          },
-         [](AlarmState) { FAIL(); }});
-    watch.wake();
+         nullptr,
+         [&] { return ++checks > 1; }});
     loop.run();
-    EXPECT_EQ(asked, 1);
+    EXPECT_TRUE(told.disk);
+    EXPECT_EQ(checks, 2);
 }
 
 /// A quota may be used up although the volume has room.

@@ -74,6 +74,44 @@ TEST(QueueUpkeep, WhatExpiresDiesInItsQueue) {
     EXPECT_EQ(QueueRooms::ready(dead), (Bodies{"short"}));
 }
 
+TEST(MessageClock, AStepOfTheWallClockChangesNoTtl) {
+    for (const Milliseconds step : {Milliseconds{3'600'000}, Milliseconds{-600'000}}) {
+        SCOPED_TRACE(step.count());
+        QueueRooms rooms;
+        CoreContext& core = rooms.core;
+        core.clock.set(core.now);
+        Queue& queue = rooms.declare("q");
+        rooms.publish(queue, "before", false, "5000");
+        rooms.turn();
+        rooms.pass(Milliseconds{1000});
+        core.now.wall += step;
+        rooms.publish(queue, "after", false, "5000");
+        const auto ready_after = [&](int ms) {
+            rooms.pass(Milliseconds{ms});
+            EXPECT_TRUE(rooms.upkeep.run_timers().empty());
+            rooms.turn();
+            EXPECT_TRUE(core.clock.differs(core.now));
+            core.clock.reconcile(core.now, core.topology, rooms.log);
+            return QueueRooms::ready(queue);
+        };
+        EXPECT_EQ(ready_after(3999), (Bodies{"before", "after"}));
+        EXPECT_EQ(ready_after(1), (Bodies{"after"}));
+        EXPECT_EQ(ready_after(1000), Bodies{});
+        EXPECT_EQ(core.clock.at(core.now), core.now.wall);
+    }
+}
+
+TEST(MessageClock, MessagesWithoutATtlDoNotKeepItFromTheWallClock) {
+    QueueRooms rooms;
+    CoreContext& core = rooms.core;
+    core.clock.set(core.now);
+    rooms.publish(rooms.declare("q"), "stays");
+    rooms.turn();
+    core.now.wall += Milliseconds{3'600'000};
+    core.clock.reconcile(core.now, core.topology, rooms.log);
+    EXPECT_EQ(core.clock.at(core.now), core.now.wall);
+}
+
 TEST(QueueUpkeep, AFullQueueDropsItsHeadOrRefuses) {
     QueueRooms rooms;
     Queue& drops = rooms.declare("drops", amqp::Table().add_long("x-max-length", 2));

@@ -70,6 +70,26 @@ TEST_F(Restart, ALengthInBytesCountsTheBodiesOfStoredMessagesAlone) {
     EXPECT_EQ(body_bytes("q"), 3000u);
 }
 
+/// The earlier process may have ended before the store had reclaimed the space.
+TEST_F(Restart, TheSpaceOfAnEmptyQueueIsReclaimed) {
+    SimClient& c = client();
+    retire(c);
+    while (c.get(1, "other")) {
+    }
+    broker.advance(Milliseconds{300});
+    std::vector<storage::Seq> floors;
+    broker.on_turn = [&](const TurnOutput& output) {
+        for (const StoreRequest& request : output.store)
+            if (const auto* const reclaim = std::get_if<ReclaimRequest>(&request))
+                floors.push_back(reclaim->floor);
+    };
+    broker.crash();
+    broker.run();
+    broker.on_turn = nullptr;
+    ASSERT_FALSE(floors.empty());
+    EXPECT_EQ(floors.front(), 21u);
+}
+
 TEST_F(Restart, AQueueKeepsWhatItGotWhileAnotherOneWasAsked) {
     SimClient& c = client();
     amqp::Table refuses;

@@ -82,6 +82,23 @@ TEST_P(ShardTest, AQueueIsServedWhereItWasDeclared) {
     }
 }
 
+TEST_P(ShardTest, EveryMemberReclaimsTheSpaceOfAConsumedBacklog) {
+    SimClient& client = nodes.client(0);
+    client.declare_queue(1, "q");
+    for (int round = 0; round < 2; ++round) {
+        publish_numbers(client, "q", 0, 50);
+        nodes.advance(Milliseconds{500});
+        for (std::size_t node = 0; node < 3; ++node) nodes.node(node).store().retire_early();
+        nodes.advance(Milliseconds{500});
+        for (std::size_t node = 0; node < 3; ++node)
+            EXPECT_EQ(nodes.node(node).store().cold_messages(), 50u) << node;
+        for (int i = 0; i < 50; ++i) ASSERT_TRUE(client.get(1, "q"));
+        nodes.advance(Milliseconds{2000});
+        for (std::size_t node = 0; node < 3; ++node)
+            EXPECT_EQ(nodes.node(node).store().cold_messages(), 0u) << node;
+    }
+}
+
 TEST_P(ShardTest, AllMembersHaveWhatIsConfirmed) {
     SimClient& home = nodes.client(0);
     SimClient& away = nodes.client(1);
