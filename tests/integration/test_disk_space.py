@@ -1,0 +1,163 @@
+"""Disk alarms, reclaimed space, the reserve and the scratch file, on one node and on followers."""
+
+import os
+import subprocess
+
+import leveret_broker
+import raw_amqp
+import small_volume
+from cluster_nodes import Cluster, OperateCase, await_true
+from leveret_broker import LEVERET, BrokerCase, needs_own_broker
+
+MB = 1 << 20
+BODY_BYTES = 100_000
+
+
+def publish(broker, bodies):
+    raw = raw_amqp.RawConnection(broker.host_port)
+    raw.declare_queue("q")
+    raw.confirm_select()
+    for body in bodies:
+        raw.send(raw_amqp.publish_bytes("", "q", body))
+        raw.expect(60, 80)
+    raw.close()
+
+
+def consume(broker, count):
+    """Yields and acknowledges so many bodies."""
+    raw = raw_amqp.RawConnection(broker.host_port)
+    with raw.socket:
+        raw.qos(10)
+        raw.consume("q")
+        for _ in range(count):
+            delivery = raw.read_delivery()
+            yield delivery.body
+            raw.ack(delivery.tag)
+        raw.close()
+
+
+def random_bodies(count):
+    """RocksDB cannot compress them."""
+    return [os.urandom(BODY_BYTES) for _ in range(count)]
+
+
+def table_bytes(data_dir):
+    total = 0
+    for table in data_dir.glob("store/*.sst"):
+        try:
+            total += table.stat().st_size
+        except FileNotFoundError:
+            pass  # A compaction has removed it.
+    return total
+
+
+def mount(case, directory, options):
+    if reason := small_volume.lacks():
+        case.skipTest(reason)
+    volume = small_volume.SmallVolume(directory, options)
+    case.addCleanup(volume.close)
+    return volume
+
+
+@needs_own_broker
+class Scratch(BrokerCase):
+    durable = True
+    settings = ("vm_memory_high_watermark.absolute=200MB",)
+
+    def test_a_damaged_page_is_not_delivered_and_a_restart_has_every_message(self):
+        bodies = random_bodies(400)
+        publish(self.broker, bodies)
+        scratch = self.broker.data_dir / "scratch"
+        await_true(lambda: scratch.exists() and scratch.stat().st_size > 2 * MB,
+                   self.broker.log_text)
+        with open(scratch, "r+b") as file:
+            byte = os.pread(file.fileno(), 1, MB)[0]
+            os.pwrite(file.fileno(), bytes([byte ^ 1]), MB)
+        received = set()
+        with self.assertRaises((AssertionError, OSError)):
+            for body in consume(self.broker, len(bodies)):
+                received.add(body)
+        self.assertNotEqual(0, self.broker.process.wait())
+        self.assertIn("has a wrong checksum", self.broker.log_text())
+        self.broker.start()
+        raw = raw_amqp.RawConnection(self.broker.host_port)
+        left = raw.message_count("q")
+        raw.close()
+        received.update(consume(self.broker, left))
+        self.assertTrue(received == set(bodies))
+
+
+@needs_own_broker
+class Reserve(BrokerCase):
+    durable = True
+
+    def test_an_empty_data_directory_is_small_and_the_ballast_grows_with_the_data(self):
+        data = self.broker.data_dir
+        ballast = data / "ballast"
+        publish(self.broker, [b"small"])
+        await_true(lambda: ballast.exists() and ballast.stat().st_size > 0, self.broker.log_text)
+        self.assertLess(sum(path.stat().st_blocks * 512 for path in data.rglob("*")), 100e6)
+        before = ballast.stat().st_size
+        publish(self.broker, random_bodies(100))
+        await_true(lambda: ballast.stat().st_size > before, self.broker.log_text)
+
+
+@needs_own_broker
+class SmallVolume(BrokerCase):
+    durable = True
+    settings = ("journal.size=8MB", "disk_free_limit.absolute=10MB", "sqs.tcp.port=0")
+
+    def new_broker(self):
+        self.volume = mount(self, self.directory / "data", "100m,nr_inodes=200")
+        return super().new_broker()
+
+    def test_the_disk_alarm_needs_no_amqp_client(self):
+        self.volume.fill(keep=5 * MB)
+        self.broker.await_log("disk alarm set")
+        self.volume.free()
+        self.broker.await_log("disk alarm cleared")
+
+    def test_a_broker_starts_without_free_inodes(self):
+        bodies = random_bodies(150)
+        publish(self.broker, bodies)
+        await_true(lambda: table_bytes(self.broker.data_dir) > 0, self.broker.log_text)
+        self.assertEqual(0, self.broker.stop())
+        for number in range(os.statvfs(self.volume.directory).f_favail):
+            (self.volume.directory / f"other-{number}").touch()
+        doctor = subprocess.run([LEVERET, "doctor", "--data-dir", self.broker.data_dir, "--set",
+                                 "listeners.tcp.default=127.0.0.1:0"],
+                                capture_output=True, text=True, check=False)
+        self.assertIn("no inodes", doctor.stdout)
+        self.broker.start()
+        self.broker.await_log("has 0 free inodes")
+        self.assertTrue(bodies == list(consume(self.broker, len(bodies))))
+
+
+@needs_own_broker
+class Followers(OperateCase):
+    def test_a_follower_without_clients_raises_its_alarm_and_reclaims_its_space(self):
+        cluster = Cluster(self.directory, 3, 3, replicate=None)
+        first, _, follower = cluster.nodes
+        volume = mount(self, follower.data, "100m")
+        self.addCleanup(cluster.close)
+        cluster.discovery += ["journal.size=8MB", "disk_free_limit.absolute=10MB"]
+        cluster.start()
+        cluster.await_members(3)
+        cluster.await_ready()
+
+        def sizes():
+            return [table_bytes(node.data) for node in cluster.nodes]
+
+        publish(first.broker, random_bodies(300))
+        await_true(lambda: min(sizes()) > 18 * MB, sizes)
+        # The alarm starts below 22 MB, and only the space of the backlog can end it.
+        volume.fill(keep=17 * MB)
+        follower.await_log("disk alarm set")
+        self.assertEqual(300, sum(1 for _ in consume(first.broker, 300)))
+        await_true(lambda: max(sizes()) < 2 * MB, sizes)
+        follower.await_log("disk alarm cleared")
+        publish(first.broker, [b"confirmed"])
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
