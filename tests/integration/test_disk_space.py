@@ -103,6 +103,26 @@ class Reserve(BrokerCase):
 
 
 @needs_own_broker
+class Reclaim(BrokerCase):
+    durable = True
+    settings = ("journal.size=8MB",)
+
+    def await_tables(self, condition):
+        await_true(lambda: condition(table_bytes(self.broker.data_dir)), self.broker.log_text)
+
+    def test_every_backlog_is_reclaimed_even_if_the_broker_is_killed_when_it_is_empty(self):
+        bodies = random_bodies(200)
+        for killed in (False, True, False):
+            publish(self.broker, bodies)
+            self.await_tables(lambda size: size > 8 * MB)
+            self.assertTrue(bodies == list(consume(self.broker, len(bodies))))
+            if killed:
+                self.broker.kill()
+                self.broker.start()
+            self.await_tables(lambda size: size < 5 * MB)
+
+
+@needs_own_broker
 class SmallVolume(BrokerCase):
     durable = True
     settings = ("journal.size=8MB", "disk_free_limit.absolute=10MB", "sqs.tcp.port=0")
