@@ -21,6 +21,8 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
     if (config.storage.memtable_bytes != 0)
         budgets.store.memtable_bytes = config.storage.memtable_bytes;
     if (config.storage.cache_bytes != 0) budgets.store.cache_bytes = config.storage.cache_bytes;
+    if (config.storage.ballast_bytes != 0)
+        budgets.store.ballast_bytes = config.storage.ballast_bytes;
     // Without an alarm nobody has said how much there is.
     const std::uint64_t memory =
         config.memory_limit_bytes > 0 ? config.memory_limit_bytes : 1024 * kMegabyte;

@@ -96,6 +96,7 @@ struct StorageOverrides {
     std::uint64_t journal_bytes = 0;
     std::uint64_t memtable_bytes = 0;
     std::uint64_t cache_bytes = 0;
+    std::uint64_t ballast_bytes = 0;
 };
 
 /// Where Prometheus finds the metrics.

@@ -180,6 +180,9 @@ const KeyRule
             {"store.cache_size",
              nullptr,
              TAKE(take_journal_bytes(value, d.config.storage.cache_bytes))},
+            {"store.ballast_size",
+             nullptr,
+             TAKE(take_journal_bytes(value, d.config.storage.ballast_bytes))},
 
             {"close_barrier.enabled", "true", TAKE(parse_boolean(value, d.config.close_barrier))},
             {"delivery_slow_start.enabled",

@@ -101,6 +101,15 @@ class Reserve(BrokerCase):
         publish(self.broker, random_bodies(100))
         await_true(lambda: ballast.stat().st_size > before, self.broker.log_text)
 
+    def test_the_key_limits_the_ballast_of_an_existing_directory(self):
+        ballast = self.broker.data_dir / "ballast"
+        await_true(lambda: ballast.exists() and ballast.stat().st_size > 0, self.broker.log_text)
+        self.assertEqual(0, self.broker.stop())
+        self.broker.settings.append("store.ballast_size=1MiB")
+        self.broker.start()
+        publish(self.broker, random_bodies(100))
+        self.assertEqual(MB, ballast.stat().st_size)
+
 
 @needs_own_broker
 class Reclaim(BrokerCase):
