@@ -37,6 +37,7 @@ add_library(leveret_app STATIC
     resource_watch.cc
     shard_founding.cc
     shard_handover.cc
+    skew_watch.cc
     sqs_server.cc)
 add_library(leveret::leveret ALIAS leveret_app)
 target_include_directories(leveret_app PUBLIC

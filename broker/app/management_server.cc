@@ -1,6 +1,7 @@
 #include "broker/app/management_server.h"
 
 #include "broker/app/cluster_listing.h"
+#include "broker/app/skew_watch.h"
 #include "broker/config/budgets.h"
 #include "broker/config/machine.h"
 #include "broker/http/server.h"
@@ -43,6 +44,18 @@ ApiOptions api_options(const Config& config) {
     return options;
 }
 
+SkewWatch::Readings clocks_of_peers(const std::optional<ClusterStatus>& cluster) {
+    SkewWatch::Readings readings;
+    if (!cluster) return readings;
+    for (const ClusterStatus::Node& node : cluster->nodes) {
+        if (node.id == cluster->self_id || !node.running) continue;
+        const std::optional<ToldFacts> facts = decode_node_facts(node.facts);
+        if (facts && facts->clock_ms != 0)
+            readings[node.name] = Milliseconds(static_cast<std::int64_t>(facts->clock_ms));
+    }
+    return readings;
+}
+
 }  // namespace
 
 ManagementServer::ManagementServer(Parts parts)
@@ -69,6 +82,11 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
     watch_ = &watch;
     hooks_ = std::move(hooks);
     CoreThread& thread = parts_.thread;
+    if (hooks_.cluster()) {
+        skew_ = std::make_unique<SkewWatch>(thread.loop(), parts_.clock, parts_.log, [this] {
+            return clocks_of_peers(hooks_.cluster());
+        });
+    }
     const std::size_t lane = thread.add_inner_lane(
         [this](EffectBatch& batch) { caller_->on_effects(batch); });
     caller_ = std::make_unique<AmqpCaller>(
@@ -102,7 +120,10 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
 }
 
 ToldFacts ManagementServer::told_facts() const {
-    return {node_facts(), parts_.config.server.product, parts_.config.server.version, true, true};
+    ToldFacts facts{
+        node_facts(), parts_.config.server.product, parts_.config.server.version, true, true};
+    facts.clock_ms = static_cast<std::uint64_t>(parts_.clock.now().wall.count());
+    return facts;
 }
 
 NodeFacts ManagementServer::node_facts() const {

@@ -24,6 +24,7 @@ namespace lvt::broker {
 class AmqpCaller;
 class ManagementApi;
 class RecentLog;
+class SkewWatch;
 class SliceQueue;
 struct ClusterStatus;
 struct NodeFacts;
@@ -101,6 +102,8 @@ private:
     Milliseconds started_;
     ResourceWatch* watch_ = nullptr;
     Hooks hooks_;
+    /// It is null if the node is not configured for a cluster.
+    std::unique_ptr<SkewWatch> skew_;
     SystemRandom random_;
     std::unique_ptr<HttpListeners> listeners_;
     std::unique_ptr<AmqpCaller> caller_;

@@ -67,6 +67,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"disk_alarm", facts.disk_alarm},
         {"accepts_clients", facts.accepts_clients},
         {"under_maintenance", facts.under_maintenance},
+        {"clock", facts.clock_ms},
         {"product", facts.product},
         {"version", facts.version},
         {"knows_shards", facts.knows_shards},
@@ -98,6 +99,7 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     out.disk_alarm = is_set(*from, "disk_alarm");
     out.accepts_clients = is_set(*from, "accepts_clients");
     out.under_maintenance = is_set(*from, "under_maintenance");
+    out.clock_ms = number(*from, "clock");
     out.product = fact_text(*from, "product");
     out.version = fact_text(*from, "version");
     out.knows_shards = is_set(*from, "knows_shards");

@@ -1,12 +1,14 @@
 """TTLs and delays when the system clock of a running broker is set."""
 
+import os
 import struct
 import time
+from unittest import mock
 
 import pika
 
 import leveret_broker
-from cluster_nodes import await_true, hang_up
+from cluster_nodes import OperateCase, await_true, hang_up
 from leveret_broker import BrokerCase, needs_own_broker
 from released import clock_at
 
@@ -63,6 +65,19 @@ class ClockStep(BrokerCase):
         await_true(lambda: self.count("q") == 0
                    and "timestamps follow the system clock" in self.broker.log_text(),
                    self.broker.log_text)
+
+
+@needs_own_broker
+class ClockSkew(OperateCase):
+    def test_members_warn_about_each_others_clocks(self):
+        cluster = self.cluster()
+        right, _, wrong = cluster.nodes
+        self.assertEqual(0, wrong.stop())
+        with mock.patch.dict(os.environ, clock_at(int(time.time()) + HOUR_S, self.directory)):
+            cluster.start([wrong])
+        right.await_log("s ahead of this node's")
+        self.assertIn(f"the clock of {self.name(wrong)} is about", right.log())
+        wrong.await_log("s behind this node's")
 
 
 if __name__ == "__main__":
