@@ -358,11 +358,13 @@ AT_OFFSET(ssize_t, pwritev64, (int fd, const struct iovec *parts, int count, off
 FTRUNCATE(ftruncate)
 FTRUNCATE(ftruncate64)
 
+/* Mode 0 changes only the size. Copying the range under the mutex would stall every other sync. */
 #define FALLOCATE(name)                                        \
     int name(int fd, int mode, off_t offset, off_t size) {     \
         REAL(int, name, int, int, off_t, off_t);               \
         int result = real_##name(fd, mode, offset, size);      \
-        if (!result) changed(fd, offset, offset + size);       \
+        off_t end = offset + size;                             \
+        if (!result) changed(fd, mode ? offset : end, end);    \
         return result;                                         \
     }
 FALLOCATE(fallocate)

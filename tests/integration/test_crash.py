@@ -52,6 +52,10 @@ class Publisher(threading.Thread):
                     self.raw.send(raw_amqp.publish_bytes("", self.queue, body))
                 self.read_confirm(sent_at)
         except (OSError, AssertionError):
+            # The disk may have been stalling at the moment of the kill.
+            now = time.monotonic()
+            waited_s = now - min(sent_at.values(), default=now)
+            self.slowest_confirm_s = max(self.slowest_confirm_s, waited_s)
             self.raw.socket.close()
 
     def read_confirm(self, sent_at):
