@@ -6,6 +6,7 @@
 // DIR/store/    RocksDB; made when the first segment is retired, so an empty start does not wait for it
 // DIR/scratch   pages out of memory; what an earlier process left of it is removed
 // DIR/ballast   space to fall back on when the disk is full
+// DIR/spare-inodes/  empty files that are removed when a start finds no free inodes
 #pragma once
 
 #include "storage/ballast.h"
@@ -89,10 +90,15 @@ private:
     bool can_retire() const;
     Result<void> retire(Lsn target, const StateSnapshot& snapshot);
     Result<void> write_chunks(Lsn target, const StateSnapshot& snapshot);
+    /// Returns the highest seq of the queue that was ever retired, or 0.
+    Seq highest_retired(QueueUid queue) const;
     std::shared_ptr<const LiveIndex> publish_live(const StateSnapshot& snapshot);
     Result<void> forget_gone();
     Result<void> insist(const std::function<Result<void>()>& operation);
     bool compaction_fits(std::uint64_t cold_bytes);
+    /// Compacts a range, waiting for space. A damaged table is logged and leaves the range as is.
+    Result<void> compact(ChunkDb::Space space, ByteView lower, ByteView upper);
+    void note_damage(const Error& error);
 
     Result<void> run_reader();
     Result<ColdBatch> find(const ColdRead& read);
@@ -101,7 +107,7 @@ private:
 
     Result<void> run_reclaimer();
     std::map<QueueUid, Reclaim> ready_reclaims();
-    void publish_floors(const std::map<QueueUid, Reclaim>& ready);
+    void publish_floors(std::map<QueueUid, Reclaim>& ready);
     Result<void> reclaim_messages(const std::map<QueueUid, Reclaim>& ready);
     Result<void> reclaim_bodies();
 
@@ -116,6 +122,8 @@ private:
     std::atomic<bool> journal_waits_{false};
     std::atomic<int> chunks_wait_{0};
     std::atomic<std::uint64_t> appended_{0};
+    /// A compaction has met a damaged table. Automatic compactions would retry it forever.
+    std::atomic<bool> damaged_{false};
 
     std::unique_ptr<ChunkDb> db_;
     /// Tells that db_ is there, to threads that did not open it.
@@ -158,6 +166,8 @@ private:
     bool failed_ = false;
     /// One has found no room since the reclaimer looked.
     bool compaction_failed_ = false;
+    /// The retirer should make the ballast larger.
+    bool ballast_grows_ = false;
     Lsn applied_;
     Lsn early_;
     std::optional<Lsn> wanted_;

@@ -107,12 +107,13 @@ Result<void> RocksStore::run_retirer() {
         ballast_.fill();
         Lock lock(mutex_);
         const auto awaited = [this] {
-            return stopping_ || can_retire() || next_target() || copy_is_due();
+            return stopping_ || ballast_grows_ || can_retire() || next_target() || copy_is_due();
         };
         retirer_wake_.wait(lock, [&] { return awaited() || ballast_.is_used(); });
         if (ballast_.is_used() && !retirer_wake_.wait_for(lock, kFullDiskInterval, awaited))
             continue;
         if (stopping_) return {};
+        if (std::exchange(ballast_grows_, false)) continue;
         if (copy_is_due()) {
             copy(lock);
             continue;
@@ -202,6 +203,12 @@ Result<void> RocksStore::write_chunks(Lsn target, const StateSnapshot& snapshot)
     return write();
 }
 
+Seq RocksStore::highest_retired(QueueUid queue) const {
+    Seq high = 0;
+    for (const StoredLanes::Lane& lane : lanes_.get(queue).lanes) high = std::max(high, lane.high);
+    return high;
+}
+
 /// The index of a snapshot that is durable, in force from now on. round_ is held, or no thread runs yet.
 std::shared_ptr<const LiveIndex> RocksStore::publish_live(const StateSnapshot& snapshot) {
     auto live = std::make_shared<LiveIndex>(snapshot.queues);
@@ -214,10 +221,7 @@ std::shared_ptr<const LiveIndex> RocksStore::publish_live(const StateSnapshot& s
             deleted.push_back(queue);
             continue;
         }
-        Seq high = 0;
-        for (const StoredLanes::Lane& lane : lanes_.get(queue).lanes)
-            high = std::max(high, lane.high);
-        live->set_high(queue, high);
+        live->set_high(queue, highest_retired(queue));
     }
     const Lock lock(mutex_);
     for (const QueueUid queue : deleted) reclaims_[queue] = Reclaim{0, {}, true};
@@ -258,6 +262,7 @@ Result<void> RocksStore::insist(const std::function<Result<void>()>& operation) 
 /// A compaction writes all that it keeps before it removes what it has read. Where the volume could be filled by that, beside the journal at
 /// its budget and the memtables, files wait for drained ranges (compact()) or for space.
 bool RocksStore::compaction_fits(std::uint64_t cold_bytes) {
+    if (damaged_) return false;
     const Result<std::uint64_t> free = fs_.free_bytes(options_.dir);
     if (free.has_error()) return true;
     const std::uint64_t journal = journal_.log().bytes();
@@ -265,6 +270,19 @@ bool RocksStore::compaction_fits(std::uint64_t cold_bytes) {
                                  std::min(options_.journal_bytes_max, journal) +
                                  2 * options_.memtable_bytes;
     return *free >= std::min(cold_bytes, kCompactionBytesMax) + others;
+}
+
+Result<void> RocksStore::compact(Space space, ByteView lower, ByteView upper) {
+    Result<void> result = insist([&] { return cold_.load()->compact(space, lower, upper); });
+    if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
+    note_damage(result.error());
+    return {};
+}
+
+void RocksStore::note_damage(const Error& error) {
+    if (damaged_.exchange(true)) return;
+    log_.log(
+        LogLevel::critical, "the space of a damaged table cannot be reclaimed: {}", error.message);
 }
 
 // The reader.
@@ -376,9 +394,15 @@ std::map<QueueUid, RocksStore::Reclaim> RocksStore::ready_reclaims() {
     return ready;
 }
 
-/// Lets the filter know before a compaction uses it.
-void RocksStore::publish_floors(const std::map<QueueUid, Reclaim>& ready) {
+/// Gives the floors to the filter before a compaction uses it. Removes from `ready` the queues that
+/// have had no message retired since their last reclaim.
+void RocksStore::publish_floors(std::map<QueueUid, Reclaim>& ready) {
     const std::lock_guard round(round_);
+    std::erase_if(ready, [this](const auto& entry) {
+        const auto before = reclaimed_.find(entry.first);
+        return !entry.second.deleted && before != reclaimed_.end() &&
+               highest_retired(entry.first) < before->second;
+    });
     auto live = std::make_shared<LiveIndex>(*this->live());
     for (const auto& [queue, reclaim] : ready) {
         if (reclaim.deleted || live->floor_of(queue) == 0) continue;
@@ -386,12 +410,7 @@ void RocksStore::publish_floors(const std::map<QueueUid, Reclaim>& ready) {
         floor = std::max(floor, reclaim.floor);
         live->raise_floor(queue, floor);
     }
-    for (const QueueUid queue : lanes_.queues()) {
-        Seq high = 0;
-        for (const StoredLanes::Lane& lane : lanes_.get(queue).lanes)
-            high = std::max(high, lane.high);
-        live->set_high(queue, high);
-    }
+    for (const QueueUid queue : lanes_.queues()) live->set_high(queue, highest_retired(queue));
     const Lock lock(mutex_);
     live_ = live;
     cold_.load()->set_live(live);
@@ -412,12 +431,12 @@ Result<void> RocksStore::reclaim_messages(const std::map<QueueUid, Reclaim>& rea
                 small_bytes_ += bytes;
                 continue;
             }
-            LVT_TRY(insist([&] { return db.compact(Space::messages, lower, upper); }));
+            LVT_TRY(compact(Space::messages, lower, upper));
         }
     }
     if (small_bytes_ >= kGatheredBytesMax && compaction_fits(cold_bytes())) {
         small_bytes_ = 0;
-        LVT_TRY(insist([&] { return db.compact(Space::messages, {}, {}); }));
+        LVT_TRY(compact(Space::messages, {}, {}));
     }
     for (auto queue = deleted_.begin(); queue != deleted_.end();) {
         const auto cursor = db.scan(
@@ -441,9 +460,10 @@ Result<void> RocksStore::reclaim_bodies() {
     ChunkDb& db = *cold_.load();
     bodies_dirty_ = false;
     const bool worth_it = db.bytes(Space::bodies, {}, {}) >= kBodiesBytesMin;
-    if (worth_it) LVT_TRY(insist([&] { return db.compact(Space::bodies, {}, {}); }));
+    if (worth_it) LVT_TRY(compact(Space::bodies, {}, {}));
     const auto cursor = db.scan(Space::bodies, {}, {});
     cursor->seek({});
+    if (damaged_ && cursor->status().has_error()) return {};
     LVT_TRY(cursor->status());
     // Their bodies are gone: what waits is only that their chunks are, too.
     if (worth_it || !cursor->valid()) {
