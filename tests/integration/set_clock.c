@@ -19,7 +19,7 @@ __attribute__((constructor)) static void begin(void) {
     const char *wanted = getenv("LEVERET_CLOCK");
     struct timespec now;
     syscall(SYS_clock_gettime, CLOCK_REALTIME, &now);
-    if (wanted) ahead_s = (time_t)atoll(wanted) - now.tv_sec;
+    if (wanted) ahead_s = (time_t)strtoll(wanted, NULL, 10) - now.tv_sec;
     const char *step_file = getenv("LEVERET_CLOCK_STEP");
     if (!step_file) return;
     int fd = open(step_file, O_RDONLY | O_CLOEXEC);

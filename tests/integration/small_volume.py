@@ -2,11 +2,25 @@
 the calling process and what it starts, and go with them."""
 
 import ctypes
+import errno
 import os
 import subprocess
 from pathlib import Path
 
 _CLONE_NEWNS = 0x00020000
+
+
+def fill(filler, keep=0):
+    """Appends to the file until its volume has `keep` free bytes. Others may write meanwhile."""
+    free = os.statvfs(filler.parent)
+    count = free.f_bavail * free.f_frsize - keep
+    with open(filler, "ab") as file:
+        try:
+            while count > 0:
+                count -= os.write(file.fileno(), bytes(min(count, 65536)))
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
 
 
 class SmallVolume:
@@ -20,14 +34,7 @@ class SmallVolume:
 
     def fill(self, keep=0):
         """Takes all that is free but `keep` octets."""
-        free = os.statvfs(self.directory)
-        count = free.f_bavail * free.f_frsize - keep
-        with open(self.filler, "ab") as file:
-            try:
-                while count > 0:
-                    count -= os.write(file.fileno(), bytes(min(count, 65536)))
-            except OSError:
-                pass  # It is full.
+        fill(self.filler, keep)
 
     def free(self):
         self.filler.unlink()

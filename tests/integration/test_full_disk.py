@@ -1,13 +1,13 @@
 """A data volume on which nothing is free: a tmpfs, which only root may mount
 (skipped aloud for others)."""
 
-import os
 import subprocess
 import threading
 import unittest
 from pathlib import Path
 
 import raw_amqp
+import small_volume
 from leveret_broker import BrokerCase, needs_own_broker
 
 MB = 1 << 20
@@ -52,14 +52,7 @@ class FullDisk(BrokerCase):
 
     def fill(self):
         """What is free is somebody else's."""
-        with open(self.volume / "others", "ab") as file:
-            free = (
-                os.statvfs(self.volume).f_bavail
-                * os.statvfs(self.volume).f_frsize
-            )
-            if free:
-                os.posix_fallocate(file.fileno(), file.tell(), free)
-                file.seek(0, os.SEEK_END)
+        small_volume.fill(self.volume / "others")
 
     def publish(self, count):
         raw = raw_amqp.RawConnection(self.broker.host_port)
