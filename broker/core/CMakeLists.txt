@@ -112,6 +112,7 @@ leveret_library(leveret_core CORE_HEADERS
         queue_settings.cc
         replicate_parameter.cc
         rights.cc
+        shard_catch_up.cc
         shard_copies.cc
         shard_entry.cc
         shard_handover.cc

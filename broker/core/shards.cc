@@ -18,8 +18,6 @@ namespace {
 constexpr std::size_t kPiecesAhead = 8;
 /// Members that saw the leader go stand for election one after the other: else none would have a majority.
 constexpr Milliseconds kElectionStep{40};
-/// Of the log that grows while a member that is behind copies the queues.
-constexpr std::size_t kBytesWhileBehind = 64 * 1024 * 1024;
 
 /// A node that takes over has to look through so much of its journal at most, before it finds the messages there.
 constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
@@ -192,16 +190,7 @@ Lsn Shards::agreed() {
 void Shards::receive(cluster::Message message) {
     const auto found = shards_.find(NodeId{message.group.value()});
     if (found == shards_.end() || is_out(found->first)) return;
-    if (const Shard& shard = *found->second; shard.is_behind()) {
-        // Who lacks messages must not lead. And what is said meanwhile has to fit into memory: it is said again. A newcomer has not caught up either.
-        const bool is_large =
-            shard.group.log().bytes() > kBytesWhileBehind || shard.is_standby(core_.node.id);
-        // It may have a vote by now, and not know.
-        const bool is_vote = std::holds_alternative<cluster::RequestVote>(message.body);
-        if ((is_large && !is_vote) || std::holds_alternative<cluster::TimeoutNow>(message.body))
-            return;
-        if (is_vote) found->second->group.forget_silent_leader(now_ms(shard));
-    }
+    if (found->second->is_behind() && !admits_while_behind(*found->second, message)) return;
     // It takes the place of the log, where that may be.
     if (std::holds_alternative<cluster::InstallSnapshot>(message.body))
         write_all_agreed(*found->second);
@@ -222,7 +211,7 @@ void Shards::on_timer() {
             if (shard->group.state() != GroupState::leader && deadline > now_ms(*shard))
                 shard->ahead_ms += deadline - now_ms(*shard);
         }
-        if (shard->group.deadline_ms() > now_ms(*shard) || shard->is_behind()) continue;
+        if (next_tick_ms(*shard) > now_ms(*shard)) continue;
         shard->group.tick(now_ms(*shard));
         if (shard->group.state() == GroupState::leader) change_members(*shard);
         serve(*shard);
@@ -233,10 +222,10 @@ std::optional<Milliseconds> Shards::next_deadline() const {
     std::optional<Milliseconds> out;
     const auto take_in = [&](Milliseconds one) { out = std::min(out.value_or(one), one); };
     for (const auto& [id, shard] : shards_) {
-        if (shard->is_behind() || is_out(id)) continue;
+        if (is_out(id)) continue;
         if (shard->elects_at) take_in(*shard->elects_at);
         if (shard->hands_out_from) take_in(*shard->hands_out_from);
-        const Milliseconds deadline = monotonic_of(*shard, shard->group.deadline_ms());
+        const Milliseconds deadline = monotonic_of(*shard, next_tick_ms(*shard));
         if (deadline != Milliseconds::max()) take_in(deadline);
     }
     return out;
@@ -472,6 +461,10 @@ bool Shards::may_grow(Shard& shard) {
 }
 
 void Shards::change_members(Shard& shard) {
+    if (shard.is_behind()) {
+        if (core_.now.monotonic >= shard.next_handover) hand_over(shard);
+        return;
+    }
     const ShardPlace& place = core_.topology.shards().at(shard.id);
     if (place.members.size() == 1 || !may_grow(shard)) return;
     const ShardStep step = step_towards(place, core_.node.id, shard.group, now_ms(shard));

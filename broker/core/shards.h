@@ -168,6 +168,10 @@ private:
 
     std::uint64_t now_ms(const Shard& shard) const;
     static Milliseconds monotonic_of(const Shard& shard, std::uint64_t group_ms);
+    /// Returns false if the member must drop the message. Requires that the member is behind.
+    bool admits_while_behind(Shard& shard, const cluster::Message& message);
+    /// Returns the group's time at which its timer is due.
+    std::uint64_t next_tick_ms(const Shard& shard) const;
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);
     void end_entry(Shard& shard, std::uint64_t written);
     /// What waits goes into its log, with so many entries of pieces at most beside those that are not agreed on yet.
