@@ -94,6 +94,7 @@ leveret_library(leveret_core CORE_HEADERS
         definition_size.cc
         definitions.cc
         delay.cc
+        detached_deliveries.cc
         exchange_methods.cc
         held_messages.cc
         import_check.cc

@@ -372,6 +372,7 @@ void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack)
         queue.count_unacked(*entry.message);
         const bool was_delivered = std::exchange(entry.delivered, true);
         ++entry.delivery_count;
+        if (was_delivered) runner_.log_redelivery(queue, entry);
         got.index = channel.gets.push(
             {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
     }

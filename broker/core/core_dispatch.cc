@@ -148,6 +148,8 @@ void CoreState::on_due(Waiter& waiter) {
         replication_.shards.open(shard->shard, shard->term);
     } else if (const auto* const receipt = std::get_if<Waiter::Receipt>(&waiter.action)) {
         replication_.receipts.give(*receipt);
+    } else if (std::holds_alternative<Waiter::PublishedHere>(waiter.action)) {
+        replication_.repeated.on_committed(waiter.ticket);
     } else if (std::holds_alternative<Waiter::MovedHere>(waiter.action)) {
         mover_.on_moved_here(waiter.ticket);
     } else if (std::holds_alternative<Waiter::SnapshotWanted>(waiter.action)) {

@@ -129,7 +129,9 @@ public:
     CoreStatus status() const;
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const {
-        return core_.waiters.unconfirmed();
+        auto counts = core_.waiters.unconfirmed();
+        replication_.repeated.count_unconfirmed(counts);
+        return counts;
     }
     const Topology& topology() const { return core_.topology; }
     const Sessions::ByLane& sessions() const { return sessions_.all(); }

@@ -104,6 +104,8 @@ struct ChannelClosed {
 
 struct SessionClosed {
     SessionId session;
+    /// If set, connection.close is answered with 320 and this string literal instead of close-ok.
+    const char* denial = nullptr;
 };
 
 /// The consumer is gone on the server's side (its queue was deleted): basic.cancel to clients that have the capability.

@@ -37,8 +37,11 @@ GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, Clus
         };
         return {std::ranges::any_of(item.queues, may_have_refused), true};
     }
-    MessagePtr(item.message).mutable_get()->set_published_at_ms(core_.wall_ms());
-    return publish(item.queues, item.message);
+    MessagePtr message = item.message;
+    message.mutable_get()->set_published_at_ms(core_.wall_ms());
+    // A node of version 0.2.0 forwards transient messages as they are.
+    if (!message->persistent()) message.mutable_get()->keep();
+    return publish(item.queues, message);
 }
 
 void GuestPublishes::take(RemoteNode& peer, PeerPublish& item) {

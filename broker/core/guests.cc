@@ -53,6 +53,27 @@ Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, Co
     return {};
 }
 
+/// A stopping node hands its shards over long before this time has passed.
+constexpr std::uint64_t kHandoverHoldMs = 60'000;
+
+/// Moves the unacknowledged messages of replicated queues from `list` to Queue::claimed. The client
+/// keeps them at the next leader, so the end of its shadow must not requeue them.
+void hold_for_next_leader(CoreContext& core, UnackedList& list) {
+    std::vector<DeliveryIndex> indexes;
+    list.for_each([&](const Unacked& one) {
+        const Queue* const queue = core.topology.find_queue(one.queue);
+        if (queue && queue->entry.replicated && one.entry.message->persistent())
+            indexes.push_back(one.index);
+    });
+    for (const DeliveryIndex index : indexes) {
+        list.take_range(index, index + 1, [&](Unacked&& one) {
+            std::unique_ptr<HeldMessages>& claimed = core.topology.find_queue(one.queue)->claimed;
+            if (!claimed) claimed = std::make_unique<HeldMessages>();
+            claimed->hold(std::move(one.entry), core.wall_ms() + kHandoverHoldMs);
+        });
+    }
+}
+
 }  // namespace
 
 SessionState* Guests::find_guest(const RemoteNode& peer, SessionId theirs) {
@@ -224,7 +245,14 @@ void Guests::end_guests(RemoteNode& peer) {
 void Guests::end_guests() {
     for (std::uint32_t slot = 0; slot < slots_.size(); ++slot) {
         const SessionId id{slot, slots_[slot].epoch};
-        if (sessions_.find(sessions_.guest_lane(), id)) end_guest(id);
+        const SessionState* const guest = sessions_.find(sessions_.guest_lane(), id);
+        if (!guest) continue;
+        for (const auto& [number, channel] : guest->channels) {
+            hold_for_next_leader(core_, channel->gets);
+            for (const auto& consumer : channel->consumers)
+                if (consumer) hold_for_next_leader(core_, consumer->unacked);
+        }
+        end_guest(id);
     }
 }
 

@@ -9,24 +9,45 @@ namespace lvt::broker {
 
 using storage::Seq;
 
-bool LateAcks::settle(const std::vector<storage::TargetRun>& acked) {
-    Messages rest;
-    for (const storage::TargetRun& one : acked) {
+template <class Visit>
+void LateAcks::for_each_live(const std::vector<storage::TargetRun>& runs, Visit&& visit) {
+    for (const storage::TargetRun& one : runs) {
         Queue* const queue = core_.topology.find_queue(one.queue);
         if (!queue) continue;
         for (const storage::SeqRun& run : queue->record.settled().missing(one.run)) {
             const Seq end = std::min(run.end(), queue->agreed_end);
-            for (Seq seq = std::max(run.first, queue->changes.floor()); seq < end; ++seq) {
-                if (!queue->changes.is_settled(seq) && !settle_in_queue(*queue, seq))
-                    rest.emplace(one.queue, seq);
-            }
+            for (Seq seq = std::max(run.first, queue->changes.floor()); seq < end; ++seq)
+                if (!queue->changes.is_settled(seq)) visit(*queue, seq);
         }
     }
-    if (!rest.empty()) settle_in_hand(rest);
+}
+
+bool LateAcks::settle(const std::vector<storage::TargetRun>& acked) {
+    Messages rest;
+    for_each_live(acked, [&](Queue& queue, Seq seq) {
+        if (!settle_in_queue(queue, seq)) rest.emplace(queue.uid, seq);
+    });
+    if (!rest.empty()) settle_in_hand(rest, Outcome::ack);
     return rest.empty();
 }
 
-bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
+std::vector<storage::Target> LateAcks::discard(const std::vector<storage::TargetRun>& rejected) {
+    std::vector<storage::Target> unread;
+    Messages rest;
+    for_each_live(rejected, [&](Queue& queue, Seq seq) {
+        if (std::optional<QueuedMessage> entry = take_resident(queue, seq))
+            settlement_.discard(queue, std::move(*entry));
+        else if (seq >= queue.order.cold().from && seq < queue.order.cold().to)
+            unread.push_back({queue.uid, seq});
+        else
+            rest.emplace(queue.uid, seq);
+    });
+    // A message that is not found there either is on its way to its dead-letter queue.
+    if (!rest.empty()) settle_in_hand(rest, Outcome::discard);
+    return unread;
+}
+
+std::optional<QueuedMessage> LateAcks::take_resident(Queue& queue, Seq seq) {
     core_.list_to_run(queue);
     std::optional<QueuedMessage> entry = queue.order.take_at(seq);
     for (HeldMessages* const held : {queue.claimed.get(), queue.held.get()}) {
@@ -34,7 +55,11 @@ bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
         entry = held->take(seq);
         if (entry) queue.uncount_unacked(*entry->message);
     }
-    if (entry) {
+    return entry;
+}
+
+bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
+    if (const std::optional<QueuedMessage> entry = take_resident(queue, seq)) {
         core_.settle(queue, seq, *entry->message);
         return true;
     }
@@ -45,14 +70,13 @@ bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
     return true;
 }
 
-void LateAcks::settle_in_hand(Messages& messages) {
+void LateAcks::settle_in_hand(Messages& messages, Outcome outcome) {
     sessions_.for_each_channel([&](ChannelState& channel) {
         std::vector<Settle> found;
         const auto search = [&](ConsumerSlot slot, const UnackedList& list) {
             list.for_each([&](const Unacked& one) {
                 if (messages.erase({one.queue, one.entry.seq}) > 0)
-                    found.push_back(
-                        {channel.session->id, channel.id, slot, Outcome::ack, one.index, 1});
+                    found.push_back({channel.session->id, channel.id, slot, outcome, one.index, 1});
             });
         };
         search(0, channel.gets);

@@ -8,11 +8,20 @@
 
 namespace lvt::broker {
 
+namespace {
+
+/// A new leader causes a try at once. The timer covers deleted queues and failed tries.
+constexpr Milliseconds kMoveRetry{250};
+
+}  // namespace
+
 void MovingConsumers::add(const ChannelKey& channel, ConsumerSlot slot) {
-    moving_.push_back({channel, slot, core_.now.monotonic + kServerPatience});
+    if (moving_.empty()) next_try_ = core_.now.monotonic + kMoveRetry;
+    moving_.push_back({channel, slot});
 }
 
 void MovingConsumers::go_on() {
+    next_try_ = core_.now.monotonic + kMoveRetry;
     // What moves may be lost again at once.
     std::vector<Moving> all = std::exchange(moving_, {});
     // A client may have cancelled a consumer that waited, and begun another one in its slot. The slot moves once, by its last entry.
@@ -26,7 +35,7 @@ void MovingConsumers::go_on() {
 
 std::optional<Milliseconds> MovingConsumers::next_deadline() const {
     if (moving_.empty()) return std::nullopt;
-    return std::ranges::min_element(moving_, {}, &Moving::until)->until;
+    return next_try_;
 }
 
 bool MovingConsumers::move(const Moving& one) {
@@ -36,8 +45,7 @@ bool MovingConsumers::move(const Moving& one) {
     // Its client has cancelled it, or has gone.
     if (!consumer || consumer->peer || !consumer->again) return true;
     const QueueEntry* const queue = core_.topology.find_entry(consumer->queue);
-    if (queue && one.until > core_.now.monotonic)
-        return remote_.consume_again(*channel, *queue, one.slot);
+    if (queue) return remote_.consume_again(*channel, *queue, one.slot);
     consumer->cancel();
     core_.effects(one.channel.lane)
         .push_back(ConsumerCancelled{one.channel.session, one.channel.channel, one.slot});

@@ -20,7 +20,8 @@ public:
 
     /// Nobody serves the consumer in this slot any more.
     void add(const ChannelKey& channel, ConsumerSlot slot);
-    /// Somebody may serve what nobody did, or the time of some is over: these are cancelled.
+    /// Attaches the consumers whose queue has a leader, and cancels those whose queue is deleted.
+    /// The others keep waiting, however long their queue has no majority.
     void go_on();
     std::optional<Milliseconds> next_deadline() const;
 
@@ -28,7 +29,6 @@ private:
     struct Moving {
         ChannelKey channel;
         ConsumerSlot slot = 0;
-        Milliseconds until{0};
     };
     /// True where it need not wait any longer.
     bool move(const Moving& one);
@@ -37,6 +37,8 @@ private:
     Sessions& sessions_;
     RemoteQueues& remote_;
     std::vector<Moving> moving_;
+    /// The monotonic time of the next go_on().
+    Milliseconds next_try_{0};
 };
 
 }  // namespace lvt::broker

@@ -32,6 +32,7 @@ public:
 
     void operator()(const bool& value) { number(static_cast<std::uint8_t>(value)); }
     void operator()(const Outcome& value) { number(static_cast<std::uint8_t>(value)); }
+    void operator()(const DetachedAction& value) { number(static_cast<std::uint8_t>(value)); }
     template <std::unsigned_integral Number>
     void operator()(const Number& value) {
         number(value);
@@ -111,6 +112,10 @@ public:
     void operator()(Outcome& value) {
         value = static_cast<Outcome>(in_.u8());
         sound_ = sound_ && value <= Outcome::discard;
+    }
+    void operator()(DetachedAction& value) {
+        value = static_cast<DetachedAction>(in_.u8());
+        sound_ = sound_ && value <= DetachedAction::discard;
     }
     void operator()(std::uint16_t& value) { value = in_.u16(); }
     void operator()(std::uint32_t& value) { value = in_.u32(); }
@@ -218,6 +223,8 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.shard, item.number, item.acked);
     else if constexpr (std::is_same_v<T, PeerReceipt>)
         all(item.number, item.refused);
+    else if constexpr (std::is_same_v<T, PeerDetached>)
+        all(item.shard, item.action, item.messages);
     else if constexpr (std::is_same_v<T, ShardGot>) {
         all(item.seq);
         item_fields(item.got, archive);
@@ -392,5 +399,6 @@ template void append_peer_item(Bytes&, const PeerReceipt&);
 template void append_peer_item(Bytes&, const LentPublish&);
 template void append_peer_item(Bytes&, const LentDeliver&);
 template void append_peer_item(Bytes&, const PeerTransaction&);
+template void append_peer_item(Bytes&, const PeerDetached&);
 
 }  // namespace lvt::broker

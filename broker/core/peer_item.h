@@ -148,6 +148,8 @@ struct NotServed {
 };
 
 /// These messages of replicated queues are to be settled, if they are not. Answer: PeerReceipt, when the shard has agreed on that and on the node's publishes before.
+/// If `shard` is the receiver's own node id, the receipt says that all earlier acknowledgements to
+/// its queues are on its disk. Version 0.2.0 ignores such a request.
 struct PeerAsksReceipt {
     cluster::NodeId shard;
     std::uint64_t number = 0;
@@ -172,6 +174,20 @@ struct LentDeliver {
 /// Acknowledgements that follow in the batch are of a transaction that has publishes too.
 struct PeerTransaction {};
 
+/// The values are frozen.
+enum class DetachedAction : std::uint8_t {
+    hold,     // A client has the messages, so the leader must not deliver them.
+    requeue,  // The client has rejected them with requeue.
+    release,  // The client's channel has ended.
+    discard,  // The client has rejected them without requeue. A PeerAsksReceipt follows.
+};
+/// Names deliveries of replicated queues by queue and seq. See DetachedDeliveries.
+struct PeerDetached {
+    cluster::NodeId shard;
+    DetachedAction action = DetachedAction::hold;
+    std::vector<storage::TargetRun> messages;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -186,7 +202,7 @@ using PeerItem = std::variant<
     Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
     PeerDirectReply, PeerServes, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotServed,
-    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver, PeerTransaction>;
+    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver, PeerTransaction, PeerDetached>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

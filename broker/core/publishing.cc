@@ -71,9 +71,16 @@ bool Publishing::publish_to(
         if (command.publish_seqno) confirm(channel, command.publish_seqno, false);
         return true;
     }
-    if (!message.persistent() && core_.commits.enabled() && route.keeps_all()) message.keep();
-    if (!route.elsewhere.empty()) [[unlikely]]
+    if (!message.persistent() && core_.commits.enabled() && route.keeps_all()) {
+        message.keep();
+        if (core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max)
+            held_.throttle(*channel.session);
+    }
+    if (!route.elsewhere.empty() || (core_.clustered() && route.has_replicated_here()))
+        [[unlikely]] {
+        if (route.queues.size() > 1) count_copies(*channel.session, route.queues.size());
         return remote_publishes_.publish(route, channel, command, transaction);
+    }
     if (route.queues.size() == 1 && !route.queues.front()->refuses_when_full) [[likely]] {
         publish_to_one(*route.queues.front(), channel, command);
         return true;

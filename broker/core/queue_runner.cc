@@ -57,6 +57,13 @@ bool QueueRunner::may_hand_out(const Queue& queue) const {
     return !core_.commits.keeps(queue) || queue.record.delivering();
 }
 
+[[gnu::noinline]] void QueueRunner::log_redelivery(Queue& queue, const QueuedMessage& entry) {
+    if (!queue.entry.replicated || queue.entry.settings.type != QueueType::quorum) return;
+    if (entry.delivery_count < 2 || !entry.message->persistent()) return;
+    core_.commits.add_counts(queue, entry, core_.now.monotonic + core_.options.state_interval);
+    core_.commits.request();
+}
+
 void QueueRunner::open(Queue& queue) {
     if (may_hand_out(queue) || std::exchange(queue.opening, true)) return;
     core_.commits.add_delivering(queue, core_.now.monotonic);
@@ -118,6 +125,8 @@ void QueueRunner::open(Queue& queue) {
         queue.count_unacked(*entry.message);
         entry.delivered = true;
         ++entry.delivery_count;
+        if (was_delivered) [[unlikely]]
+            log_redelivery(queue, entry);
         index = consumer.unacked.push(
             {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
     }

@@ -55,6 +55,9 @@ public:
         return shard->surely_until <= now || shard->attaching ||
                (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
     }
+    /// Commits the delivery count of a redelivered message of a replicated quorum queue, so that
+    /// x-delivery-count stays exact after a failover. The next leader infers a first delivery.
+    void log_redelivery(Queue& queue, const QueuedMessage& entry);
     /// Has the journal know it.
     void open(Queue& queue);
     /// Drops all that is ready. Answers how many.

@@ -79,7 +79,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
     const Deliver& deliver = item.deliver;
     ChannelState* const channel = client_of(peer, deliver.session, deliver.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(deliver.slot) : nullptr;
-    if (consumer && is_heard(*channel->remote, peer, deliver.slot)) {
+    if (consumer && !consumer->drops_deliveries && is_heard(*channel->remote, peer, deliver.slot)) {
         if (!consumer->hand) consumer->hand = std::make_unique<RemoteHand>();
         consumer->hand->add(deliver.index + consumer->first, item.seq);
     }
@@ -92,7 +92,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
     if (!channel || channel->remote->asked != &peer) return {};
     if (!item.no_ack) {
         const DeliveryIndex index = channel->gets.skip();
-        channel->remote->gets[index] = {&peer, item.index};
+        channel->remote->gets[index] = {&peer, item.index, channel->remote->asked_queue};
         item.index = index;
     }
     channel->remote->asked = nullptr;
@@ -179,7 +179,10 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelFailed& item) {
 
 Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
-    if (!shadow || shadow->closing) return {};
+    if (!shadow) return {};
+    if (item.error->code == ReplyCode::connection_forced)
+        replication_.receipts.on_shadow_lost(peer, *shadow);
+    if (shadow->closing) return {};
     SessionState* const session = sessions_.find(shadow->lane, shadow->client);
     // It shuts down, else it is the client's own fault.
     if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
@@ -275,7 +278,9 @@ void RemoteAnswers::lose_shadows(RemoteNode& peer) {
     const auto shadows = std::exchange(peer.shadows, {});
     peer.free_shadows.clear();
     for (const auto& shadow : shadows) {
-        if (shadow) lose_shadow(peer, *shadow);
+        if (!shadow) continue;
+        replication_.receipts.on_shadow_lost(peer, *shadow);
+        lose_shadow(peer, *shadow);
     }
 }
 
@@ -301,7 +306,8 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
     const auto places =
         std::erase_if(remote.places, [&](const auto& place) { return place.peer == &peer; });
     if (places == 0) return;
-    std::erase_if(remote.gets, [&](const auto& got) { return got.second.peer == &peer; });
+    for (auto& [index, got] : remote.gets)
+        if (got.peer == &peer) got.peer = nullptr;
     EffectBatch& out = core_.effects(key.lane);
     for (ConsumerSlot slot = 0; slot < remote.consumers.size(); ++slot) {
         if (remote.consumers[slot].peer != &peer) continue;

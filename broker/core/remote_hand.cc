@@ -19,10 +19,11 @@ void RemoteHand::add(DeliveryIndex index, storage::Seq seq) {
     open_.push(std::move(unacked));
 }
 
-void RemoteHand::reject(DeliveryIndex first, DeliveryIndex end, Outcome outcome, Milliseconds now) {
+void RemoteHand::discard(
+    DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue,
+    std::vector<storage::TargetRun>& to, Milliseconds now) {
     open_.take_range(first, end, [&](Unacked&& one) {
-        // Whoever has got it since will speak for it.
-        if (outcome == Outcome::requeue) return;
+        append_to_runs(to, queue, one.entry.seq);
         settled_.push_back({{one.index, one.entry.seq, ClaimState::discarded}, now});
     });
     while (!settled_.empty() &&

@@ -14,13 +14,21 @@ class RemoteHand {
 public:
     /// Ascending by index.
     void add(DeliveryIndex index, storage::Seq seq);
-    /// The client has rejected [first, end). The node may be gone before all members of the shard know, so the next one hears of what was rejected
-    /// lately.
-    void reject(DeliveryIndex first, DeliveryIndex end, Outcome outcome, Milliseconds now);
-    /// The client has acknowledged [first, end), of this queue.
-    void ack(
-        DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue, Unreceipted::OfShard& to) {
-        open_.take_range(first, end, [&](Unacked&& one) { to.add(queue, one.entry.seq); });
+    /// Removes the deliveries in [first, end), and appends them to `to` as messages of `queue`.
+    void take(
+        DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue,
+        std::vector<storage::TargetRun>& to) {
+        open_.take_range(
+            first, end, [&](Unacked&& one) { append_to_runs(to, queue, one.entry.seq); });
+    }
+    /// Does the same for deliveries that the client has rejected without requeue. They stay in
+    /// claims() for a few seconds, because a dead letter may still be on its way to another log.
+    void discard(
+        DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue,
+        std::vector<storage::TargetRun>& to, Milliseconds now);
+    /// Appends all unacknowledged deliveries to `to` as messages of `queue`.
+    void list(storage::QueueUid queue, std::vector<storage::TargetRun>& to) const {
+        open_.for_each([&](const Unacked& one) { append_to_runs(to, queue, one.entry.seq); });
     }
     /// Ascending by index.
     std::vector<ClaimedMessage> claims() const;

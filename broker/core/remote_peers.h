@@ -33,12 +33,8 @@ struct RemoteWait {
     std::size_t awaited = 0;
     /// Of a publish: a queue refused it, or its node is gone.
     bool refused = false;
-    /// A message may come again although the client has acknowledged it.
-    bool acks_in_doubt = false;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;
-    /// ... and these: of publishes to shards that this node has come to serve meanwhile.
-    std::set<Ticket> tickets;
 };
 using RemoteWaitPtr = std::shared_ptr<RemoteWait>;
 
@@ -87,6 +83,8 @@ struct AwaitedPublish {
 struct KeptPublish {
     std::uint64_t number = 0;
     ShardPublish publish;
+    /// Set if the channel has neither confirms nor transactions, so a nack cannot report a loss.
+    std::optional<ChannelKey> unconfirmed;
 };
 
 /// A channel of a shadow at another node.
@@ -96,6 +94,8 @@ struct ShadowChannel {
     /// It was told to close. The answer may be awaited.
     bool closing = false;
     RemoteWaitPtr wait;
+    /// The round of RemoteNode::acks that covers its last acknowledgement; 0 if it has sent none.
+    std::uint64_t ack_round = 0;
 };
 
 /// A session at another node that stands for one of a client here.
@@ -167,6 +167,14 @@ struct RemoteNode {
     };
     std::deque<Unanswered> unanswered;
     std::uint64_t unanswered_bytes = 0;
+    /// Acknowledgements to its durable queues that are not replicated. ShardReceipts asks in
+    /// numbered rounds whether they are on its disk.
+    struct AckRounds {
+        std::uint64_t asked = 0;
+        std::uint64_t receipted = 0;
+        /// The monotonic time of the next round, if there are new acknowledgements.
+        std::optional<Milliseconds> next;
+    } acks;
     /// Kept while it is away.
     std::deque<RemoteMove> moves;
     std::uint64_t moves_bytes = 0;
@@ -258,6 +266,8 @@ struct RemoteConsumer {
     std::unique_ptr<RemoteHand> hand;
     /// Its lane may have given the slot to another consumer, and must not hear of this one again.
     bool cancelled = false;
+    /// The cancel takes back the deliveries that are on their way, so the client never sees them.
+    bool drops_deliveries = false;
 
     /// False where it was cancelled before.
     bool cancel() {
@@ -278,12 +288,20 @@ struct RemoteChannel {
     std::vector<RemoteConsumer> consumers;
     /// What basic.get brought from elsewhere, by its index here.
     struct Got {
+        /// Null once the stream to the node has ended.
         RemoteNode* peer = nullptr;
         DeliveryIndex index = 0;
+        storage::QueueUid queue;
     };
     std::map<DeliveryIndex, Got> gets;
     /// The last publish to each node.
-    std::vector<std::pair<RemoteNode*, std::uint64_t>> published;
+    struct Published {
+        RemoteNode* peer = nullptr;
+        std::uint64_t number = 0;
+        /// The number of the last one that only close-ok reports as stored; 0 if there is none.
+        std::uint64_t unconfirmed = 0;
+    };
+    std::vector<Published> published;
     Unreceipted unreceipted;
 
     /// Whose answer it waits for; null: nobody's.

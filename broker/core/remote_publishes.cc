@@ -34,21 +34,48 @@ bool is_worth_lending(const RemoteNode& peer, const Message& message) {
 
 }  // namespace
 
+/// The destinations of one publish, apart from queues that only this node has.
+struct RemotePublishes::Parts {
+    // Most publishes have one destination, and need no memory for these lists.
+    using ToShards = boost::container::small_vector<ShardPublish, 1>;
+    using Nodes = boost::container::small_vector<RemoteNode*, 1>;
+
+    void add(ToShards& shards, const QueueEntry& queue) const {
+        auto shard = std::ranges::find(shards, queue.home, &ShardPublish::shard);
+        if (shard == shards.end())
+            shard = shards.insert(shard, ShardPublish{queue.home, 0, {}, message, is_awaited});
+        shard->queues.push_back(queue.uid);
+    }
+    /// Returns the number of answers that the publish needs.
+    std::size_t count() const {
+        const auto homes = std::ranges::count_if(
+            peers, [](const RemoteNode* peer) { return !peer->item.publish.queues.empty(); });
+        return led_here.size() + led_elsewhere.size() + static_cast<std::size_t>(homes);
+    }
+
+    MessagePtr message;
+    /// A confirm or tx.commit-ok waits for the publish.
+    bool is_awaited = false;
+    ToShards led_here;
+    ToShards led_elsewhere;
+    Nodes peers;
+    /// Those of `peers` that store the message in a queue that is not replicated.
+    Nodes storing;
+    bool refused = false;
+    /// A replicated queue has no leader.
+    bool misses_leader = false;
+    /// The only node of a queue that would store the message is down.
+    bool misses_home = false;
+};
+
 void RemotePublishes::answered(const RemoteWaitPtr& wait, bool refused) {
     wait->refused |= refused;
     if (--wait->awaited > 0 || !wait->then) return;
     Waiter then = *std::exchange(wait->then, std::nullopt);
-    wait->refused |= core_.commits.is_given_up(then.ticket);
-    for (const Ticket ticket : wait->tickets) {
-        wait->refused |= core_.commits.is_given_up(ticket);
-        then.ticket = std::max(then.ticket, ticket);
-    }
-    if (wait->acks_in_doubt && std::holds_alternative<Waiter::ChannelDone>(then.action)) {
-        // AMQP has no other way to deny a channel.close.
-        if (SessionState* const session = sessions_.find(then.channel.lane, then.channel.session))
-            sessions_.force_close(
-                *session, "acknowledged messages of a replicated queue may be delivered again");
-        return;
+    if (std::holds_alternative<Waiter::HeldReply>(then.action)) {
+        // The acknowledgements of an internal session are not kept for the next leader.
+        const SessionState* const session = sessions_.find(then.channel.lane, then.channel.session);
+        wait->refused |= session && session->internal && core_.commits.is_given_up(then.ticket);
     }
     if (wait->refused) {
         ChannelState* const channel = sessions_.find_channel(then.channel);
@@ -64,71 +91,100 @@ void RemotePublishes::answered(const RemoteWaitPtr& wait, bool refused) {
 
 bool RemotePublishes::publish(
     const Route& route, ChannelState& channel, Publish& command, const RemoteWaitPtr* transaction) {
-    const MessagePtr message = std::move(command.message);
+    Parts parts;
+    parts.message = std::move(command.message);
+    parts.is_awaited = command.publish_seqno || transaction;
+    const MessagePtr& message = parts.message;
     const Refusals refusals = runner_.find(route.queues, *message);
     Placement placement(core_.commits);
-    // Most publishes go to one node, and need no memory for that.
-    boost::container::small_vector<RemoteNode*, 1> peers;
-    std::vector<ShardPublish> to_shards;
-    bool refused = false;
-    bool reached = !route.queues.empty();
-    for (Queue* const queue : route.queues)
-        refused |= !offer(core_, *queue, MessagePtr(message), placement, refusals);
-    for (const QueueEntry* const queue : route.elsewhere) {
-        RemoteNode* const peer = peers_.reachable_home(*queue);
-        // What was published before comes first.
-        const bool waits = queue->replicated && replication_.repeated.holds(queue->home);
-        if (!peer || waits) {
-            // Nothing that is confirmed is missing anywhere when its node is back.
-            refused |= queue->persistent;
-            continue;
-        }
-        reached = true;
-        if (std::ranges::find(peers, peer) == peers.end()) peers.push_back(peer);
-        if (!queue->replicated) {
-            peer->item.publish.queues.push_back(queue->uid);
-            continue;
-        }
-        auto shard = std::ranges::find(to_shards, queue->home, &ShardPublish::shard);
-        if (shard == to_shards.end())
-            shard = to_shards.insert(
-                shard, {queue->home, 0, {}, message, command.publish_seqno || transaction});
-        shard->queues.push_back(queue->uid);
+    bool has_local = false;
+    for (Queue* const queue : route.queues) {
+        if (!offer(core_, *queue, MessagePtr(message), placement, refusals))
+            parts.refused = true;
+        else if (queue->entry.replicated)
+            parts.add(parts.led_here, queue->entry);
+        else
+            has_local |= queue->persistent;
     }
-    const bool stored = publishing_.store(placement, message, channel);
+    for (ShardPublish& publish : parts.led_here)
+        publish.mark = replication_.repeated.take_own_mark(publish.shard);
+    const bool stored = publishing_.store(placement, message, channel) && has_local;
+    for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, *queue);
+    const bool reached = !route.queues.empty() || !parts.peers.empty();
     if (!reached) return_unreached(channel, command, message);
-    refused = refused || !reached;
-    const auto own = std::ranges::count_if(
-        peers, [](const RemoteNode* peer) { return !peer->item.publish.queues.empty(); });
-    const std::size_t parts = to_shards.size() + static_cast<std::size_t>(own);
+    const bool refused = parts.refused || !reached;
+    const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
+    const std::size_t count = parts.count();
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
-    if (!transaction && command.publish_seqno && !refused && parts > 0 && (stored || parts > 1))
-        wait = confirm_when_all(channel, command.publish_seqno, stored);
-    for (ShardPublish& publish : to_shards) {
-        publish.mark = replication_.repeated.next_mark(publish.shard);
-        RemoteNode& peer = *peers_.all().at(core_.topology.shards().at(publish.shard).server);
-        (void)await_receipt(core_, channel, publish.shard);
-        send_to_shard(peer, std::move(publish));
-        if (wait) await_number(peer, wait);
-    }
-    for (RemoteNode* const peer : peers) {
-        const bool has_own = !peer->item.publish.queues.empty();
-        if (has_own) {
-            send_publish(*peer, message, command.publish_seqno || transaction);
-            if (wait) await_number(*peer, wait);
-        }
-        note_published(channel, *peer, !has_own && takes_claims(*peer));
-    }
-    if (!transaction && command.publish_seqno) {
-        if (refused)
-            publishing_.refuse(channel, command.publish_seqno);
-        else if (parts == 0)
-            publishing_.confirm(channel, command.publish_seqno, stored);
-        else if (!wait)
-            confirm_across(channel, command.publish_seqno, *peers.front());
+    if (seqno && !refused && count > 0 && (stored || count > 1))
+        wait = confirm_when_all(channel, seqno, stored);
+    send_parts(parts, channel, wait, refused || wait ? 0 : seqno);
+    if (seqno && refused)
+        publishing_.refuse(channel, seqno);
+    else if (seqno && count == 0)
+        publishing_.confirm(channel, seqno, stored);
+    // Without a nack or a basic.return, only the end of its connection tells the client of a loss.
+    if (!parts.is_awaited && (reached || !command.mandatory)) {
+        if (parts.misses_leader) sessions_.fail_unconfirmed(key_of(channel));
+        if (parts.misses_home) sessions_.deny_close(key_of(channel), kPublishesInDoubt);
     }
     dead_letters_.add_refused(refusals, *message);
     return !refused;
+}
+
+void RemotePublishes::add_elsewhere(Parts& parts, const QueueEntry& queue) {
+    RemoteNode* const peer = peers_.reachable_home(queue);
+    const bool stores = queue.persistent && parts.message->persistent();
+    // What was published before comes first.
+    if (!peer || (queue.replicated && replication_.repeated.holds(queue.home))) {
+        // Nothing that is confirmed is missing anywhere when its node is back.
+        parts.refused |= queue.persistent;
+        (queue.replicated ? parts.misses_leader : parts.misses_home) |= stores;
+        return;
+    }
+    const auto add_once = [peer](Parts::Nodes& nodes) {
+        if (std::ranges::find(nodes, peer) == nodes.end()) nodes.push_back(peer);
+    };
+    add_once(parts.peers);
+    if (queue.replicated) return parts.add(parts.led_elsewhere, queue);
+    peer->item.publish.queues.push_back(queue.uid);
+    if (stores) add_once(parts.storing);
+}
+
+void RemotePublishes::send_parts(
+    Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno) {
+    const ChannelKey key = key_of(channel);
+    const std::optional<ChannelKey> unconfirmed =
+        parts.is_awaited ? std::nullopt : std::optional(key);
+    for (ShardPublish& publish : parts.led_here) {
+        (void)await_receipt(core_, channel, publish.shard);
+        RepeatedPublishes::Item item{std::move(publish), std::nullopt, unconfirmed};
+        if (wait) {
+            ++wait->awaited;
+            item.awaited = AwaitedPublish{0, wait};
+        } else if (seqno) {
+            item.awaited = AwaitedPublish{0, AwaitedPublish::Run{key, {seqno, seqno}}};
+        }
+        replication_.repeated.keep_own(std::move(item));
+    }
+    for (ShardPublish& publish : parts.led_elsewhere) {
+        publish.mark = replication_.repeated.next_mark(publish.shard);
+        RemoteNode& peer = *peers_.all().at(core_.topology.shards().at(publish.shard).server);
+        (void)await_receipt(core_, channel, publish.shard);
+        send_to_shard(peer, std::move(publish), unconfirmed);
+        if (wait) await_number(peer, wait);
+    }
+    for (RemoteNode* const peer : parts.peers) {
+        const bool has_own = !peer->item.publish.queues.empty();
+        if (has_own) {
+            send_publish(*peer, parts.message, parts.is_awaited);
+            if (wait) await_number(*peer, wait);
+        }
+        const bool stores = std::ranges::find(parts.storing, peer) != parts.storing.end();
+        note_published(
+            channel, *peer, !has_own && takes_claims(*peer), stores && !parts.is_awaited);
+        if (seqno) confirm_across(channel, seqno, *peer);
+    }
 }
 
 void RemotePublishes::return_unreached(
@@ -184,10 +240,11 @@ void RemotePublishes::send_publish(RemoteNode& peer, const MessagePtr& message, 
     count_sent(peer, *message);
 }
 
-void RemotePublishes::send_to_shard(RemoteNode& peer, ShardPublish publish) {
+void RemotePublishes::send_to_shard(
+    RemoteNode& peer, ShardPublish publish, const std::optional<ChannelKey>& unconfirmed) {
     tell(peer, publish);
     count_sent(peer, *publish.message);
-    peer.kept.push_back({peer.published, std::move(publish)});
+    peer.kept.push_back({peer.published, std::move(publish), unconfirmed});
 }
 
 void RemotePublishes::count_sent(RemoteNode& peer, const Message& message) {
@@ -202,16 +259,15 @@ void RemotePublishes::count_sent(RemoteNode& peer, const Message& message) {
     }
 }
 
-void RemotePublishes::note_published(ChannelState& channel, RemoteNode& peer, bool with_receipt) {
+void RemotePublishes::note_published(
+    ChannelState& channel, RemoteNode& peer, bool with_receipt, bool is_unconfirmed) {
     if (peer.unanswered_bytes > kPeerUnansweredBytesMax) held_.throttle(*channel.session);
     if (with_receipt) return;
     auto& published = remote_of(channel).published;
-    const auto found = std::find_if(
-        published.begin(), published.end(), [&](const auto& one) { return one.first == &peer; });
-    if (found == published.end())
-        published.emplace_back(&peer, peer.published);
-    else
-        found->second = peer.published;
+    auto last = std::ranges::find(published, &peer, &RemoteChannel::Published::peer);
+    if (last == published.end()) last = published.insert(last, {&peer, 0, 0});
+    last->number = peer.published;
+    if (is_unconfirmed) last->unconfirmed = peer.published;
 }
 
 bool RemotePublishes::peers_behind() const {
@@ -230,11 +286,8 @@ void RemotePublishes::await_number(RemoteNode& peer, const RemoteWaitPtr& wait) 
 }
 
 void RemotePublishes::await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait) {
-    for (const auto& [peer, number] : remote.published) {
-        // A number of an earlier stream has had all the answers that it gets.
-        if (peer->up && number > peer->answered && number <= peer->published)
-            await_number(*peer, wait);
-    }
+    for (const RemoteChannel::Published& last : remote.published)
+        if (last.number > last.peer->answered) await_number(*last.peer, wait);
 }
 
 Result<void> RemotePublishes::take(RemoteNode& peer, PeerPublished& item) {
@@ -278,21 +331,17 @@ void RemotePublishes::finish_publish(AwaitedPublish& done, bool lost) {
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }
 
-void RemotePublishes::finish_when_durable(AwaitedPublish& done) {
-    const Ticket ticket = core_.commits.ticket();
-    core_.commits.request();
-    if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
-        return core_.wait({ticket, run->channel, run->seqnos});
-    const auto& wait = std::get<RemoteWaitPtr>(done.what);
-    wait->tickets.insert(ticket);
-    answered(wait, false);
-}
-
 void RemotePublishes::tell_confirm(const ChannelKey& key, Waiter::ConfirmRun run, bool nack) {
     ChannelState* const channel = sessions_.find_channel(key);
     if (!channel) return;
     if (!nack) count_confirmed(*channel, run.last - run.first + 1);
-    core_.effects(key.lane).push_back(Confirm{key.session, key.channel, nack, run.first, run.last});
+    EffectBatch& batch = core_.effects(key.lane);
+    auto* const last = batch.empty() ? nullptr : std::get_if<Confirm>(&batch.back());
+    if (last && last->session == key.session && last->channel == key.channel &&
+        last->nack == nack && last->last + 1 == run.first)
+        last->last = run.last;
+    else
+        batch.push_back(Confirm{key.session, key.channel, nack, run.first, run.last});
 }
 
 std::deque<AwaitedPublish>::iterator RemotePublishes::awaited_at(
@@ -345,6 +394,15 @@ Result<void> RemotePublishes::take(RemoteNode& peer, PeerRefused& item) {
 }
 
 void RemotePublishes::lose_publishes(RemoteNode& peer) {
+    sessions_.for_each_channel([&](ChannelState& channel) {
+        if (!channel.remote) return;
+        auto& published = channel.remote->published;
+        const auto last = std::ranges::find(published, &peer, &RemoteChannel::Published::peer);
+        if (last == published.end()) return;
+        if (last->unconfirmed > peer.answered)
+            sessions_.deny_close(key_of(channel), kPublishesInDoubt);
+        published.erase(last);
+    });
     std::deque<AwaitedPublish> all = std::exchange(peer.awaited, {});
     peer.published = peer.answered = peer.lends_before = 0;
     peer.lent = {};

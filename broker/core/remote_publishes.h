@@ -38,22 +38,24 @@ public:
 
     /// One of the answers has come.
     void answered(const RemoteWaitPtr& wait, bool refused);
-    /// The rest of publishing_.publish_to(), where some of the queues have another home. Each home gets the message once.
+    /// The rest of publishing_.publish_to(), where some of the queues are replicated or have another home. Each home gets the message once.
     bool publish(
         const Route& route, ChannelState& channel, Publish& command,
         const RemoteWaitPtr* transaction);
     /// The queues are in peer.item.
     void send_publish(RemoteNode& peer, const MessagePtr& message, bool awaited);
-    void send_to_shard(RemoteNode& peer, ShardPublish publish);
+    void send_to_shard(
+        RemoteNode& peer, ShardPublish publish, const std::optional<ChannelKey>& unconfirmed);
     /// The channel's end waits for the node's answer, unless it does for a receipt. Its connection is not read while too much is on its way.
-    void note_published(ChannelState& channel, RemoteNode& peer, bool with_receipt = false);
+    /// `is_unconfirmed` says that only close-ok will tell the client that the message is stored.
+    void note_published(
+        ChannelState& channel, RemoteNode& peer, bool with_receipt = false,
+        bool is_unconfirmed = false);
     bool peers_behind() const;
     /// All that the channel published is to be answered first.
     static void await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait);
     Result<void> take(RemoteNode& peer, PeerPublished& item);
     void finish_publish(AwaitedPublish& done, bool lost);
-    /// When this node's disk, or the shard's nodes, have all up to now.
-    void finish_when_durable(AwaitedPublish& done);
     /// Another node is to answer this publish. Answers what waits for that.
     static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
     Result<void> take(RemoteNode& peer, PeerRefused& item);
@@ -61,6 +63,13 @@ public:
     void lose_publishes(RemoteNode& peer);
 
 private:
+    struct Parts;
+
+    /// Adds a queue that another node leads, or that is unavailable.
+    void add_elsewhere(Parts& parts, const QueueEntry& queue);
+    /// `wait` may be null. `seqno` is the publish's number if its only part confirms it, or 0.
+    void send_parts(
+        Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno);
     /// What awaits the answer to this publish, or to a later one.
     static std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number);
     /// Takes the publish out of its run. The others go on waiting.

@@ -235,7 +235,11 @@ DeliveryIndex RemoteQueues::index_there(
 bool RemoteQueues::cancel(ChannelState& channel, Cancel& command) {
     RemoteNode* const peer = channel.remote->consumes_at(command.slot);
     const RemoteChannel::Place* const place = peer ? channel.remote->place(peer) : nullptr;
-    if (RemoteConsumer* const consumer = channel.remote->consumer(command.slot)) consumer->cancel();
+    if (RemoteConsumer* const consumer = channel.remote->consumer(command.slot)) {
+        consumer->cancel();
+        consumer->drops_deliveries = !command.keep;
+    }
+    if (command.slot && !command.keep) release_from(channel, command.slot, command.encoded);
     if (!place) return false;
     Bytes tag = *command.consumer_tag;
     const bool silent = command.no_wait;
@@ -253,60 +257,73 @@ void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
     if (RemoteConsumer* const consumer = channel.remote->consumer(slot)) *consumer = {};
 }
 
+void RemoteQueues::release_from(ChannelState& channel, ConsumerSlot slot, DeliveryIndex first) {
+    const DeliveryRange rest{first, std::numeric_limits<DeliveryIndex>::max()};
+    replication_.detached.give_back(channel, slot, rest, DetachedAction::release);
+}
+
 /// For the next node to serve a replicated queue.
 void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
     const DeliveryIndex end = command.first + command.count;
-    const auto acked_in = [&](storage::QueueUid uid) {
-        const QueueEntry* const queue =
-            command.outcome == Outcome::ack ? core_.topology.find_entry(uid) : nullptr;
-        return queue && queue->replicated ? &await_receipt(core_, channel, queue->home) : nullptr;
-    };
-    auto& in_hand = channel.remote->unreceipted.in_hand;
-    for (auto at = in_hand.lower_bound({command.slot, command.first});
-         at != in_hand.end() && at->first < std::pair(command.slot, end);
-         at = in_hand.erase(at)) {
-        if (auto* const open = acked_in(at->second.queue))
-            open->add(at->second.queue, at->second.seq);
+    if (command.outcome == Outcome::requeue) {
+        return replication_.detached.give_back(
+            channel, command.slot, {command.first, end}, DetachedAction::requeue);
     }
+    std::vector<storage::TargetRun> of_deleted;
+    const auto runs_of = [&](storage::QueueUid uid) -> std::vector<storage::TargetRun>& {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        if (!queue || !queue->replicated) return of_deleted;
+        return await_receipt(core_, channel, queue->home).runs_of(command.outcome);
+    };
+    channel.remote->unreceipted.take_in_hand(
+        command.slot, command.first, end, [&](storage::Target message) {
+            append_to_runs(runs_of(message.queue), message.queue, message.seq);
+        });
     const RemoteConsumer* const consumer = channel.remote->consumer(command.slot);
     if (!consumer || !consumer->hand) return;
-    if (auto* const open = acked_in(consumer->queue))
-        consumer->hand->ack(command.first, end, consumer->queue, *open);
+    std::vector<storage::TargetRun>& runs = runs_of(consumer->queue);
+    if (command.outcome == Outcome::ack)
+        consumer->hand->take(command.first, end, consumer->queue, runs);
     else
-        consumer->hand->reject(command.first, end, command.outcome, core_.now.monotonic);
+        consumer->hand->discard(command.first, end, consumer->queue, runs, core_.now.monotonic);
+}
+
+void RemoteQueues::forward_settle(
+    ChannelState& channel, const RemoteChannel::Place* place, storage::QueueUid uid,
+    Settle command) {
+    const QueueEntry* const queue = core_.topology.find_entry(uid);
+    if (queue && queue->persistent && !queue->replicated && command.outcome != Outcome::requeue) {
+        if (place)
+            replication_.receipts.note_ack(*place);
+        else
+            sessions_.deny_close(key_of(channel), kAcksInDoubt);
+    }
+    if (!place || command.count == 0) return;
+    command.session = place->shadow->id;
+    command.channel = place->channel;
+    tell(*place->peer, command);
 }
 
 bool RemoteQueues::settle(ChannelState& channel, const Settle& command) {
     RemoteChannel& remote = *channel.remote;
     note_settled(channel, command);
+    const DeliveryIndex end = command.first + command.count;
+    Settle there = command;
     if (command.slot) {
         const RemoteConsumer* const consumer = remote.consumer(command.slot);
-        // Nobody serves its queue: the next node to do so is told.
-        if (consumer && !consumer->peer && consumer->again) return true;
-        RemoteNode* const peer = remote.consumes_at(command.slot);
-        const RemoteChannel::Place* const place = peer ? remote.place(peer) : nullptr;
-        if (!place) return peer != nullptr;
-        Settle there = command;
-        there.session = place->shadow->id;
-        there.channel = place->channel;
+        if (!consumer) return false;
         there.first = index_there(remote, command.slot, command.first);
-        there.count =
-            index_there(remote, command.slot, command.first + command.count) - there.first;
-        if (there.count > 0) tell(*peer, there);
-        return true;
+        there.count = index_there(remote, command.slot, end) - there.first;
+        forward_settle(channel, remote.place(consumer->peer), consumer->queue, there);
+        // If its queue has no leader, the next one is told.
+        return consumer->peer || consumer->again;
     }
-    const DeliveryIndex end = command.first + command.count;
-    auto at = remote.gets.lower_bound(command.first);
-    while (at != remote.gets.end() && at->first < end) {
-        const RemoteChannel::Place* const place = remote.place(at->second.peer);
-        Settle there = command;
+    for (auto at = remote.gets.lower_bound(command.first);
+         at != remote.gets.end() && at->first < end;
+         at = remote.gets.erase(at)) {
         there.first = at->second.index;
         there.count = 1;
-        at = remote.gets.erase(at);
-        if (!place) continue;
-        there.session = place->shadow->id;
-        there.channel = place->channel;
-        tell(*place->peer, there);
+        forward_settle(channel, remote.place(at->second.peer), at->second.queue, there);
     }
     return false;
 }
@@ -327,17 +344,15 @@ void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
             }
         };
         for (const SlotProgress& slot : command.progress) {
-            if (remote.consumes_at(slot.slot)) give_back(slot.slot, slot.encoded);
+            if (slot.slot) give_back(slot.slot, slot.encoded);
         }
         return give_back(0, channel.gets.next_index());
     }
     remote.gets.clear();
-    remote.unreceipted.in_hand.clear();
-    for (const SlotProgress& slot : command.progress) {
-        const RemoteConsumer* const consumer = remote.consumer(slot.slot);
-        if (consumer && consumer->hand)
-            consumer->hand->reject(0, slot.encoded, Outcome::requeue, core_.now.monotonic);
-    }
+    DetachedDeliveries& detached = replication_.detached;
+    detached.give_back(channel, 0, {0, channel.gets.next_index()}, DetachedAction::requeue);
+    for (const SlotProgress& slot : command.progress)
+        detached.give_back(channel, slot.slot, {0, slot.encoded}, DetachedAction::requeue);
     for (const RemoteChannel::Place& place : remote.places) {
         tell(
             *place.peer,
@@ -380,6 +395,8 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
     remote.asked = nullptr;
     // Those on their way to another node do not go on there.
     for (RemoteConsumer& consumer : remote.consumers) consumer.cancel();
+    const std::size_t slots = std::max(remote.consumers.size(), channel.consumers.size());
+    for (ConsumerSlot slot = 0; slot == 0 || slot < slots; ++slot) release_from(channel, slot, 0);
     if (!remote.end) remote.end = std::make_shared<RemoteWait>();
     replication_.receipts.ask(channel, core_.options.close_barrier ? remote.end : nullptr);
     for (const RemoteChannel::Place& place : std::exchange(remote.places, {})) {

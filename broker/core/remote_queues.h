@@ -65,6 +65,12 @@ private:
     template <class M>
     Done ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent);
     void note_settled(ChannelState& channel, const Settle& command);
+    /// Forwards `command` to the shadow at `place`, which is null if its node is lost.
+    void forward_settle(
+        ChannelState& channel, const RemoteChannel::Place* place, storage::QueueUid uid,
+        Settle command);
+    /// Gives back all deliveries of the slot from `first` on, which the client will never settle.
+    void release_from(ChannelState& channel, ConsumerSlot slot, DeliveryIndex first);
     static DeliveryIndex index_there(
         const RemoteChannel& remote, ConsumerSlot slot, DeliveryIndex index);
     static std::vector<SlotProgress> progress_at(

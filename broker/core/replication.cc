@@ -8,6 +8,7 @@ void Replication::on_timer() {
     awaited.on_timer();
     repeated.go_on();
     moving.go_on();
+    detached.on_timer();
     receipts.on_timer();
     servers.on_timer();
     shards.on_timer();
@@ -20,6 +21,7 @@ std::optional<Milliseconds> Replication::next_deadline() const {
          {awaited.next_deadline(),
           moving.next_deadline(),
           repeated.next_deadline(),
+          detached.next_deadline(),
           receipts.next_deadline(),
           servers.next_deadline(),
           shards.next_deadline(),

@@ -3,6 +3,7 @@
 
 #include "broker/core/awaited_servers.h"
 #include "broker/core/claims.h"
+#include "broker/core/detached_deliveries.h"
 #include "broker/core/late_acks.h"
 #include "broker/core/moving_consumers.h"
 #include "broker/core/repeated_publishes.h"
@@ -24,7 +25,7 @@ struct Replication {
         Guests& guests, BasicMethods& basic, RemoteMover& mover, RemoteQueues& remote,
         RemoteAnswers& answers, RemotePublishes& remote_publishes, GuestPublishes& guest_publishes)
         : awaited(core, held, sessions, peers, guests, *this),
-          repeated(core, peers, remote_publishes, guest_publishes),
+          repeated(core, peers, remote_publishes, guest_publishes, sessions, shards),
           moving(core, sessions, remote),
           claims(core, paging, upkeep, sessions, basic, *this),
           servers(
@@ -34,7 +35,8 @@ struct Replication {
           copies(core, shards, reader),
           leftovers(core, peers, shards),
           late_acks(core, sessions, settlement),
-          receipts(core, sessions, peers, remote_publishes, shards, late_acks) {}
+          detached(core, paging, upkeep, settlement, sessions, peers, late_acks),
+          receipts(core, sessions, peers, remote_publishes, shards, late_acks, detached) {}
 
     /// The metadata group's log has come further.
     void on_definitions() {
@@ -59,8 +61,12 @@ struct Replication {
     Result<void> take(RemoteNode& peer, const PeerAsksReceipt& item) {
         return receipts.take(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode&, const PeerReceipt& item) {
-        return receipts.take(item), Result<void>();
+    Result<void> take(RemoteNode& peer, const PeerReceipt& item) {
+        return receipts.take(peer, item), Result<void>();
+    }
+    Result<void> take(RemoteNode& peer, const PeerDetached& item) {
+        if (peer.follows.contains(item.shard)) detached.take(peer.id, item);
+        return {};
     }
     Result<void> take(RemoteNode& peer, const PeerAsksShard& item) {
         return copies.take(peer, item), Result<void>();
@@ -88,6 +94,7 @@ struct Replication {
     ShardCopies copies;
     ShardLeftovers leftovers;
     LateAcks late_acks;
+    DetachedDeliveries detached;
     ShardReceipts receipts;
 };
 

@@ -148,6 +148,9 @@ struct SessionState {
 
     /// The connection.close of the client, or of the core, is under way.
     bool closing = false;
+    /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
+    /// connection is answered with 320 and this string literal.
+    const char* close_denial = nullptr;
     /// It has published while an alarm was on, and was told.
     bool blocked = false;
     Milliseconds blocked_since{0};

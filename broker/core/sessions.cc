@@ -54,6 +54,8 @@ void Sessions::retire_channel(SessionState& session, ChannelId id) {
 void Sessions::finish_channel(const ChannelKey& key) {
     SessionState* const owner = find(key.lane, key.session);
     if (owner && owner->answered_closes.erase(key.incarnation) > 0) return;
+    // AMQP has no other way to deny a channel.close.
+    if (owner && owner->close_denial) return force_close(*owner, owner->close_denial);
     core_.effects(key.lane).push_back(ChannelClosed{key.session, key.channel});
     ChannelState* const channel = find_channel(key);
     if (!channel) return;
@@ -72,7 +74,11 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             resume(*channel);
             channel = session.channel(id);
             // A basic.get that has to wait again finds nobody any more.
-            if (channel && channel->deferred.size() >= before) channel->deferred.pop_front();
+            if (!channel || channel->deferred.size() < before) continue;
+            if (channel->server_awaited_until &&
+                std::holds_alternative<Publish>(channel->deferred.front()))
+                deny_close(key_of(*channel), kPublishesInDoubt);
+            channel->deferred.pop_front();
         }
     });
 }
@@ -80,8 +86,8 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
 void Sessions::forget_session(const ChannelKey& key) {
     std::unique_ptr<SessionState>& session = sessions_[key.lane][key.session.slot];
     leave(*session);
+    core_.effects(key.lane).push_back(SessionClosed{key.session, session->close_denial});
     session.reset();
-    core_.effects(key.lane).push_back(SessionClosed{key.session});
 }
 
 void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
@@ -130,6 +136,19 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
     core_.effects(session.lane)
         .push_back(SessionFailed{
             session.id, {ReplyCode::connection_forced, std::move(reason), 0, 0, true}});
+}
+
+void Sessions::deny_close(const ChannelKey& key, const char* reason) {
+    SessionState* const session = find(key.lane, key.session);
+    if (!session || session->internal || !core_.options.close_barrier) return;
+    if (!session->close_denial) session->close_denial = reason;
+}
+
+void Sessions::fail_unconfirmed(const ChannelKey& key) {
+    // The client's own connection.close may be on its way.
+    deny_close(key, kPublishesInDoubt);
+    SessionState* const session = find(key.lane, key.session);
+    if (session && !session->internal) force_close(*session, kPublishesInDoubt);
 }
 
 void Sessions::await_turn(ChannelState& channel) {

@@ -13,6 +13,10 @@
 
 namespace lvt::broker {
 
+// The reasons for Sessions::deny_close.
+inline constexpr const char* kPublishesInDoubt = "published messages may not have been stored";
+inline constexpr const char* kAcksInDoubt = "acknowledged messages may be delivered again";
+
 class SessionListener {
 public:
     /// The command has its turn.
@@ -75,6 +79,10 @@ public:
     void fail(ChannelState& channel, amqp::AmqpError error);
     /// connection.close with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
+    /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
+    void deny_close(const ChannelKey& key, const char* reason);
+    /// Ends the connection because its publish without a confirm was not committed.
+    void fail_unconfirmed(const ChannelKey& key);
     void end_turn() { failed_channels_.clear(); }
 
     // Answers.

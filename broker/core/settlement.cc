@@ -16,12 +16,13 @@ constexpr std::uint64_t kFramingBytes = 96;
 constexpr std::size_t kReadBytesMin = 16 * 1024;
 constexpr Milliseconds kBehindFor{20};
 
-/// For the next node to serve the queue. A guest's own node does that, and a transaction fails instead.
-[[gnu::noinline]] void keep_ack(
-    CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry) {
-    if (channel.session->internal || channel.mode == ChannelMode::transaction) return;
-    if (entry.message->persistent())
-        await_receipt(core, channel, queue.entry.home).add(queue.uid, entry.seq);
+/// Keeps an ack or a discard for the shard's next leader. A guest's own node does that itself.
+[[gnu::noinline]] void keep_outcome(
+    CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry,
+    Outcome outcome) {
+    if (channel.session->internal || !entry.message->persistent()) return;
+    Unreceipted::OfShard& open = await_receipt(core, channel, queue.entry.home);
+    append_to_runs(open.runs_of(outcome), queue.uid, entry.seq);
 }
 
 }  // namespace
@@ -53,6 +54,8 @@ constexpr Milliseconds kBehindFor{20};
                 std::max(channel.last_acked_ordinal.value_or(0), unacked.ordinal);
         }
         if (!queue) return;
+        if (queue->entry.replicated && command.outcome != Outcome::requeue) [[unlikely]]
+            keep_outcome(core_, channel, *queue, unacked.entry, command.outcome);
         if (command.outcome == Outcome::requeue) {
             ++unacked.entry.return_count;
             queue->uncount_unacked(*unacked.entry.message);
@@ -64,8 +67,6 @@ constexpr Milliseconds kBehindFor{20};
             ++acked;
             queue->uncount_unacked(*unacked.entry.message);
             core_.settle(*queue, unacked.entry.seq, *unacked.entry.message, Settled::by_ack);
-            if (queue->entry.replicated) [[unlikely]]
-                keep_ack(core_, channel, *queue, unacked.entry);
         }
         if (queue->persistent) channel.last_ticket = core_.commits.ticket();
     });

@@ -14,6 +14,13 @@ public:
         : core_(core), consumers_(consumers), dead_letters_(dead_letters), returns_(returns) {}
 
     void settle(ChannelState& channel, const Settle& command);
+    /// These settle messages that no channel of this node has among its unacknowledged ones.
+    void discard(Queue& queue, QueuedMessage entry) {
+        dead_letters_.discard(queue, std::move(entry), DeathReason::rejected);
+    }
+    void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
+        returns_.give_back(queue, std::move(entries), by);
+    }
     /// Where a backlog waits, less is read from a publisher's socket at once: else a window of deliveries would stand against thousands of
     /// publishes in each turn.
     std::size_t read_bytes_max() const {

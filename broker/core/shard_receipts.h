@@ -1,5 +1,6 @@
 // ShardReceipts: the node that serves a queue may be lost before its shard has agreed on an acknowledgement. So the client's node keeps which
 // messages were acknowledged, and tells each node that comes to serve the shard, until one gives a receipt. tx.commit-ok and close-ok wait for it.
+// Receipts of a queue's only node tell whether acknowledgements were lost with that node.
 #pragma once
 
 #include "broker/core/core_context.h"
@@ -11,6 +12,7 @@
 
 namespace lvt::broker {
 
+class DetachedDeliveries;
 class LateAcks;
 class Peers;
 class RemotePublishes;
@@ -21,13 +23,14 @@ class ShardReceipts {
 public:
     ShardReceipts(
         CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes,
-        Shards& shards, LateAcks& late_acks)
+        Shards& shards, LateAcks& late_acks, DetachedDeliveries& detached)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
           remote_publishes_(remote_publishes),
           shards_(shards),
-          late_acks_(late_acks) {}
+          late_acks_(late_acks),
+          detached_(detached) {}
 
     // At the client's node.
 
@@ -35,9 +38,11 @@ public:
     void ask(ChannelState& channel, const RemoteWaitPtr& wait);
     /// Another node serves the shard. It has been told the publishes that have no answer.
     void ask_again(cluster::NodeId shard);
-    /// This node serves the shard no more.
-    void on_shard_lost(cluster::NodeId shard);
-    void take(const PeerReceipt& item);
+    /// Records an acknowledgement to a durable queue that is not replicated.
+    void note_ack(const RemoteChannel::Place& place);
+    /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the shadow.
+    void on_shadow_lost(const RemoteNode& peer, const Shadow& shadow);
+    void take(RemoteNode& peer, const PeerReceipt& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
@@ -49,6 +54,10 @@ public:
 private:
     struct Question {
         PeerAsksReceipt item;
+        PeerDetached discarded;
+        ChannelKey channel;
+        /// The channel has neither confirms nor transactions.
+        bool is_unconfirmed = false;
         /// It has acknowledgements, or an earlier one of its channel has.
         bool of_acks = false;
         /// They must not count without the transaction's publishes.
@@ -60,7 +69,9 @@ private:
 
     void ask_all();
     /// False: the server is of a version without receipts.
-    bool send(const PeerAsksReceipt& item);
+    bool send(const Question& question);
+    void ask_homes();
+    void give_when_committed(const Waiter::Receipt& receipt);
     void answer(const PeerAsksReceipt& item, cluster::NodeId peer, std::uint64_t stream);
     /// Tells those who wait. Where it `ends`, the question is not asked again.
     void finish(std::uint64_t number, bool refused, bool ends);
@@ -73,6 +84,9 @@ private:
     RemotePublishes& remote_publishes_;
     Shards& shards_;
     LateAcks& late_acks_;
+    DetachedDeliveries& detached_;
+    /// Receipts that wait until rejected messages are read and dead-lettered.
+    std::vector<Waiter::Receipt> parked_;
     /// Without a receipt, by their numbers.
     std::map<std::uint64_t, Question> questions_;
     std::uint64_t last_number_ = 0;

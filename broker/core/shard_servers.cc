@@ -12,6 +12,7 @@
 #include "broker/core/sessions.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace lvt::broker {
 
@@ -29,14 +30,30 @@ NodeId ShardServers::home_for(const PutQueue& queue) {
     if (shards.empty()) return core_.node.id;
     const Replicate which = replicate_in_force(core_.topology, core_.options.replicate);
     if (!is_replicated(core_.topology, which, queue)) return core_.node.id;
-    // One that takes old queues in has a single member until it has them.
-    const auto copies_here = [&](const auto& shard) {
-        return shard.second.server == core_.node.id ? shard.second.keepers() : 0;
+    const NodeId self = core_.node.id;
+    const auto rank = [&](const auto& shard) {
+        const auto& [id, place] = shard;
+        // The shard that this node founded stays its choice through restarts and failovers.
+        const bool is_own =
+            place.members.front().id == self && place.has(self) && !is_further_shard(id);
+        // A shard that takes old queues in has a single member until it has them.
+        return std::tuple(is_available(id, place), is_own, place.server == self, place.keepers());
     };
-    const auto here = std::ranges::max_element(shards, {}, copies_here);
-    if (copies_here(*here) > 0) return here->first;
-    const auto any = static_cast<std::ptrdiff_t>(core_.random.next() % shards.size());
-    return std::next(shards.begin(), any)->first;
+    return std::ranges::max_element(shards, {}, rank)->first;
+}
+
+bool ShardServers::is_available(NodeId shard, const ShardPlace& place) {
+    if (place.server != NodeId{}) return true;
+    std::size_t voters = 0;
+    std::size_t online = 0;
+    for (const ShardPlace::Member& member : place.members) {
+        if (member.part == ShardPart::left || !member.votes) continue;
+        ++voters;
+        if (member.online || member.id == core_.node.id) ++online;
+    }
+    if (2 * online <= voters) return false;
+    const Milliseconds now = core_.now.monotonic;
+    return now < leaderless_since_.try_emplace(shard, now).first->second + kServerPatience;
 }
 
 void ShardServers::look() {
@@ -80,11 +97,13 @@ void ShardServers::set_server(NodeId shard, NodeId node) {
     copies_.end(shard);
     mover_.forward_moves(shard);
     if (node == NodeId{}) return;
+    leaderless_since_.erase(shard);
     RemoteNode* const server = server_of(shard);
     const bool is_told = server && takes_claims(*server);
     if (is_told) broker::tell(*server, PeerFollows{shard});
     replication_.repeated.go_on();
     replication_.receipts.ask_again(shard);
+    replication_.detached.announce(shard);
     for (const auto& [id, peer] : peers_.all())
         if (id != node) answers_.detach_consumers(shard, *peer);
     if (before) answers_.leave_server(*before);
@@ -155,6 +174,7 @@ void ShardServers::tell(RemoteNode& peer) {
 
 void ShardServers::lose(const RemoteNode& peer) {
     copies_.lose(peer);
+    replication_.detached.release_all(peer.id);
     note_members();
     for (auto& [shard, server] : servers_)
         if (server.node == peer.id) server.node = {};
@@ -191,13 +211,14 @@ void ShardServers::on_shard_lost(NodeId shard) {
     // While it is known which messages they are.
     guests_.tell_guests();
     refuse_waiting();
-    replication_.receipts.on_shard_lost(shard);
+    replication_.detached.on_shard_lost(shard);
     disown(shard);
     for (const auto& [id, peer] : peers_.all()) {
         peer->follows.erase(shard);
         broker::tell(*peer, PeerServes{shard, 0, false});
     }
     definitions_.let_go(shard);
+    replication_.repeated.take_back_own(shard);
     look();
 }
 
@@ -217,15 +238,10 @@ void ShardServers::on_member_left(NodeId shard, NodeId node) {
 
 void ShardServers::refuse_waiting() {
     core_.commits.give_up();
-    const Waiters::Refused refused = core_.waiters.refuse_all();
-    for (const auto& [key, run] : refused.publishes) {
-        if (sessions_.find_channel(key))
-            core_.effects(key.lane).push_back(
-                Confirm{key.session, key.channel, true, run.first, run.last});
-    }
-    for (const ChannelKey& key : refused.transactions) {
-        if (ChannelState* const channel = sessions_.find_channel(key))
-            transactions_.fail_partial(*channel);
+    for (const ChannelKey& key : core_.waiters.refuse_all()) {
+        // The transactions of clients are retried at the next leader.
+        ChannelState* const channel = sessions_.find_channel(key);
+        if (channel && channel->session->internal) transactions_.fail_partial(*channel);
     }
 }
 

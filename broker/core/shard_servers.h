@@ -43,7 +43,8 @@ public:
           mover_(mover),
           answers_(answers) {}
 
-    /// Where a new queue is to have its messages.
+    /// Returns the node or shard for a new queue. All replicated queues that are declared at this
+    /// node go to one shard, as long as that shard is available.
     cluster::NodeId home_for(const PutQueue& queue);
 
     /// There are new shards, or a member may be behind.
@@ -81,6 +82,8 @@ private:
         Milliseconds until{0};
     };
 
+    /// Returns true if the shard has a leader, or can be expected to elect one soon.
+    bool is_available(cluster::NodeId shard, const ShardPlace& place);
     void set_server(cluster::NodeId shard, cluster::NodeId node);
     void await_consumers(cluster::NodeId shard, cluster::Term term);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
@@ -109,6 +112,8 @@ private:
     RemoteAnswers& answers_;
     std::map<cluster::NodeId, Server> servers_;
     std::map<cluster::NodeId, Attaching> attaching_;
+    /// The monotonic time when is_available() first found a shard without its leader.
+    std::map<cluster::NodeId, Milliseconds> leaderless_since_;
 };
 
 }  // namespace lvt::broker

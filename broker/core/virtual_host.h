@@ -36,12 +36,21 @@ struct Route {
     }
     std::size_t size() const { return queues.size() + elsewhere.size(); }
     bool empty() const { return size() == 0; }
-    /// One of them is a quorum queue, which keeps everything on disk, whatever its delivery mode; or a delay queue, from which it may go to one.
-    bool keeps_all() const {
+    bool has_replicated_here() const {
         for (const Queue* const queue : queues)
-            if (queue->entry.settings.type == QueueType::quorum || queue->delayed) return true;
+            if (queue->entry.replicated) return true;
+        return false;
+    }
+    /// Returns true if the message is stored whatever its delivery mode. Quorum queues and
+    /// replicated queues store all messages, and a delay queue may pass its messages on to them.
+    bool keeps_all() const {
+        const auto stores_all = [](const QueueEntry& queue) {
+            return queue.replicated || queue.settings.type == QueueType::quorum;
+        };
+        for (const Queue* const queue : queues)
+            if (stores_all(queue->entry) || queue->delayed) return true;
         for (const QueueEntry* const queue : elsewhere)
-            if (queue->settings.type == QueueType::quorum) return true;
+            if (stores_all(*queue)) return true;
         return false;
     }
 };

@@ -71,12 +71,12 @@ struct Waiter {
     };
     /// A queue of another log has a dead letter, whose original may go.
     struct MovedHere {};
-    /// It was told otherwise before.
-    struct Nothing {};
+    /// Publishes of this node's clients to shards that it leads are committed.
+    struct PublishedHere {};
     using ActionVariant = std::variant<
         ConfirmRun, HeldReply, ChannelDone, SessionDone, QueueOpened, ConsumerGone, Administered,
         PublishedFor, GroupStored, SnapshotWanted, ShardOpened, Leased, Receipt, MovedHere,
-        Nothing>;
+        PublishedHere>;
     /// What moves and destroys it is compiled once, not in each file that does so.
     class Action : public ActionVariant {
     public:

@@ -21,21 +21,17 @@ std::unordered_map<std::uint64_t, std::uint64_t> Waiters::unconfirmed() const {
     return out;
 }
 
-Waiters::Refused Waiters::refuse_all() {
-    Refused out;
+std::vector<ChannelKey> Waiters::refuse_all() {
+    std::vector<ChannelKey> out;
     for (std::size_t i = 0; i < waiters_.size(); ++i) {
         Waiter& waiter = waiters_[i];
-        const ChannelKey& key = waiter.channel;
-        if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&waiter.action)) {
-            out.publishes.emplace_back(key, *run);
-            waiter.action = Waiter::Nothing{};
-        } else if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
+        if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
             published->refused = true;
         } else if (auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
             leased->answer.nack = true;
         } else if (const auto* const held = std::get_if<Waiter::HeldReply>(&waiter.action)) {
             if (held->method && std::holds_alternative<amqp::TxCommitOk>(*held->method))
-                out.transactions.push_back(key);
+                out.push_back(waiter.channel);
         }
     }
     return out;

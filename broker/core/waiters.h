@@ -39,13 +39,10 @@ public:
     /// By the incarnations of channels.
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const;
 
-    /// What the caller of refuse_all() has to tell clients.
-    struct Refused {
-        std::vector<std::pair<ChannelKey, Waiter::ConfirmRun>> publishes;
-        std::vector<ChannelKey> transactions;
-    };
-    /// What the commits under way say may never be agreed on: no waiter is to promise it.
-    Refused refuse_all();
+    /// Refuses the waiters that depend on commits which a shard may never agree on. Returns the
+    /// channels that wait for tx.commit-ok. Confirms stay: those of replicated queues wait in
+    /// RepeatedPublishes.
+    std::vector<ChannelKey> refuse_all();
 
 private:
     Ring<Waiter> waiters_;

@@ -1,13 +1,13 @@
 // Connection: octets, frames, ends. The handshake and the core's effects are in files of their own.
 #include "broker/session/connection.h"
 
+#include "broker/session/sasl.h"
+#include "protocol/amqp/fast_path.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
-
-#include "broker/session/sasl.h"
-#include "protocol/amqp/fast_path.h"
 
 namespace lvt::broker {
 namespace {
@@ -62,8 +62,10 @@ void Connection::on_bytes(ByteView input, Time now) {
         return end();
     }
     const std::size_t size_before = session_.output.size();
-    if (holding()) held_.append(input);
-    else take(input);
+    if (holding())
+        held_.append(input);
+    else
+        take(input);
     count_answers(size_before);
 }
 
@@ -106,11 +108,13 @@ void Connection::resume() {
 
 void Connection::take_header(ByteView& input) {
     switch (header_decoder_.next(input)) {
-        case amqp::ProtocolHeaderDecoder::Answer::need_more: return;
+        case amqp::ProtocolHeaderDecoder::Answer::need_more:
+            return;
         case amqp::ProtocolHeaderDecoder::Answer::refused:
             session_.output.append(amqp::kProtocolHeader);
             return end();
-        case amqp::ProtocolHeaderDecoder::Answer::accepted: break;
+        case amqp::ProtocolHeaderDecoder::Answer::accepted:
+            break;
     }
     const SessionOptions& options = session_.options;
     const bool v0_8 = header_decoder_.asks_for_0_8();
@@ -168,7 +172,8 @@ bool Connection::take_fast_ack(ByteView& input) {
 void Connection::on_frame(const Frame& frame) {
     if (frame.type == FrameType::heartbeat) return;
     switch (state_) {
-        case State::running: break;
+        case State::running:
+            break;
         case State::closing_by_client:
             if (frame.channel == 0 && is_method<amqp::ConnectionClose>(frame)) ++closes_;
             return;
@@ -179,7 +184,8 @@ void Connection::on_frame(const Frame& frame) {
             if (method) on_closing_method(*method);
             return;
         }
-        default: return on_handshake_frame(frame);
+        default:
+            return on_handshake_frame(frame);
     }
     if (frame.channel != 0) return on_channel_frame(frame);
     auto method = amqp::decode_method(frame.payload);
@@ -208,13 +214,13 @@ void Connection::on_channel_frame(const Frame& frame) {
             // Everything else may have been on its way.
             if (is_method<amqp::ChannelOpen>(frame)) second_open();
             return;
-        case Channel::State::closed: return;
+        case Channel::State::closed:
+            return;
     }
 }
 
 void Connection::second_open() {
-    fail(method_error(
-        amqp::ChannelOpen{}, ReplyCode::channel_error, "second 'channel.open' seen"));
+    fail(method_error(amqp::ChannelOpen{}, ReplyCode::channel_error, "second 'channel.open' seen"));
 }
 
 void Connection::on_unopened_channel_frame(const Frame& frame) {
@@ -260,8 +266,10 @@ void Connection::on_running_method(amqp::Method&& method) {
 }
 
 void Connection::on_closing_method(const amqp::Method& method) {
-    if (std::holds_alternative<amqp::ConnectionClose>(method)) send_close_ok();
-    else if (std::holds_alternative<amqp::ConnectionCloseOk>(method)) end();
+    if (std::holds_alternative<amqp::ConnectionClose>(method))
+        send_close_ok();
+    else if (std::holds_alternative<amqp::ConnectionCloseOk>(method))
+        end();
 }
 
 [[gnu::noinline]] void Connection::on_channel_error(Channel& channel, const AmqpError& error) {
@@ -274,7 +282,10 @@ void Connection::on_closing_method(const amqp::Method& method) {
 // Ends.
 
 void Connection::fail(const AmqpError& error) {
-    if (state_ >= State::closing_by_client) return;
+    if (state_ < State::closing_by_client) close_by_broker(error);
+}
+
+void Connection::close_by_broker(const AmqpError& error) {
     log(LogLevel::warning, "closed: " + error.reply_text());
     flush_confirms();
     close_in_core();

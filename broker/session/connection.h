@@ -7,11 +7,6 @@
 // until output() is empty or the socket takes no more. What lies in the command batch then goes to the core.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-#include <span>
-#include <vector>
-
 #include "broker/core/effect.h"
 #include "broker/session/channel_table.h"
 #include "broker/session/heartbeat.h"
@@ -20,6 +15,11 @@
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -105,8 +105,8 @@ private:
         running,
         closing_by_client,  // awaits SessionClosed, answers close-ok then
         closing_by_broker,  // connection.close is sent, awaits close-ok
-        lingering,          // close-ok is sent; what still comes is not looked at, the client closes its socket
-        delayed,            // says nothing for a while, then ends
+        lingering,  // close-ok is sent; what still comes is not looked at, the client closes its socket
+        delayed,  // says nothing for a while, then ends
         ended,
     };
     /// What the core knows of this session.
@@ -133,6 +133,8 @@ private:
 
     // connection.cc: ends.
     void fail(const amqp::AmqpError& error);
+    /// Sends connection.close, even if the client has sent its own.
+    void close_by_broker(const amqp::AmqpError& error);
     void close_by_client();
     void close_in_core();
     void linger();

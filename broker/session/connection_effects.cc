@@ -125,9 +125,13 @@ void Connection::apply(const SessionFailed& failed) {
     resume();
 }
 
-void Connection::apply(const SessionClosed&) {
+void Connection::apply(const SessionClosed& closed) {
     in_core_ = InCore::nothing;
     if (state_ != State::closing_by_client) return;
+    if (closed.denial) {
+        close_by_broker({amqp::ReplyCode::connection_forced, closed.denial, 0, 0, true});
+        return channels_.clear();
+    }
     flush_confirms();
     for (; closes_ > 0; --closes_) send_close_ok();
     linger();

@@ -17,6 +17,20 @@ MessagePtr message(MessagePool& pool, ByteView body) {
     return MessageBuilder::build(pool, parts, body);
 }
 
+void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId channel) {
+    append_peer_item(out, PeerFollows{cluster::NodeId{9}});
+    append_peer_item(out, NotServed{id, channel});
+    append_peer_item(out, PeerAsksReceipt{cluster::NodeId{9}, 4, {{storage::QueueUid{3}, {5, 2}}}});
+    append_peer_item(out, PeerReceipt{4, true});
+    append_peer_item(out, LentPublish{{{storage::QueueUid(1)}, message(pool, "seven"), true}});
+    append_peer_item(out, LentDeliver{19, Deliver{id, channel, true, false, 6, 15, {}}});
+    append_peer_item(out, PeerTransaction{});
+    append_peer_item(
+        out,
+        PeerDetached{
+            cluster::NodeId{9}, DetachedAction::discard, {{storage::QueueUid{3}, {5, 2}}}});
+}
+
 /// One of each kind.
 Bytes every_item(MessagePool& pool) {
     const SessionId id{3, 4};
@@ -79,13 +93,7 @@ Bytes every_item(MessagePool& pool) {
     append_peer_item(out, PeerAttached{cluster::NodeId{9}, 4});
     append_peer_item(
         out, ShardGot{7, GotMessage{id, channel, true, false, 3, 9, message(pool, "six")}});
-    append_peer_item(out, PeerFollows{cluster::NodeId{9}});
-    append_peer_item(out, NotServed{id, channel});
-    append_peer_item(out, PeerAsksReceipt{cluster::NodeId{9}, 4, {{storage::QueueUid{3}, {5, 2}}}});
-    append_peer_item(out, PeerReceipt{4, true});
-    append_peer_item(out, LentPublish{{{storage::QueueUid(1)}, message(pool, "seven"), true}});
-    append_peer_item(out, LentDeliver{19, Deliver{id, channel, true, false, 6, 15, {}}});
-    append_peer_item(out, PeerTransaction{});
+    append_later_items(out, pool, id, channel);
     return out;
 }
 

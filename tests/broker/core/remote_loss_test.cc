@@ -116,6 +116,51 @@ TEST_P(RemoteLoss, CrashOfTheHomeLosesNothingConfirmed) {
     EXPECT_GE(again.take_bodies().size(), acked);
 }
 
+TEST_P(RemoteLoss, CloseOkIsDeniedIfUnconfirmedPublishesMayBeLost) {
+    SimClient& stored = cluster.client(1);
+    SimClient& unsynced = cluster.client(1);
+    SimClient& too_late = cluster.client(1);
+    SimClient& transient = cluster.client(1);
+    cluster.client(0).declare_queue(1, "q");
+    publish_numbers(stored, "q", 0, 1);
+    cluster.advance(Milliseconds{100});
+    cluster.node(0).set_auto_sync(false);
+    publish_numbers(unsynced, "q", 1, 1);
+    unsynced.send(0, amqp::ConnectionClose{});
+    cluster.run();
+    cluster.crash(0);
+    publish_numbers(too_late, "q", 2, 1);
+    transient.publish(1, "", "q", "3", false);
+    EXPECT_EQ(unsynced.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(too_late.call<amqp::ConnectionClose>(1, amqp::ChannelClose{}).reply_code, 320);
+    stored.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    transient.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+}
+
+TEST_P(RemoteLoss, CloseOkIsDeniedIfAcksMayBeLost) {
+    SimClient& home = cluster.client(0);
+    SimClient& stored = cluster.client(1);
+    SimClient& unsynced = cluster.client(1);
+    SimClient& too_late = cluster.client(1);
+    home.declare_queue(1, "q");
+    publish_numbers(home, "q", 0, 3);
+    cluster.advance(Milliseconds{100});
+    ASSERT_TRUE(stored.get(1, "q", false) && too_late.get(1, "q", false));
+    unsynced.consume(1, "q");
+    ASSERT_EQ(deliveries(unsynced).size(), 1u);
+    stored.ack(1, 1);
+    cluster.advance(Milliseconds{300});
+    unsynced.ack(1, 1);
+    cluster.run();
+    cluster.crash(0);
+    unsynced.expect<amqp::BasicCancel>();
+    too_late.ack(1, 1);
+    EXPECT_EQ(unsynced.call<amqp::ConnectionClose>(1, amqp::ChannelClose{}).reply_code, 320);
+    EXPECT_EQ(too_late.call<amqp::ConnectionClose>(0, amqp::ConnectionClose{}).reply_code, 320);
+    stored.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 2u);
+}
+
 TEST_P(RemoteLoss, DeadLettersGoElsewhere) {
     SimClient& home = cluster.client(0);
     SimClient& away = cluster.client(1);

@@ -1,5 +1,8 @@
 #include "tests/broker/core/shard_clients.h"
 
+#include "broker/core/peer_item.h"
+#include "protocol/amqp/properties.h"
+
 #include <gtest/gtest.h>
 
 namespace lvt::broker {
@@ -44,26 +47,50 @@ void ShardLedger::expect_rest(const Bytes& queue, const std::vector<Received>& r
     }
 }
 
-ShardClient::ShardClient(
-    SimClient& client, ShardLedger& ledger, std::mt19937_64& random, bool transacted)
-    : client_(client),
-      ledger_(ledger),
-      random_(random),
-      transacted_(transacted),
-      id_(ledger.moment()) {
-    if (transacted_)
-        client_.send(1, amqp::TxSelect{});
-    else
-        client_.send(1, amqp::ConfirmSelect{});
+void ShardLedger::count_hand_outs(const TurnOutput& output) {
+    std::vector<MessagePtr> messages;
+    const auto count = [&](const MessagePtr& message) {
+        messages.push_back(message);
+        ++hand_outs_[Bytes(message->body())];
+    };
+    for (const PeerBatch& batch : output.peers) {
+        PeerBatchReader reader(batch.bytes, pool_);
+        (void)reader.number();
+        for (PeerItem item; reader.next(item).value();) {
+            if (const auto* const one = std::get_if<ShardDeliver>(&item))
+                count(one->deliver.message);
+            if (const auto* const one = std::get_if<ShardGot>(&item)) count(one->got.message);
+            if (const auto* const one = std::get_if<Deliver>(&item)) count(one->message);
+            if (const auto* const one = std::get_if<GotMessage>(&item)) count(one->message);
+        }
+    }
+    for (const LaneEffect& effect : output.effects.front()) {
+        if (const auto* const one = std::get_if<Deliver>(&effect)) count(one->message);
+        if (const auto* const one = std::get_if<GotMessage>(&effect)) count(one->message);
+    }
+    for (const MessagePtr& message : messages) {
+        const amqp::TableView headers(
+            amqp::Properties(message->properties()).headers().value_or(ByteView()));
+        const auto counted = headers.find("x-delivery-count");
+        EXPECT_LT(counted ? counted->integer().value_or(0) : 0, hand_outs_[Bytes(message->body())])
+            << message->body();
+    }
+}
+
+ShardClient::ShardClient(SimClient& client, ShardLedger& ledger, std::mt19937_64& random, Mode mode)
+    : client_(client), ledger_(ledger), random_(random), mode_(mode), id_(ledger.moment()) {
+    if (mode_ == Mode::transactions) client_.send(1, amqp::TxSelect{});
+    if (mode_ == Mode::confirms) client_.send(1, amqp::ConfirmSelect{});
 }
 
 void ShardClient::publish(ByteView exchange, ByteView key, std::vector<Bytes> queues) {
     const std::uint64_t message = ledger_.publish(id_, std::move(queues));
-    if (transacted_)
+    if (mode_ != Mode::confirms)
         work_.published.push_back(message);
     else
         open_[++published_] = message;
-    client_.publish(1, exchange, key, std::to_string(message));
+    // A replicated queue promises the same for transient messages.
+    client_.publish(1, exchange, key, std::to_string(message), message % 3 != 0);
 }
 
 void ShardClient::get(const Bytes& queue) {
@@ -85,7 +112,7 @@ void ShardClient::toggle_consumer(const Bytes& queue) {
 }
 
 void ShardClient::commit() {
-    if (!transacted_) return;
+    if (mode_ != Mode::transactions) return;
     for (const ShardLedger::Copy& copy : work_.acked) ledger_.ack(copy);
     commits_.push_back(std::exchange(work_, {}));
     client_.send(1, amqp::TxCommit{});
@@ -93,7 +120,11 @@ void ShardClient::commit() {
 
 void ShardClient::close() {
     closing_ = true;
-    client_.send(1, amqp::ChannelClose{});
+    closes_connection_ = mode_ == Mode::unconfirmed && id_ % 2 == 0;
+    if (closes_connection_)
+        client_.send(0, amqp::ConnectionClose{});
+    else
+        client_.send(1, amqp::ChannelClose{});
 }
 
 void ShardClient::on_confirm(std::uint64_t tag, bool multiple, bool acked) {
@@ -108,16 +139,21 @@ void ShardClient::on_confirm(std::uint64_t tag, bool multiple, bool acked) {
     }
 }
 
-/// Most messages are acknowledged at once, some later, some never.
+/// Most messages are acknowledged or rejected at once, some later, some never.
 void ShardClient::on_message(
     const Asked& asked, const Bytes& body, std::uint64_t tag, bool redelivered) {
+    // AMQP has a client discard all methods that arrive after its connection.close.
+    if (closes_connection_) return;
     held_.emplace_back(tag, ShardLedger::Copy{asked.queue, std::stoull(body)});
     ledger_.deliver(held_.back().second, redelivered, asked.moment);
     while (!closing_ && !held_.empty() && random_() % 5 > 0) {
         const auto one = held_.begin() + static_cast<std::ptrdiff_t>(random_() % held_.size());
-        if (!transacted_) ledger_.ack(one->second);
+        if (mode_ != Mode::transactions) ledger_.ack(one->second);
         work_.acked.push_back(one->second);
-        client_.ack(1, one->first);
+        if (one->second.second % 4 == 0)
+            client_.nack(1, one->first, false, false);
+        else
+            client_.ack(1, one->first);
         held_.erase(one);
     }
 }
@@ -147,14 +183,19 @@ bool ShardClient::look() {
         } else if (std::holds_alternative<amqp::TxCommitOk>(one.method)) {
             on_done(commits_.front());
             commits_.pop_front();
-        } else if (std::holds_alternative<amqp::ChannelCloseOk>(one.method)) {
-            if (!transacted_) on_done(work_);
+        } else if (
+            std::holds_alternative<amqp::ChannelCloseOk>(one.method) ||
+            std::holds_alternative<amqp::ConnectionCloseOk>(one.method)) {
+            if (mode_ != Mode::transactions) on_done(work_);
             return false;
         } else if (std::holds_alternative<amqp::ChannelClose>(one.method)) {
             return false;
         } else if (const auto* const close = std::get_if<amqp::ConnectionClose>(&one.method)) {
-            EXPECT_TRUE(closing_) << close->reply_text;
+            EXPECT_EQ(close->reply_code, 320) << close->reply_text;
+            EXPECT_TRUE(closing_ || mode_ == Mode::unconfirmed) << close->reply_text;
             return false;
+        } else {
+            EXPECT_FALSE(std::holds_alternative<amqp::BasicCancel>(one.method));
         }
     }
     return true;

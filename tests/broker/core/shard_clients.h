@@ -25,10 +25,13 @@ public:
     /// `asked`: the moment of the basic.get or basic.consume that brought it.
     void deliver(const Copy& copy, bool redelivered, std::uint64_t asked);
     void ack(const Copy& copy) { acked_.insert(copy); }
-    /// tx.commit-ok or channel.close-ok has come behind the ack.
+    /// tx.commit-ok or close-ok has come behind the ack, or behind a reject without requeue.
     void answer_ack(const Copy& copy) { answered_.emplace(copy, moment()); }
     /// `rest`: all that basic.get finds in the queue at the end.
     void expect_rest(const Bytes& queue, const std::vector<Received>& rest);
+    /// Counts deliveries at each node that they pass, also those that never reach a client, and
+    /// checks that x-delivery-count does not exceed that number.
+    void count_hand_outs(const TurnOutput& output);
 
 private:
     struct Published {
@@ -46,12 +49,18 @@ private:
     std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> last_delivered_;
     std::set<Copy> acked_;
     std::map<Copy, std::uint64_t> answered_;
+    MessagePool pool_;
+    /// By body.
+    std::map<Bytes, std::int64_t> hand_outs_;
 };
 
-/// One channel, with confirms or with transactions. It never waits for an answer.
+/// One channel. It never waits for an answer.
 class ShardClient {
 public:
-    ShardClient(SimClient& client, ShardLedger& ledger, std::mt19937_64& random, bool transacted);
+    /// An `unconfirmed` client relies on close-ok alone.
+    enum class Mode : std::uint8_t { confirms, transactions, unconfirmed };
+
+    ShardClient(SimClient& client, ShardLedger& ledger, std::mt19937_64& random, Mode mode);
 
     /// `exchange` and `key` lead to `queues`.
     void publish(ByteView exchange, ByteView key, std::vector<Bytes> queues);
@@ -60,6 +69,7 @@ public:
     void toggle_consumer(const Bytes& queue);
     /// Nothing where it has no transactions.
     void commit();
+    /// Closes the channel or the whole connection.
     void close();
     void drop() { client_.drop(); }
     /// Reads what has come. False: the channel has ended.
@@ -88,9 +98,10 @@ private:
     SimClient& client_;
     ShardLedger& ledger_;
     std::mt19937_64& random_;
-    const bool transacted_;
+    const Mode mode_;
     const std::uint64_t id_;
     bool closing_ = false;
+    bool closes_connection_ = false;
     std::uint64_t published_ = 0;
     std::uint64_t nacks_ = 0;
     /// Messages without a confirm, by their numbers in the channel.

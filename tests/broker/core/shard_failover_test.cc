@@ -1,5 +1,6 @@
 // What a client is told while the node that serves its queue is lost, or the majority is.
 #include "broker/core/topology.h"
+#include "protocol/amqp/properties.h"
 #include "tests/broker/core/remote_queue_fixture.h"
 
 namespace lvt::broker {
@@ -43,6 +44,31 @@ protected:
             *nodes.node(from).core().topology().find_vhost("/")->find_queue(queue);
         nodes.node(from).begin(HandOverShard{entry.home, cluster::NodeId(to + 1)});
         pass(1000);
+    }
+    const QueueEntry& entry(std::size_t node, ByteView queue) {
+        return *nodes.node(node).core().topology().find_vhost("/")->find_queue(queue);
+    }
+    /// The others elect a new leader while node 0 has clients' commands that only it knows.
+    void depose_server() {
+        nodes.run();
+        pass(2000);
+        nodes.unmute_all();
+        pass(1000);
+    }
+    /// Declares "work" at node 0 with so many messages. Its dead letters go to "dead".
+    void declare_work(int messages, amqp::Table arguments = {}) {
+        home.declare_queue(1, "dead");
+        arguments.add_string("x-dead-letter-exchange", "");
+        arguments.add_string("x-dead-letter-routing-key", "dead");
+        declare(home, "work", arguments);
+        publish_numbers(home, "work", 0, messages);
+        pass(300);
+    }
+    static std::int64_t delivery_count(const Received& delivery) {
+        const amqp::TableView headers(
+            amqp::Properties(delivery.properties).headers().value_or(ByteView()));
+        const auto count = headers.find("x-delivery-count");
+        return count ? count->integer().value_or(0) : 0;
     }
     std::vector<Bytes> rest(ByteView queue = "q") {
         SimClient& reader = nodes.client(2);
@@ -223,6 +249,222 @@ TEST_P(FailoverTest, WithoutAMajorityAnAckIsNotAnsweredButKept) {
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
     regain_majority();
     EXPECT_EQ(rest(), numbers(1, 2));
+}
+
+TEST_P(FailoverTest, ADeposedLeaderRetriesUnconfirmedPublishesBeforeCloseOk) {
+    mute_server();
+    publish_numbers(home, "q", 3, 4);
+    home.send(0, amqp::ConnectionClose{});
+    depose_server();
+    home.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest(), numbers(0, 7));
+}
+
+TEST_P(FailoverTest, ADeposedLeaderEnqueuesNoPublishTwiceAndNacksNone) {
+    confirm_mode(home);
+    // The followers get the entries, but the leader never learns that.
+    nodes.mute(1, 0);
+    nodes.mute(2, 0);
+    publish_numbers(home, "q", 3, 4);
+    depose_server();
+    EXPECT_EQ(confirms(home), std::pair(4ul, 0ul));
+    EXPECT_EQ(rest(), numbers(0, 7));
+}
+
+TEST_P(FailoverTest, ADeposedLeaderRetriesATransaction) {
+    declare_work(2);
+    home.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(home.get(1, "work", false) && home.get(1, "work", false));
+    mute_server();
+    home.ack(1, 1);
+    home.nack(1, 2, false, false);
+    publish_numbers(home, "q", 3, 1);
+    home.send(1, amqp::TxCommit{});
+    depose_server();
+    home.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(rest(), numbers(0, 4));
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_EQ(rest("dead"), numbers(1, 1));
+}
+
+TEST_P(FailoverTest, WithoutAMajorityUnconfirmedPublishesEndTheConnection) {
+    SimClient& closing = nodes.client(0);
+    nodes.crash(1);
+    nodes.crash(2);
+    publish_numbers(home, "q", 3, 1);
+    publish_numbers(closing, "q", 4, 1);
+    closing.send(0, amqp::ConnectionClose{});
+    pass(12'000);
+    EXPECT_EQ(home.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(closing.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(FailoverTest, APublishThatFindsNoLeaderDeniesCloseOk) {
+    lose_majority();
+    publish_numbers(client, "q", 3, 1);
+    client.send(0, amqp::ConnectionClose{});
+    pass(11'000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(FailoverTest, TransientMessagesSurviveAChangeOfLeader) {
+    home.publish(1, "", "q", "3", false);
+    nodes.run();
+    client.publish(1, "", "q", "4", false);
+    pass(100);
+    hand_over("q", 0, 1);
+    EXPECT_EQ(rest(), numbers(0, 5));
+}
+
+TEST_P(FailoverTest, AnOrderlyStopIsNoRequeue) {
+    declare_work(
+        1, amqp::Table().add_string("x-queue-type", "quorum").add_long("x-delivery-limit", 1));
+    client.consume(1, "work");
+    client.nack(1, tag_of(deliveries(client).at(0)), false, true);
+    const Received last_try = deliveries(client).at(0);
+    nodes.stop(0);
+    pass(2000);
+    client.ack(1, tag_of(last_try));
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_TRUE(rest("dead").empty());
+}
+
+TEST_P(FailoverTest, TheDeliveryCountIsExactAfterAFailover) {
+    declare_work(1, amqp::Table().add_string("x-queue-type", "quorum"));
+    client.consume(1, "work");
+    for (int count = 0; count < 5; ++count) {
+        const Received delivery = deliveries(client).at(0);
+        EXPECT_EQ(delivery_count(delivery), count);
+        if (count == 2) kill_server();
+        client.nack(1, tag_of(delivery), false, true);
+        pass(100);
+    }
+}
+
+TEST_P(FailoverTest, ACancelledConsumerKeepsItsMessagesAndSettlesThem) {
+    declare_work(4);
+    client.consume(1, "work");
+    ASSERT_EQ(deliveries(client).size(), 4u);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    SimClient& other = nodes.client(2);
+    other.consume(1, "work", true);
+    kill_server();
+    pass(6000);
+    EXPECT_TRUE(other.take_bodies().empty());
+    client.ack(1, 1);
+    client.nack(1, 2, false, false);
+    client.nack(1, 3, false, true);
+    pass(100);
+    EXPECT_EQ(other.take_bodies(), numbers(2, 1));
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    pass(100);
+    EXPECT_EQ(other.take_bodies(), numbers(3, 1));
+    EXPECT_EQ(rest("dead"), numbers(1, 1));
+}
+
+TEST_P(FailoverTest, AMessageOfAGetIsHeldUntilItsClientsNodeIsLost) {
+    ASSERT_TRUE(client.get(1, "q", false));
+    hand_over("q", 0, 2);
+    home.consume(1, "q", true);
+    pass(100);
+    EXPECT_EQ(home.take_bodies(), numbers(1, 2));
+    nodes.crash(1);
+    pass(100);
+    EXPECT_EQ(home.take_bodies(), numbers(0, 1));
+}
+
+TEST_P(FailoverTest, CloseOkWaitsUntilRejectsReachTheNextLeader) {
+    declare_work(2);
+    client.consume(1, "work");
+    ASSERT_EQ(deliveries(client).size(), 2u);
+    nodes.crash(0);
+    client.nack(1, 2, true, false);
+    client.send(1, amqp::ChannelClose{});
+    pass(2000);
+    client.expect<amqp::ChannelCloseOk>();
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_EQ(rest("dead"), numbers(0, 2));
+}
+
+TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
+    client.consume(1, "q");
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    lose_majority();
+    pass(15'000);
+    regain_majority();
+    EXPECT_TRUE(client.take_all().empty());
+    publish_numbers(client, "q", 3, 1);
+    pass(100);
+    EXPECT_EQ(client.take_bodies(), numbers(3, 1));
+}
+
+TEST_P(FailoverTest, NewQueuesOfARestartedNodeShareTheLogOfItsOldOnes) {
+    kill_server();
+    nodes.join(0, 1);
+    nodes.join(0, 2);
+    pass(500);
+    SimClient& again = nodes.client(0);
+    for (const Bytes& name : numbers(0, 8)) {
+        again.declare_queue(1, name);
+        EXPECT_EQ(entry(0, name).home, entry(0, "q").home);
+    }
+}
+
+TEST_P(FailoverTest, NewQueuesAvoidAShardWithoutAMajority) {
+    SimClusterOptions options = replicated();
+    options.nodes = 5;
+    options.shards = false;
+    SimCluster five(options);
+    const auto node = [](std::uint64_t id) { return cluster::NodeId{id}; };
+    ChangeDefinitions change;
+    change.commands.emplace_back(FoundShards{
+        {{node(1001), {node(1), node(4), node(5)}}, {node(1003), {node(2), node(3), node(4)}}}});
+    five.node(0).begin(std::move(change));
+    five.advance(Milliseconds{300});
+    five.crash(3);
+    five.crash(4);
+    five.advance(Milliseconds{2000});
+    SimClient& declarer = five.client(0);
+    for (const Bytes& name : numbers(0, 8)) {
+        declarer.declare_queue(1, name);
+        EXPECT_EQ(
+            five.node(0).core().topology().find_vhost("/")->find_queue(name)->home, node(1003));
+    }
+}
+
+TEST_P(FailoverTest, AMajorityServesIfItsLongestLogBelongsToAMemberThatIsCopying) {
+    SimClusterOptions options = replicated();
+    options.core.shard_log_bytes_max = 2000;
+    SimCluster three(options);
+    SimClient& publisher = three.client(0);
+    publisher.declare_queue(1, "q");
+    confirm_mode(publisher);
+    three.crash(2);
+    for (const int first : {0, 100}) {
+        publish_numbers(publisher, "q", first, 100);
+        three.run();
+    }
+    // Node 1 has all entries, and does not know that the last ones are committed.
+    three.crash(1);
+    const Topology& topology = three.node(0).core().topology();
+    three.node(0).begin(ShortenShardLog{topology.find_vhost("/")->find_queue("q")->home});
+    // Node 2 gets the log's snapshot and the next entry, but none of the older messages.
+    three.stall(2, 0);
+    three.join(0, 2);
+    three.advance(Milliseconds{200});
+    publish_numbers(publisher, "q", 200, 1);
+    three.advance(Milliseconds{200});
+    ASSERT_EQ(confirms(publisher), std::pair(201ul, 0ul));
+    ASSERT_TRUE(std::ranges::any_of(three.node(2).core().shard_status(), &ShardStatus::is_behind));
+    three.crash(0);
+    three.unstall_all();
+    three.join(1, 2);
+    three.advance(Milliseconds{5000});
+    SimClient& reader = three.client(2);
+    reader.consume(1, "q", true);
+    three.advance(Milliseconds{100});
+    EXPECT_EQ(reader.take_bodies(), numbers(0, 201));
 }
 
 }  // namespace

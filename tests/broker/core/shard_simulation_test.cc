@@ -1,6 +1,6 @@
 // Nodes that keep each other's queues, with clients at all of them, while nodes crash, lose sight of each other and are replaced. Each run is its seed's.
 //
-//   1  what was confirmed and not acknowledged is there at the end             ShardLedger
+//   1  what a confirm or close-ok covers is acknowledged or there at the end   ShardLedger
 //   2  a message comes again only flagged, and never after an answered ack     ShardLedger
 //   3  a channel's publishes come once and in order                            ShardLedger
 //   4  one node hands out a queue, to one active consumer                      expect_one_server
@@ -8,9 +8,8 @@
 //   6  records at one index are the same; no count exceeds the hand-outs       expect_same_at_same_index
 //   7  log and journal stay short beside a message that is never acknowledged  expect_short_logs
 //   8  a start comes to the same records                                       expect_same_at_same_index
-#include "broker/core/peer_item.h"
+//   9  after the faults, a majority serves every queue                         expect_majority_serves
 #include "broker/core/topology.h"
-#include "protocol/amqp/properties.h"
 #include "tests/broker/core/shard_clients.h"
 #include "tests/broker/core/sim_cluster.h"
 
@@ -67,7 +66,7 @@ public:
         }
         for (std::size_t node = 0; node < count_; ++node)
             nodes_.node(node).on_turn = [this](const TurnOutput& output) {
-                count_hand_outs(output);
+                ledger_.count_hand_outs(output);
             };
         SimClient& first = nodes_.client(0);
         amqp::ExchangeDeclare all;
@@ -88,6 +87,7 @@ public:
         while (steps-- > 0) act();
     }
     void finish() {
+        if (count_ == kFounders && !taken_away_) expect_majority_serves(pick(count_));
         heal();
         await_rest();
         if (taken_away_) bring_back();
@@ -129,6 +129,8 @@ private:
                 return nodes_.freeze(node);
             case 1:
                 return pick(4) == 0 ? crash_all() : crash(node);
+            case 11:
+                return stop(node);
             case 2:
                 // Now and then with a wrong suspicion.
                 if (nodes_.joined(node, other)) nodes_.cut(node, other, pick(2) == 0);
@@ -154,8 +156,10 @@ private:
 
     void use(std::size_t node) {
         look(node);
-        if (!clients_[node])
-            clients_[node].emplace(nodes_.client(node), ledger_, random_, pick(3) == 0);
+        if (!clients_[node]) {
+            const auto mode = static_cast<ShardClient::Mode>(pick(3));
+            clients_[node].emplace(nodes_.client(node), ledger_, random_, mode);
+        }
         ShardClient& client = *clients_[node];
         if (client.is_closing()) return;
         const std::size_t what = pick(14);
@@ -278,43 +282,16 @@ private:
         nodes_.wake(node);
         nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
     }
+    void stop(std::size_t node) {
+        look(node);
+        clients_[node].reset();
+        nodes_.stop(node);
+    }
     void crash_all() {
         for (std::size_t node = 0; node < count_; ++node) crash(node);
     }
     void join(std::size_t one, std::size_t other) {
         if (!nodes_.joined(one, other)) nodes_.join(one, other);
-    }
-
-    /// At each node that they pass, also those that never reach a client. The header of a delivery tells how often the cluster has counted the message.
-    void count_hand_outs(const TurnOutput& output) {
-        std::vector<MessagePtr> messages;
-        const auto count = [&](const MessagePtr& message) {
-            messages.push_back(message);
-            ++hand_outs_[Bytes(message->body())];
-        };
-        for (const PeerBatch& batch : output.peers) {
-            PeerBatchReader reader(batch.bytes, pool_);
-            (void)reader.number();
-            for (PeerItem item; reader.next(item).value();) {
-                if (const auto* const one = std::get_if<ShardDeliver>(&item))
-                    count(one->deliver.message);
-                if (const auto* const one = std::get_if<ShardGot>(&item)) count(one->got.message);
-                if (const auto* const one = std::get_if<Deliver>(&item)) count(one->message);
-                if (const auto* const one = std::get_if<GotMessage>(&item)) count(one->message);
-            }
-        }
-        for (const LaneEffect& effect : output.effects.front()) {
-            if (const auto* const one = std::get_if<Deliver>(&effect)) count(one->message);
-            if (const auto* const one = std::get_if<GotMessage>(&effect)) count(one->message);
-        }
-        for (const MessagePtr& message : messages) {
-            const amqp::TableView headers(
-                amqp::Properties(message->properties()).headers().value_or(ByteView()));
-            const auto counted = headers.find("x-delivery-count");
-            EXPECT_LT(
-                counted ? counted->integer().value_or(0) : 0, hand_outs_[Bytes(message->body())])
-                << message->body();
-        }
     }
 
     void expect_one_server() {
@@ -334,6 +311,35 @@ private:
             }
             EXPECT_LE(servers, 1u) << queue_name(queue);
         }
+    }
+
+    /// Node `lost` is cut off in whatever state it has, and all other faults end.
+    void expect_majority_serves(std::size_t lost) {
+        const std::size_t one = (lost + 1) % count_;
+        const std::size_t other = (lost + 2) % count_;
+        nodes_.unmute_all();
+        for (const std::size_t node : {one, other}) {
+            nodes_.wake(node);
+            nodes_.node(node).set_auto_sync(true);
+            if (nodes_.joined(node, lost)) nodes_.cut(node, lost);
+        }
+        // If both members are copying a shard, only the lost node may have all its messages.
+        std::set<cluster::NodeId> copied;
+        for (const std::size_t node : {one, other}) {
+            for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
+                if (shard.is_behind && !copied.insert(shard.shard).second) return;
+        }
+        join(one, other);
+        const auto is_served = [&](const auto& shard) {
+            const cluster::NodeId leader = shard.second.server;
+            return leader != cluster::NodeId{} &&
+                   leader == topology(other).shards().at(shard.first).server;
+        };
+        for (int checks = 0; checks < 40; ++checks) {
+            nodes_.advance(Milliseconds{250});
+            if (std::ranges::all_of(topology(one).shards(), is_served)) return;
+        }
+        ADD_FAILURE() << "no leader without node " << lost + 1 << "\n" << nodes_.describe_shards();
     }
 
     void expect_channels_work() {
@@ -454,9 +460,6 @@ private:
     bool taken_away_ = false;
     SimCluster nodes_;
     ShardLedger ledger_{queue_name(0)};
-    MessagePool pool_;
-    /// By body.
-    std::map<Bytes, std::int64_t> hand_outs_;
     std::vector<std::optional<ShardClient>> clients_;
     /// By queue and index of its shard's log.
     std::map<std::pair<std::size_t, cluster::LogIndex>, storage::QueueState> states_;

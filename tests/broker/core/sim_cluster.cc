@@ -214,6 +214,19 @@ void SimCluster::crash(std::size_t index, std::size_t kept) {
     broker.crash(kept);
 }
 
+void SimCluster::stop(std::size_t index) {
+    constexpr int kTicksMax = 200;
+    SimBroker& broker = node(index);
+    broker.set_auto_sync(true);
+    broker.core().begin_stop(broker.clock().now());
+    broker.end_core_turn();
+    advance(kTick);
+    for (const auto& client : broker.clients_) client->drop();
+    for (int ticks = 0; ticks < kTicksMax && !broker.core().stopped(); ++ticks) advance(kTick);
+    run();
+    crash(index);
+}
+
 Result<void> SimCluster::feed(std::size_t to, std::size_t from, ByteView bytes) {
     const auto done = node(to).core().on_peer_batch(nodes_[from].id, bytes, node(to).clock().now());
     node(to).end_core_turn();

@@ -74,6 +74,8 @@ public:
     }
     /// kill -9: its streams end. They begin again with join(). `kept`: commits that reach the disk without a sync.
     void crash(std::size_t index, std::size_t kept = 0);
+    /// SIGTERM: the node has two seconds to stop, and then starts again as after crash().
+    void stop(std::size_t index);
     /// The cluster is to have these nodes alone: each shard is given to as many of them as it needs.
     void place_shards(const std::vector<std::size_t>& nodes);
     /// What each node says of each shard that it keeps, a line each: for a test that has failed.

@@ -53,11 +53,10 @@ TEST_F(WaitersTest, RefusedOnesPromiseNothing) {
         {Ticket(1),
          channel(8),
          Waiter::HeldReply{std::make_unique<amqp::Method>(amqp::TxCommitOk{})}});
-    const Waiters::Refused refused = waiters.refuse_all();
-    EXPECT_EQ(refused.publishes.at(0).first.incarnation, 7u);
-    EXPECT_EQ(refused.transactions.at(0).incarnation, 8u);
+    EXPECT_EQ(waiters.refuse_all().at(0).incarnation, 8u);
     commit();
-    EXPECT_TRUE(std::holds_alternative<Waiter::Nothing>(due.at(0).action));
+    // This confirm is for a queue that is not replicated, so it does not depend on a shard.
+    EXPECT_TRUE(std::holds_alternative<Waiter::ConfirmRun>(due.at(0).action));
     EXPECT_TRUE(std::get<Waiter::PublishedFor>(due.at(1).action).refused);
 }
 

@@ -1,0 +1,54 @@
+"""What close-ok means to a client without confirms while nodes hang or are lost."""
+
+import signal
+
+import pika
+
+import leveret_broker
+from cluster_nodes import OperateCase, await_true, connect, hang_up
+from leveret_broker import needs_own_broker
+
+
+@needs_own_broker
+class FailoverCloseTest(OperateCase):
+    def channel(self, node):
+        connection = connect(node)
+        self.addCleanup(hang_up, connection)
+        return connection.channel()
+
+    def test_a_leader_that_hung_retries_the_publishes_of_its_clients(self):
+        leader, other, _ = self.cluster(replicate="durable").nodes
+        publisher = self.channel(leader)
+        publisher.queue_declare("q", durable=True)
+        witness = self.channel(other)
+        witness.confirm_delivery()
+        witness.basic_publish("", "q", b"before")
+        leader.broker.process.send_signal(signal.SIGSTOP)
+        try:
+            # This confirm can only come from a new leader.
+            witness.basic_publish("", "q", b"during")
+            bodies = [str(number).encode() for number in range(50)]
+            for number, body in enumerate(bodies):
+                mode = pika.BasicProperties(delivery_mode=1 + number % 2)
+                publisher.basic_publish("", "q", body, mode)
+        finally:
+            leader.broker.process.send_signal(signal.SIGCONT)
+        publisher.connection.close()
+        stored = list(iter(lambda: witness.basic_get("q", auto_ack=True)[2], None))
+        self.assertEqual([b"before", b"during", *bodies], stored)
+
+    def test_a_publish_to_a_lost_node_denies_close_ok(self):
+        home, other, _ = self.cluster(replicate="none").nodes
+        self.channel(home).queue_declare("q", durable=True)
+        publisher = self.channel(other)
+        await_true(lambda: "q" in self.ctl(other, "-q", "list_queues", "name").split(), other.log)
+        home.broker.kill()
+        publisher.basic_publish("", "q", b"lost", pika.BasicProperties(delivery_mode=2))
+        with self.assertRaises(pika.exceptions.ConnectionClosedByBroker) as raised:
+            publisher.close()
+        self.assertEqual(320, raised.exception.reply_code)
+        self.assertIn("may not have been stored", raised.exception.reply_text)
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
