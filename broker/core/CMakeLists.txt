@@ -94,6 +94,7 @@ leveret_library(leveret_core CORE_HEADERS
         definition_size.cc
         definitions.cc
         delay.cc
+        detached_deliveries.cc
         exchange_methods.cc
         held_messages.cc
         import_check.cc
@@ -113,6 +114,7 @@ leveret_library(leveret_core CORE_HEADERS
         queue_settings.cc
         replicate_parameter.cc
         rights.cc
+        shard_catch_up.cc
         shard_copies.cc
         shard_entry.cc
         shard_handover.cc
