@@ -94,7 +94,8 @@ class Broker {
 }
 
 /**
- * A running broker: in memory, or with its durable queues in `dataDir`. `settings` are keys and values as in leveret.conf.
+ * A running broker: in memory, or with its durable queues in `dataDir`.
+ * `settings` are keys and values as in leveret.conf.
  * Nothing else configures the broker: it ignores the machine's files and the environment.
  * @param {{settings?: Record<string, string | number | boolean>, dataDir?: string}} [options]
  * @returns {Promise<Broker>}
