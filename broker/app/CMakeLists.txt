@@ -9,10 +9,12 @@ add_library(leveret_app STATIC
     backup_control.cc
     broker.cc
     broker_control.cc
+    catch_up_barrier.cc
     cluster_listing.cc
     cluster_control.cc
     cluster_node.cc
     cluster_node_group.cc
+    cluster_node_identity.cc
     cluster_node_operate.cc
     cluster_server.cc
     cluster_streams.cc
@@ -21,6 +23,8 @@ add_library(leveret_app STATIC
     data_directory.cc
     discovery_thread.cc
     held_messages.cc
+    member_replacement.cc
+    set_aside.cc
     home_question.cc
     http_listeners.cc
     list_control.cc
