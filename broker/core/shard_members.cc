@@ -43,6 +43,16 @@ bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
 
 }  // namespace
 
+void log_rolled_back(LogSink& log, cluster::NodeId shard, const cluster::GroupOutput& output) {
+    for (const cluster::NodeId node : output.rolled_back)
+        log.log(
+            LogLevel::warning,
+            "cluster: node {:016x} has lost entries of shard {:016x} that it had stored, as after "
+            "a restore from a snapshot; it receives them again",
+            node.value(),
+            shard.value());
+}
+
 ShardStep step_towards(
     const ShardPlace& place, cluster::NodeId self, RaftGroup& group, std::uint64_t now_ms) {
     // Who is gone first: it can only be missed. Who is there helps until the next one has everything.

@@ -3,6 +3,7 @@
 
 #include "broker/core/shard_place.h"
 #include "cluster/raft/raft_group.h"
+#include "protocol/base/log_sink.h"
 
 namespace lvt::broker {
 
@@ -16,5 +17,8 @@ struct ShardStep {
 /// To be called now and then, at the node that leads.
 ShardStep step_towards(
     const ShardPlace& place, cluster::NodeId self, cluster::RaftGroup& group, std::uint64_t now_ms);
+
+/// Logs a warning for each follower that the leader has found to be rolled back.
+void log_rolled_back(LogSink& log, cluster::NodeId shard, const cluster::GroupOutput& output);
 
 }  // namespace lvt::broker

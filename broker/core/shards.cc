@@ -264,6 +264,7 @@ void Shards::serve(Shard& shard) {
 
 void Shards::take(Shard& shard) {
     cluster::GroupOutput out = shard.group.take();
+    log_rolled_back(core_.log, shard.id, out);
     if (!out.record.empty()) {
         unfollowed_bytes_ += out.record.size();
         if (unfollowed_bytes_ > kUnfollowedBytesMax) {

@@ -237,6 +237,13 @@ MembershipOutput Membership::take() {
         output_.installed = std::move(out.installed);
     }
     for (const Committed& entry : out.committed) apply(entry);
+    for (const NodeId id : out.rolled_back)
+        output_.log.emplace_back(
+            LogLevel::warning,
+            fmt::format(
+                "node {} has lost definitions that it had stored, as after a restore from a "
+                "snapshot; it receives them again",
+                to_text(id)));
     note_progress();
     if (group_.wants_snapshot() && applied_ > group_.log().snapshot_index() &&
         !std::exchange(state_wanted_, true))

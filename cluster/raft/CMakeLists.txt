@@ -36,6 +36,7 @@ leveret_library(leveret_raft
     SOURCES
         configuration.cc
         engine.c
+        engine_progress.c
         leader_lease.cc
         log_record.cc
         log_store.cc

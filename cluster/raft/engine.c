@@ -1,4 +1,4 @@
-// The one file that sees raft.h, and owner of `struct raft`. The rules of libraft 0.22.1 that are not in its documentation:
+// The owner of `struct raft`. The rules of libraft 0.22.1 that are not in its documentation:
 //
 // - raft_init sets a tracer that formats into static buffers, also when tracing is off: slow, and a data race between groups.
 // - `batch` of the first received entry is freed by the engine where the message is answered at once, and is ours where the
@@ -27,9 +27,7 @@ struct lvt_engine {
     struct raft_update update;
 };
 
-static void format_address(uint64_t id, char address[24]) {
-    snprintf(address, 24, "%" PRIu64, id);
-}
+static void format_address(uint64_t id, char address[24]) { snprintf(address, 24, "%" PRIu64, id); }
 
 struct lvt_engine* lvt_engine_new(uint64_t id, uint32_t seed) {
     struct lvt_engine* engine = calloc(1, sizeof *engine);
@@ -81,8 +79,7 @@ static int make_configuration(
     return 0;
 }
 
-static int make_metadata(
-    const struct lvt_snapshot* snapshot, struct raft_snapshot_metadata* out) {
+static int make_metadata(const struct lvt_snapshot* snapshot, struct raft_snapshot_metadata* out) {
     out->index = snapshot->index;
     out->term = snapshot->term;
     out->configuration_index = snapshot->configuration_index;
@@ -479,6 +476,10 @@ uint64_t lvt_engine_uncommitted_change(const struct lvt_engine* engine) {
 uint64_t lvt_engine_match_index(const struct lvt_engine* engine, uint64_t server) {
     raft_index index = 0;
     return raft_match_index(&engine->raft, server, &index) == 0 ? index : 0;
+}
+
+struct raft* lvt_engine_raft(struct lvt_engine* engine) {
+    return &engine->raft;
 }
 
 int lvt_engine_catch_up_status(const struct lvt_engine* engine, uint64_t server) {

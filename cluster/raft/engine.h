@@ -13,6 +13,7 @@ extern "C" {
 #endif
 
 struct lvt_engine;
+struct raft;
 
 enum { LVT_ENGINE_FOLLOWER = 1, LVT_ENGINE_CANDIDATE, LVT_ENGINE_LEADER };
 enum { LVT_ROLE_STANDBY = 0, LVT_ROLE_VOTER = 1 };
@@ -150,6 +151,11 @@ uint64_t lvt_engine_deadline(const struct lvt_engine* engine);
 uint64_t lvt_engine_uncommitted_change(const struct lvt_engine* engine);
 /// Of a leader: how far the server's log is known to match; 0 where it is not in the configuration.
 uint64_t lvt_engine_match_index(const struct lvt_engine* engine, uint64_t server);
+/// Returns libraft's own state, for engine_progress.c.
+struct raft* lvt_engine_raft(struct lvt_engine* engine);
+/// Makes a leader forget how far the server's log matches, so that it probes the log again.
+/// Returns false, and changes nothing, if it is no leader of that server or memory is exhausted.
+bool lvt_engine_reset_progress(struct lvt_engine* engine, uint64_t server);
 /// Of a leader: LVT_CATCH_UP_*.
 int lvt_engine_catch_up_status(const struct lvt_engine* engine, uint64_t server);
 bool lvt_engine_catching_up(const struct lvt_engine* engine);

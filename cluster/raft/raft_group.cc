@@ -211,6 +211,7 @@ void RaftGroup::absorb(
         if (update.state_changed) {
             lease_.begin(now_ms_);
             surely_from_ = {};
+            rejects_since_ms_.clear();
         }
     }
     absorb_messages(update);
@@ -375,6 +376,7 @@ GroupOutput RaftGroup::take() {
     out.installed = std::exchange(installed_, nullptr);
     out.committed = std::exchange(committed_, {});
     out.state_changed = std::exchange(state_changed_, false);
+    out.rolled_back = std::exchange(rolled_back_, {});
     return out;
 }
 

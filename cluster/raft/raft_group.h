@@ -46,6 +46,8 @@ struct GroupOutput {
     std::vector<Committed> committed;
     /// State, leader or term are not what they were.
     bool state_changed = false;
+    /// These followers have lost entries that they had acknowledged. The leader sends them again.
+    std::vector<NodeId> rolled_back;
 };
 
 /// All calls on one thread. Times are monotonic milliseconds. A broken invariant, here or in what a peer sends, is an ASSERT.
@@ -191,6 +193,10 @@ private:
     /// This node may have heard a leader just before it started.
     bool must_wait(const Message& message) const;
     bool is_late(const Message& message) const;
+    /// Whether the message would help to elect a node whose log ends before a committed entry.
+    bool favours_short_log(const Message& message) const;
+    /// Returns false if the result is stale and must not reach the engine.
+    bool check_result(NodeId from, const AppendEntriesResult& result);
 
     Result<void> can_change() const;
     Result<LogIndex> append(EntryType type, std::vector<Bytes> data);
@@ -213,6 +219,11 @@ private:
     /// Up to here nothing is handed out: the state machine has it.
     LogIndex known_;
     LogIndex commit_;
+    /// The highest commit index that a leader has announced. It may lie beyond this node's log.
+    LogIndex announced_commit_;
+    /// Since when each follower has rejected entries that it had acknowledged, and accepted none.
+    std::map<NodeId, std::uint64_t> rejects_since_ms_;
+    std::vector<NodeId> rolled_back_;
     /// Of this leader's followers: the commit that they were told last.
     std::map<NodeId, LogIndex> told_;
     Term told_term_;

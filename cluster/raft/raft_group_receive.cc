@@ -45,7 +45,7 @@ void RaftGroup::receive(std::uint64_t now_ms, Message message) {
     at(now_ms);
     ASSERT(started_);
     if (message.to != options_.self || message.group != options_.group) return;
-    if (is_late(message)) return;
+    if (is_late(message) || favours_short_log(message)) return;
     if (must_wait(message)) {
         const NodeId candidate = message.from;
         early_votes_.insert_or_assign(candidate, std::move(message));
@@ -64,6 +64,7 @@ void RaftGroup::receive(std::uint64_t now_ms, Message message) {
     leader_is_stale_ = from_leader && message.term < log_.term();
     if (auto* append = std::get_if<AppendEntries>(&message.body)) {
         if (!leader_is_stale_) lease_.hear(message.words);
+        announced_commit_ = std::max(announced_commit_, append->commit);
         AppendEntries body = std::move(*append);
         receive_entries(std::move(message), std::move(body));
     } else if (const auto* install = std::get_if<InstallSnapshot>(&message.body)) {
@@ -74,19 +75,39 @@ void RaftGroup::receive(std::uint64_t now_ms, Message message) {
         feed(message, &install->snapshot);
     } else if (const auto* result = std::get_if<AppendEntriesResult>(&message.body)) {
         if (message.term == log_.term()) lease_.take_answer(message.from, message.words, now_ms_);
-        const std::uint64_t match = lvt_engine_match_index(engine_.get(), message.from.value());
-        if (result->rejected != LogIndex{} && result->rejected.value() <= match &&
-            message.term == log_.term()) {
-            // It was sent before what has been accepted since. The engine would go back and never forward again.
-            ++guarded_.stale_rejections;
-            return;
-        }
+        if (message.term == log_.term() && !check_result(message.from, *result)) return;
         feed(message, nullptr);
     } else {
         feed(message, nullptr);
     }
     leader_is_stale_ = false;
     advance();
+}
+
+bool RaftGroup::check_result(NodeId from, const AppendEntriesResult& result) {
+    const std::uint64_t match = lvt_engine_match_index(engine_.get(), from.value());
+    if (result.rejected == LogIndex{}) rejects_since_ms_.erase(from);
+    if (result.rejected == LogIndex{} || result.rejected.value() > match) return true;
+    // The rejection is usually older than the acknowledgement, and would send the engine back for
+    // ever. If such rejections persist, the follower's disk has been rolled back.
+    const std::uint64_t since_ms = rejects_since_ms_.try_emplace(from, now_ms_).first->second;
+    if (now_ms_ - since_ms < options_.election_timeout_ms ||
+        !lvt_engine_reset_progress(engine_.get(), from.value())) {
+        ++guarded_.stale_rejections;
+        return false;
+    }
+    rejects_since_ms_.erase(from);
+    rolled_back_.push_back(from);
+    return true;
+}
+
+// Among intact nodes such a candidate cannot win anyway. A node whose disk was rolled back would
+// vote for it, because its own log does not prove that the entry exists.
+bool RaftGroup::favours_short_log(const Message& message) const {
+    if (const auto* const request = std::get_if<RequestVote>(&message.body))
+        return request->last < announced_commit_ && log_.last() <= request->last;
+    const auto* const result = std::get_if<RequestVoteResult>(&message.body);
+    return result != nullptr && result->granted && log_.last() < announced_commit_;
 }
 
 bool RaftGroup::must_wait(const Message& message) const {

@@ -13,6 +13,7 @@ leveret_test(cluster_raft_test
         log_store_test.cc
         message_test.cc
         raft_group_test.cc
+        rollback_test.cc
         simulation_test.cc
     LIBRARIES leveret_raft_testing)
 
