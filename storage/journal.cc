@@ -193,7 +193,11 @@ void Journal::look_at_once() {
 }
 
 bool Journal::watch() {
-    const Milliseconds until = SystemClock().now().monotonic + 2 * kLookInterval;
+    // A semaphore cannot wait on the clock that SystemClock reads.
+    timespec now{};
+    ::clock_gettime(CLOCK_MONOTONIC, &now);
+    const auto until = std::chrono::seconds(now.tv_sec) + 2 * kLookInterval +
+                       std::chrono::floor<Milliseconds>(std::chrono::nanoseconds(now.tv_nsec));
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(until);
     const timespec at{seconds.count(), std::chrono::nanoseconds(until - seconds).count()};
     return ::sem_clockwait(&bell_, CLOCK_MONOTONIC, &at) != 0 && errno == ETIMEDOUT;

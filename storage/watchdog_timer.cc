@@ -9,7 +9,7 @@
 
 namespace lvt::storage {
 
-WatchdogTimer::WatchdogTimer() : timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) {}
+WatchdogTimer::WatchdogTimer() : timer_(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)) {}
 
 void WatchdogTimer::set(Milliseconds deadline) {
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(deadline);

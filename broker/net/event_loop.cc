@@ -139,8 +139,8 @@ struct EventLoop::Impl {
 EventLoop::Impl::Impl()
     : epoll(checked(::epoll_create1(EPOLL_CLOEXEC), "epoll_create1")),
       bell(checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")),
-      alarm(checked(
-          ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd_create")) {
+      alarm(
+          checked(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd_create")) {
     for (const OwnedFd* const own : {&bell, &alarm}) {
         epoll_event event{EPOLLIN | EPOLLET, {.u64 = event_key(own->get(), 0)}};
         if (::epoll_ctl(epoll.get(), EPOLL_CTL_ADD, own->get(), &event) != 0)

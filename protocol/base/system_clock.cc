@@ -16,6 +16,8 @@ Milliseconds read_clock(clockid_t clock) {
 
 }  // namespace
 
-Time SystemClock::now() const { return {read_clock(CLOCK_MONOTONIC), read_clock(CLOCK_REALTIME)}; }
+// CLOCK_BOOTTIME counts the time for which the machine was suspended, and CLOCK_MONOTONIC does not.
+// A leader's lease must run out during a suspension, because the other nodes keep running.
+Time SystemClock::now() const { return {read_clock(CLOCK_BOOTTIME), read_clock(CLOCK_REALTIME)}; }
 
 }  // namespace lvt
