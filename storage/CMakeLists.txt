@@ -37,6 +37,7 @@ leveret_library(leveret_rocks_store
         rocks_store.cc
         rocks_store_background.cc
         store_copy.cc
+        table_check.cc
     LIBRARIES leveret_storage)
 target_include_directories(leveret_rocks_store SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR})
 target_link_libraries(leveret_rocks_store PRIVATE ${ROCKSDB_LIBRARY})

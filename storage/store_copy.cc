@@ -1,6 +1,7 @@
 #include "storage/store_copy.h"
 
 #include "storage/durable_file.h"
+#include "storage/table_check.h"
 
 #include <algorithm>
 #include <charconv>
@@ -58,7 +59,10 @@ Result<void> StoreCopy::add_chunks(ChunkDb& db) {
     LVT_TRY(fs_.make_directory(target));
     const Result<std::vector<std::string>> names = fs_.list(links);
     if (names.has_error()) return names.error();
-    for (const std::string& name : *names) LVT_TRY(copy_file(links / name, target / name));
+    for (const std::string& name : *names) {
+        LVT_TRY(copy_file(links / name, target / name));
+        if (name.ends_with(".sst")) LVT_TRY(check_table(target / name));
+    }
     return fs_.sync_directory(target);
 }
 

@@ -105,6 +105,27 @@ class BackupTest(unittest.TestCase):
         copy.start()
         self.assertEqual([], drain(copy, "numbers"))
 
+    def test_a_damaged_table_fails_the_backup(self):
+        channel = open_channel(self.broker)
+        channel.queue_declare("numbers", durable=True)
+        channel.confirm_delivery()
+        store = self.broker.data_dir / "store"
+        number = 0
+        while number < 2000 or not any(store.glob("*.sst")):
+            publish(channel, "numbers", number)
+            number += 1
+        self.assertEqual(0, self.broker.stop())
+        self.broker.start()
+        table = max(store.glob("*.sst"), key=lambda path: path.stat().st_size)
+        with open(table, "r+b") as file:
+            first = file.read(1)[0]
+            file.seek(0)
+            file.write(bytes([first ^ 1]))
+        done = back_up(self.broker.data_dir, self.directory / "copy")
+        self.assertNotEqual(0, done.returncode)
+        self.assertIn("fails verification", done.stderr)
+        self.assertEqual([], list((self.directory / "copy").iterdir()))
+
     def test_a_place_that_will_not_do_is_named(self):
         full = self.directory / "full"
         full.mkdir()
