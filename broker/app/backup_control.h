@@ -1,8 +1,8 @@
 // BackupControl: the verb `backup` of `leveret ctl`. The core's thread only.
 #pragma once
 
+#include "broker/app/catch_up_barrier.h"
 #include "broker/ctl/control_server.h"
-#include "broker/net/event_loop.h"
 #include "storage/durable_store.h"
 
 #include <filesystem>
@@ -13,18 +13,29 @@ namespace lvt::broker {
 
 class BackupControl {
 public:
-    /// `store` answers null before there is one. `loop` is the core's; it and what `store` answers must outlive what was begun.
+    /// `store` returns null if there is none. The references and the store must outlive a backup.
     BackupControl(
-        EventLoop& loop, std::filesystem::path data_dir,
+        const Core& core, CoreThread& thread, Members members, std::filesystem::path data_dir,
         std::function<storage::DurableStore*()> store)
-        : loop_(loop), data_dir_(std::move(data_dir)), store_(std::move(store)) {}
+        : core_(core),
+          loop_(thread.loop()),
+          barrier_(core, thread, std::move(members)),
+          data_dir_(std::move(data_dir)),
+          store_(std::move(store)) {}
 
     /// `done` is called once. False, and nothing is called: no such verb.
     bool operate(
         const std::string& verb, const boost::json::object& args, ControlHandler::Done& done);
 
 private:
+    /// Makes the copy, and replies with `report` when it is durable.
+    void copy(
+        const std::filesystem::path& target, const boost::json::object& report,
+        const ControlHandler::Done& done);
+
+    const Core& core_;
     EventLoop& loop_;
+    CatchUpBarrier barrier_;
     const std::filesystem::path data_dir_;
     const std::function<storage::DurableStore*()> store_;
 };

@@ -103,7 +103,7 @@ public:
                [this] { return operate_.app_running(); },
                [this] { return mark_reset(config_.data_dir); },
                std::move(hooks.restart)}),
-          backup_(thread.loop(), config.data_dir, std::move(hooks.store)),
+          backup_(core, thread, hooks.members, config.data_dir, std::move(hooks.store)),
           admin_(
               core, thread, log, config.server.version,
               PasswordRule::make(config.password_demand).value()),

@@ -35,6 +35,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"--local", "local", false},
     {"--disc", "disc", false},
     {"--ram", "ram", false},
+    {"--allow-incomplete", "allow-incomplete", false},
     {"--give-up-messages", "give-up-messages", false},
     {"-e,--if-empty", "if-empty", false},
     {"-u,--if-unused", "if-unused", false},

@@ -156,15 +156,42 @@ int run_close_all_connections(VerbContext& context) {
     return 0;
 }
 
+/// Prints the queues that the broker's report lists under `key`, if there are any.
+void print_backup_gaps(
+    VerbContext& context, const json::object& report, std::string_view key,
+    std::string_view heading) {
+    const json::value* const queues = report.if_contains(key);
+    if (queues == nullptr || !queues->is_array() || queues->get_array().empty()) return;
+    context.out << heading << '\n';
+    for (const json::value& queue : queues->get_array())
+        context.out << "  queue " << queue.at("name") << " in vhost " << queue.at("vhost") << '\n';
+}
+
 int run_backup(VerbContext& context) {
     // Where this program stands, not the broker.
     const std::filesystem::path target = std::filesystem::absolute(context.options.args.front());
     context.banner(
         fmt::format("Copying the data of node {} to {} ...", context.node, target.string()));
-    const auto answer = context.client.ask(
-        "backup", {{"directory", target.lexically_normal().string()}}, context.timeout(kNoTimeout));
+    json::object args{{"directory", target.lexically_normal().string()}};
+    if (context.options.has("allow-incomplete")) args["allow_incomplete"] = true;
+    const auto answer = context.client.ask("backup", args, context.timeout(kNoTimeout));
     if (answer.has_error()) return complain(context, answer.error());
-    return finish(context);
+    // A broker of version 0.2.0 sends no report.
+    if (!answer->is_object()) return finish(context);
+    json::object report = answer->get_object();
+    if (context.options.formatter == Formatter::json) {
+        report["node"] = context.node;
+        report["result"] = "ok";
+        context.out << json::serialize(report) << '\n';
+        return 0;
+    }
+    if (report["definitions_complete"] == json::value(false))
+        context.out << "The backup may lack recent changes of definitions.\n";
+    print_backup_gaps(
+        context, report, "missing_queues", "The messages of these queues are on other nodes:");
+    print_backup_gaps(
+        context, report, "incomplete_queues", "These queues may lack confirmed messages:");
+    return 0;
 }
 
 int run_trace(VerbContext& context) {
@@ -263,6 +290,7 @@ int run_eval(VerbContext& context) {
 }
 
 constexpr std::string_view kDeleteQueueOptions[] = {"if-empty", "if-unused"};
+constexpr std::string_view kBackupOptions[] = {"allow-incomplete"};
 constexpr std::string_view kCloseAllOptions[] = {"global", "limit", "per-connection-delay"};
 
 constexpr Verb kOperateVerbs[] = {
@@ -318,12 +346,13 @@ constexpr Verb kOperateVerbs[] = {
      .run = run_set_threshold,
      .check = check_threshold},
     {.name = "backup",
-     .usage = "<directory>",
+     .usage = "<directory> [--allow-incomplete]",
      .help = "Copies the data of a running node, which 'leveret serve --data-dir <directory>' "
              "opens as a new one",
      .args_min = 1,
      .args_max = 1,
-     .run = run_backup},
+     .run = run_backup,
+     .options = kBackupOptions},
     {.name = "stop_app",
      .help = "Stops the RabbitMQ application, leaving the runtime running",
      .run = run_app,
