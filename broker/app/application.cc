@@ -5,6 +5,7 @@
 #include "broker/app/data_directory.h"
 #include "broker/app/durable_storage.h"
 #include "broker/app/management_server.h"
+#include "broker/app/member_replacement.h"
 #include "broker/app/node_reset.h"
 #include "broker/app/prometheus_server.h"
 #include "broker/app/shard_founding.h"
@@ -113,7 +114,17 @@ Application::Application(ApplicationOptions options)
 Application::~Application() { stop(); }
 
 Result<std::unique_ptr<Application>> Application::start(ApplicationOptions options) {
-    std::unique_ptr<Application> application(new Application(std::move(options)));
+    std::unique_ptr<Application> application(new Application(options));
+    const Result<void> built = application->build();
+    if (built.has_value()) return application;
+    const std::filesystem::path& data_dir = options.config.data_dir;
+    const Error& error = built.error();
+    if (error.kind != ErrorKind::corrupt || !application->cluster_ || !can_set_aside(data_dir))
+        return error;
+    application.reset();
+    // What follows the semicolon is advice for a single broker.
+    LVT_TRY(set_aside(data_dir, error.message.substr(0, error.message.find("; ")), *options.log));
+    application.reset(new Application(std::move(options)));
     LVT_TRY(application->build());
     return application;
 }
@@ -402,8 +413,7 @@ void Application::run() {
         core_thread_->loop().post([this] { open_alone(); });
     }
     management_->start(control_ || cluster_, [this](Error error) { fail(std::move(error)); });
-    if (sqs_)
-        sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
+    if (sqs_) sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
     if (!prometheus_) return;
     prometheus_->start(
         {management_->memory(),

@@ -35,6 +35,7 @@ class ClusterServer;
 struct ClusterHooks;
 struct ClusterStatus;
 class ManagementServer;
+class MemberReplacement;
 struct Members;
 class PrometheusServer;
 class ShardFounding;
@@ -150,7 +151,7 @@ private:
     SystemRandom random_;
     PasswordRule passwords_;
     std::unique_ptr<PrometheusServer>
-        prometheus_;       // what waits in the core's loop may hold its sockets
+        prometheus_;                  // what waits in the core's loop may hold its sockets
     std::unique_ptr<SqsServer> sqs_;  // the same
     EventLoop http_loop_;             // the same
     std::unique_ptr<Core> core_;
@@ -170,6 +171,7 @@ private:
     std::unique_ptr<ClusterServer> cluster_;
     /// The same.
     std::unique_ptr<ShardFounding> founding_;
+    std::unique_ptr<MemberReplacement> replacement_;
     std::unique_ptr<BrokerControl> control_;
     std::size_t next_lane_ = 0;
     /// The node is a member of its cluster; the core's thread.

@@ -3,6 +3,7 @@
 #include "broker/app/broker_control.h"
 #include "broker/app/cluster_server.h"
 #include "broker/app/management_server.h"
+#include "broker/app/member_replacement.h"
 #include "broker/app/shard_founding.h"
 #include "broker/core/topology.h"
 #include "broker/management/node_facts.h"
@@ -37,6 +38,8 @@ void Application::feed_core(Action action) {
 }
 
 void Application::connect_core() {
+    replacement_ = std::make_unique<MemberReplacement>(
+        options_.config.data_dir, *core_, *core_thread_, *cluster_, log_);
     core_thread_->set_cluster(
         {[this](std::vector<PeerBatch>& batches) { send_batches(batches); },
          [this](std::vector<ProposalRequest>& proposals) {
@@ -100,6 +103,7 @@ void Application::start_cluster() {
         core_thread_->loop().post([this] {
             tell_facts(false);
             founding_->look();
+            if (joined_) replacement_->check();
             open_if_ready();
         });
     };

@@ -1,9 +1,11 @@
 #include "broker/app/cluster_node.h"
 
+#include "broker/app/set_aside.h"
 #include "broker/config/data_dir.h"
 #include "broker/config/values.h"
 #include "broker/net/socket_address.h"
 #include "cluster/discovery/node_name.h"
+#include "cluster/node/start_number.h"
 #include "storage/named_thread.h"
 
 #include <unistd.h>
@@ -68,6 +70,7 @@ Result<void> ClusterServer::Node::open() {
         return Error{
             ErrorKind::invalid,
             "cluster.secret: must be set where nodes form a cluster (or RABBITMQ_ERLANG_COOKIE)"};
+    LVT_TRY(set_aside_if_due(config_.data_dir, log_));
     Result<std::optional<cluster::NodeState>> found = state_file_.load();
     if (found.has_error()) return std::move(found).error();
     cluster::NodeState state = found->value_or(cluster::NodeState{});
@@ -77,7 +80,7 @@ Result<void> ClusterServer::Node::open() {
             ErrorKind::invalid,
             fmt::format(
                 "cluster_name: this node belongs to a cluster named '{}'", state.cluster_name)};
-    ++state.starts;
+    state.starts = cluster::next_start_number(state.starts, clock_.now().wall, random_);
     state.cluster_name = cluster_name_;
     const std::string wanted = value_of(config_, "cluster.listener");
     LVT_TRY(bind(wanted.empty() ? std::to_string(kPeerPort) : wanted));
@@ -123,6 +126,7 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
             [this](const std::string& host, std::uint16_t port) {
                 queue_links_->note_refused(host, port);
                 if (formation_->on_refused(host, port)) publish_status();
+                on_probe_refused(host, port);
             }},
         loop_,
         clock_,
@@ -154,6 +158,7 @@ cluster::Peer ClusterServer::Node::identity(const cluster::NodeState& state) con
 Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
     cluster::FormationOptions options;
     options.self = identity(state);
+    LVT_TRY(recall_predecessor(state, options));
     const discovery::StringMap environment = process_environment();
     Result<discovery::Settings> settings = discovery::Settings::resolve(
         kPrefix, discovery::formation_settings(), config_.cluster_formation, environment);
@@ -263,6 +268,7 @@ void ClusterServer::Node::fail(Error error) {
 }
 
 void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame) {
+    if (probe_) return on_probe_frame(link, frame);
     if (idle_ || !has_log_) return;
     if (queue_links_->take_frame(link, frame)) return;
     if (frame.type == cluster::FrameType::question)
@@ -271,6 +277,7 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
     if (frame.type == cluster::FrameType::formation) {
         const auto message = cluster::decode_formation(frame.payload);
         const auto [host, port] = transport_->dialled(link);
+        if (message.has_value() && stop_if_superseded(*message)) return;
         if (message.has_value())
             formation_->receive(now_ms(), {link, host, port}, *message);
         else
@@ -288,7 +295,7 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
 }
 
 void ClusterServer::Node::serve() {
-    if (serving_ || failed_ || idle_ || !has_log_) return;
+    if (serving_ || failed_ || idle_ || awaits_probe() || !has_log_) return;
     serving_ = true;
     formation_->tick(now_ms());
     if (membership_) membership_->tick(now_ms());

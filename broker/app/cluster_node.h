@@ -81,6 +81,18 @@ private:
     /// Other members that this one hears, or that one of those hears.
     std::vector<ClusterNode> alive() const;
     void send(cluster::NodeId to, cluster::FrameType type, storage::Spread message);
+    // cluster_node_identity.cc
+    /// Finds out as whom this data directory last ran, and which cluster a blank node must rejoin.
+    Result<void> recall_predecessor(
+        const cluster::NodeState& state, cluster::FormationOptions& options);
+    /// If the address has changed, checks whether the original still runs at the previous one.
+    void probe_previous_address();
+    /// Returns true, and arms the timer, while the node must not talk to its cluster yet.
+    bool awaits_probe();
+    void on_probe_frame(std::uint64_t link, const cluster::LinkFrame& frame);
+    void on_probe_refused(const std::string& host, std::uint16_t port);
+    /// Fails the node and returns true if the cluster knows a later start of it than this one.
+    bool stop_if_superseded(const cluster::FormationMessage& message);
     // cluster_node_group.cc
     void make_membership();
     void write_blank_log(bool checkpoint);
@@ -123,6 +135,10 @@ private:
     /// The journal has a record of the group's log: one that is gone later would be missed. Nothing is voted on before.
     bool has_log_ = false;
     bool checkpoint_wanted_ = false;
+    /// The member as which the data directory last ran.
+    std::optional<cluster::Peer> predecessor_;
+    /// The deadline of probe_previous_address(), while its answer is outstanding.
+    std::optional<std::uint64_t> probe_;
     std::unique_ptr<cluster::Formation> formation_;
     std::unique_ptr<cluster::Membership> membership_;
     std::optional<cluster::Proposals> proposals_;

@@ -284,8 +284,11 @@ void Formation::on(std::uint64_t now_ms, std::uint64_t link, const Peer& from, c
 /// What a blank node does next.
 void Formation::seek_cluster(std::uint64_t now_ms) {
     const Seen* member = nullptr;
+    // An operator's join_cluster overrides the memory of the old cluster.
+    const bool rejoins = options_.rejoins != ClusterId{} && !join_at_;
     for (const auto& [id, seen] : seen_) {
         if (!fresh(seen) || !seen.cluster) continue;
+        if (rejoins && seen.cluster->cluster != options_.rejoins) continue;
         if (member && member->cluster->cluster != seen.cluster->cluster) {
             status(
                 now_ms,
@@ -306,6 +309,13 @@ void Formation::seek_cluster(std::uint64_t now_ms) {
             LogLevel::info,
             fmt::format(
                 "no member of a cluster answers at {}:{} yet", join_at_->host, join_at_->port));
+    if (!member && rejoins)
+        return status(
+            now_ms,
+            LogLevel::warning,
+            fmt::format(
+                "this node has set its damaged data aside, and waits for a member of cluster {}",
+                to_text(options_.rejoins)));
     if (!member) return consider_proposing(now_ms);
     attempt_.reset();
     chosen_.reset();

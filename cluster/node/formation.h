@@ -24,6 +24,11 @@ struct FormationOptions {
     std::uint32_t size_hint = 0;
     /// Found a cluster of this node alone, without asking anybody.
     bool alone = false;
+    /// The cluster whose member this blank node replaces; 0 if there is none. Such a node never
+    /// founds a cluster or votes for one, because the old cluster has the data.
+    ClusterId rejoins;
+    /// The last known members of that cluster. They are dialled in addition to discovered nodes.
+    std::vector<Peer> rejoin_members;
     /// The discovery service keeps marks: a cluster is one as soon as its mark is there.
     bool marks = false;
     /// Of candidates without a port.

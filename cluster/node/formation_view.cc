@@ -65,6 +65,7 @@ std::size_t Formation::candidates() const {
 
 Terms Formation::terms() const {
     Terms out;
+    if (options_.rejoins != ClusterId{}) return out;
     if (options_.alone) return {SizeBasis::list, 1, 1, 0};
     const bool hinted = options_.size_hint > 1;
     if (!list_ || (list_->candidates.empty() && !hinted)) return out;
@@ -90,6 +91,8 @@ Terms Formation::terms() const {
 std::vector<Formation::Address> Formation::addresses() const {
     std::set<Address> out;
     if (join_at_) out.insert(*join_at_);
+    if (!state_.cluster)
+        for (const Peer& peer : options_.rejoin_members) out.insert({peer.host, peer.port});
     if (list_)
         for (const discovery::Candidate& one : list_->candidates)
             if (!names_self(one)) out.insert(address_of(one));

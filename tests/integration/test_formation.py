@@ -119,15 +119,13 @@ class FormationTest(unittest.TestCase):
         robbed = cluster.nodes[2]
         robbed.stop()
         shutil.rmtree(robbed.data / "journal")
-        done = subprocess.run(
-            [leveret_broker.LEVERET, "serve", "--data-dir", str(robbed.data), "--set",
-             "listeners.tcp.default=127.0.0.1:0", "--set", "cluster.listener=127.0.0.1:0",
-             "--set", f"cluster.secret={SECRET}"], capture_output=True, text=True)
-        self.assertEqual(1, done.returncode, done.stderr)
-        self.assertIn("log is gone, by which this node may have voted", done.stderr)
-        robbed.wipe()
+        before = {node["id"] for node in cluster.nodes[0].status()["leveret"]["members"]}
         cluster.start([robbed])
-        self.assertEqual(found, cluster.await_members(4, running=3))
+        robbed.await_log("log is gone, by which this node may have voted")
+        robbed.await_log("is a member no more")
+        self.assertEqual(found, cluster.await_members(3))
+        after = {node["id"] for node in robbed.status()["leveret"]["members"]}
+        self.assertEqual(2, len(before & after))
 
     def test_a_wrong_secret_and_a_wrong_name_are_told_apart(self):
         cluster = self.cluster(3, hint=3)

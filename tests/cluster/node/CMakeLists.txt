@@ -14,6 +14,7 @@ leveret_test(cluster_node_test
         membership_leave_test.cc
         membership_test.cc
         node_state_test.cc
+        rejoin_test.cc
     LIBRARIES leveret_formation_testing leveret_storage_testing)
 
 # ./dev soak formation
