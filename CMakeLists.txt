@@ -62,6 +62,8 @@ endfunction()
 # leveret_cold(TARGET): no message passes through it. So it is compiled with less optimisation, and in few large groups of equal size.
 function(leveret_cold target)
     leveret_optimise_less(${target})
+    # The sanitizer builds start from -O1.
+    target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-Og>)
     get_target_property(sources ${target} SOURCES)
     list(LENGTH sources count)
     set(group_max 24)

@@ -42,7 +42,8 @@ set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_mess
 # A case belongs to each area whose pattern matches the name of its file.
 set(areas amqp cluster config ctl docs management metrics net sqs storage web)
 set(amqp_files "amqp|celery|kombu|overrun|pika|scale")
-set(cluster_files "cluster|discover|formation|link_tls|operate|released|remote|replica|topology")
+set(cluster_files
+    "cluster|discover|failover|formation|link_tls|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|process_limits|start|stop")
 set(ctl_files "backup|ctl|drain|operate|queue_tools")
 set(docs_files "docs|manual")
