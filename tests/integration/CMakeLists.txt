@@ -39,11 +39,11 @@ set(quick
 # These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.
 set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_message_nor_the_queue$")
 
-# A case belongs to each area whose pattern matches the name of its file.
+# A case belongs to each area whose pattern matches the name of its file, or else to `other`.
 set(areas amqp cluster config ctl docs management metrics net sqs storage web)
 set(amqp_files "amqp|celery|kombu|overrun|pika|scale")
 set(cluster_files
-    "cluster|discover|failover|formation|link_tls|operate|released|remote|replica|topology")
+    "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|process_limits|start|stop")
 set(ctl_files "backup|ctl|drain|operate|queue_tools")
 set(docs_files "docs|manual")
@@ -51,7 +51,7 @@ set(management_files "definitions|http|management|queue_messages")
 set(metrics_files "prometheus")
 set(net_files "access|connection|doors|tls")
 set(sqs_files "sqs")
-set(storage_files "backup|crash|disk|released|restore")
+set(storage_files "backup|crash|damage|disk|released|restore")
 set(web_files "web_page")
 
 set(environment LEVERET=$<TARGET_FILE:leveret>)
@@ -67,7 +67,7 @@ function(integration_case name case)
         endif()
     endforeach()
     if(labels STREQUAL integration)
-        message(FATAL_ERROR "${file}.py belongs to no area: add it in ${CMAKE_CURRENT_LIST_FILE}")
+        list(APPEND labels other)
     endif()
     if(name IN_LIST quick)
         list(APPEND labels quick)
