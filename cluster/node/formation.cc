@@ -262,8 +262,10 @@ void Formation::on(std::uint64_t now_ms, std::uint64_t link, const Peer& from, c
         // A newcomer is asked at once.
         if (!known) next_hello_ms_ = now_ms;
     } else {
+        // The peer's own greeting may have arrived before its first answer.
+        const bool is_first_answer = !known || seen.answered_ms == 0;
         seen.answered_ms = now_ms;
-        if (!known)
+        if (is_first_answer)
             log(LogLevel::info,
                 fmt::format(
                     "{} at {}:{} answers: {}",
