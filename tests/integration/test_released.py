@@ -124,7 +124,6 @@ class RollingUpgradeTest(ReleasedCase):
                     self.skipTest(f"{release.name} does not run here")
                 one = Upgrade(cls.network, 1, scratch,
                               "durable" if release.replicates else None)
-                self.addCleanup(one.close)
                 try:
                     one.play_upgrade(binary, count)
                 except AssertionError as failure:
@@ -132,6 +131,9 @@ class RollingUpgradeTest(ReleasedCase):
                     raise AssertionError(
                         f"{failure}\n{one.ledger.missing()}\n{history}"
                     ) from failure
+                finally:
+                    # The nodes of the next release use the same addresses.
+                    one.close()
                 self.assertGreater(one.ledger.counts["confirmed"], 0)
 
     def test_node_by_node(self):
