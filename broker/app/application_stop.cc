@@ -123,6 +123,7 @@ void Application::stop_gracefully() {
     std::unique_lock lock(mutex_);
     const auto over = [this] { return stopped_ || failed_; };
     if (changed_.wait_for(lock, kCloseGrace, over)) {
+        for (const auto& lane : lanes_) lane->drop_lingering_connections();
         const Milliseconds end = clock_.now().monotonic + kCloseOkGrace;
         while (!failed_ && connection_count() > 0 && clock_.now().monotonic < end)
             changed_.wait_for(lock, Milliseconds{1});

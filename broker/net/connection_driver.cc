@@ -180,6 +180,10 @@ void ConnectionDriver::drop(Time now) {
     socket_.close();
 }
 
+bool ConnectionDriver::is_lingering() const {
+    return session_->is_lingering() && session_->output().empty();
+}
+
 bool ConnectionDriver::finished() const {
     return session_->done() && (gone_ || session_->output().empty());
 }

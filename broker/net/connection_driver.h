@@ -36,6 +36,8 @@ public:
     void drop(Time now);
     /// Both the session and the socket are at their end.
     bool finished() const;
+    /// Whether close-ok is sent, and the client has not closed its socket yet.
+    bool is_lingering() const;
     /// Closes the socket in an orderly way: what was sent arrives.
     void close_socket();
 

@@ -152,6 +152,15 @@ void Lane::drop_connections() {
     });
 }
 
+void Lane::drop_lingering_connections() {
+    loop_->post([this] {
+        const Time now = clock_.now();
+        for (const auto& driver : drivers_)
+            if (driver && driver->is_lingering()) driver->drop(now);
+        end_of_turn(now);
+    });
+}
+
 void Lane::close_all() {
     touched_.clear();
     for (auto& driver : drivers_) {

@@ -70,6 +70,8 @@ public:
     void look_again();
     /// Any thread: treats every socket as gone. For a stop that clients do not follow.
     void drop_connections();
+    /// Closes the sockets of clients that have received close-ok. Any thread may call it.
+    void drop_lingering_connections();
     /// Lane's thread, when its loop has ended: closes all sockets without a word to the core.
     void close_all();
 

@@ -83,6 +83,8 @@ public:
     /// True where everything has been said and the core holds nothing for it: the socket, if any, may be closed and the
     /// session's slot used again.
     bool done() const;
+    /// Whether the client's close is answered, and only its socket is still open.
+    bool is_lingering() const { return state_ == State::lingering; }
     /// Monotonic; nothing where no timer is armed.
     std::optional<Milliseconds> next_deadline() const;
 
