@@ -89,8 +89,9 @@ private:
 
 }  // namespace
 
-PatientFiles::PatientFiles(std::shared_ptr<rocksdb::FileSystem> files, Path dir, WaitForRoom wait)
-    : FileSystemWrapper(std::move(files)),
+PatientFiles::PatientFiles(
+    const std::shared_ptr<rocksdb::FileSystem>& files, Path dir, WaitForRoom wait)
+    : FileSystemWrapper(files),
       dir_(std::move(dir)),
       wait_(std::move(wait)),
       opener_(std::this_thread::get_id()) {}

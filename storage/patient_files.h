@@ -21,7 +21,7 @@ using WaitForRoom =
 class PatientFiles final : public rocksdb::FileSystemWrapper {
 public:
     /// Of the database in `dir`, which is opened by this thread.
-    PatientFiles(std::shared_ptr<rocksdb::FileSystem> files, Path dir, WaitForRoom wait);
+    PatientFiles(const std::shared_ptr<rocksdb::FileSystem>& files, Path dir, WaitForRoom wait);
 
     /// It is open. Until then who opens it hears of a full disk, and makes room.
     void set_opened() { opener_ = std::thread::id(); }

@@ -216,9 +216,11 @@ void QuorumControl::rebalance(const json::object& args, const ControlHandler::Do
         const Milliseconds now = SystemClock().now().monotonic;
         if (!left.empty() && (asked_at == Milliseconds::min() || now - asked_at >= kAskAgain)) {
             asked_at = now;
-            hand_over(left, core_.topology(), members_, [this](AdminRequest request, auto told) {
-                thread_.administer(std::move(request), std::move(told));
-            });
+            hand_over(
+                left,
+                core_.topology(),
+                members_,
+                std::bind_front(&CoreThread::administer, &thread_));
         }
         return left.empty();
     };

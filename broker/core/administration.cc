@@ -134,8 +134,7 @@ bool Administration::go_on(Import& import) {
         if (!core_.clustered()) return true;
         for (MetadataCommand& command : import.request().commands) make_own(command);
         (void)changes_.propose(
-            std::move(import.request()),
-            Proposal::AnswerAdmin{import.id(), std::move(import.reply())});
+            import.request(), Proposal::AnswerAdmin{import.id(), std::move(import.reply())});
         return false;
     }
     MetadataCommand* const command = import.next();

@@ -62,7 +62,8 @@ Bytes canonical_query(ByteView target) {
     }
     std::sort(pairs.begin(), pairs.end());
     Bytes out;
-    for (const auto& [name, value] : pairs) out += (out.empty() ? "" : "&") + name + '=' + value;
+    for (const auto& [name, value] : pairs)
+        out.append(out.empty() ? "" : "&").append(name).append("=").append(value);
     return out;
 }
 

@@ -144,7 +144,7 @@ void StandardQueue::hand_over(ConsumerSlot number, Slot& slot) {
     std::vector<Handout> out;
     const bool any = !got.empty();
     const std::uint64_t task_before = last_task();
-    if (!declined) out = lease_out(number, slot, call, std::move(got));
+    if (!declined) out = lease_out(number, slot, call, got);
     const Milliseconds deadline = slot.deadline;
     free_if_over(number);
     if (fault) return call.done(std::move(*fault));
@@ -166,11 +166,11 @@ void StandardQueue::take_back(ConsumerSlot number, const broker::Deliver& delive
 }
 
 std::vector<Handout> StandardQueue::lease_out(
-    ConsumerSlot number, Slot& slot, const Receive& call, std::vector<broker::Deliver> got) {
+    ConsumerSlot number, Slot& slot, const Receive& call, const std::vector<broker::Deliver>& got) {
     std::vector<Handout> out;
     const Milliseconds received = now();
     slot.given.resize(got.size());
-    for (broker::Deliver& one : got) {
+    for (const broker::Deliver& one : got) {
         const auto known = look(one);
         LastReceive& last = slot.given[one.index] = last_receive_of(one, known);
         Lease lease{number, last.receives, one.index, 0, received, received + call.visibility};

@@ -53,7 +53,7 @@ private:
     void hand_over(broker::ConsumerSlot number, Slot& slot);
     std::vector<Handout> lease_out(
         broker::ConsumerSlot number, Slot& slot, const Receive& call,
-        std::vector<broker::Deliver> got);
+        const std::vector<broker::Deliver>& got);
     LastReceive describe(
         const broker::Message& message, const std::optional<HeldMessage>& known) const;
     LastReceive last_receive_of(

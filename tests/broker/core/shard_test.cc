@@ -66,7 +66,7 @@ protected:
     SimCluster nodes{replicated()};
 
 private:
-    const std::vector<std::unique_ptr<Consumer>> none_;
+    const std::vector<std::unique_ptr<Consumer>> none_{};
 };
 
 INSTANTIATE_TEST_SUITE_P(Modes, ShardTest, remote_modes(), name_of_mode);

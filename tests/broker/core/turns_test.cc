@@ -7,8 +7,8 @@
 namespace lvt::broker {
 namespace {
 
-constexpr int kQueues = 1'000;
-constexpr int kPublishes = 200;
+constexpr int kTurnQueues = 1'000;
+constexpr int kTurnPublishes = 200;
 
 class Turns : public testing::TestWithParam<std::size_t> {
 protected:
@@ -19,7 +19,7 @@ protected:
         exchange.exchange = "all";
         exchange.type = "fanout";
         flooder->call<amqp::ExchangeDeclareOk>(1, exchange);
-        for (int i = 0; i < kQueues; ++i) {
+        for (int i = 0; i < kTurnQueues; ++i) {
             flooder->declare_queue(1, fmt::format("q{}", i), false);
             amqp::QueueBind bind;
             bind.queue = fmt::format("q{}", i);
@@ -38,7 +38,7 @@ protected:
         to->open_channel(1);
     }
     void flood() {
-        for (int i = 0; i < kPublishes; ++i)
+        for (int i = 0; i < kTurnPublishes; ++i)
             flooder->publish(1, "all", "", fmt::format("{}", i), false);
     }
 
@@ -63,9 +63,9 @@ TEST_P(Turns, NeighbourIsServedBeforeAFloodOfCopiesIsThrough) {
         got = neighbour->poll();
     }
     EXPECT_TRUE(std::holds_alternative<amqp::BasicGetOk>(got[0].method));
-    EXPECT_LT(broker.queue("q999").messages_ready, static_cast<std::uint64_t>(kPublishes));
+    EXPECT_LT(broker.queue("q999").messages_ready, static_cast<std::uint64_t>(kTurnPublishes));
     broker.run();
-    EXPECT_EQ(broker.queue("q999").messages_ready, static_cast<std::uint64_t>(kPublishes));
+    EXPECT_EQ(broker.queue("q999").messages_ready, static_cast<std::uint64_t>(kTurnPublishes));
 }
 
 TEST_P(Turns, WhatWaitsForItsTurnKeepsItsOrderAndComesBeforeTheAnswerBehindIt) {
@@ -83,9 +83,9 @@ TEST_P(Turns, WhatWaitsForItsTurnKeepsItsOrderAndComesBeforeTheAnswerBehindIt) {
         if (const auto* const ok = std::get_if<amqp::QueueDeclareOk>(&received.method))
             counted = ok->message_count;
     }
-    EXPECT_EQ(confirmed, static_cast<std::uint64_t>(kPublishes));
-    EXPECT_EQ(counted, static_cast<std::uint32_t>(kPublishes));
-    for (int i = 0; i < kPublishes; ++i) {
+    EXPECT_EQ(confirmed, static_cast<std::uint64_t>(kTurnPublishes));
+    EXPECT_EQ(counted, static_cast<std::uint32_t>(kTurnPublishes));
+    for (int i = 0; i < kTurnPublishes; ++i) {
         const auto got = neighbour->get(1, "q500");
         ASSERT_TRUE(got);
         EXPECT_EQ(got->body, fmt::format("{}", i));
@@ -95,7 +95,7 @@ TEST_P(Turns, WhatWaitsForItsTurnKeepsItsOrderAndComesBeforeTheAnswerBehindIt) {
 TEST_P(Turns, CloseWaitsForWhatWasPublishedBeforeIt) {
     flood();
     flooder->call<amqp::ConnectionCloseOk>(0, amqp::ConnectionClose{200, "bye", 0, 0});
-    EXPECT_EQ(broker.queue("q3").messages_ready, static_cast<std::uint64_t>(kPublishes));
+    EXPECT_EQ(broker.queue("q3").messages_ready, static_cast<std::uint64_t>(kTurnPublishes));
 }
 
 TEST_P(Turns, PublishesOfAClientThatIsGoneAreCarriedOut) {
@@ -104,7 +104,7 @@ TEST_P(Turns, PublishesOfAClientThatIsGoneAreCarriedOut) {
     flooder->drop();
     broker.run();
     const std::uint64_t ready = broker.queue("q0").messages_ready;
-    for (int i = 0; i < kQueues; i += 111)
+    for (int i = 0; i < kTurnQueues; i += 111)
         EXPECT_EQ(broker.queue(fmt::format("q{}", i)).messages_ready, ready);
     neighbour->publish(1, "all", "", "later", false);
     broker.run();

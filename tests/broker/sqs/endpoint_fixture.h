@@ -49,13 +49,13 @@ protected:
         kill();
     }
 
-    Pending begin(const char* action, boost::json::object fields) {
-        Pending pending = put(action, std::move(fields));
+    Pending begin(const char* action, const boost::json::object& fields) {
+        Pending pending = put(action, fields);
         run();
         return pending;
     }
     /// Others come before the core has seen it.
-    Pending put(const char* action, boost::json::object fields) {
+    Pending put(const char* action, const boost::json::object& fields) {
         http::Request request;
         request.verb = http::Verb::post;
         request.headers = {{"X-Amz-Target", std::string("AmazonSQS.") + action}};
@@ -72,18 +72,18 @@ protected:
         });
         return pending;
     }
-    Answer ask(const char* action, boost::json::object fields) {
-        const Pending pending = begin(action, std::move(fields));
+    Answer ask(const char* action, const boost::json::object& fields) {
+        const Pending pending = begin(action, fields);
         EXPECT_TRUE(pending->has_value()) << action << " has no answer";
         return pending->has_value() ? **pending : Answer(ApiError{});
     }
-    boost::json::object call(const char* action, boost::json::object fields) {
-        const Answer answer = ask(action, std::move(fields));
+    boost::json::object call(const char* action, const boost::json::object& fields) {
+        const Answer answer = ask(action, fields);
         EXPECT_TRUE(answer.has_value()) << (answer.has_error() ? answer.error().message : "");
         return answer.has_value() ? *answer : boost::json::object();
     }
-    ErrorCode error(const char* action, boost::json::object fields) {
-        const Answer answer = ask(action, std::move(fields));
+    ErrorCode error(const char* action, const boost::json::object& fields) {
+        const Answer answer = ask(action, fields);
         EXPECT_TRUE(answer.has_error());
         return answer.has_error() ? answer.error().code : ErrorCode::internal_failure;
     }
@@ -94,7 +94,7 @@ protected:
     boost::json::object send(const char* queue, const char* body, boost::json::object more = {}) {
         more["QueueUrl"] = queue;
         more["MessageBody"] = body;
-        return call("SendMessage", std::move(more));
+        return call("SendMessage", more);
     }
     static boost::json::object receiving(const char* queue, boost::json::object more = {}) {
         more["QueueUrl"] = queue;
@@ -309,7 +309,7 @@ private:
             0,
             [this](broker::AdminRequest request, std::function<void(broker::AdminReply)> done) {
                 const auto shared = std::make_shared<broker::AdminRequest>(std::move(request));
-                work_.emplace_back([this, shared, done] {
+                work_.emplace_back([this, shared, done = std::move(done)] {
                     const broker::AdminId id(++last_admin_);
                     asked_[id] = done;
                     core_->administer(id, *shared, clock_.now());
