@@ -75,8 +75,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             channel = session.channel(id);
             // A basic.get that has to wait again finds nobody any more.
             if (!channel || channel->deferred.size() < before) continue;
-            if (channel->server_awaited_until &&
-                std::holds_alternative<Publish>(channel->deferred.front()))
+            if (std::holds_alternative<Publish>(channel->deferred.front()))
                 deny_close(key_of(*channel), kPublishesInDoubt);
             channel->deferred.pop_front();
         }

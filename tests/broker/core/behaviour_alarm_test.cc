@@ -94,6 +94,32 @@ TEST_P(Alarm, WithoutConfirmsAPublishWaitsForTheEnd) {
     EXPECT_EQ(broker.queue("q").messages_ready, 1u);
 }
 
+TEST_P(Alarm, CloseOkIsNotSentForABlockedPublishThatIsDropped) {
+    client().declare_queue(1, "q");
+    std::vector<SimClient*> publishers(20);
+    for (SimClient*& publisher : publishers) publisher = &client();
+    set({true, false});
+    // The broker reads some of the closes with their publish, and the others after the alarm.
+    for (SimClient* const publisher : publishers) {
+        publisher->publish(1, "", "q", "held");
+        publisher->send(0, amqp::ConnectionClose{});
+    }
+    broker.advance(Milliseconds{100});
+    set({});
+    std::size_t answered = 0;
+    std::size_t denied = 0;
+    for (SimClient* const publisher : publishers) {
+        for (const Received& one : publisher->take_all()) {
+            answered += std::holds_alternative<amqp::ConnectionCloseOk>(one.method) ? 1 : 0;
+            const auto* const close = std::get_if<amqp::ConnectionClose>(&one.method);
+            denied += close != nullptr && close->reply_code == 320 ? 1 : 0;
+        }
+    }
+    EXPECT_EQ(broker.queue("q").messages_ready, answered);
+    EXPECT_EQ(answered + denied, publishers.size());
+    EXPECT_GT(denied, 0u);
+}
+
 TEST_P(Alarm, WhatStandsBetweenNackedPublishesIsCarriedOut) {
     SimClient& c = publisher_with_confirms();
     set({true, false});
