@@ -59,11 +59,20 @@ function(leveret_optimise_less target)
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
 
+# leveret_unoptimised_if_sanitized(TARGET): marks code that runs only briefly. Optimising it with a
+# sanitizer's instrumentation would take longer than it saves.
+function(leveret_unoptimised_if_sanitized target)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_FLAGS MATCHES "-fsanitize=")
+        target_compile_options(${target} PRIVATE -O0)
+        # g++ rejects a header that was precompiled with optimisation.
+        set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+    endif()
+endfunction()
+
 # leveret_cold(TARGET): no message passes through it. So it is compiled with less optimisation, and in few large groups of equal size.
 function(leveret_cold target)
     leveret_optimise_less(${target})
-    # The sanitizer builds start from -O1.
-    target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-Og>)
+    leveret_unoptimised_if_sanitized(${target})
     get_target_property(sources ${target} SOURCES)
     list(LENGTH sources count)
     set(group_max 24)
