@@ -2,6 +2,7 @@
 #include "protocol/base/assert.h"
 #include "tests/cluster/raft/hand_driven.h"
 
+#include <algorithm>
 #include <cstdlib>
 
 namespace lvt::cluster {
