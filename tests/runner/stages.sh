@@ -101,8 +101,8 @@ run_other_tests() {
     say "the unit tests under ASan and UBSan"
     finish_compile asan sanitized_tests
     begin_compile tsan concurrent_tests
-    # The Raft simulation is the slowest by far, and plays only its sample here.
-    run_ctest asan asan --label-regex '^unit$' --exclude-regex '^seeds[.]Raft' "$@"
+    # The simulations of Raft and formation are the slowest, and play only their sample here.
+    run_ctest asan asan --label-regex '^unit$' --exclude-regex '^seeds[.](Raft|Formation)' "$@"
 
     say "the tests labelled concurrent under TSan"
     finish_compile tsan concurrent_tests
