@@ -60,8 +60,12 @@ function(leveret_optimise_less target)
 endfunction()
 
 # leveret_unoptimised_if_sanitized(TARGET): marks code that runs only briefly. Optimising it with a
-# sanitizer's instrumentation would take longer than it saves.
+# sanitizer's instrumentation would take longer than it saves. The folders that the simulations
+# use stay optimised.
 function(leveret_unoptimised_if_sanitized target)
+    if(CMAKE_CURRENT_SOURCE_DIR MATCHES "/(core|node|raft|storage)$")
+        return()
+    endif()
     if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_FLAGS MATCHES "-fsanitize=")
         target_compile_options(${target} PRIVATE -O0)
         # g++ rejects a header that was precompiled with optimisation.
