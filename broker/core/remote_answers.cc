@@ -57,15 +57,14 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
     peer.lends_before = peer.published + LentMessages::kSpanMax;
     session.delivery_credit.take(bytes);
     core_.effects(session.lane)
-        .emplace_back(
-            std::in_place_type<Deliver>,
+        .emplace_back(Deliver{
             session.id,
             channel->id,
             item.redelivered,
             item.no_ack,
             item.slot,
             item.index,
-            std::move(item.message));
+            std::move(item.message)});
     return {};
 }
 
