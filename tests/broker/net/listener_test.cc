@@ -57,7 +57,7 @@ protected:
         loop_.post(
             [this, listener = *listener] { listener->start([this](int fd) { on_accepted(fd); }); });
         if (!thread_.joinable()) thread_ = std::thread([this] { loop_.run(); });
-        return *listener;
+        return listeners_.emplace_back(*listener);
     }
 
     void on_accepted(int fd) {
@@ -75,6 +75,8 @@ protected:
     SystemClock clock_;
     LineCounts log_;
     EventLoop loop_;
+    /// The loop uses the listeners until it has stopped, which is after the test's body.
+    std::vector<std::shared_ptr<Listener>> listeners_;
     std::thread thread_;
     std::mutex mutex_;
     std::condition_variable changed_;
