@@ -87,9 +87,11 @@ endfunction()
 
 # leveret_library(NAME [COLD] SOURCES ... [COLD_SOURCES ...] LIBRARIES ...): a static library seen from the root of the tree.
 # COLD, COLD_SOURCES: see leveret_cold().
+# MESSAGE_PATH_SOURCES: they compile as one unit, so that [[gnu::flatten]] can inline across them.
 # CORE_HEADERS: nearly all of its sources read the core's headers: see broker/core/CMakeLists.txt.
 function(leveret_library name)
-    cmake_parse_arguments(ARG "COLD;CORE_HEADERS" "" "SOURCES;COLD_SOURCES;LIBRARIES" ${ARGN})
+    cmake_parse_arguments(ARG "COLD;CORE_HEADERS" ""
+        "SOURCES;COLD_SOURCES;MESSAGE_PATH_SOURCES;LIBRARIES" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
     set(targets ${name})
     if(ARG_COLD)
@@ -99,6 +101,12 @@ function(leveret_library name)
         leveret_cold(${name}_cold)
         target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_cold>)
         list(APPEND targets ${name}_cold)
+    endif()
+    if(ARG_MESSAGE_PATH_SOURCES)
+        add_library(${name}_message_path OBJECT ${ARG_MESSAGE_PATH_SOURCES})
+        set_target_properties(${name}_message_path PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+        target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_message_path>)
+        list(APPEND targets ${name}_message_path)
     endif()
     foreach(target IN LISTS targets)
         target_include_directories(${target} PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)

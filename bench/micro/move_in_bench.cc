@@ -1,5 +1,5 @@
 // What the metadata leader spends each second on looking for queues that are to be replicated.
-#include "broker/core/queue_move_in.h"
+#include "broker/core/replication/queue_migration.h"
 
 #include <benchmark/benchmark.h>
 

@@ -1,48 +1,48 @@
 # The whole broker as one library (leveret::leveret, for embedding), and the executable.
 add_library(leveret_app STATIC
-    admin_control.cc
+    control/admin_control.cc
     application.cc
     application_cluster.cc
     application_listeners.cc
     application_members.cc
     application_stop.cc
-    backup_control.cc
+    control/backup_control.cc
     broker.cc
-    broker_control.cc
-    catch_up_barrier.cc
-    cluster_listing.cc
-    cluster_control.cc
-    cluster_node.cc
-    cluster_node_group.cc
-    cluster_node_identity.cc
-    cluster_node_operate.cc
-    cluster_server.cc
-    cluster_streams.cc
-    condition_timer.cc
-    control_thread.cc
-    data_directory.cc
-    discovery_thread.cc
-    held_messages.cc
-    member_replacement.cc
-    set_aside.cc
-    home_question.cc
-    http_listeners.cc
-    list_control.cc
-    node_reset.cc
-    management_server.cc
-    operate_control.cc
-    parameter_control.cc
-    message_control.cc
-    prometheus_server.cc
-    queue_argument.cc
-    quorum_control.cc
-    replica_control.cc
-    durable_storage.cc
-    resource_watch.cc
-    shard_founding.cc
-    shard_handover.cc
-    skew_watch.cc
-    sqs_server.cc)
+    control/broker_control.cc
+    cluster/catch_up_barrier.cc
+    cluster/cluster_listing.cc
+    control/cluster_control.cc
+    cluster/cluster_node.cc
+    cluster/cluster_node_group.cc
+    cluster/cluster_node_identity.cc
+    cluster/cluster_node_operate.cc
+    cluster/cluster_server.cc
+    cluster/cluster_streams.cc
+    node/condition_timer.cc
+    control/control_thread.cc
+    node/data_directory.cc
+    cluster/discovery_thread.cc
+    node/unreplicated_messages.cc
+    cluster/member_replacement.cc
+    node/set_aside.cc
+    control/owner_request.cc
+    http/http_listeners.cc
+    control/list_control.cc
+    node/node_reset.cc
+    http/management_server.cc
+    control/operate_control.cc
+    control/parameter_control.cc
+    control/message_control.cc
+    http/prometheus_server.cc
+    control/queue_operand.cc
+    control/quorum_control.cc
+    control/replica_control.cc
+    node/durable_storage.cc
+    node/resource_watch.cc
+    cluster/shard_founding.cc
+    cluster/shard_handover.cc
+    cluster/skew_watch.cc
+    http/sqs_server.cc)
 add_library(leveret::leveret ALIAS leveret_app)
 target_include_directories(leveret_app PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
@@ -76,16 +76,22 @@ if(NOT LEVERET_PROGRAM)
     return()
 endif()
 
+# The executable's log sink; spdlog stays out of the library (an embedded broker has its host's log).
+find_package(spdlog REQUIRED)
+leveret_library(leveret_spdlog COLD
+    SOURCES process/log_file.cc process/spdlog_sink.cc
+    LIBRARIES leveret_config spdlog::spdlog)
+
 add_executable(leveret
-    background.cc
-    doctor.cc
-    gathering_log.cc
-    hidden_arguments.cc
-    main.cc
-    pid_file.cc
-    rabbitmq_server.cc
-    serve.cc
-    service_manager.cc)
+    process/background.cc
+    process/doctor.cc
+    process/gathering_log.cc
+    process/hidden_arguments.cc
+    process/main.cc
+    process/pid_file.cc
+    process/rabbitmq_server.cc
+    process/serve.cc
+    process/service_manager.cc)
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 target_precompile_headers(leveret REUSE_FROM leveret_common_headers)

@@ -2,15 +2,15 @@
 // the reverse one; both `leveret serve` and leveret::Broker are this.
 #pragma once
 
-#include "broker/app/resource_watch.h"
+#include "broker/app/node/resource_watch.h"
 #include "broker/auth/password_rule.h"
 #include "broker/config/budgets.h"
 #include "broker/config/config.h"
-#include "broker/management/recent_log.h"
-#include "broker/net/core_thread.h"
-#include "broker/net/handshake_thread.h"
-#include "broker/net/lane.h"
-#include "broker/net/listener.h"
+#include "broker/management/views/recent_log.h"
+#include "broker/net/accept/handshake_thread.h"
+#include "broker/net/accept/listener.h"
+#include "broker/net/amqp/core_thread.h"
+#include "broker/net/amqp/lane.h"
 #include "broker/session/body_budget.h"
 #include "protocol/base/random.h"
 #include "storage/durable_store.h"

@@ -1,12 +1,12 @@
 // The application as a node of a cluster: what core and metadata group tell each other, and when clients are let in.
 #include "broker/app/application.h"
-#include "broker/app/broker_control.h"
-#include "broker/app/cluster_server.h"
-#include "broker/app/management_server.h"
-#include "broker/app/member_replacement.h"
-#include "broker/app/shard_founding.h"
-#include "broker/core/topology.h"
-#include "broker/management/node_facts.h"
+#include "broker/app/cluster/cluster_server.h"
+#include "broker/app/cluster/member_replacement.h"
+#include "broker/app/cluster/shard_founding.h"
+#include "broker/app/control/broker_control.h"
+#include "broker/app/http/management_server.h"
+#include "broker/core/topology/topology.h"
+#include "broker/management/api/node_facts.h"
 #include "cluster/node/peer.h"
 
 #include <algorithm>

@@ -1,15 +1,15 @@
 // Where clients come in, from when on, and whose certificates they see. The ports open after the
 // import of load_definitions: before it, a publisher could get a confirm for an unroutable message.
 #include "broker/app/application.h"
-#include "broker/app/cluster_server.h"
-#include "broker/app/management_server.h"
-#include "broker/app/prometheus_server.h"
-#include "broker/app/shard_founding.h"
-#include "broker/app/sqs_server.h"
-#include "broker/config/text_file.h"
-#include "broker/core/topology.h"
-#include "broker/management/counted_json.h"
-#include "broker/management/definitions.h"
+#include "broker/app/cluster/cluster_server.h"
+#include "broker/app/cluster/shard_founding.h"
+#include "broker/app/http/management_server.h"
+#include "broker/app/http/prometheus_server.h"
+#include "broker/app/http/sqs_server.h"
+#include "broker/config/host/text_file.h"
+#include "broker/core/topology/topology.h"
+#include "broker/management/api/counted_json.h"
+#include "broker/management/json/definitions.h"
 
 #include <algorithm>
 

@@ -1,9 +1,9 @@
 // What the nodes of a cluster ask each other for ctl and the HTTP API (management/members.h).
 #include "broker/app/application.h"
-#include "broker/app/broker_control.h"
-#include "broker/app/cluster_server.h"
-#include "broker/app/management_server.h"
-#include "broker/management/members.h"
+#include "broker/app/cluster/cluster_server.h"
+#include "broker/app/control/broker_control.h"
+#include "broker/app/http/management_server.h"
+#include "broker/management/views/members.h"
 
 namespace lvt::broker {
 namespace {

@@ -1,10 +1,10 @@
 // How the application ends, and how its part that clients see is stopped and started alone.
 #include "broker/app/application.h"
-#include "broker/app/broker_control.h"
-#include "broker/app/cluster_server.h"
-#include "broker/app/management_server.h"
-#include "broker/app/prometheus_server.h"
-#include "broker/app/sqs_server.h"
+#include "broker/app/cluster/cluster_server.h"
+#include "broker/app/control/broker_control.h"
+#include "broker/app/http/management_server.h"
+#include "broker/app/http/prometheus_server.h"
+#include "broker/app/http/sqs_server.h"
 
 namespace lvt::broker {
 

@@ -1,5 +1,5 @@
 // leveret/leveret.h over leveret::Broker.
-#include "broker/config/conf_file.h"
+#include "broker/config/syntax/conf_file.h"
 #include "leveret/broker.h"
 #include "leveret/leveret.h"
 

@@ -1,7 +1,7 @@
 #include "broker/config/budgets.h"
 
-#include "broker/config/descriptor_shares.h"
-#include "broker/config/machine.h"
+#include "broker/config/host/descriptor_shares.h"
+#include "broker/config/host/machine.h"
 
 #include <algorithm>
 #include <limits>

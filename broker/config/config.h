@@ -4,7 +4,7 @@
 // docs/configuration.md lists every key.
 #pragma once
 
-#include "broker/config/machine.h"
+#include "broker/config/host/machine.h"
 #include "broker/config/network.h"
 #include "broker/config/replicate.h"
 #include "broker/config/tls_config.h"

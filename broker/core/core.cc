@@ -1,8 +1,8 @@
 #include "broker/core/core.h"
 
-#include "broker/core/cluster_state.h"
 #include "broker/core/core_state.h"
-#include "broker/core/page_codec.h"
+#include "broker/core/definitions/cluster_state.h"
+#include "broker/core/queue/page_codec.h"
 
 namespace lvt::broker {
 

@@ -5,12 +5,12 @@
 // end_turn(), whose output the driver carries out and clears.
 #pragma once
 
-#include "broker/core/cluster_entry.h"
-#include "broker/core/core_options.h"
-#include "broker/core/listing.h"
-#include "broker/core/shard_status.h"
-#include "broker/core/stats_reading.h"
-#include "broker/core/turn.h"
+#include "broker/core/admin/stats_reading.h"
+#include "broker/core/api/cluster_entry.h"
+#include "broker/core/api/core_options.h"
+#include "broker/core/api/listing.h"
+#include "broker/core/api/shard_status.h"
+#include "broker/core/api/turn.h"
 #include "cluster/raft/log_store.h"
 #include "cluster/raft/message.h"
 #include "protocol/base/clock.h"

@@ -1,7 +1,7 @@
 // Which room gets a lane's command, another node's item, and what has waited for a commit.
+#include "broker/core/context/message_counts.h"
 #include "broker/core/core_state.h"
-#include "broker/core/leases.h"
-#include "broker/core/message_counts.h"
+#include "broker/core/delivery/leases.h"
 
 namespace lvt::broker {
 

@@ -1,8 +1,8 @@
 #include "broker/ctl/control_server.h"
 
 #include "broker/ctl/control_socket.h"
-#include "broker/net/event_loop.h"
-#include "broker/net/listener.h"
+#include "broker/net/accept/listener.h"
+#include "broker/net/io/event_loop.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>

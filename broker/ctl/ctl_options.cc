@@ -1,8 +1,8 @@
 #include "broker/ctl/ctl_options.h"
 
 #include "broker/config/config.h"
-#include "broker/config/data_dir.h"
-#include "broker/config/environment.h"
+#include "broker/config/host/data_dir.h"
+#include "broker/config/load/environment.h"
 
 #include <CLI/CLI.hpp>
 

@@ -1,5 +1,5 @@
 // Verbs that export and import definitions.
-#include "broker/config/text_file.h"
+#include "broker/config/host/text_file.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/text_encoding.h"

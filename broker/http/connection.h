@@ -4,8 +4,8 @@
 #include "broker/http/connections.h"
 #include "broker/http/request_reader.h"
 #include "broker/http/response_writer.h"
-#include "broker/net/event_loop.h"
-#include "broker/net/tls_stream.h"
+#include "broker/net/io/event_loop.h"
+#include "broker/net/tls/tls_stream.h"
 
 #include <cstdint>
 #include <functional>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/http/server.h"
-#include "broker/net/event_loop.h"
+#include "broker/net/io/event_loop.h"
 
 #include <list>
 #include <memory>

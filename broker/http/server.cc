@@ -1,7 +1,7 @@
 #include "broker/http/server.h"
 
 #include "broker/http/connections.h"
-#include "broker/net/tls_stream.h"
+#include "broker/net/tls/tls_stream.h"
 
 #include <utility>
 

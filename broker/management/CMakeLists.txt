@@ -3,7 +3,7 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 # Definitions in RabbitMQ's JSON form.
 leveret_library(leveret_definitions COLD CORE_HEADERS
-    SOURCES definitions.cc global_parameters.cc json_file.cc json_values.cc table_json.cc write_definitions.cc
+    SOURCES json/definitions.cc json/global_parameters.cc json/json_file.cc json/json_values.cc json/table_json.cc json/write_definitions.cc
     LIBRARIES leveret_core leveret_auth Boost::json)
 
 # The web page becomes part of the binary.
@@ -23,44 +23,44 @@ set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
 
 leveret_library(leveret_management COLD CORE_HEADERS
     SOURCES
-        access.cc
-        amqp_caller.cc
-        api_stats.cc
-        binding_controller.cc
-        call.cc
-        counted_json.cc
-        definitions_controller.cc
-        exchange_controller.cc
-        global_parameter_controller.cc
-        gzip.cc
-        health_controller.cc
-        http_login.cc
-        leader_balance.cc
-        log_controller.cc
-        management_api.cc
-        members.cc
-        message_controller.cc
-        message_json.cc
-        node_controller.cc
-        node_facts.cc
-        peeked_message.cc
-        permission_controller.cc
-        pid_names.cc
-        policy_controller.cc
-        queue_columns.cc
-        queue_controller.cc
-        queue_fields.cc
-        quorum_critical.cc
-        recent_log.cc
-        route_preview.cc
-        row_order.cc
-        session_columns.cc
-        session_controller.cc
-        session_fields.cc
-        shape.cc
-        totals.cc
-        user_controller.cc
-        vhost_controller.cc
-        web_page.cc
+        api/access.cc
+        api/amqp_caller.cc
+        views/api_stats.cc
+        controllers/binding_controller.cc
+        api/call.cc
+        api/counted_json.cc
+        controllers/definitions_controller.cc
+        controllers/exchange_controller.cc
+        controllers/global_parameter_controller.cc
+        api/gzip.cc
+        controllers/health_controller.cc
+        api/http_login.cc
+        views/leader_balance.cc
+        controllers/log_controller.cc
+        api/management_api.cc
+        views/members.cc
+        controllers/message_controller.cc
+        json/message_json.cc
+        controllers/node_controller.cc
+        api/node_facts.cc
+        json/peeked_message.cc
+        controllers/permission_controller.cc
+        views/pid_names.cc
+        controllers/policy_controller.cc
+        views/queue_columns.cc
+        controllers/queue_controller.cc
+        api/queue_fields.cc
+        views/quorum_critical.cc
+        views/recent_log.cc
+        views/route_preview.cc
+        api/row_order.cc
+        views/session_columns.cc
+        controllers/session_controller.cc
+        api/session_fields.cc
+        api/shape.cc
+        views/totals.cc
+        controllers/user_controller.cc
+        controllers/vhost_controller.cc
+        api/web_page.cc
         ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
     LIBRARIES leveret_definitions leveret_metrics leveret_http ZLIB::ZLIB)

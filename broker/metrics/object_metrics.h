@@ -1,7 +1,7 @@
 // The metrics of single queues, exchanges, channels and connections.
 #pragma once
 
-#include "broker/core/session_state.h"
+#include "broker/core/context/session_state.h"
 #include "broker/metrics/exposition.h"
 
 #include <span>

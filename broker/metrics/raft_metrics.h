@@ -1,7 +1,7 @@
 // What is measured of the logs of replicated queues. A queue shares its log with the others of its shard.
 #pragma once
 
-#include "broker/core/shard_status.h"
+#include "broker/core/api/shard_status.h"
 #include "broker/metrics/exposition.h"
 
 #include <span>

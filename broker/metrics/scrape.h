@@ -5,9 +5,9 @@
 // them fills a few metrics only, whose text can go out before the next.
 #pragma once
 
+#include "broker/core/admin/object_walk.h"
+#include "broker/core/api/core_options.h"
 #include "broker/core/core.h"
-#include "broker/core/core_options.h"
-#include "broker/core/object_walk.h"
 #include "broker/metrics/exposition.h"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // Numbers of the core as the HTTP API shows them: each with its rate, and with samples where they are asked for.
 #pragma once
 
-#include "broker/core/stats_reading.h"
+#include "broker/core/admin/stats_reading.h"
 
 #include <boost/json/object.hpp>
 

@@ -1,33 +1,33 @@
 # Sockets and threads.
 leveret_library(leveret_proxy
     SOURCES
-        proxy_header.cc
-        socket_address.cc
+        accept/proxy_header.cc
+        io/socket_address.cc
     LIBRARIES leveret_protocol)
 leveret_library(leveret_net
     SOURCES
-        admission_control.cc
-        borrowed_links.cc
-        connection_driver.cc
-        core_thread.cc
-        event_loop.cc
-        handshake_thread.cc
-        lane.cc
-        link_driver.cc
-        link_stream.cc
-        listener.cc
-        log_limit.cc
-        name_resolver.cc
-        peer_inquiries.cc
-        peer_socket.cc
-        peer_streams.cc
-        peer_transport.cc
-        queue_links.cc
-        shard_links.cc
-        socket_options.cc
-        strangers.cc
-        tls_context.cc
-        tls_names.cc
-        tls_settings.cc
-        tls_stream.cc
+        accept/admission_control.cc
+        peer/borrowed_links.cc
+        amqp/connection_driver.cc
+        amqp/core_thread.cc
+        io/event_loop.cc
+        accept/handshake_thread.cc
+        amqp/lane.cc
+        peer/link_driver.cc
+        peer/link_stream.cc
+        accept/listener.cc
+        io/log_limit.cc
+        io/name_resolver.cc
+        peer/peer_inquiries.cc
+        peer/peer_socket.cc
+        peer/peer_streams.cc
+        peer/peer_transport.cc
+        peer/queue_links.cc
+        peer/shard_links.cc
+        io/socket_options.cc
+        peer/unauthenticated_links.cc
+        tls/tls_context.cc
+        tls/tls_names.cc
+        tls/tls_settings.cc
+        tls/tls_stream.cc
     LIBRARIES leveret_proxy leveret_core leveret_session leveret_transport leveret_storage leveret_config OpenSSL::SSL Threads::Threads)

@@ -1,7 +1,7 @@
 // Channel: the lane's side of one AMQP channel. Frames of the client become commands, effects of the core become frames.
 #pragma once
 
-#include "broker/core/effect.h"
+#include "broker/core/api/effect.h"
 #include "broker/session/confirm_tracker.h"
 #include "broker/session/delivery_encoder.h"
 #include "broker/session/session_context.h"

@@ -1,6 +1,6 @@
 // Channel: publishes and their confirms.
-#include "broker/core/expiration.h"
-#include "broker/core/publish_check.h"
+#include "broker/core/message/expiration.h"
+#include "broker/core/message/publish_check.h"
 #include "broker/session/channel.h"
 #include "protocol/amqp/method_frame.h"
 

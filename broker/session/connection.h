@@ -7,7 +7,7 @@
 // until output() is empty or the socket takes no more. What lies in the command batch then goes to the core.
 #pragma once
 
-#include "broker/core/effect.h"
+#include "broker/core/api/effect.h"
 #include "broker/session/channel_table.h"
 #include "broker/session/heartbeat.h"
 #include "broker/session/session_context.h"

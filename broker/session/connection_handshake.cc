@@ -1,5 +1,5 @@
 // Connection: from connection.start-ok to connection.open-ok.
-#include "broker/core/tls_peer.h"
+#include "broker/core/api/tls_peer.h"
 #include "broker/session/connection.h"
 #include "broker/session/sasl.h"
 #include "protocol/base/log_text.h"

@@ -3,7 +3,7 @@
 //   method frame (basic.deliver, get-ok, return) | header frame | body frames, each at most frame_max
 #pragma once
 
-#include "broker/core/message.h"
+#include "broker/core/message/message.h"
 #include "broker/session/output_buffer.h"
 #include "protocol/amqp/method.h"
 #include "protocol/amqp/method_frame.h"

@@ -1,13 +1,13 @@
 // OutputBuffer: the octets that wait for a connection's socket.
 #pragma once
 
+#include "broker/core/message/message.h"
+#include "protocol/base/bytes.h"
+#include "protocol/base/ring.h"
+
 #include <cstddef>
 #include <memory>
 #include <span>
-
-#include "broker/core/message.h"
-#include "broker/core/ring.h"
-#include "protocol/base/bytes.h"
 
 namespace lvt::broker {
 

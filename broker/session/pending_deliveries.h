@@ -1,12 +1,12 @@
 // PendingDeliveries: what the core has handed out to a connection and what has not got a delivery tag yet.
 #pragma once
 
+#include "broker/core/api/effect.h"
+#include "protocol/base/ring.h"
+
 #include <cstdint>
 #include <utility>
 #include <vector>
-
-#include "broker/core/effect.h"
-#include "broker/core/ring.h"
 
 namespace lvt::broker {
 
@@ -42,8 +42,10 @@ private:
         std::vector<Deliver> out;
         for (std::size_t left = ring_.size(); left > 0; --left) {
             Deliver delivery = ring_.pop_front();
-            if (predicate(std::as_const(delivery))) out.push_back(std::move(delivery));
-            else ring_.push_back(std::move(delivery));
+            if (predicate(std::as_const(delivery)))
+                out.push_back(std::move(delivery));
+            else
+                ring_.push_back(std::move(delivery));
         }
         return out;
     }

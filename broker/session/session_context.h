@@ -1,11 +1,7 @@
 // SessionContext: what a connection and its channels share.
 #pragma once
 
-#include <cstdint>
-#include <memory>
-#include <vector>
-
-#include "broker/core/command.h"
+#include "broker/core/api/command.h"
 #include "broker/session/body_budget.h"
 #include "broker/session/confirm_tracker.h"
 #include "broker/session/output_buffer.h"
@@ -14,6 +10,10 @@
 #include "protocol/amqp/method.h"
 #include "protocol/amqp/method_frame.h"
 #include "protocol/base/random.h"
+
+#include <cstdint>
+#include <memory>
+#include <vector>
 
 namespace lvt::broker {
 

@@ -4,14 +4,14 @@
 // needs no entry per tag. A block is gone with its last tag.
 #pragma once
 
+#include "broker/core/api/command.h"
+
 #include <array>
 #include <bit>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <vector>
-
-#include "broker/core/command.h"
 
 namespace lvt::broker {
 

@@ -3,33 +3,33 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 leveret_library(leveret_sqs COLD CORE_HEADERS
     SOURCES
-        access.cc
-        access_policy.cc
-        action.cc
-        amqp_call.cc
-        api_error.cc
-        core_session.cc
-        deduplicator.cc
-        digest.cc
+        auth/access.cc
+        auth/access_policy.cc
+        wire/action.cc
+        queues/amqp_call.cc
+        wire/api_error.cc
+        queues/core_session.cc
+        queues/deduplicator.cc
+        wire/digest.cc
         endpoint.cc
         endpoint_messages.cc
         endpoint_moves.cc
         endpoint_queues.cc
-        fields.cc
-        fifo_queue.cc
+        wire/fields.cc
+        queues/fifo_queue.cc
         handler.cc
-        lapsed_leases.cc
-        lease_book.cc
-        leased_queue.cc
-        message_form.cc
-        move_tasks.cc
-        publisher.cc
-        query_form.cc
-        queue_notes.cc
-        read_action.cc
-        read_message.cc
-        request.cc
-        signature.cc
-        standard_queue.cc
-        xml_answer.cc
+        queues/lapsed_leases.cc
+        queues/lease_book.cc
+        queues/leased_queue.cc
+        wire/message_form.cc
+        queues/move_tasks.cc
+        queues/publisher.cc
+        wire/query_form.cc
+        queues/queue_notes.cc
+        wire/read_action.cc
+        wire/read_message.cc
+        wire/request.cc
+        auth/signature.cc
+        queues/standard_queue.cc
+        wire/xml_answer.cc
     LIBRARIES leveret_core leveret_auth leveret_http Boost::json OpenSSL::Crypto)

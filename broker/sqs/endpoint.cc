@@ -1,9 +1,9 @@
 #include "broker/sqs/endpoint.h"
 
-#include "broker/core/leases.h"
-#include "broker/core/virtual_host.h"
-#include "broker/sqs/fifo_queue.h"
-#include "broker/sqs/standard_queue.h"
+#include "broker/core/delivery/leases.h"
+#include "broker/core/topology/virtual_host.h"
+#include "broker/sqs/queues/fifo_queue.h"
+#include "broker/sqs/queues/standard_queue.h"
 
 #include <fmt/format.h>
 

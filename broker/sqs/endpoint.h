@@ -2,15 +2,15 @@
 // go out. The core's thread only.
 #pragma once
 
+#include "broker/core/context/permission_check.h"
 #include "broker/core/core.h"
-#include "broker/core/rights.h"
-#include "broker/sqs/deduplicator.h"
-#include "broker/sqs/leased_queue.h"
-#include "broker/sqs/move_tasks.h"
-#include "broker/sqs/publisher.h"
-#include "broker/sqs/queue_notes.h"
-#include "broker/sqs/queue_turns.h"
-#include "broker/sqs/request.h"
+#include "broker/sqs/queues/deduplicator.h"
+#include "broker/sqs/queues/leased_queue.h"
+#include "broker/sqs/queues/move_tasks.h"
+#include "broker/sqs/queues/publisher.h"
+#include "broker/sqs/queues/queue_notes.h"
+#include "broker/sqs/queues/queue_turns.h"
+#include "broker/sqs/wire/request.h"
 
 #include <functional>
 #include <map>

@@ -1,8 +1,8 @@
 // Messages: sent, received, deleted, given back.
-#include "broker/core/virtual_host.h"
-#include "broker/sqs/amqp_call.h"
-#include "broker/sqs/digest.h"
+#include "broker/core/topology/virtual_host.h"
 #include "broker/sqs/endpoint.h"
+#include "broker/sqs/queues/amqp_call.h"
+#include "broker/sqs/wire/digest.h"
 
 #include <boost/json/array.hpp>
 #include <fmt/format.h>

@@ -1,5 +1,5 @@
 // Moves between queues: dead letters, and StartMessageMoveTask with its siblings.
-#include "broker/core/virtual_host.h"
+#include "broker/core/topology/virtual_host.h"
 #include "broker/sqs/endpoint.h"
 
 #include <boost/json/array.hpp>

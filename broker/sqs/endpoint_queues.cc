@@ -1,9 +1,9 @@
 // Queues: made, found, changed, deleted.
-#include "broker/core/virtual_host.h"
-#include "broker/sqs/access_policy.h"
-#include "broker/sqs/amqp_call.h"
+#include "broker/core/topology/virtual_host.h"
+#include "broker/sqs/auth/access_policy.h"
 #include "broker/sqs/endpoint.h"
-#include "broker/sqs/message_form.h"
+#include "broker/sqs/queues/amqp_call.h"
+#include "broker/sqs/wire/message_form.h"
 
 #include <boost/json/array.hpp>
 #include <fmt/format.h>

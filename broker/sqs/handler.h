@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/http/message.h"
-#include "broker/sqs/access.h"
+#include "broker/sqs/auth/access.h"
 #include "broker/sqs/endpoint.h"
 #include "broker/sqs/random_stock.h"
 

@@ -88,9 +88,9 @@ def literal(data: bytes) -> str:
 
 
 def source_of(files: dict[str, bytes]) -> str:
-    """The C++ file that broker/management/web_page.h describes."""
+    """The C++ file that broker/management/api/web_page.h describes."""
     out = ["// Made by broker/web/embed.py.",
-           '#include "broker/management/web_page.h"', "",
+           '#include "broker/management/api/web_page.h"', "",
            "namespace lvt::broker {", "namespace {", "",
            "constexpr WebFile kWebFiles[] = {"]
     for path, content in files.items():

@@ -2,7 +2,7 @@
 //
 // Before the first frame both sides say which protocol and which cluster they speak for, and prove that they know the cluster's secret, without
 // telling it: each answers the other's random challenge with an HMAC. What comes after is neither encrypted nor signed here: TLS, where there is
-// any, is below (broker/net/link_stream.h).
+// any, is below (broker/net/peer/link_stream.h).
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -20,9 +20,10 @@ enum class FrameType : std::uint8_t {
     formation = 1,  // formation_message.h
     group = 2,      // raft/message.h
     proposal = 3,   // node/proposals.h, to whoever leads the group
-    stream = 4,     // what is not lost on the way while the link stands (broker/net/peer_streams.h)
-    question = 5,   // inquiry.h
-    answer = 6,     // the same
+    stream =
+        4,  // what is not lost on the way while the link stands (broker/net/peer/peer_streams.h)
+    question = 5,  // inquiry.h
+    answer = 6,    // the same
 };
 
 struct LinkFrame {

@@ -98,5 +98,5 @@ WITHOUT_CASE = {
     "1.1/tls": "the listener's own tests; the octets inside are the same",
     "1.1/proxy": "the listener's own tests; the octets behind the PROXY line are the same",
     "1.2/delayed": "RabbitMQ 3.10.8 as Debian ships it has no delayed message exchange to ask; "
-                   "tests/broker/core/delayed_exchange_test.cc tries ours",
+                   "tests/broker/core/delivery/delayed_exchange_test.cc tries ours",
 }

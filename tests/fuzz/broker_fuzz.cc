@@ -3,7 +3,7 @@
 //
 // The input is a list of deeds; every choice takes the next octets of it.
 #include "protocol/base/assert.h"
-#include "tests/broker/core/sim_broker.h"
+#include "tests/broker/core/support/sim_broker.h"
 #include "tests/fuzz/pieces.h"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // parse_conf: what it takes is well-formed and comes back the same when it is written again.
-#include "broker/config/conf_file.h"
 #include "broker/config/config.h"
-#include "broker/config/key_rules.h"
+#include "broker/config/keys/key_rules.h"
+#include "broker/config/syntax/conf_file.h"
 #include "protocol/base/assert.h"
 
 #include <cstddef>

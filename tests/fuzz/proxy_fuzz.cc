@@ -1,10 +1,10 @@
 // ProxyHeaderParser: a header in pieces says what the same header says whole; what it takes is exactly the header; who it names is
 // named again by a header that is made of the answer.
-#include <arpa/inet.h>
-
-#include "broker/net/proxy_header.h"
+#include "broker/net/accept/proxy_header.h"
 #include "protocol/base/assert.h"
 #include "tests/fuzz/pieces.h"
+
+#include <arpa/inet.h>
 
 namespace lvt::broker {
 namespace {

@@ -1,5 +1,5 @@
 // A request to SQS's API in either protocol: whatever it says, it is an action within its limits or a refusal, and has an answer.
-#include "broker/sqs/request.h"
+#include "broker/sqs/wire/request.h"
 #include "protocol/base/assert.h"
 
 #include <boost/json/parse.hpp>

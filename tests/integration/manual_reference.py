@@ -37,7 +37,7 @@ def strings_of(text):
 def routes():
     """(path, who may) -> methods, in the order of the code."""
     found = {}
-    for file in sorted((ROOT / "broker/management").glob("*_controller.cc")):
+    for file in sorted((ROOT / "broker/management").rglob("*_controller.cc")):
         text = file.read_text()
         names = strings_of(text)
         access = dict(re.findall(
@@ -63,7 +63,7 @@ def route_rows(old):
 
 def idle_keys():
     """reason -> keys, of accepted_keys.cc."""
-    text = (ROOT / "broker/config/accepted_keys.cc").read_text()
+    text = (ROOT / "broker/config/keys/accepted_keys.cc").read_text()
     reasons = {}
     names = strings_of(text)
     start = text.index("kIdle[]")
@@ -90,7 +90,7 @@ def idle_rows(_):
 def keys():
     """Of the configuration, with an effect; those of discovery apart."""
     found = set()
-    for file in (ROOT / "broker/config").glob("*key_rules.cc"):
+    for file in (ROOT / "broker/config").rglob("*key_rules.cc"):
         prefix = "ssl_options." if file.name == "tls_key_rules.cc" else ""
         for key in re.findall(
                 r'^\s*\{"([a-z][\w.$]*)",(?!\s*"[a-z_.]+"\},?\n\s*\{?")',
@@ -118,7 +118,7 @@ def discovery_keys():
 def variables():
     """Page -> the environment's variables that it must have."""
     texts = [file.read_text() for file in
-             (ROOT / "broker/config").glob("*.cc")]
+             (ROOT / "broker/config").rglob("*.cc")]
     found = {DOCS / "configuration.md": set(re.findall(
         r'"((?:RABBITMQ|LEVERET)_[A-Z0-9_]*[A-Z0-9])"', "".join(texts)))}
     for page in discovery_keys():

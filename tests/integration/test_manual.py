@@ -184,7 +184,7 @@ class ManualTest(unittest.TestCase):
         self.assertEqual(set(), keys - shown)
 
     def test_every_queue_argument_is_there(self):
-        table = (ROOT / "broker/core/queue_arguments.cc").read_text()
+        table = (ROOT / "broker/core/topology/queue_arguments.cc").read_text()
         names = set(re.findall(r'\{\.name = "([\w-]+)"', table))
         self.assertGreater(len(names), 20)
         shown = in_backticks(DOCS / "queues-and-policies.md")

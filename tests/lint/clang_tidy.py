@@ -1,7 +1,8 @@
-"""Runs clang-tidy on the files of each folder together, and remembers what has passed.
+"""Runs clang-tidy on the files of each module together, and remembers what has passed.
 
 clang-tidy spends most of its time in the headers of the standard library, so one translation unit
-per folder is several times faster than one per file.
+per module is several times faster than one per file. A module is a folder with a CMakeLists.txt,
+together with its subfolders.
 """
 
 import hashlib
@@ -29,12 +30,18 @@ class Unit:
     options: list[str]
 
 
+def module_of(file: Path) -> Path:
+    """Returns the folder whose CMakeLists.txt builds the file, or else the file's own folder."""
+    nearby = (file.parent, file.parent.parent)
+    return next((one for one in nearby if (one / "CMakeLists.txt").exists()), file.parent)
+
+
 def read_options(root: Path) -> dict[Path, list[str]]:
-    """Returns the macros and include folders with which each folder's sources are compiled."""
+    """Returns the macros and include folders with which each module's sources are compiled."""
     options: dict[Path, list[str]] = defaultdict(list)
     for entry in json.loads((root / BUILD / "compile_commands.json").read_text()):
         words = shlex.split(entry["command"].replace("-isystem ", "-isystem"))
-        known = options[Path(entry["file"]).parent.resolve()]
+        known = options[module_of(Path(entry["file"]).resolve())]
         known += [word for word in words
                   if word.startswith(("-D", "-I", "-isystem")) and word not in known]
     return options
@@ -44,12 +51,12 @@ def make_units(root: Path, files: list[str]) -> list[Unit]:
     groups = defaultdict(list)
     for file in files:
         alone = file.endswith(".c") or ENTRY_POINT.search((root / file).read_text())
-        groups[file if alone else os.path.dirname(file)].append(file)
+        groups[file if alone else os.path.relpath(module_of(root / file), root)].append(file)
     options = read_options(root)
     # The build has no command for a folder of headers, or for a project that a test builds.
     everywhere = sorted({word for words in options.values() for word in words
                          if word.startswith("-I")})
-    return [Unit(name, members, options.get((root / members[0]).parent, everywhere))
+    return [Unit(name, members, options.get(module_of(root / members[0]), everywhere))
             for name, members in groups.items()]
 
 

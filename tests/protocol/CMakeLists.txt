@@ -13,6 +13,7 @@ leveret_test(protocol_test
         properties_test.cc
         protocol_header_test.cc
         random_amqp.cc
+        ring_test.cc
         table_test.cc
         text_encoding_test.cc
         utf8_test.cc

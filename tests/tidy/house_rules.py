@@ -64,7 +64,7 @@ BANNED = [
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      ()),
     ("an exit", re.compile(r"(?<![\w.>])(std::)?(abort|exit|_exit|quick_exit)\s*\("),
-     ("broker/app/main.cc", "tests/", "bench/")),
+     ("broker/app/process/main.cc", "tests/", "bench/")),
 ]
 
 # The web page asks nobody but its own broker. The address of SVG is a name, nothing is fetched from it.

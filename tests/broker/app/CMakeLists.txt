@@ -5,9 +5,9 @@ endif()
 leveret_test(leveret_app_test
     SOURCES
         broker_test.cc
-        discovery_thread_test.cc
-        node_reset_test.cc
-        resource_watch_test.cc
+        cluster/discovery_thread_test.cc
+        node/node_reset_test.cc
+        node/resource_watch_test.cc
     LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery
     LABELS concurrent)
 
@@ -17,20 +17,24 @@ leveret_test(leveret_allocation_test
     LIBRARIES leveret_app leveret_load)
 
 leveret_test(gathering_log_test
-    SOURCES gathering_log_test.cc ${PROJECT_SOURCE_DIR}/broker/app/gathering_log.cc
+    SOURCES process/gathering_log_test.cc ${PROJECT_SOURCE_DIR}/broker/app/process/gathering_log.cc
     LIBRARIES leveret_protocol Threads::Threads
     LABELS concurrent)
 
+leveret_test(log_sink_test
+    SOURCES process/log_file_test.cc process/spdlog_sink_test.cc
+    LIBRARIES leveret_spdlog)
+
 leveret_test(hidden_arguments_test
-    SOURCES hidden_arguments_test.cc ${PROJECT_SOURCE_DIR}/broker/app/hidden_arguments.cc
+    SOURCES process/hidden_arguments_test.cc ${PROJECT_SOURCE_DIR}/broker/app/process/hidden_arguments.cc
     LIBRARIES leveret_protocol)
 
 leveret_test(rabbitmq_server_test
-    SOURCES rabbitmq_server_test.cc ${PROJECT_SOURCE_DIR}/broker/app/rabbitmq_server.cc
+    SOURCES process/rabbitmq_server_test.cc ${PROJECT_SOURCE_DIR}/broker/app/process/rabbitmq_server.cc
     LIBRARIES leveret_protocol)
 
 leveret_test(leveret_serve_test
-    SOURCES serve_test.cc
+    SOURCES process/serve_test.cc
     LIBRARIES leveret_app leveret_load)
 target_compile_definitions(leveret_serve_test PRIVATE LEVERET_BINARY="$<TARGET_FILE:leveret>")
 add_dependencies(leveret_serve_test leveret)

@@ -1,33 +1,95 @@
-add_library(leveret_sim_broker STATIC journal_history.cc queue_graph.cc random_work.cc sim_broker.cc sim_cluster.cc)
+add_library(leveret_sim_broker STATIC
+    support/journal_history.cc
+    support/queue_graph.cc
+    support/random_work.cc
+    support/sim_broker.cc
+    support/sim_cluster.cc)
 target_link_libraries(leveret_sim_broker PUBLIC leveret_transport leveret_core leveret_session leveret_storage_testing GTest::gtest leveret_warnings)
 target_precompile_headers(leveret_sim_broker REUSE_FROM leveret_common_headers)
 leveret_optimise_less(leveret_sim_broker)
 
 leveret_test(core_behaviour_test
     SOURCES
-        behaviour_admin_test.cc behaviour_alarm_test.cc behaviour_paging_test.cc behaviour_routing_test.cc behaviour_test.cc channel_close_test.cc dead_letter_test.cc delayed_exchange_test.cc group_log_test.cc move_in_test.cc
-        queue_features_test.cc queue_operations_test.cc shared_topology_test.cc statistics_test.cc transaction_test.cc turns_test.cc unchanged_topology_test.cc
+        admin/behaviour_admin_test.cc
+        admin/queue_operations_test.cc
+        admin/statistics_test.cc
+        commit/group_log_test.cc
+        context/behaviour_alarm_test.cc
+        definitions/move_in_test.cc
+        definitions/shared_topology_test.cc
+        definitions/unchanged_topology_test.cc
+        delivery/behaviour_paging_test.cc
+        delivery/dead_letter_test.cc
+        delivery/delayed_exchange_test.cc
+        delivery/queue_features_test.cc
+        methods/behaviour_test.cc
+        methods/channel_close_test.cc
+        methods/transaction_test.cc
+        topology/behaviour_routing_test.cc
+        turns_test.cc
     LIBRARIES leveret_sim_broker leveret_cluster_node)
 leveret_test(core_remote_queue_test
-    SOURCES cluster_changes_test.cc cluster_limits_test.cc lent_messages_test.cc remote_links_test.cc remote_loss_test.cc remote_queue_test.cc
-        unsynced_publishes_test.cc
+    SOURCES
+        definitions/cluster_changes_test.cc
+        peer/lent_messages_test.cc
+        peer/unsynced_publishes_test.cc
+        remote/cluster_limits_test.cc
+        remote/remote_links_test.cc
+        remote/remote_loss_test.cc
+        remote/remote_queue_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_test
-    SOURCES replicate_policy_test.cc shard_failover_test.cc shard_large_message_test.cc shard_moves_test.cc shard_test.cc
+    SOURCES
+        failover/shard_failover_test.cc
+        replication/replicate_policy_test.cc
+        replication/shard_large_message_test.cc
+        replication/shard_moves_test.cc
+        replication/shard_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_simulation_test
-    SOURCES shard_clients.cc shard_simulation_test.cc
+    SOURCES
+        failover/shard_simulation_test.cc
+        support/shard_clients.cc
     LIBRARIES leveret_sim_broker
     SEEDED ShardSimulation.KeepsItsPromises)
 leveret_test(core_unit_test
-    SOURCES agreed_entries_test.cc delayed_messages_test.cc import_check_test.cc pacing_test.cc peer_item_test.cc peers_test.cc policy_test.cc queue_arguments_test.cc queue_move_in_test.cc queue_record_test.cc queue_rooms.cc queue_rooms_test.cc recovery_test.cc ring_test.cc route_cache_test.cc seq_set_test.cc sessions_test.cc shard_placement_test.cc shards_test.cc stats_history_test.cc queue_order_test.cc topic_trie_test.cc ttl_history_test.cc waiters_test.cc
+    SOURCES
+        api/stats_history_test.cc
+        commit/recovery_test.cc
+        commit/waiters_test.cc
+        context/pacing_test.cc
+        context/peers_test.cc
+        context/sessions_test.cc
+        definitions/import_check_test.cc
+        delivery/queue_components_test.cc
+        peer/peer_item_test.cc
+        queue/delayed_messages_test.cc
+        queue/queue_order_test.cc
+        queue/queue_record_test.cc
+        queue/seq_set_test.cc
+        queue/ttl_history_test.cc
+        replication/committed_entries_test.cc
+        replication/queue_migration_test.cc
+        replication/shard_placement_test.cc
+        replication/shards_test.cc
+        support/queue_components.cc
+        topology/policy_test.cc
+        topology/queue_arguments_test.cc
+        topology/route_cache_test.cc
+        topology/topic_trie_test.cc
     LIBRARIES leveret_core)
 leveret_test(core_crash_simulation_test
-    SOURCES commit_messages_test.cc crash_simulation_test.cc random_methods_test.cc restart_simulation_test.cc restart_test.cc
+    SOURCES
+        commit/commit_messages_test.cc
+        commit/crash_simulation_test.cc
+        commit/restart_simulation_test.cc
+        commit/restart_test.cc
+        methods/random_methods_test.cc
     LIBRARIES leveret_sim_broker
     SEEDED CrashSimulation.LosesNothingConfirmed RestartSimulation.AQueueHoldsWhatItHeld)
 leveret_test(core_rocks_restart_test
-    SOURCES rocks_restart_test.cc
+    SOURCES
+        commit/rocks_restart_test.cc
     LIBRARIES leveret_sim_broker leveret_rocks_testing
     LABELS rocksdb
     SEEDED RocksRestart.TheStoreAndTheJournalHaveAllThatLives)

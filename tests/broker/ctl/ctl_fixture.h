@@ -4,7 +4,7 @@
 #include "broker/ctl/control_client.h"
 #include "broker/ctl/control_server.h"
 #include "broker/ctl/run_ctl.h"
-#include "broker/net/event_loop.h"
+#include "broker/net/io/event_loop.h"
 
 #include <boost/json.hpp>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 #include "broker/http/server.h"
 
-#include "broker/net/event_loop.h"
-#include "broker/net/tls_stream.h"
+#include "broker/net/io/event_loop.h"
+#include "broker/net/tls/tls_stream.h"
 #include "protocol/base/owned_fd.h"
 
 #include <gtest/gtest.h>

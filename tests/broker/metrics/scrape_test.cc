@@ -1,7 +1,7 @@
 #include "broker/metrics/scrape.h"
 
-#include "broker/core/topology.h"
-#include "tests/broker/core/sim_cluster.h"
+#include "broker/core/topology/topology.h"
+#include "tests/broker/core/support/sim_cluster.h"
 
 #include <gtest/gtest.h>
 

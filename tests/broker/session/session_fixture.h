@@ -2,16 +2,16 @@
 // at; effects go in, frames are looked at.
 #pragma once
 
+#include "broker/core/api/tls_peer.h"
+#include "broker/session/connection.h"
+#include "protocol/amqp/method_frame.h"
+#include "protocol/base/clock.h"
+
 #include <gtest/gtest.h>
 
 #include <deque>
 #include <memory>
 #include <utility>
-
-#include "broker/core/tls_peer.h"
-#include "broker/session/connection.h"
-#include "protocol/amqp/method_frame.h"
-#include "protocol/base/clock.h"
 
 namespace lvt::broker {
 
@@ -30,9 +30,7 @@ struct Content {
 
 class RecordingLog final : public LogSink {
 public:
-    void write(LogLevel level, std::string_view line) override {
-        lines.emplace_back(level, line);
-    }
+    void write(LogLevel level, std::string_view line) override { lines.emplace_back(level, line); }
     bool enabled(LogLevel) const override { return true; }
     std::size_t count(LogLevel level) const;
     bool contains(ByteView text) const;

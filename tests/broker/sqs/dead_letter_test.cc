@@ -1,5 +1,5 @@
 // A message that is received too often is always in its queue or in the dead-letter queue.
-#include "broker/core/vhost_parameter.h"
+#include "broker/core/topology/vhost_parameter.h"
 #include "tests/broker/sqs/endpoint_fixture.h"
 
 namespace lvt::sqs {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/core/core.h"
-#include "broker/core/page_codec.h"
+#include "broker/core/queue/page_codec.h"
 #include "broker/sqs/endpoint.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"

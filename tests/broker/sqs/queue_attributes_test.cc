@@ -1,5 +1,5 @@
 // Queues and what is said of them.
-#include "broker/sqs/access.h"
+#include "broker/sqs/auth/access.h"
 #include "tests/broker/sqs/endpoint_fixture.h"
 
 namespace lvt::sqs {

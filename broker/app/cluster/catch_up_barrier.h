@@ -1,0 +1,48 @@
+// CatchUpBarrier waits until this node's journal holds everything that the cluster had confirmed
+// when the wait began: all definitions, and the messages of this node's replicas. Confirmed
+// messages are in a shard's log at first, and reach the commits that a backup copies only later.
+#pragma once
+
+#include "broker/app/node/condition_timer.h"
+#include "broker/core/core.h"
+#include "broker/management/views/members.h"
+#include "broker/net/amqp/core_thread.h"
+
+#include <functional>
+#include <memory>
+#include <set>
+
+namespace lvt::broker {
+
+/// All calls are made on the core's thread.
+class CatchUpBarrier {
+public:
+    struct Outcome {
+        /// False if no majority of the cluster has answered.
+        bool has_definitions = true;
+        /// These shards have no leader, or this node's replica has not caught up with it in time.
+        std::set<cluster::NodeId> lagging;
+    };
+    using Done = std::function<void(const Outcome&)>;
+
+    /// The references must outlive it and every wait.
+    CatchUpBarrier(const Core& core, CoreThread& thread, Members members)
+        : core_(core), thread_(thread), members_(std::move(members)), timer_(thread.loop()) {}
+
+    /// Calls `done` once. Without a cluster it does so at once.
+    void wait(Done done);
+
+private:
+    struct Wait;
+
+    void await_definitions(const std::shared_ptr<Wait>& wait, int proposals);
+    void await_shards(const std::shared_ptr<Wait>& wait);
+    void await_shard(const std::shared_ptr<Wait>& wait, cluster::NodeId shard, int attempts);
+
+    const Core& core_;
+    CoreThread& thread_;
+    const Members members_;
+    ConditionTimer timer_;
+};
+
+}  // namespace lvt::broker

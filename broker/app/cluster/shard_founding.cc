@@ -1,0 +1,124 @@
+#include "broker/app/cluster/shard_founding.h"
+
+#include "broker/core/replication/shard_placement.h"
+#include "broker/core/topology/replicate_parameter.h"
+#include "broker/management/api/node_facts.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// How long the first clients wait for shards where nobody founds them.
+constexpr Milliseconds kFoundingPatience{5000};
+/// Between the first further shards; twice as long with each one that a node has.
+constexpr Milliseconds kFurtherInterval{1000};
+constexpr std::size_t kDoublingsMax = 20;
+
+bool all_say(const ClusterStatus& cluster, bool ToldFacts::*knows) {
+    return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
+        if (node.id == cluster.self_id) return true;
+        const auto facts = decode_node_facts(node.facts);
+        return facts && (*facts).*knows;
+    });
+}
+
+}  // namespace
+
+Replicate ShardFounding::wanted() const {
+    return replicate_in_force(core_.topology(), config_.replicate);
+}
+
+bool ShardFounding::is_possible(const ClusterStatus& cluster) const {
+    const std::size_t nodes = cluster.nodes.size();
+    // Two of three found a cluster. The third one gets its share when it comes.
+    if (nodes < 2 || std::max(nodes, cluster.nodes_wanted) < ShardPlace::kCopies) return false;
+    return all_say(cluster, &ToldFacts::knows_shards);
+}
+
+void ShardFounding::note_versions() {
+    all_know_policy_ = all_say(cluster_.status(), &ToldFacts::replicates_by_policy);
+    core_.note_policy_known(all_know_policy_);
+}
+
+void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
+    if (!core_.topology().applied().seeded) return;
+    const auto& shards = core_.topology().shards();
+    const MoveIn& old_queues = move_in_.look(core_.topology(), wanted());
+    ChangeDefinitions change{old_queues.moves, {}};
+    std::ranges::move(
+        place_shards(shards, members, old_queues.alone, sharing_.bereaved()),
+        std::back_inserter(change.commands));
+    if (wanted() != Replicate::none && is_possible(cluster_.status())) {
+        const bool further = all_know_policy_ && clock_.now().monotonic >= next_further_;
+        if (auto found = found_shards(shards, members, random_, old_queues.alone, further)) {
+            if (further) put_off_further(members.size());
+            change.commands.push_back(std::move(*found));
+        }
+    }
+    // A cluster of an earlier version has what its nodes' files say.
+    if (config_.replicate && !agreed_replicate(core_.topology()) &&
+        (all_know_policy_ || config_.replicate != Replicate::policy))
+        change.commands.emplace_back(replicate_parameter(*config_.replicate));
+    if (change.commands.empty() && !proposed_)
+        change.commands = sharing_.next_move(shards, members, clock_.now().monotonic);
+    if (change.commands.empty()) return;
+    proposed_ = true;
+    thread_.administer(std::move(change), [this](const AdminReply&) { proposed_ = false; });
+}
+
+/// Each change of policies may want one, and they stay.
+void ShardFounding::put_off_further(std::size_t nodes) {
+    const auto& shards = core_.topology().shards();
+    const auto count = static_cast<std::size_t>(
+        std::ranges::count_if(shards, [](const auto& one) { return is_further_shard(one.first); }));
+    next_further_ = clock_.now().monotonic +
+                    kFurtherInterval * (std::uint64_t{1} << std::min(count / nodes, kDoublingsMax));
+}
+
+void ShardFounding::look() {
+    note_versions();
+    const ClusterStatus cluster = cluster_.status();
+    std::vector<cluster::NodeId> members = cluster.others;
+    members.push_back(cluster_.node().id);
+    std::ranges::sort(members);
+    const bool all_run = std::ranges::all_of(cluster.nodes, &ClusterStatus::Node::running);
+    sharing_.watch(core_.topology().shards(), members, all_run, clock_.now().monotonic);
+    if (proposed_ || wanted() == Replicate::none) return;
+    if (cluster.leads_all_members && is_possible(cluster)) on_leading(members);
+}
+
+bool ShardFounding::is_awaited() {
+    if (!awaits_versions() && !awaits_shards()) return false;
+    look();
+    const Milliseconds now = clock_.now().monotonic;
+    if (!patience_ends_) patience_ends_ = now + kFoundingPatience;
+    return now < *patience_ends_;
+}
+
+bool ShardFounding::awaits_shards() const {
+    if (wanted() == Replicate::none || !core_.topology().shards().empty()) return false;
+    const ClusterStatus cluster = cluster_.status();
+    return std::max(cluster.nodes.size(), cluster.nodes_wanted) >= ShardPlace::kCopies;
+}
+
+/// A blank node's definitions may say what nodes of earlier versions would refuse.
+bool ShardFounding::awaits_versions() const {
+    return !config_.load_definitions.empty() && cluster_.node().starts == 1 && !all_know_policy_;
+}
+
+void ShardFounding::warn() const {
+    const auto agreed = agreed_replicate(core_.topology());
+    if (!agreed || !config_.replicate || agreed == config_.replicate) return;
+    log_.log(
+        LogLevel::warning,
+        "cluster: the file says cluster.replicate = {}, but the cluster has agreed on {}, and that "
+        "counts. `leveret ctl set_global_parameter {} '\"{}\"'` changes it for all nodes",
+        name_of(*config_.replicate),
+        name_of(*agreed),
+        kReplicateParameter,
+        name_of(*config_.replicate));
+}
+
+}  // namespace lvt::broker

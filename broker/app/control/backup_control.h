@@ -1,0 +1,43 @@
+// BackupControl: the verb `backup` of `leveret ctl`. The core's thread only.
+#pragma once
+
+#include "broker/app/cluster/catch_up_barrier.h"
+#include "broker/ctl/control_server.h"
+#include "storage/durable_store.h"
+
+#include <filesystem>
+#include <functional>
+#include <string>
+
+namespace lvt::broker {
+
+class BackupControl {
+public:
+    /// `store` returns null if there is none. The references and the store must outlive a backup.
+    BackupControl(
+        const Core& core, CoreThread& thread, Members members, std::filesystem::path data_dir,
+        std::function<storage::DurableStore*()> store)
+        : core_(core),
+          loop_(thread.loop()),
+          barrier_(core, thread, std::move(members)),
+          data_dir_(std::move(data_dir)),
+          store_(std::move(store)) {}
+
+    /// `done` is called once. False, and nothing is called: no such verb.
+    bool operate(
+        const std::string& verb, const boost::json::object& args, ControlHandler::Done& done);
+
+private:
+    /// Makes the copy, and replies with `report` when it is durable.
+    void copy(
+        const std::filesystem::path& target, const boost::json::object& report,
+        const ControlHandler::Done& done);
+
+    const Core& core_;
+    EventLoop& loop_;
+    CatchUpBarrier barrier_;
+    const std::filesystem::path data_dir_;
+    const std::function<storage::DurableStore*()> store_;
+};
+
+}  // namespace lvt::broker

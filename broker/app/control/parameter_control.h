@@ -1,0 +1,44 @@
+// ParameterControl: verbs about runtime parameters, global ones, the cluster's name and feature flags. The core's thread only.
+#pragma once
+
+#include "broker/auth/password_rule.h"
+#include "broker/core/core.h"
+#include "broker/ctl/control_server.h"
+#include "broker/net/amqp/core_thread.h"
+#include "protocol/base/random.h"
+
+#include <boost/json/object.hpp>
+
+#include <string>
+#include <vector>
+
+namespace lvt::broker {
+
+class ParameterControl {
+public:
+    /// All must outlive it and what it has begun. `cluster_name`: the one that holds as long as nobody has set another.
+    ParameterControl(const Core& core, CoreThread& thread, std::string cluster_name)
+        : core_(core), thread_(thread), cluster_name_(std::move(cluster_name)) {}
+
+    /// `args` as AdminControl::administer() has them. False, and nothing is called: no such verb.
+    bool operate(
+        const std::string& verb, const boost::json::object& args, const ControlHandler::Done& done);
+
+private:
+    using Words = std::vector<std::string>;
+
+    bool list(const std::string& verb, const Bytes& vhost, const ControlHandler::Done& done) const;
+    void set_global(Bytes name, const Bytes& value, const ControlHandler::Done& done);
+    void set(const Bytes& vhost, const Words& words, const ControlHandler::Done& done);
+    void clear(const Bytes& vhost, const Words& words, const ControlHandler::Done& done);
+    void send(
+        std::vector<MetadataCommand> commands, ChangeDefinitions::Require require,
+        const ControlHandler::Done& done);
+
+    const Core& core_;
+    CoreThread& thread_;
+    const std::string cluster_name_;
+    SystemRandom random_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,59 @@
+// QuorumControl: verbs of `rabbitmq-queues` that look at replicated queues or move their leaders. The core's thread only.
+#pragma once
+
+#include "broker/app/node/condition_timer.h"
+#include "broker/core/core.h"
+#include "broker/ctl/control_server.h"
+#include "broker/management/views/members.h"
+#include "broker/net/amqp/core_thread.h"
+
+#include <boost/json/object.hpp>
+
+#include <string>
+
+namespace lvt::broker {
+
+class QuorumControl {
+public:
+    /// All must outlive it and what it has begun. `node`: the name of this one.
+    QuorumControl(const Core& core, CoreThread& thread, Members members, std::string node)
+        : core_(core),
+          thread_(thread),
+          members_(std::move(members)),
+          node_(std::move(node)),
+          timer_(thread.loop()) {}
+
+    /// `done` is called once. False, and nothing is called: no such verb.
+    bool operate(
+        const std::string& verb, const boost::json::object& args, ControlHandler::Done& done);
+
+private:
+    /// A message that is looked for, by how many stand before it.
+    struct Peek {
+        Bytes vhost;
+        Bytes queue;
+        std::uint64_t before = 0;
+    };
+
+    void quorum_status(const boost::json::object& args, const ControlHandler::Done& done);
+    void peek(const boost::json::object& args, const ControlHandler::Done& done);
+    void peek_from(storage::Seq from, const Peek& peek, const ControlHandler::Done& done);
+    void rebalance(const boost::json::object& args, const ControlHandler::Done& done);
+    void reclaim_memory(const boost::json::object& args, const ControlHandler::Done& done);
+
+    // For other members.
+
+    /// Of this node's part of a shard.
+    ControlAnswer shard_status(const boost::json::object& args) const;
+    void hand_over_shard(const boost::json::object& args, const ControlHandler::Done& done);
+    void shorten_shard_log(cluster::NodeId shard, const ControlHandler::Done& done);
+
+    const Core& core_;
+    CoreThread& thread_;
+    const Members members_;
+    const std::string node_;
+    ConditionTimer timer_;
+    bool rebalances_ = false;
+};
+
+}  // namespace lvt::broker

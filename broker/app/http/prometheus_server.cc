@@ -1,0 +1,241 @@
+#include "broker/app/http/prometheus_server.h"
+
+#include "broker/app/cluster/cluster_server.h"
+#include "broker/config/host/descriptor_shares.h"
+#include "broker/config/host/machine.h"
+#include "broker/http/parted_answer.h"
+#include "broker/http/path.h"
+#include "broker/http/server.h"
+#include "broker/management/api/http_login.h"
+#include "broker/management/json/global_parameters.h"
+#include "broker/metrics/scrape.h"
+#include "broker/net/io/socket_address.h"
+#include "storage/named_thread.h"
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <set>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Scrapes of single objects can be large; nobody needs many of them at once.
+constexpr int kScrapesMax = 4;
+constexpr const char* kText = "text/plain; version=0.0.4; charset=utf-8";
+constexpr std::int64_t kMillisecondsInASecond = 1000;
+
+http::Response plain(unsigned status, std::string text) {
+    return {status, {}, "text/plain; charset=utf-8", std::move(text)};
+}
+
+/// One of those under way, until it goes.
+using ScrapePlace = std::shared_ptr<const void>;
+
+/// Made between the core's turns, and sent part by part where it is long.
+class ScrapeAnswer final : public http::PartedAnswer {
+public:
+    ScrapeAnswer(
+        std::unique_ptr<Scrape> scrape, ScrapePlace place,
+        std::shared_ptr<http::MemoryShare> memory, http::Respond respond, Post post)
+        : PartedAnswer(std::move(respond), std::move(post), kText),
+          scrape_(std::move(scrape)),
+          place_(std::move(place)),
+          memory_(std::move(memory)) {}
+
+    void go_on() override {
+        const bool more = scrape_->resume();
+        if (!more) {
+            place_.reset();
+            return end(scrape_->take_text());
+        }
+        if (scrape_->is_in_order() && scrape_->bytes() >= kPartBytes) {
+            place_.reset();
+            memory_->remove(memory_->bytes());
+            return give(scrape_->take_text());
+        }
+        const std::uint64_t grown = scrape_->bytes() - std::min(scrape_->bytes(), memory_->bytes());
+        if (memory_->add(grown)) return go_on_later();
+        if (!begun()) return refuse([memory = memory_, grown] { return memory->refusal(grown); });
+        memory_->add_anyway(grown);
+        go_on_later();
+    }
+
+private:
+    std::unique_ptr<Scrape> scrape_;
+    ScrapePlace place_;
+    std::shared_ptr<http::MemoryShare> memory_;
+};
+
+}  // namespace
+
+class PrometheusServer::Handler final : public http::Handler {
+public:
+    explicit Handler(Parts parts)
+        : parts_(std::move(parts)),
+          started_(parts_.clock.now()),
+          loopback_users_(
+              parts_.config.loopback_users.begin(), parts_.config.loopback_users.end()) {}
+
+    void handle(http::Request request, http::Respond respond) override {
+        if (request.verb != http::Verb::get && request.verb != http::Verb::head)
+            return respond([] { return plain(405, "Only GET is answered here\n"); });
+        auto wanted = parse(request.target);
+        if (!wanted) return respond([] { return plain(404, "Not Found\n"); });
+        const ScrapePlace place = take_place();
+        if (!place) return respond([] { return plain(503, "Too many scrapes at once\n"); });
+        auto facts = std::make_shared<ScrapeFacts>(measure());
+        parts_.thread.loop().post([this,
+                                   facts,
+                                   place,
+                                   request = std::move(request),
+                                   wanted = std::move(*wanted),
+                                   respond = std::move(respond)] {
+            if (is_admitted(request, respond))
+                begin(wanted, std::move(*facts), place, request.memory, respond);
+        });
+    }
+
+private:
+    /// Null: there are too many.
+    ScrapePlace take_place() {
+        ++*under_way_;
+        ScrapePlace place(this, [count = under_way_](const void*) { --*count; });
+        return *under_way_ > kScrapesMax ? nullptr : place;
+    }
+
+    std::optional<ScrapeRequest> parse(std::string_view target) const {
+        const std::string_view path = target.substr(0, target.find('?'));
+        const std::string& root = parts_.config.prometheus.path;
+        ScrapeRequest request;
+        if (path == root || (root.empty() && path == "/")) {
+            if (parts_.config.prometheus.per_object) request.kind = ScrapeRequest::Kind::per_object;
+        } else if (path == root + "/per-object") {
+            request.kind = ScrapeRequest::Kind::per_object;
+        } else if (path == root + "/detailed") {
+            request.kind = ScrapeRequest::Kind::detailed;
+            const http::Query query(target);
+            request.groups = query.all("family");
+            request.vhosts = query.all("vhost");
+        } else {
+            return std::nullopt;
+        }
+        return request;
+    }
+
+    /// What may be looked at on this thread.
+    ScrapeFacts measure() const {
+        const Config& config = parts_.config;
+        const Time now = parts_.clock.now();
+        ScrapeFacts facts;
+        facts.node_name = config.node_name;
+        facts.cluster_name =
+            config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
+        facts.product_name = config.server.product;
+        facts.product_version = config.server.version;
+        facts.rabbitmq_version = config.server.version;
+        facts.started_at_s = started_.wall.count() / kMillisecondsInASecond;
+        facts.uptime_s = (now.monotonic - started_.monotonic).count() / kMillisecondsInASecond;
+        facts.memory_bytes = anonymous_memory_bytes();
+        const Result<Volume> volume = volume_of(config.data_dir);
+        facts.disk_free_bytes = volume.has_value() ? volume->free_bytes : 0;
+        facts.open_files = open_files();
+        facts.open_files_max = open_files_max();
+        const std::optional<ClusterStatus> cluster = parts_.cluster();
+        if (!cluster) return facts;
+        facts.cluster_id = cluster->cluster_id;
+        for (const ClusterStatus::Node& one : cluster->nodes)
+            if (!one.running) ++facts.unreachable_peers;
+        return facts;
+    }
+
+    // The core's thread from here on.
+
+    /// False: the client has been told why not.
+    bool is_admitted(const http::Request& request, const http::Respond& respond) {
+        if (!parts_.config.prometheus.login) return true;
+        auto refusal = refuse_unless_monitor(
+            parts_.core.topology(), loopback_users_, request, parts_.log, "RabbitMQ Prometheus");
+        if (!refusal) return true;
+        respond([refusal = std::move(*refusal)] { return refusal; });
+        return false;
+    }
+
+    void begin(
+        const ScrapeRequest& request, ScrapeFacts facts, const ScrapePlace& place,
+        const std::shared_ptr<http::MemoryShare>& memory, const http::Respond& respond) {
+        facts.memory_limit_bytes = parts_.watch.memory_limit_bytes();
+        facts.disk_free_limit_bytes = parts_.watch.disk_free_limit_bytes();
+        facts.alarm = parts_.watch.alarm();
+        facts.cluster_name = cluster_name(parts_.core.topology(), facts.cluster_name);
+        auto scrape = std::make_unique<Scrape>(
+            parts_.core,
+            request,
+            std::move(facts),
+            [this](std::uint64_t number) { return parts_.pids.session(number); },
+            told_);
+        const auto post = [this](std::function<void()> work) {
+            parts_.thread.loop().post(std::move(work));
+        };
+        std::make_shared<ScrapeAnswer>(std::move(scrape), place, memory, respond, post)->go_on();
+    }
+
+    Parts parts_;
+    Time started_;
+    const std::set<Bytes> loopback_users_;
+    const std::shared_ptr<std::atomic<int>> under_way_ = std::make_shared<std::atomic<int>>(0);
+    ToldCounters told_;  // the core's thread
+};
+
+PrometheusServer::PrometheusServer() = default;
+
+PrometheusServer::~PrometheusServer() { stop(); }
+
+Result<std::unique_ptr<PrometheusServer>> PrometheusServer::bind(
+    const Config& config, const Clock& clock, LogSink& log) {
+    const ListenAddress& wanted = *config.prometheus.listener;
+    std::unique_ptr<PrometheusServer> server(new PrometheusServer);
+    Result<std::shared_ptr<Listener>> listener = Listener::bind(
+        {.host = wanted.host,
+         .port = wanted.port,
+         .descriptors_end = descriptor_shares(open_files_max()).http_end},
+        server->loop_,
+        clock,
+        log);
+    if (listener.has_error())
+        return Error{
+            ErrorKind::invalid, fmt::format("prometheus.tcp.port: {}", listener.error().message)};
+    server->listener_ = std::move(*listener);
+    return server;
+}
+
+void PrometheusServer::start(Parts parts, FatalHandler on_fatal) {
+    http::ServerOptions options;
+    options.memory = parts.memory;
+    const Clock& clock = parts.clock;
+    handler_ = std::make_unique<Handler>(std::move(parts));
+    constexpr std::size_t kConnectionsMax = 64;
+    options.connections_max = kConnectionsMax;
+    options.body_bytes_max = 0;
+    server_ = std::make_unique<http::Server>(loop_, clock, options, *handler_);
+    loop_.post([this] {
+        listener_->start([this](int fd) {
+            const SocketEnd remote = listener_->accepted_from();
+            server_->adopt(
+                OwnedFd(fd), {host_and_port(remote.address, remote.port), remote.loopback, false});
+        });
+    });
+    thread_ = named_thread("prometheus", [this, on_fatal = std::move(on_fatal)] {
+        run_guarded(loop_, on_fatal);
+        listener_->close();
+        server_->close();
+    });
+}
+
+void PrometheusServer::stop() {
+    loop_.stop();
+    if (thread_.joinable()) thread_.join();
+}
+
+}  // namespace lvt::broker

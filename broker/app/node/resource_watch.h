@@ -1,0 +1,91 @@
+// ResourceWatch checks memory and disk from its construction on, and raises the core's alarms. It
+// checks once per second while the node is active, and every five seconds while it is idle. It
+// checks sooner when so much data has arrived that memory or disk could run out before then.
+#pragma once
+
+#include "broker/core/api/core_options.h"
+#include "broker/net/io/event_loop.h"
+#include "protocol/base/log_sink.h"
+
+#include <atomic>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <optional>
+
+namespace lvt::broker {
+
+struct WatchLimits {
+    /// Anonymous memory of the process above which the memory alarm is on; 0 = never.
+    std::uint64_t memory_bytes = 0;
+    /// Free space of the data directory's volume below which the disk alarm is on; 0 = never.
+    std::uint64_t disk_free_bytes = 0;
+    /// More than that must be free: what the store needs to go on with what it has (segments, compactions).
+    std::uint64_t disk_reserve_bytes = 0;
+    /// Empty: a broker in memory.
+    std::filesystem::path data_dir;
+};
+
+/// The loop's thread only, but for count_read().
+class ResourceWatch {
+public:
+    struct Hooks {
+        std::function<bool()> anyone_connected;
+        std::function<void(AlarmState)> on_alarm;
+        /// Called with each periodic check; may be empty.
+        std::function<void()> on_second = nullptr;
+        /// Whether the store has met a full disk, or a quota that no figure of the volume shows; may be empty.
+        std::function<bool()> store_is_full = nullptr;
+    };
+
+    ResourceWatch(
+        WatchLimits limits, EventLoop& loop, const Clock& clock, LogSink& log, Hooks hooks);
+
+    /// Schedules a check within a second, for a client that connects.
+    void wake();
+    /// Counts bytes that came from a client or a peer, or went to the journal. Any thread.
+    void count_read(std::size_t bytes) {
+        const auto size = static_cast<std::int64_t>(bytes);
+        if (unwatched_bytes_.fetch_sub(size, std::memory_order_relaxed) <= size) check_soon();
+    }
+    AlarmState alarm() const { return alarm_; }
+    std::uint64_t memory_limit_bytes() const { return limits_.memory_bytes; }
+    std::uint64_t disk_free_limit_bytes() const { return limits_.disk_free_bytes; }
+    // As WatchLimits; looked at at once.
+    void set_memory_limit(std::uint64_t bytes);
+    void set_disk_free_limit(std::uint64_t bytes);
+
+private:
+    void check();
+    void check_soon();
+    /// Gives back what the allocator holds, where much may be.
+    void trim();
+    bool memory_is_short();
+    /// Sets the bytes that may be counted before the next check, and schedules that check.
+    void schedule();
+    bool disk_is_short();
+    bool spares_small() const;
+    void report(AlarmState now_on);
+
+    WatchLimits limits_;
+    EventLoop& loop_;
+    const Clock& clock_;
+    LogSink& log_;
+    Hooks hooks_;
+    LoopTimer timer_;
+    AlarmState alarm_;
+    /// What may be read before the disk could be short.
+    std::uint64_t disk_left_bytes_ = 0;
+    std::uint64_t memory_left_bytes_ = 0;
+    /// The value that the last check gave to unwatched_bytes_; 0 while the node is idle.
+    std::int64_t granted_bytes_ = 0;
+    // Monotonic.
+    Milliseconds next_trim_{0};
+    Milliseconds trim_pause_{0};
+    std::uint64_t used_before_ = 0;
+    /// What may still be read before memory is looked at again.
+    std::atomic<std::int64_t> unwatched_bytes_{0};
+    std::atomic<bool> check_posted_{false};
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,118 @@
+#include "broker/app/node/set_aside.h"
+
+#include "cluster/node/state_file.h"
+#include "storage/durable_file.h"
+#include "storage/posix_fs.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <limits>
+
+namespace lvt::broker {
+namespace {
+
+constexpr std::string_view kSetAsidePrefix = "set-aside-";
+constexpr const char* kIdentityDirectory = "cluster";
+constexpr std::size_t kFewestMembersToRejoin = 3;
+
+std::filesystem::path set_aside_directory(
+    const std::filesystem::path& data_dir, cluster::NodeId id) {
+    return data_dir / fmt::format("{}{}", kSetAsidePrefix, cluster::to_text(id));
+}
+
+/// Returns nothing if the directory does not belong to a member of a cluster.
+Result<std::optional<cluster::NodeState>> load_member(const std::filesystem::path& directory) {
+    storage::PosixFs files;
+    auto state = cluster::StateFile(files, directory / kIdentityDirectory).load();
+    if (state.has_value() && *state && !(*state)->cluster) state->reset();
+    return state;
+}
+
+Result<void> move_if_present(
+    storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to) {
+    const Result<bool> present = files.exists(from);
+    if (present.has_error()) return present.error();
+    if (!*present) return {};
+    LVT_TRY(files.rename(from, to));
+    LVT_TRY(files.sync_directory(to.parent_path()));
+    return files.sync_directory(from.parent_path());
+}
+
+bool permits_hole(const std::filesystem::path& data_dir) {
+    const auto names = storage::PosixFs().list(data_dir / "journal");
+    return names.has_value() && std::ranges::any_of(*names, [](const std::string& name) {
+               return name.starts_with("without-");
+           });
+}
+
+}  // namespace
+
+bool can_set_aside(const std::filesystem::path& data_dir) {
+    const auto state = load_member(data_dir);
+    return state.has_value() && *state && !(*state)->removed &&
+           (*state)->book.size() >= kFewestMembersToRejoin;
+}
+
+Result<void> set_aside(
+    const std::filesystem::path& data_dir, std::string_view reason, LogSink& log) {
+    storage::PosixFs files;
+    const auto lock = files.lock(data_dir / "lock");
+    if (lock.has_error()) return lock.error();
+    const auto state = load_member(data_dir);
+    if (state.has_error()) return state.error();
+    if (!*state) return {};
+    const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
+    log.log(
+        LogLevel::error,
+        "cluster: {}. This node moves its data to {} and joins as a new member, which copies the "
+        "replicated queues from the others",
+        reason,
+        target.string());
+    LVT_TRY(files.make_directory(target));
+    LVT_TRY(files.sync_directory(data_dir));
+    for (const char* const name : {"journal", "store", "FORMAT", "copied"})
+        LVT_TRY(move_if_present(files, data_dir / name, target / name));
+    // With this mark a single broker opens the directory like a backup (storage/store_copy.h).
+    const std::string all_commits = fmt::format("{}\n", std::numeric_limits<std::uint64_t>::max());
+    LVT_TRY(storage::store_file(files, target / "copied", all_commits));
+    std::error_code ignored;
+    for (const char* const name : {"ballast", "scratch", "copying"})
+        std::filesystem::remove_all(data_dir / name, ignored);
+    // The identity moves last: until then, set_aside_if_due() recognises an interrupted move.
+    return move_if_present(files, data_dir / kIdentityDirectory, target / kIdentityDirectory);
+}
+
+Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& log) {
+    const auto state = load_member(data_dir);
+    if (state.has_error()) return state.error();
+    if (!*state) return {};
+    const auto begun = storage::PosixFs().exists(set_aside_directory(data_dir, (*state)->id));
+    if (begun.has_error()) return begun.error();
+    if (*begun) return set_aside(data_dir, "an earlier start has found damaged data", log);
+    if (!permits_hole(data_dir) || !can_set_aside(data_dir)) return {};
+    return set_aside(data_dir, "a member must not start with a hole in its journal", log);
+}
+
+Result<std::vector<SetAside>> list_set_aside(const std::filesystem::path& data_dir) {
+    std::vector<SetAside> out;
+    storage::PosixFs files;
+    const Result<bool> exists = files.exists(data_dir);
+    if (exists.has_error()) return exists.error();
+    if (!*exists) return out;
+    const Result<std::vector<std::string>> names = files.list(data_dir);
+    if (names.has_error()) return names.error();
+    for (const std::string& name : *names) {
+        if (!name.starts_with(kSetAsidePrefix)) continue;
+        auto state = load_member(data_dir / name);
+        if (state.has_error()) return std::move(state).error();
+        if (*state) out.push_back({data_dir / name, std::move(**state)});
+    }
+    std::ranges::sort(out, {}, [](const SetAside& one) {
+        std::error_code ignored;
+        return std::filesystem::last_write_time(one.directory / kIdentityDirectory, ignored);
+    });
+    return out;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,110 @@
+#include "broker/app/process/command_line.h"
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include <cstdio>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr int kUsageExitCode = 64;
+
+struct Options {
+    std::string file;
+    std::string data_dir;
+    bool ephemeral = false;
+    bool isolated = false;
+    bool detached = false;
+    bool until_input_ends = false;
+    std::vector<std::string> set;
+    std::string formatter = "table";
+};
+
+void add_config_options(CLI::App& command, Options& options) {
+    command.add_option("--config", options.file, "configuration file in rabbitmq.conf's syntax");
+    command.add_option("--data-dir", options.data_dir, "where everything durable is kept");
+    command.add_option("--set", options.set, "KEY=VALUE as in the configuration file; repeatable")
+        ->allow_extra_args(false);
+}
+
+void add_serve_options(CLI::App& serve, Options& options) {
+    serve.add_flag(
+        "--ephemeral",
+        options.ephemeral,
+        "in memory, on loopback and a free port; standard output says which");
+    serve.add_flag(
+        "--isolated",
+        options.isolated,
+        "ignore the machine's configuration files and all environment variables");
+    serve.add_flag(
+        "--detached", options.detached, "go on in the background as soon as the broker is there");
+    serve.add_flag(
+        "--until-stdin-ends",
+        options.until_input_ends,
+        "stop when standard input ends: the broker does not outlive the program that started it");
+}
+
+/// Empty where a --set is not KEY=VALUE.
+std::optional<ConfigArguments> config_arguments(const Options& options) {
+    ConfigArguments result;
+    if (!options.file.empty()) result.file = options.file;
+    if (!options.data_dir.empty()) result.data_dir = options.data_dir;
+    result.ephemeral = options.ephemeral;
+    result.isolated = options.isolated;
+    result.detached = options.detached;
+    result.until_input_ends = options.until_input_ends;
+    for (const std::string& one : options.set) {
+        const std::size_t equals = one.find('=');
+        if (equals == std::string::npos || equals == 0) {
+            // What follows the key may be a password.
+            const std::string key = one.substr(0, one.find_first_of(": \t"));
+            fmt::print(
+                stderr,
+                "leveret: --set wants KEY=VALUE, not '{}{}'\n",
+                key,
+                key.size() < one.size() ? "..." : "");
+            return std::nullopt;
+        }
+        result.set.emplace_back(one.substr(0, equals), one.substr(equals + 1));
+    }
+    return result;
+}
+
+}  // namespace
+
+std::variant<CommandLine, int> parse_command_line(int argc, const char* const* argv) {
+    CLI::App app{"Leveret, an AMQP 0-9-1 broker", "leveret"};
+    app.set_version_flag("--version", "leveret " LEVERET_VERSION);
+    app.require_subcommand(1);
+    Options options;
+    CLI::App* const serve = app.add_subcommand("serve", "run a broker in the foreground");
+    add_config_options(*serve, options);
+    add_serve_options(*serve, options);
+    CLI::App* const config = app.add_subcommand("config", "print the effective configuration");
+    add_config_options(*config, options);
+    config->add_option("--formatter", options.formatter, "table or json")
+        ->check(CLI::IsMember({"table", "json"}));
+    CLI::App* const doctor =
+        app.add_subcommand("doctor", "say what would keep a broker from starting here");
+    add_config_options(*doctor, options);
+    app.add_subcommand("ctl", "ask or command a running broker; see leveret ctl --help");
+    app.add_subcommand("bench", "load an AMQP broker and measure; see leveret bench --help");
+    try {
+        app.parse(argc, argv);
+    } catch (const CLI::ParseError& error) {
+        return app.exit(error) == 0 ? 0 : kUsageExitCode;
+    }
+    std::optional<ConfigArguments> arguments = config_arguments(options);
+    if (!arguments) return kConfigExitCode;
+    const CommandLine::Verb verb = config->parsed()   ? CommandLine::Verb::config
+                                   : doctor->parsed() ? CommandLine::Verb::doctor
+                                                      : CommandLine::Verb::serve;
+    return CommandLine{verb, std::move(*arguments), options.formatter == "json"};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,23 @@
+// The command line of `leveret serve`, `config` and `doctor`.
+#pragma once
+
+#include "broker/app/process/serve.h"
+
+#include <variant>
+
+namespace lvt::broker {
+
+struct CommandLine {
+    enum class Verb { serve, config, doctor };
+
+    Verb verb = Verb::serve;
+    ConfigArguments arguments;
+    /// `config` prints JSON.
+    bool json = false;
+};
+
+/// argv[0] is the program. Where there is nothing to run (--help, a wrong option) it has printed why
+/// and answers the process's exit code.
+std::variant<CommandLine, int> parse_command_line(int argc, const char* const* argv);
+
+}  // namespace lvt::broker

@@ -1,0 +1,77 @@
+// The executable `leveret`: parses argv and hands over.
+#include "broker/app/process/command_line.h"
+#include "broker/app/process/doctor.h"
+#include "broker/app/process/hidden_arguments.h"
+#include "broker/app/process/rabbitmq_server.h"
+#include "broker/app/process/serve.h"
+#include "broker/config/host/machine.h"
+#include "broker/ctl/run_ctl.h"
+#include "broker/load/bench.h"
+
+#include <fmt/format.h>
+#include <malloc.h>
+
+#include <cstdio>
+#include <string_view>
+#include <variant>
+
+namespace {
+
+/// Blocks of memory from this size on have a mapping each.
+constexpr int kMappedFrom = 4 * 1024 * 1024;
+/// What is free at an arena's end stays up to this size: it is used again at once where much passes through. ResourceWatch gives it back.
+constexpr int kTrimmedFrom = 8 * 1024 * 1024;
+
+int print_config(const lvt::broker::CommandLine& line) {
+    const auto config = lvt::broker::load_process_config(line.arguments);
+    if (config.has_error()) {
+        fmt::print(stderr, "leveret: {}\n", config.error().message);
+        return lvt::broker::kConfigExitCode;
+    }
+    for (const std::string& warning : config->warnings)
+        fmt::print(stderr, "leveret: {}\n", warning);
+    fmt::print("{}", lvt::broker::format_settings(*config, line.json));
+    return 0;
+}
+
+int run_doctor(const lvt::broker::CommandLine& line) {
+    const auto config = lvt::broker::load_process_config(line.arguments);
+    if (config.has_error())
+        return lvt::broker::report({{lvt::broker::Finding::Kind::problem, config.error().message}});
+    return lvt::broker::report(lvt::broker::examine(*config));
+}
+
+int run(int argc, char** argv) {
+    if (lvt::broker::acts_as_ctl(argv[0])) return lvt::broker::run_ctl(argc, argv);
+    // These have command lines of their own.
+    const std::string_view verb = argc > 1 ? argv[1] : "";
+    if (verb == "ctl") return lvt::broker::run_ctl(argc - 1, argv + 1);
+    lvt::broker::raise_open_files_max();
+    if (verb == "bench") return lvt::broker::run_bench(argc - 1, argv + 1);
+
+    const auto parsed = lvt::broker::parse_command_line(argc, argv);
+    if (const int* const exit_code = std::get_if<int>(&parsed)) return *exit_code;
+    const auto& line = std::get<lvt::broker::CommandLine>(parsed);
+    if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
+    if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
+    // Large blocks of memory (bodies, pages, buffers of a burst) go back to the system when they are freed, however many there were before.
+    ::mallopt(M_MMAP_THRESHOLD, kMappedFrom);
+    ::mallopt(M_TRIM_THRESHOLD, kTrimmedFrom);
+    return lvt::broker::run_serve(line.arguments);
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    try {
+        lvt::broker::HiddenArguments arguments(argc, argv);
+        if (lvt::broker::acts_as_rabbitmq_server(argv[0])) {
+            lvt::broker::RabbitmqServerArguments server(arguments.argc(), arguments.argv());
+            return run(server.argc(), server.argv());
+        }
+        return run(arguments.argc(), arguments.argv());
+    } catch (const std::exception& failure) {
+        std::fputs(fmt::format("leveret: {}\n", failure.what()).c_str(), stderr);
+        return 1;
+    }
+}

@@ -1,0 +1,178 @@
+#include "broker/app/process/spdlog_sink.h"
+
+#include "broker/app/process/log_file.h"
+#include "protocol/base/log_text.h"
+#include "protocol/base/utf8.h"
+
+#include <fmt/format.h>
+
+// Formatting is done before spdlog sees a line: its own copy of fmt stays out.
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+#include <spdlog/pattern_formatter.h>
+
+#include <atomic>
+#include <cstdio>
+#include <mutex>
+
+namespace lvt::broker {
+namespace {
+
+// RabbitMQ's form of a line, so that what reads its logs reads ours.
+constexpr const char* kPattern = "%Y-%m-%d %H:%M:%S.%f+00:00 [%l] %v";
+constexpr const char* kJsonPattern =
+    R"({"time":"%Y-%m-%d %H:%M:%S.%f+00:00","level":"%l","msg":%v})";
+
+spdlog::level::level_enum level_of(LogLevel level) {
+    switch (level) {
+        case LogLevel::debug:
+            return spdlog::level::debug;
+        case LogLevel::info:
+            return spdlog::level::info;
+        case LogLevel::warning:
+            return spdlog::level::warn;
+        case LogLevel::error:
+            return spdlog::level::err;
+        case LogLevel::critical:
+            return spdlog::level::critical;
+    }
+    return spdlog::level::info;
+}
+
+/// The log's file is no place to say that it cannot be written.
+void complain(const std::string& complaint) {
+    // Not fmt::print, which throws where standard error is on a full volume too.
+    std::fputs(fmt::format("leveret: {}\n", complaint).c_str(), stderr);
+}
+
+/// Of one output. One thread at a time.
+class LineFormat {
+public:
+    explicit LineFormat(bool json)
+        : json_(json), formatter_(json ? kJsonPattern : kPattern, spdlog::pattern_time_type::utc) {}
+
+    void append(spdlog::memory_buf_t& out, const TimedLogSink::Line& line) {
+        std::string made;
+        std::string_view text = line.text;
+        // JSON escapes what is text.
+        const bool stays =
+            json_ ? is_utf8(text) && text.size() <= kLogLineMax : is_log_text(text, kLogLineMax);
+        if (!stays) text = made = log_text(text, kLogLineMax);
+        if (json_) text = made = boost::json::serialize(boost::json::string{text});
+        const spdlog::log_clock::time_point when(line.time);
+        formatter_.format({when, {}, "", level_of(line.level), {text.data(), text.size()}}, out);
+    }
+
+private:
+    bool json_;
+    spdlog::pattern_formatter formatter_;
+};
+
+}  // namespace
+
+/// Not spdlog's sinks: they write line by line. Its file throws where it cannot be written, and writes to a null pointer where it could not be
+/// opened again.
+struct SpdlogSink::State {
+    struct Output {
+        Output(LogLevel least, bool json) : level(least), format(json) {}
+
+        LogLevel level;
+        std::mutex mutex;
+        LineFormat format;  // guarded by mutex
+    };
+
+    /// Those of `lines` that it takes.
+    void append(spdlog::memory_buf_t& out, Output& output, std::span<const Line> lines) const {
+        for (const Line& line : lines)
+            if (takes(output, line.level)) output.format.append(out, line);
+    }
+
+    void write_to_console(std::span<const Line> lines) {
+        const std::lock_guard lock(console->mutex);
+        spdlog::memory_buf_t text;
+        append(text, *console, lines);
+        if (text.size() == 0) return;
+        std::fwrite(text.data(), 1, text.size(), console_stream);
+        std::fflush(console_stream);
+    }
+
+    void write_to_file(std::span<const Line> lines) {
+        const std::lock_guard lock(file->mutex);
+        spdlog::memory_buf_t gap;
+        if (const std::uint64_t missing = log_file->missing()) {
+            const std::string told = fmt::format("{} lines are missing here", missing);
+            file->format.append(gap, {lines.front().time, LogLevel::warning, told});
+        }
+        spdlog::memory_buf_t text;
+        append(text, *file, lines);
+        if (text.size() > 0) log_file->append({text.data(), text.size()}, {gap.data(), gap.size()});
+    }
+
+    bool takes(const Output& output, LogLevel level) const {
+        const int least = least_level.load(std::memory_order_relaxed);
+        return static_cast<int>(level) >=
+               (least == kAsConfigured ? static_cast<int>(output.level) : least);
+    }
+
+    static constexpr int kAsConfigured = -1;
+    static constexpr int kNothing = static_cast<int>(LogLevel::critical) + 1;
+
+    std::optional<Output> console;
+    std::FILE* console_stream = nullptr;
+    std::optional<Output> file;
+    std::optional<LogFile> log_file;  // guarded by file->mutex
+    /// set_level()'s.
+    std::atomic<int> least_level{kAsConfigured};
+};
+
+Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
+    auto state = std::make_unique<State>();
+    if (config.console && config.console_level) {
+        state->console.emplace(*config.console_level, config.console_json);
+        state->console_stream = config.console_to_stdout ? stdout : stderr;
+    }
+    if (!config.file.empty() && config.file_level) {
+        Result<LogFile> file = LogFile::open(config.file, complain);
+        if (file.has_error())
+            return Error{
+                ErrorKind::invalid,
+                fmt::format(
+                    "log.file: cannot write to {}: {}",
+                    config.file.string(),
+                    file.error().message)};
+        state->file.emplace(*config.file_level, config.file_json);
+        state->log_file = std::move(*file);
+    }
+    return std::unique_ptr<SpdlogSink>{new SpdlogSink{std::move(state)}};
+}
+
+SpdlogSink::SpdlogSink(std::unique_ptr<State> state) : state_(std::move(state)) {}
+SpdlogSink::~SpdlogSink() = default;
+
+std::chrono::microseconds SpdlogSink::now() const {
+    return std::chrono::duration_cast<std::chrono::microseconds>(
+        spdlog::log_clock::now().time_since_epoch());
+}
+
+void SpdlogSink::write_all(std::span<const Line> lines) {
+    if (lines.empty()) return;
+    if (state_->console) state_->write_to_console(lines);
+    if (state_->file) state_->write_to_file(lines);
+}
+
+bool SpdlogSink::enabled(LogLevel level) const {
+    return (state_->console && state_->takes(*state_->console, level)) ||
+           (state_->file && state_->takes(*state_->file, level));
+}
+
+void SpdlogSink::set_level(std::optional<LogLevel> level) {
+    state_->least_level = level ? static_cast<int>(*level) : State::kNothing;
+}
+
+void SpdlogSink::reopen() {
+    if (!state_->file) return;
+    const std::lock_guard lock(state_->file->mutex);
+    state_->log_file->reopen();
+}
+
+}  // namespace lvt::broker

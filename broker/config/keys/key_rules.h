@@ -1,0 +1,145 @@
+// The keys that have an effect: pattern, default, and what a value does to the Config being made.
+#pragma once
+
+#include "broker/config/config.h"
+#include "broker/config/keys/auth_backends.h"
+#include "broker/config/syntax/encrypted_value.h"
+#include "broker/config/values.h"
+
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace lvt::broker {
+
+/// Where a value comes from; a later one wins. `image`: an image's own settings; `terms`: Erlang's, which RabbitMQ puts above rabbitmq.conf.
+enum class Level { fallback, image, file, terms, environment, set };
+
+/// A key, its value and its origin.
+struct Assignment {
+    std::string key;  // as written
+    std::string value;
+    std::string source;
+    Level level = Level::fallback;
+    /// `value` stood encrypted: it is shown nowhere.
+    bool hidden = false;
+};
+
+/// Which of credential_validator's demands hold.
+enum class PasswordCheck { nothing, length, pattern, what_is_said };
+
+/// A TlsConfig on its way.
+struct TlsDraft {
+    TlsConfig config = {};
+    std::map<std::string, TlsIdentity, ByNumber> sni_hosts = {};
+    std::map<std::string, std::string, ByNumber> ciphers = {};
+    std::set<std::string> versions = {};
+};
+/// Takes it out of the draft.
+[[nodiscard]] TlsConfig finished(TlsDraft& draft);
+
+/// A Config on its way: what several keys together decide.
+struct Draft {
+    Config config;
+    std::map<std::string, ListenAddress> listeners;      // by key
+    std::map<std::string, ListenAddress> tls_listeners;  // by key
+    TlsDraft tls;
+    TlsDraft management_tls = {.config = {.key = "management.ssl"}};
+    TlsDraft sqs_tls = {.config = {.key = "sqs.ssl"}};
+    TlsDraft link_tls = {.config = {.key = "cluster.tls", .verify_peer = true}};
+    std::optional<LinkTlsMode> link_tls_mode;
+    DecoderSettings decoder;
+    std::set<std::string> mechanisms;
+    AuthChain auth_backends{"auth_backends"};
+    AuthChain http_auth_backends{"http_dispatch.auth_backends"};
+    AuthChain cached_backend{"auth_cache.cached_backend"};
+    std::optional<PasswordCheck> password_check;
+    std::optional<std::uint32_t> password_bytes_min;
+    std::string password_pattern;
+    std::map<std::string, Network, ByNumber> proxy_trusted;
+    std::set<std::string> loopback_users;
+    std::set<std::string> default_user_tags;
+    double memory_fraction = 0;
+    std::optional<std::uint64_t> memory_limit;
+    double disk_fraction = 0;
+    std::optional<std::uint64_t> disk_limit;
+    std::uint64_t memory_override = 0;
+    bool linger = false;
+    int linger_timeout_s = 0;
+    std::optional<std::uint16_t> prometheus_port;
+    std::string prometheus_ip;
+    std::optional<std::uint16_t> sqs_port;
+    std::string sqs_ip;
+    std::optional<std::uint16_t> sqs_tls_port;
+    std::string sqs_tls_ip;
+    /// distribution.listener.interface.
+    std::string links_ip;
+    bool prometheus_enabled = false;
+    std::optional<std::uint16_t> management_port;
+    std::string management_ip;
+    std::optional<std::uint16_t> management_tls_port;
+    std::string management_tls_ip;
+    /// As RabbitMQ's plugin: somewhere, wherever the file says nothing.
+    bool management_enabled = false;
+    /// management.listener.ssl: the old keys speak of the TLS listener.
+    bool management_listener_tls = false;
+    std::map<std::string, std::string> cors_origins;  // by key
+    std::optional<LogLevel> log_level;
+    std::string log_dir;
+    std::string log_file;
+};
+
+/// Keys of one group stand for one thing.
+enum class Group {
+    none,
+    listeners,          // what a level says replaces what lower levels said
+    tls_listeners,      // the same
+    loopback_users,     // what is said replaces the default
+    default_user_tags,  // the same
+    memory_limit,       // the last one wins
+    disk_limit,         // the same
+};
+
+struct KeyRule {
+    /// A word `$` stands for any one word, handed to `take` as `name`.
+    std::string_view pattern;
+    /// Null: no default of its own, or one that load_config() works out.
+    const char* fallback = nullptr;
+    /// Takes the value; answers what was expected if it is wrong.
+    Expected (*take)(Draft& draft, const std::string& name, const std::string& value) = nullptr;
+    Group group = Group::none;
+    bool secret = false;
+};
+
+/// All of them.
+[[nodiscard]] std::span<const KeyRule> key_rules();
+/// Those of security, which are among them.
+[[nodiscard]] std::span<const KeyRule> security_key_rules();
+/// Those of TLS, for every kind of listener.
+[[nodiscard]] std::span<const KeyRule> tls_key_rules();
+/// Those of the metrics' listener.
+[[nodiscard]] std::span<const KeyRule> prometheus_key_rules();
+/// Those of SQS's API.
+[[nodiscard]] std::span<const KeyRule> sqs_key_rules();
+/// Those of the cluster.
+[[nodiscard]] std::span<const KeyRule> cluster_key_rules();
+/// Those of encrypted values.
+[[nodiscard]] std::span<const KeyRule> encryption_key_rules();
+/// Those of the HTTP API.
+[[nodiscard]] std::span<const KeyRule> management_key_rules();
+/// Those of logins.
+[[nodiscard]] std::span<const KeyRule> login_key_rules();
+
+/// What credential_validator.* come to.
+[[nodiscard]] PasswordDemand password_demand(const Draft& draft);
+
+/// Some keys have a second name; this is the first one.
+[[nodiscard]] std::string canonical_key(std::string_view key);
+
+/// Does `key` (as written) match? `$` is any one word, `*` at the end any number of them. `name` becomes what the last `$` stands for, else
+/// the last word.
+[[nodiscard]] bool matches(std::string_view pattern, std::string_view key, std::string& name);
+
+}  // namespace lvt::broker

@@ -1,0 +1,135 @@
+#include "broker/config/keys/nearest_key.h"
+
+#include "broker/config/keys/accepted_keys.h"
+#include "broker/config/keys/key_rules.h"
+#include "broker/config/syntax/conf_file.h"
+#include "cluster/discovery/registry.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <numeric>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+namespace lvt::broker {
+namespace {
+
+/// Texts are alike where at most every fourth character has to change.
+constexpr std::size_t kCharactersPerEdit = 4;
+constexpr std::size_t kKeyBytesMax = 200;
+
+std::string lower_case(std::string_view text) {
+    std::string out{text};
+    std::ranges::transform(out, out.begin(), [](char c) {
+        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    });
+    return out;
+}
+
+/// How many characters are to be added, taken away, replaced, or swapped with their neighbour.
+std::size_t edits_between(std::string_view from, std::string_view to) {
+    std::vector<std::size_t> before_last;
+    std::vector<std::size_t> last;
+    std::vector<std::size_t> row(to.size() + 1);
+    std::iota(row.begin(), row.end(), std::size_t{0});
+    for (std::size_t i = 1; i <= from.size(); ++i) {
+        before_last = std::exchange(last, row);
+        row[0] = i;
+        for (std::size_t j = 1; j <= to.size(); ++j) {
+            const bool same = from[i - 1] == to[j - 1];
+            row[j] = std::min({last[j] + 1, row[j - 1] + 1, last[j - 1] + (same ? 0 : 1)});
+            const bool swapped =
+                i > 1 && j > 1 && from[i - 1] == to[j - 2] && from[i - 2] == to[j - 1];
+            if (swapped) row[j] = std::min(row[j], before_last[j - 2] + 1);
+        }
+    }
+    return row.back();
+}
+
+using Words = std::vector<std::string>;
+
+/// The pattern with the key's own words in the places that are free; empty: the key has no words there.
+Words filled(std::string_view pattern, const Words& key) {
+    Words out = split_key(pattern);
+    const bool is_open = out.back() == "*";
+    if (is_open) out.pop_back();
+    for (std::size_t i = 0; i < out.size(); ++i) {
+        if (out[i] != "$") continue;
+        if (i >= key.size()) return {};
+        out[i] = key[i];
+    }
+    if (is_open && out.size() < key.size())
+        out.insert(out.end(), key.begin() + static_cast<std::ptrdiff_t>(out.size()), key.end());
+    return out;
+}
+
+std::vector<Words> known_keys(const Words& key) {
+    std::vector<Words> out;
+    for (const KeyRule& rule : key_rules()) out.push_back(filled(rule.pattern, key));
+    for (const IdleKey& idle : idle_keys()) out.push_back(filled(idle.pattern, key));
+    const auto add = [&](std::string_view prefix, const discovery::SettingSpec& spec) {
+        // Lists and maps have a word more.
+        for (const char* const more : {"", ".$"})
+            out.push_back(filled(fmt::format("{}.{}{}", prefix, spec.name, more), key));
+    };
+    for (const auto& spec : discovery::formation_settings()) add("cluster_formation", spec);
+    for (const discovery::Mechanism& mechanism : discovery::mechanisms())
+        for (const auto& spec : mechanism.settings)
+            add(fmt::format("cluster_formation.{}", mechanism.name), spec);
+    return out;
+}
+
+/// How many edits lead from one to the other; nothing: they are not alike. Words that both begin or end with don't make them so.
+std::optional<std::size_t> edits_if_alike(
+    std::span<std::string> given, std::span<std::string> known) {
+    while (!given.empty() && !known.empty() && given.front() == known.front()) {
+        given = given.subspan(1);
+        known = known.subspan(1);
+    }
+    while (!given.empty() && !known.empty() && given.back() == known.back()) {
+        given = given.first(given.size() - 1);
+        known = known.first(known.size() - 1);
+    }
+    if (given.empty() != known.empty()) return {};
+    const std::string from = fmt::format("{}", fmt::join(given, "."));
+    const std::string to = fmt::format("{}", fmt::join(known, "."));
+    const std::size_t edits_max = std::max<std::size_t>(1, from.size() / kCharactersPerEdit);
+    if (std::max(from.size(), to.size()) - std::min(from.size(), to.size()) > edits_max) return {};
+    const std::size_t edits = edits_between(from, to);
+    return edits <= edits_max ? std::optional(edits) : std::nullopt;
+}
+
+}  // namespace
+
+std::string nearest_key(std::string_view key) {
+    if (key.empty() || key.size() > kKeyBytesMax) return {};
+    Words given = split_key(lower_case(key));
+    std::string nearest;
+    std::size_t edits_of_nearest = kKeyBytesMax;
+    for (Words& known : known_keys(given)) {
+        if (known.empty()) continue;
+        const auto edits = edits_if_alike(given, known);
+        if (!edits || *edits >= edits_of_nearest) continue;
+        edits_of_nearest = *edits;
+        nearest = fmt::format("{}", fmt::join(known, "."));
+    }
+    return nearest;
+}
+
+std::string slipped_key(std::string_view key) {
+    const Words given = split_key(key);
+    for (const KeyRule& rule : key_rules()) {
+        const Words known = filled(rule.pattern, given);
+        if (known.size() != given.size()) continue;
+        const auto [mine, theirs] = std::ranges::mismatch(given, known);
+        if (mine == given.end() || !std::equal(mine + 1, given.end(), theirs + 1)) continue;
+        if (edits_between(*mine, *theirs) == 1) return fmt::format("{}", fmt::join(known, "."));
+    }
+    return {};
+}
+
+}  // namespace lvt::broker

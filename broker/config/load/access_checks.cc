@@ -1,0 +1,201 @@
+#include "broker/config/load/access_checks.h"
+
+#include "protocol/base/assert.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+namespace {
+
+// RabbitMQ's ports.
+constexpr std::uint16_t kManagementPort = 15672;
+constexpr std::uint16_t kManagementTlsPort = 15671;
+constexpr std::uint16_t kLinksPort = 25672;
+
+bool is_of_management(const Assignment& one) {
+    return one.key == "management.enabled" || one.key.starts_with("management.tcp.") ||
+           one.key.starts_with("management.ssl.") || one.key.starts_with("management.listener.");
+}
+
+bool is_any_host(const std::string& host) { return host == "::" || host == "0.0.0.0"; }
+
+}  // namespace
+
+std::string source_of(const SettingMap& settings, const std::string& key) {
+    const auto found = settings.lower_bound(key);
+    const bool is_it = found != settings.end() && found->first.starts_with(key);
+    return is_it ? found->second.source : std::string{};
+}
+
+std::vector<Assignment> management_over_tls(
+    const std::vector<Assignment>& given, const EnvironmentSettings& environment) {
+    std::vector<Assignment> out = environment.management_tls;
+    const bool is_served =
+        environment.management_tls_is_named || std::ranges::any_of(given, is_of_management);
+    if (out.empty() || !is_served) return {};
+    const std::string source = out.front().source;
+    out.push_back({"management.tcp", "none", source, Level::environment});
+    out.push_back(
+        {"management.ssl.port", std::to_string(kManagementTlsPort), source, Level::environment});
+    return out;
+}
+
+Result<void> check_logins(Draft& draft, const SettingMap& settings) {
+    for (const AuthChain* const chain : {&draft.auth_backends, &draft.http_auth_backends}) {
+        const bool own_users = chain->lets_own_users_in(draft.cached_backend);
+        for (const AuthChain::Missing& one : chain->missing(draft.cached_backend)) {
+            const std::string line = fmt::format(
+                "{}: {}: '{}' is not in this version",
+                source_of(settings, one.key),
+                one.key,
+                one.backend);
+            if (!own_users)
+                return Error{
+                    ErrorKind::invalid,
+                    line +
+                        ", and nobody is let in without it ('internal' stands for the broker's "
+                        "own users)"};
+            draft.config.warnings.push_back(line + ": only the broker's own users are let in");
+        }
+    }
+    draft.config.password_demand = password_demand(draft);
+    const DefaultUser& user = draft.config.default_user;
+    if (user.password.empty())
+        draft.config.warnings.push_back(fmt::format(
+            "{}: default_pass is empty: '{}' cannot log in with a password",
+            source_of(settings, "default_pass"),
+            user.name));
+    return {};
+}
+
+Result<std::optional<Assignment>> links_listener(
+    const Draft& draft, const SettingMap& settings, const std::string& encrypted_by) {
+    const auto& formation = draft.config.cluster_formation;
+    const auto has = [&formation](std::string_view prefix) {
+        return std::ranges::any_of(
+            formation, [prefix](const auto& one) { return one.first.starts_with(prefix); });
+    };
+    const std::optional<Assignment> nothing;
+    if (!has("cluster.listener") && !has("cluster_formation.peer_discovery_backend") &&
+        !has("cluster_formation.classic_config.nodes"))
+        return nothing;
+    if (!encrypted_by.empty() && draft.link_tls_mode.value_or(LinkTlsMode::off) == LinkTlsMode::off)
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "environment {}: -proto_dist inet_tls: links between nodes are encrypted here by "
+                "cluster.tls.mode = required",
+                encrypted_by)};
+    if (draft.links_ip.empty()) return nothing;
+    ListenAddress bound{"::", kLinksPort};
+    if (const auto said = formation.find("cluster.listener"); said != formation.end()) {
+        const Expected fault = parse_listen_address(said->second, bound);
+        ASSERT(fault.empty());
+    }
+    // An address of its own is nearer.
+    if (!is_any_host(bound.host)) return nothing;
+    const bool is_v6 = draft.links_ip.find(':') != std::string::npos;
+    return std::optional{Assignment{
+        "cluster.listener",
+        fmt::format("{}{}{}:{}", is_v6 ? "[" : "", draft.links_ip, is_v6 ? "]" : "", bound.port),
+        source_of(settings, "distribution.listener.interface"),
+        Level::file}};
+}
+
+Result<LinkTlsConfig> finish_link_tls(
+    Draft& draft, const SettingMap& settings, const TlsConfig& clients) {
+    LinkTlsConfig out{draft.link_tls_mode.value_or(LinkTlsMode::off), finished(draft.link_tls)};
+    const auto first = settings.lower_bound("cluster.tls.");
+    if (!draft.link_tls_mode && first != settings.end() && first->first.starts_with("cluster.tls."))
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "{}: {}: has no effect without cluster.tls.mode = optional or required",
+                first->second.source,
+                first->first)};
+    if (out.mode == LinkTlsMode::off) return out;
+    TlsConfig& tls = out.tls;
+    tls.between_nodes = true;
+    // Both sides are of this broker.
+    tls.tls_1_2 = false;
+    tls.fail_if_no_peer_cert = tls.verify_peer;
+    if (tls.identity.certfile.empty() && tls.identity.keyfile.empty())
+        tls.identity = clients.identity;
+    if (tls.cacertfile.empty()) {
+        tls.cacertfile = clients.cacertfile;
+        tls.depth = clients.depth;
+        if (tls.verify_peer && source_of(settings, "cluster.tls.crl_check").empty())
+            tls.crl_check = clients.crl_check;
+    }
+    const auto missing = [](const char* key, const char* what) {
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "cluster.tls.{0}: links between nodes need {1} (or set ssl_options.{0})",
+                key,
+                what)};
+    };
+    if (tls.identity.certfile.empty()) return missing("certfile", "a certificate");
+    if (tls.verify_peer && tls.cacertfile.empty())
+        return missing("cacertfile", "the authority that signs the nodes' certificates");
+    if (const std::string fault = fault_of(tls); !fault.empty())
+        return Error{ErrorKind::invalid, fault};
+    return out;
+}
+
+void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral) {
+    const bool is_old = draft.management_listener_tls;
+    const auto free_or = [ephemeral](std::uint16_t port) {
+        return ephemeral ? std::uint16_t{0} : port;
+    };
+    if (!draft.management_tls_port && (is_old || !source_of(settings, "management.ssl.").empty()))
+        draft.management_tls_port = free_or(is_old ? kManagementPort : kManagementTlsPort);
+    if (draft.management_enabled && !draft.management_tls_port && !draft.management_port)
+        draft.management_port = free_or(kManagementPort);
+    // Of two that want one port the plain one would let in those whom the other keeps out.
+    if (draft.management_port && draft.management_port != 0 &&
+        draft.management_port == draft.management_tls_port)
+        draft.management_port.reset();
+    // Served over TLS in place of it: for the same clients.
+    if (settings.contains("management.tcp") && draft.management_tls_ip.empty())
+        draft.management_tls_ip = draft.management_ip;
+    if (!is_old) return;
+    TlsConfig& tls = draft.management_tls.config;
+    if (tls.identity.certfile.empty()) {
+        const TlsConfig& amqp = draft.tls.config;
+        tls.identity = amqp.identity;
+        if (tls.cacertfile.empty()) tls.cacertfile = amqp.cacertfile;
+    }
+    // Whoever looks at certificates here wants one.
+    if (source_of(settings, "management.ssl.fail_if_no_peer_cert").empty())
+        tls.fail_if_no_peer_cert = tls.verify_peer;
+}
+
+Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral) {
+    const auto address = [ephemeral](const std::string& ip, std::uint16_t port) {
+        const std::string everywhere = ephemeral ? "127.0.0.1" : "::";
+        return ListenAddress{ip.empty() ? everywhere : ip, port};
+    };
+    SqsConfig& sqs = draft.config.sqs;
+    if (sqs.keys_only && sqs.accepts_any_key)
+        return Error{ErrorKind::invalid, "sqs.accept_any_key contradicts sqs.keys_only"};
+    sqs.tls = finished(draft.sqs_tls);
+    if (draft.sqs_port) sqs.listener = address(draft.sqs_ip, *draft.sqs_port);
+    if (draft.sqs_tls_port) {
+        sqs.tls_listener = address(draft.sqs_tls_ip, *draft.sqs_tls_port);
+        const std::string fault = fault_of(sqs.tls);
+        if (!fault.empty()) return Error{ErrorKind::invalid, fault};
+        return {};
+    }
+    // There is no port that everybody knows.
+    const auto first = settings.lower_bound("sqs.ssl.");
+    if (first == settings.end() || !first->first.starts_with("sqs.ssl.")) return {};
+    return Error{
+        ErrorKind::invalid,
+        fmt::format(
+            "{}: {}: has no effect without sqs.ssl.port", first->second.source, first->first)};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,21 @@
+// Erlang's arguments, as RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS has them:
+//
+//     -rabbit heartbeat 30 loopback_users [] -rabbitmq_management load_definitions "/etc/x.json" -setcookie secret
+#pragma once
+
+#include "broker/config/load/erlang_terms.h"
+
+#include <string_view>
+
+namespace lvt::broker {
+
+struct ErlangArguments {
+    ErlangSettings settings;
+    /// The links between nodes are encrypted.
+    bool encrypts_links = false;
+    /// Others have no meaning here.
+    bool has_others = false;
+};
+[[nodiscard]] ErlangArguments read_erlang_arguments(std::string_view text);
+
+}  // namespace lvt::broker

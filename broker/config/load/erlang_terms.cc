@@ -1,0 +1,392 @@
+#include "broker/config/load/erlang_terms.h"
+
+#include "broker/config/keys/erlang_keys.h"
+#include "broker/config/syntax/encrypted_value.h"
+#include "broker/config/syntax/erlang_parser.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <iterator>
+#include <optional>
+
+namespace lvt::broker {
+namespace {
+
+using Kind = ErlangTerm::Kind;
+
+constexpr std::string_view kErlangBlanks = " \t\r\n";
+
+/// The last word of terms that keep somebody out.
+constexpr std::string_view kAboutAccess[] = {
+    "auth_backends",
+    "auth_mechanisms",
+    "authentication",
+    "credential_validator",
+    "default_pass",
+    "default_permissions",
+    "default_user",
+    "default_user_tags",
+    "definitions",
+    "disable_basic_auth",
+    "inet_dist_use_interface",
+    "listener",
+    "load_definitions",
+    "loopback_users",
+    "restrictions",
+    "ssl_config",
+    "ssl_listeners",
+    "ssl_options",
+    "ssl_opts",
+    "tcp_config",
+    "tcp_listeners",
+};
+
+/// What RabbitMQ 3.6 wrote in front of its files' socket options; there is nothing else here.
+constexpr std::string_view kSocketDefaults[] = {"binary", "packet", "reuseaddr", "active"};
+
+/// Of a name that may hold anything, as a word of a key.
+std::string escaped_word(std::string_view name) {
+    std::string out;
+    for (const char octet : name) {
+        if (octet == '.' || octet == '\\') out += '\\';
+        out += octet;
+    }
+    return out;
+}
+
+/// {127,0,0,1} and {0,0,0,0,0,0,0,1}
+std::optional<std::string> address_text(const ErlangTerm& tuple) {
+    constexpr std::size_t kV4 = 4, kV6 = 8;
+    const std::size_t size = tuple.items.size();
+    if (tuple.kind != Kind::tuple || (size != kV4 && size != kV6)) return std::nullopt;
+    std::string out;
+    for (const ErlangTerm& part : tuple.items) {
+        if (part.kind != Kind::number) return std::nullopt;
+        if (!out.empty()) out += size == kV4 ? '.' : ':';
+        std::uint16_t number = 0;
+        const char* const end = part.text.data() + part.text.size();
+        if (std::from_chars(part.text.data(), end, number).ptr != end) return std::nullopt;
+        out += size == kV4 ? part.text : fmt::format("{:x}", number);
+    }
+    return out;
+}
+
+/// What a line of rabbitmq.conf would have as its value. Nothing: it would need several.
+std::optional<std::string> value_text(const ErlangTerm& term) {
+    if (term.is_scalar()) return term.text;
+    if (term.is_pair() && term.items[0].is_atom("encrypted") && term.items[1].is_scalar())
+        return std::string{kEncryptedPrefix} + term.items[1].text;
+    return address_text(term);
+}
+
+/// 5672, {"127.0.0.1", 5672} and {{127,0,0,1}, 5672}
+std::optional<std::string> listener_text(const ErlangTerm& term) {
+    if (term.is_scalar()) return term.text;
+    if (term.kind != Kind::tuple || term.items.size() != 2 || !term.items[1].is_scalar())
+        return std::nullopt;
+    const std::optional<std::string> host = value_text(term.items[0]);
+    if (!host) return std::nullopt;
+    const bool is_v6 = host->find(':') != std::string::npos;
+    return fmt::format("{}{}{}:{}", is_v6 ? "[" : "", *host, is_v6 ? "]" : "", term.items[1].text);
+}
+
+/// Properties, as {cacertfile, "x"} and a lone atom, which is one that is true.
+bool has_properties(const ErlangTerm& term) {
+    return term.kind == Kind::list && std::ranges::any_of(term.items, &ErlangTerm::is_pair) &&
+           std::ranges::all_of(term.items, [](const ErlangTerm& item) {
+               return item.is_pair() || item.kind == Kind::atom;
+           });
+}
+
+class Translator {
+public:
+    explicit Translator(ErlangSettings& out) : out_(out) {}
+
+    /// `path` is "rabbit.heartbeat".
+    void take(const std::string& path, const ErlangTerm& value);
+
+    void refuse(const std::string& path) {
+        // An option of a listener keeps somebody out as well.
+        const bool about_access = std::ranges::any_of(kAboutAccess, [&](std::string_view word) {
+            return ("." + path + ".").find(fmt::format(".{}.", word)) != std::string::npos;
+        });
+        out_.idle.push_back({path, line_, about_access});
+    }
+
+private:
+    struct Special {
+        std::string_view path;
+        bool (Translator::*take)(const ErlangTerm& value);
+    };
+    static const Special kSpecial[];
+
+    void add(std::string key, std::string value) {
+        out_.keys.push_back({std::move(key), std::move(value), line_});
+    }
+
+    bool take_plainly(const std::string& path, const ErlangTerm& value) {
+        const std::string key = key_of_term(path);
+        if (has_properties(value)) {
+            for (const ErlangTerm& item : value.items) {
+                const ErlangTerm is_true{Kind::atom, "true", {}, item.line};
+                const bool is_pair = item.is_pair();
+                take(
+                    fmt::format("{}.{}", path, is_pair ? item.items[0].text : item.text),
+                    is_pair ? item.items[1] : is_true);
+            }
+            return true;
+        }
+        if (key.empty()) return false;
+        if (const std::optional<std::string> text = value_text(value)) {
+            if (!is_key(key)) return false;
+            add(key, *text);
+            return true;
+        }
+        // Nothing is said.
+        if (value.kind == Kind::list && value.items.empty())
+            return is_key(key) || is_key(key + ".1");
+        const bool is_list = value.kind == Kind::list && is_key(key + ".1") &&
+                             std::ranges::all_of(value.items, &ErlangTerm::is_scalar);
+        for (std::size_t i = 0; is_list && i < value.items.size(); ++i)
+            add(fmt::format("{}.{}", key, i + 1), value.items[i].text);
+        if (is_list) return true;
+        if (!is_idle_key(key)) return false;
+        // Whatever it says: the line that tells why it has no effect is enough.
+        add(key, "...");
+        return true;
+    }
+
+    bool take_listeners(const std::string& key, const ErlangTerm& value) {
+        if (value.kind != Kind::list) return false;
+        if (value.items.empty()) add(key, "none");
+        for (std::size_t i = 0; i < value.items.size(); ++i) {
+            const std::optional<std::string> text = listener_text(value.items[i]);
+            if (!text) return false;
+            add(fmt::format("{}.{}", key, i + 1), *text);
+        }
+        return true;
+    }
+    bool take_tcp_listeners(const ErlangTerm& value) {
+        return take_listeners("listeners.tcp", value);
+    }
+    bool take_tls_listeners(const ErlangTerm& value) {
+        return take_listeners("listeners.ssl", value);
+    }
+
+    /// Each name is a word of a key.
+    bool take_names(const std::string& key, const ErlangTerm& value) {
+        if (value.kind != Kind::list || !std::ranges::all_of(value.items, &ErlangTerm::is_scalar))
+            return false;
+        for (const ErlangTerm& name : value.items)
+            add(fmt::format("{}.{}", key, escaped_word(name.text)), "true");
+        return true;
+    }
+    bool take_loopback_users(const ErlangTerm& value) {
+        if (value.kind == Kind::list && value.items.empty()) add("loopback_users", "none");
+        return take_names("loopback_users", value);
+    }
+    bool take_user_tags(const ErlangTerm& value) { return take_names("default_user_tags", value); }
+
+    bool take_permissions(const ErlangTerm& value) {
+        static constexpr std::string_view kRights[] = {"configure", "write", "read"};
+        if (value.kind != Kind::list || value.items.size() != std::size(kRights)) return false;
+        for (std::size_t i = 0; i < std::size(kRights); ++i) {
+            if (!value.items[i].is_scalar()) return false;
+            add(fmt::format("default_permissions.{}", kRights[i]), value.items[i].text);
+        }
+        return true;
+    }
+
+    /// 0.4, {absolute, "1GiB"}, {relative, 0.4}, {mem_relative, 1.0}. A size by itself is one of the disk's.
+    bool take_limit(const std::string& key, bool plain_is_relative, const ErlangTerm& value) {
+        if (value.is_scalar()) {
+            add(key + (plain_is_relative ? ".relative" : ".absolute"), value.text);
+            return true;
+        }
+        if (!value.is_pair() || !value.items[1].is_scalar()) return false;
+        const std::string& kind = value.items[0].text;
+        if (kind != "absolute" && kind != "relative" && kind != "mem_relative") return false;
+        add(key + (kind == "absolute" ? ".absolute" : ".relative"), value.items[1].text);
+        return true;
+    }
+    bool take_memory(const ErlangTerm& value) {
+        return take_limit("vm_memory_high_watermark", true, value);
+    }
+    bool take_disk(const ErlangTerm& value) { return take_limit("disk_free_limit", false, value); }
+
+    /// ['rabbit@a', 'rabbit@b'], or {THAT, disc}
+    bool take_cluster_nodes(const ErlangTerm& value) {
+        const bool has_type = value.kind == Kind::tuple && value.items.size() == 2;
+        const ErlangTerm& nodes = has_type ? value.items[0] : value;
+        if (nodes.kind != Kind::list || !std::ranges::all_of(nodes.items, &ErlangTerm::is_scalar))
+            return false;
+        for (std::size_t i = 0; i < nodes.items.size(); ++i)
+            add(fmt::format("cluster_formation.classic_config.nodes.{}", i + 1),
+                nodes.items[i].text);
+        return true;
+    }
+
+    /// [internal, {ldap, internal}]: of a pair the first knows passwords, the second rights.
+    bool take_auth_backends(const ErlangTerm& value) {
+        if (value.kind != Kind::list || value.items.empty()) return false;
+        for (std::size_t i = 0; i < value.items.size(); ++i) {
+            const ErlangTerm& one = value.items[i];
+            const std::string key = fmt::format("auth_backends.{}", i + 1);
+            if (one.kind == Kind::atom) {
+                add(key, one.text);
+                continue;
+            }
+            if (!one.is_pair()) return false;
+            const ErlangTerm& second = one.items[1];
+            const bool is_list = second.kind == Kind::list && second.items.size() == 1;
+            const ErlangTerm& rights = is_list ? second.items[0] : second;
+            if (rights.kind != Kind::atom) return false;
+            add(key + ".authn", one.items[0].text);
+            add(key + ".authz", rights.text);
+        }
+        return true;
+    }
+
+    bool take_socket_options(const ErlangTerm& value) {
+        if (value.kind != Kind::list) return false;
+        for (const ErlangTerm& item : value.items) {
+            const std::string& name = item.is_pair() ? item.items[0].text : item.text;
+            if (std::ranges::find(kSocketDefaults, name) != std::end(kSocketDefaults)) continue;
+            const std::string path = fmt::format("rabbit.tcp_listen_options.{}", name);
+            if (item.is_pair())
+                take(path, item.items[1]);
+            else
+                refuse(path);
+        }
+        return true;
+    }
+    /// {true, 0}
+    bool take_linger(const ErlangTerm& value) {
+        if (!value.is_pair() || !value.items[1].is_scalar()) return false;
+        add("tcp_listen_options.linger.on", value.items[0].text);
+        add("tcp_listen_options.linger.timeout", value.items[1].text);
+        return true;
+    }
+
+    /// [{connection, info}, {default, error}], as 3.6 has it.
+    bool take_log_levels(const ErlangTerm& value) {
+        if (value.kind != Kind::list || !std::ranges::all_of(value.items, &ErlangTerm::is_pair))
+            return false;
+        for (const ErlangTerm& item : value.items) {
+            line_ = item.line;
+            if (!item.items[1].is_scalar()) return false;
+            add(fmt::format("log.{}.level", item.items[0].text), item.items[1].text);
+        }
+        return true;
+    }
+
+    /// <<"x">> or {file, "/x"}
+    bool take_passphrase(const ErlangTerm& value) {
+        const std::string key = "config_entry_decoder.passphrase";
+        if (value.is_pair() && value.items[0].is_atom("file") && value.items[1].is_scalar()) {
+            add(key + "_file", value.items[1].text);
+            return true;
+        }
+        if (value.kind == Kind::text) add(key, value.text);
+        return value.kind == Kind::text;
+    }
+
+    /// `none` there.
+    bool take_definitions(const ErlangTerm& value) {
+        if (!value.is_scalar()) return false;
+        if (!value.is_atom("none")) add("load_definitions", value.text);
+        return true;
+    }
+
+    ErlangSettings& out_;
+    unsigned line_ = 0;
+};
+
+const Translator::Special Translator::kSpecial[] = {
+    {"rabbit.tcp_listeners", &Translator::take_tcp_listeners},
+    {"rabbit.ssl_listeners", &Translator::take_tls_listeners},
+    {"rabbit.loopback_users", &Translator::take_loopback_users},
+    {"rabbit.default_user_tags", &Translator::take_user_tags},
+    {"rabbit.default_permissions", &Translator::take_permissions},
+    {"rabbit.vm_memory_high_watermark", &Translator::take_memory},
+    {"rabbit.disk_free_limit", &Translator::take_disk},
+    {"rabbit.cluster_nodes", &Translator::take_cluster_nodes},
+    {"rabbit.auth_backends", &Translator::take_auth_backends},
+    {"rabbit.tcp_listen_options", &Translator::take_socket_options},
+    {"rabbit.tcp_listen_options.linger", &Translator::take_linger},
+    {"rabbit.log_levels", &Translator::take_log_levels},
+    {"rabbit.config_entry_decoder.passphrase", &Translator::take_passphrase},
+    {"rabbit.load_definitions", &Translator::take_definitions},
+    {"rabbitmq_management.load_definitions", &Translator::take_definitions},
+};
+
+void Translator::take(const std::string& path, const ErlangTerm& value) {
+    line_ = value.line;
+    // What is not set is as good as not there.
+    if (value.is_atom("undefined")) return;
+    for (const Special& one : kSpecial) {
+        if (one.path != path) continue;
+        if (!(this->*one.take)(value)) refuse(path);
+        return;
+    }
+    if (!take_plainly(path, value)) refuse(path);
+}
+
+}  // namespace
+
+void take_erlang_term(const std::string& path, const ErlangTerm& value, ErlangSettings& out) {
+    Translator{out}.take(path, value);
+}
+
+Result<ErlangSettings> read_erlang_config(std::string_view text) {
+    const Result<ErlangTerm> all = parse_erlang_term(text);
+    if (all.has_error()) return all.error();
+    const auto is_application = [](const ErlangTerm& one) {
+        return one.is_pair() && one.items[1].kind == Kind::list;
+    };
+    if (all->kind != Kind::list) {
+        return Error{
+            ErrorKind::invalid,
+            fmt::format("{}: expected a list of applications: [{{rabbit, [...]}}].", all->line)};
+    }
+    ErlangSettings out;
+    for (const ErlangTerm& application : all->items) {
+        if (!is_application(application))
+            return Error{
+                ErrorKind::invalid,
+                fmt::format("{}: expected {{APPLICATION, [...]}}", application.line)};
+        const std::string& name = application.items[0].text;
+        for (const ErlangTerm& one : application.items[1].items) {
+            if (one.kind != Kind::atom && !one.is_pair())
+                return Error{
+                    ErrorKind::invalid, fmt::format("{}: expected {{KEY, VALUE}}", one.line)};
+            const ErlangTerm is_true{Kind::atom, "true", {}, one.line};
+            const bool is_pair = one.is_pair();
+            take_erlang_term(
+                fmt::format("{}.{}", name, is_pair ? one.items[0].text : one.text),
+                is_pair ? one.items[1] : is_true,
+                out);
+        }
+    }
+    return out;
+}
+
+bool is_erlang_config(std::string_view text) {
+    if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+    const std::size_t first = text.find_first_not_of(kErlangBlanks);
+    return first != std::string_view::npos && (text[first] == '[' || text[first] == '%');
+}
+
+Error refused_term(const std::string& source, const std::string& name) {
+    return {
+        ErrorKind::invalid,
+        fmt::format(
+            "{}: {} decides who gets in, and its value is not understood: write it in "
+            "rabbitmq.conf",
+            source,
+            name)};
+}
+
+}  // namespace lvt::broker

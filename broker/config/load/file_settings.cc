@@ -1,0 +1,87 @@
+#include "broker/config/load/file_settings.h"
+
+#include "broker/config/host/text_file.h"
+#include "broker/config/load/erlang_terms.h"
+#include "broker/config/syntax/conf_file.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+namespace {
+
+Result<void> read_terms(
+    const std::filesystem::path& file, const std::string& text, FileSettings& out) {
+    Result<ErlangSettings> settings = read_erlang_config(text);
+    if (settings.has_error())
+        return Error{
+            ErrorKind::invalid, fmt::format("{}:{}", file.string(), settings.error().message)};
+    const auto source = [&file](unsigned line) {
+        return fmt::format("{}:{}", file.string(), line);
+    };
+    for (const IdleTerm& one : settings->idle) {
+        if (one.about_access) return refused_term(source(one.line), one.name);
+        out.warnings.push_back(
+            fmt::format("{}: {} has no effect: nothing here reads it", source(one.line), one.name));
+    }
+    for (ErlangSetting& one : settings->keys)
+        out.assignments.push_back(
+            {std::move(one.key), std::move(one.value), source(one.line), Level::terms});
+    return {};
+}
+
+Result<void> read_config_file(const std::filesystem::path& file, Level level, FileSettings& out) {
+    out.files.push_back(file);
+    Result<std::string> text = read_text_file(file, kConfBytesMax);
+    if (text.has_error()) return Error{ErrorKind::invalid, text.error().message};
+    if (level == Level::terms || is_erlang_config(*text)) return read_terms(file, *text, out);
+    Result<std::vector<ConfLine>> lines = parse_conf(*text, file.string());
+    if (lines.has_error()) return std::move(lines).error();
+    for (ConfLine& line : *lines)
+        out.assignments.push_back(
+            {std::move(line.key),
+             std::move(line.value),
+             fmt::format("{}:{}", file.string(), line.line),
+             level});
+    return {};
+}
+
+/// What wins over others of its kind wherever it stands in the files, as in RabbitMQ: it is taken behind them.
+bool wins_in_files(const Assignment& one) {
+    const std::string key = canonical_key(one.key);
+    if (key == "vm_memory_high_watermark.absolute" || key == "disk_free_limit.absolute")
+        return true;
+    return one.value == "none" &&
+           (key == "loopback_users" || key == "listeners.tcp" || key == "listeners.ssl");
+}
+
+void order_lines(std::vector<Assignment>& all) {
+    const auto is_line = [](const Assignment& one) { return one.level == Level::file; };
+    const auto begin = std::ranges::find_if(all, is_line);
+    const auto end = std::find_if_not(begin, all.end(), is_line);
+    std::stable_partition(begin, end, [](const Assignment& one) { return !wins_in_files(one); });
+}
+
+}  // namespace
+
+Result<FileSettings> read_config_files(const ConfigSources& sources) {
+    FileSettings out;
+    if (!sources.image_file.empty())
+        LVT_TRY(read_config_file(sources.image_file, Level::image, out));
+    for (const Setting& one : sources.image_settings)
+        out.assignments.push_back({one.key, one.value, one.source, Level::image});
+    std::vector<std::filesystem::path> terms;
+    for (const std::filesystem::path& file : sources.files) {
+        if (file.extension() == ".config")
+            terms.push_back(file);
+        else
+            LVT_TRY(read_config_file(file, Level::file, out));
+    }
+    for (const std::filesystem::path& file : terms)
+        LVT_TRY(read_config_file(file, Level::terms, out));
+    order_lines(out.assignments);
+    return out;
+}
+
+}  // namespace lvt::broker

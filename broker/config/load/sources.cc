@@ -1,0 +1,176 @@
+#include "broker/config/config.h"
+#include "broker/config/host/data_dir.h"
+#include "broker/config/load/image.h"
+#include "broker/config/syntax/environment_file.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+extern "C" char** environ;
+
+namespace lvt::broker {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kDefaultFile = "etc/leveret/leveret.conf";
+constexpr const char* kDefaultDirectory = "etc/leveret/conf.d";
+
+const std::string* find_source(const std::map<std::string, std::string>& map, const char* name) {
+    const auto found = map.find(name);
+    return found == map.end() || found->second.empty() ? nullptr : &found->second;
+}
+
+void add_directory(const fs::path& directory, std::vector<fs::path>& files) {
+    std::error_code error;
+    std::vector<fs::path> found;
+    for (fs::directory_iterator at{directory, error}, end; !error && at != end; at.increment(error))
+        if (at->path().extension() == ".conf") found.push_back(at->path());
+    // Reading it as a file fails in the same way, and ends the start: what it says must not be passed over.
+    if (error && error != std::errc::no_such_file_or_directory) found.push_back(directory);
+    std::sort(found.begin(), found.end());
+    files.insert(files.end(), found.begin(), found.end());
+}
+
+bool is_file(const fs::path& path) {
+    std::error_code error;
+    return fs::is_regular_file(path, error);
+}
+
+/// What a variable names. `variable` is null for a default, which need not be there.
+void add_named(const char* variable, const fs::path& path, ConfigSources& sources) {
+    std::error_code error;
+    if (fs::is_directory(path, error))
+        add_directory(path, sources.files);
+    else if (fs::exists(path, error) || error)
+        sources.files.push_back(path);
+    else if (variable)
+        sources.warnings.push_back(
+            fmt::format("environment {}: {} does not exist", variable, path.string()));
+}
+
+fs::path with_extension(const fs::path& name, const char* extension) {
+    return name.extension() == extension ? name : fs::path{name.string() + extension};
+}
+
+/// As RabbitMQ finds it: NAME itself, NAME.config, which is Erlang's and stands alone, or NAME.conf.
+void add_main(const char* variable, const fs::path& name, ConfigSources& sources) {
+    std::error_code error;
+    if (fs::exists(name, error)) return add_named(variable, name, sources);
+    const fs::path conf = with_extension(name, ".conf");
+    const fs::path terms = with_extension(name, ".config");
+    if (!is_file(terms)) return add_named(variable, conf, sources);
+    sources.files.push_back(terms);
+    if (is_file(conf))
+        sources.warnings.push_back(fmt::format(
+            "{0} has no effect: {1} is there too, and RabbitMQ reads that one alone",
+            conf.string(),
+            terms.string()));
+}
+
+/// advanced.config, which RabbitMQ reads beside rabbitmq.conf alone.
+void add_advanced(const char* variable, const fs::path& name, ConfigSources& sources) {
+    const fs::path path = is_file(name) ? name : with_extension(name, ".config");
+    const auto terms =
+        std::find_if(sources.files.begin(), sources.files.end(), [](const fs::path& one) {
+            return one.extension() == ".config";
+        });
+    if (terms == sources.files.end()) return add_named(variable, path, sources);
+    if (is_file(path))
+        sources.warnings.push_back(fmt::format(
+            "{0} has no effect: RabbitMQ does not read it beside {1}",
+            path.string(),
+            terms->string()));
+}
+
+/// RABBITMQ_CONFIG_FILES is a directory or a pattern like /etc/rabbitmq/conf.d/*.conf.
+fs::path without_pattern(const std::string& name) {
+    const std::size_t star = name.find('*');
+    return star == std::string::npos ? fs::path{name}
+                                     : fs::path{name.substr(0, star)}.parent_path();
+}
+
+}  // namespace
+
+std::map<std::string, std::string> process_environment() {
+    std::map<std::string, std::string> out;
+    for (char** entry = environ; entry && *entry; ++entry) {
+        const std::string_view text = *entry;
+        const std::size_t equals = text.find('=');
+        if (equals != std::string_view::npos)
+            out.emplace(text.substr(0, equals), text.substr(equals + 1));
+    }
+    return out;
+}
+
+fs::path default_data_dir(const std::map<std::string, std::string>& environment) {
+    for (const char* variable : kDataDirVariables)
+        if (const std::string* value = find_source(environment, variable)) return *value;
+    if (const Image image; image.is_here()) return image.data_dir();
+    std::error_code error;
+    const fs::path rabbitmq = "/var/lib/rabbitmq";
+    if (fs::is_directory(rabbitmq, error) && !fs::exists(rabbitmq / "mnesia", error))
+        return rabbitmq;
+    return "/var/lib/leveret";
+}
+
+bool holds_data(const fs::path& directory) {
+    std::error_code error;
+    return fs::exists(directory / "journal", error);
+}
+
+ConfigSources process_sources(const std::optional<fs::path>& file) {
+    return find_sources(process_environment(), file, "/");
+}
+
+ConfigSources find_sources(
+    std::map<std::string, std::string> environment, const std::optional<fs::path>& file,
+    const fs::path& root) {
+    ConfigSources sources;
+    sources.environment = std::move(environment);
+    const Image image(root);
+    const bool in_image = image.is_here();
+    const std::string* const variables = find_source(sources.environment, "RABBITMQ_CONF_ENV_FILE");
+    if (variables || in_image)
+        read_environment_file(
+            variables ? fs::path{*variables} : image.config_directory() / "rabbitmq-env.conf",
+            sources.environment,
+            sources.warnings);
+    if (const std::string* host = find_source(sources.environment, "HOSTNAME")) {
+        const std::string* const long_names =
+            find_source(sources.environment, "RABBITMQ_USE_LONGNAME");
+        sources.machine.host_name =
+            long_names && *long_names == "true" ? *host : host->substr(0, host->find('.'));
+    }
+    if (in_image) image.add_to(sources);
+    if (file) {
+        sources.files.push_back(*file);
+        return sources;
+    }
+    // A variable's value, or its default in the image, which need not exist.
+    const auto add = [&](const char* variable, const char* in_directory, auto add_one) {
+        const std::string* const named = find_source(sources.environment, variable);
+        if (named)
+            add_one(variable, fs::path{*named}, sources);
+        else if (in_image)
+            add_one(nullptr, image.config_directory() / in_directory, sources);
+        return named || in_image;
+    };
+    const bool main = add("RABBITMQ_CONFIG_FILE", "rabbitmq", add_main);
+    const bool more =
+        add("RABBITMQ_CONFIG_FILES",
+            "conf.d",
+            [](const char* variable, const fs::path& name, ConfigSources& to) {
+                add_named(variable, without_pattern(name.string()), to);
+            });
+    add("RABBITMQ_ADVANCED_CONFIG_FILE", "advanced.config", add_advanced);
+    if (main || more) return sources;
+    std::error_code error;
+    const fs::path own = root / kDefaultFile;
+    if (fs::exists(own, error) || error) sources.files.push_back(own);
+    add_directory(root / kDefaultDirectory, sources.files);
+    return sources;
+}
+
+}  // namespace lvt::broker

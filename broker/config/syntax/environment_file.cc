@@ -1,0 +1,113 @@
+#include "broker/config/syntax/environment_file.h"
+
+#include "broker/config/host/text_file.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <sstream>
+#include <string_view>
+
+namespace lvt::broker {
+namespace {
+
+constexpr std::size_t kEnvironmentBytesMax = 1024 * 1024;
+constexpr std::string_view kPrefix = "RABBITMQ_";
+constexpr std::string_view kShellBlanks = " \t\r";
+
+bool is_of_name(char c) {
+    return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
+}
+
+/// One word of a shell; nothing: it would have to be run, or there is more than a word.
+class ShellWord {
+public:
+    ShellWord(std::string_view text, const std::map<std::string, std::string>& environment)
+        : text_(text), environment_(environment) {}
+
+    std::optional<std::string> value() {
+        char quote = 0;
+        for (; at_ < text_.size(); ++at_) {
+            const char c = text_[at_];
+            // NOLINTBEGIN(bugprone-branch-clone): The order of these rules matters.
+            if (c == quote)
+                quote = 0;
+            else if (quote == '\'')
+                out_ += c;
+            else if (quote == 0 && (c == '"' || c == '\''))
+                quote = c;
+            else if (quote == 0 && kShellBlanks.find(c) != std::string_view::npos)
+                break;
+            else if (c == '\\' && at_ + 1 < text_.size())
+                out_ += text_[++at_];
+            else if (c == '`' || (quote == 0 && std::string_view{";&|<>()"}.find(c) != text_.npos))
+                return std::nullopt;
+            else if (c != '$')
+                out_ += c;
+            else if (!put_variable())
+                return std::nullopt;
+            // NOLINTEND(bugprone-branch-clone)
+        }
+        const std::size_t more = text_.find_first_not_of(kShellBlanks, at_);
+        if (quote != 0 || (more != std::string_view::npos && text_[more] != '#'))
+            return std::nullopt;
+        return out_;
+    }
+
+private:
+    /// $NAME or ${NAME}; `at_` stays at its last octet.
+    bool put_variable() {
+        const bool braces = text_.substr(at_ + 1).starts_with('{');
+        const std::size_t begin = at_ + (braces ? 2 : 1);
+        std::size_t end = begin;
+        while (end < text_.size() && is_of_name(text_[end])) ++end;
+        if (end == begin || (braces && (end == text_.size() || text_[end] != '}'))) return false;
+        const auto found = environment_.find(std::string{text_.substr(begin, end - begin)});
+        if (found != environment_.end()) out_ += found->second;
+        at_ = braces ? end : end - 1;
+        return true;
+    }
+
+    const std::string_view text_;
+    const std::map<std::string, std::string>& environment_;
+    std::size_t at_ = 0;
+    std::string out_;
+};
+
+}  // namespace
+
+void read_environment_file(
+    const std::filesystem::path& path, std::map<std::string, std::string>& environment,
+    std::vector<std::string>& warnings) {
+    const Result<std::string> all = read_text_file(path, kEnvironmentBytesMax);
+    if (all.has_error()) {
+        if (all.error().kind != ErrorKind::not_found) warnings.push_back(all.error().message);
+        return;
+    }
+    std::istringstream file(*all);
+    std::string line;
+    for (unsigned number = 1; std::getline(file, line); ++number) {
+        std::string_view text = line;
+        text.remove_prefix(std::min(text.find_first_not_of(kShellBlanks), text.size()));
+        if (text.empty() || text.front() == '#') continue;
+        if (text.starts_with("export ")) text.remove_prefix(std::string_view{"export "}.size());
+        const std::size_t equals = text.find('=');
+        const std::string name{text.substr(0, equals)};
+        std::optional<std::string> value;
+        if (equals != std::string_view::npos && std::ranges::all_of(name, is_of_name))
+            value = ShellWord{text.substr(equals + 1), environment}.value();
+        if (!value) {
+            warnings.push_back(fmt::format(
+                "{}:{}: has no effect: only NAME=VALUE is understood", path.string(), number));
+            continue;
+        }
+        const bool has_prefix = name.starts_with(kPrefix);
+        std::string& variable = environment[has_prefix ? name : std::string{kPrefix} + name];
+        if (has_prefix || variable.empty()) variable = *value;
+        // For lines behind it.
+        environment.emplace(name, *value);
+    }
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,222 @@
+#include "broker/core/admin/administration.h"
+
+#include "broker/core/context/sessions.h"
+#include "broker/core/definitions/definition_check.h"
+#include "broker/core/delivery/dispatcher.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/replicate_parameter.h"
+#include "broker/core/topology/vhost_parameter.h"
+
+namespace lvt::broker {
+
+void Administration::answer(AdminId id, AdminReply reply) {
+    core_.output.answers.push_back({id, std::move(reply)});
+}
+
+void Administration::answer_when_durable(AdminId id, AdminReply reply) {
+    if (core_.commits.durable(core_.commits.ticket())) return answer(id, std::move(reply));
+    core_.commits.request();
+    core_.wait({core_.commits.ticket(), {}, Waiter::Administered{{id, std::move(reply)}}});
+}
+
+namespace {
+
+constexpr ByteView kTooEarly =
+    "cluster_replicate = \"policy\": a node of the cluster does not know this value, or is silent. "
+    "Upgrade all nodes, and set it while they run";
+
+/// They would be those of the next virtual host of that name.
+void add_deleted_parameters(const Topology& topology, std::vector<MetadataCommand>& commands) {
+    std::vector<MetadataCommand> gone;
+    for (const MetadataCommand& command : commands) {
+        const auto* const vhost = std::get_if<DeleteVhost>(&command);
+        if (!vhost) continue;
+        for (const auto& [name, value] : topology.global_parameters()) {
+            const auto parameter = vhost_parameter(name);
+            if (parameter && parameter->vhost == vhost->name)
+                gone.emplace_back(DeleteGlobalParameter{name});
+        }
+    }
+    std::ranges::move(gone, std::back_inserter(commands));
+}
+
+/// Deletes the SQS access keys of deleted users. A new user inherits no key either: version 0.2.0
+/// leaves the keys of a deleted user behind. These deletions come first, so that an import can
+/// define a user together with its keys.
+void add_deleted_access_keys(const Topology& topology, std::vector<MetadataCommand>& commands) {
+    std::set<Bytes> deleted;
+    std::set<Bytes> created;
+    for (const MetadataCommand& command : commands) {
+        if (const auto* const user = std::get_if<DeleteUser>(&command)) deleted.insert(user->name);
+        const auto* const put = std::get_if<PutUser>(&command);
+        if (put && !topology.find_user(put->name)) created.insert(put->name);
+    }
+    if (deleted.empty() && created.empty()) return;
+    for (const auto& [name, value] : topology.global_parameters()) {
+        const auto parameter = vhost_parameter(name);
+        if (!parameter || parameter->component != kAccessKeyComponent) continue;
+        const Bytes user = user_of_access_key(value).value_or(Bytes());
+        if (created.contains(user))
+            commands.emplace(commands.begin(), DeleteGlobalParameter{name});
+        else if (deleted.contains(user))
+            commands.emplace_back(DeleteGlobalParameter{name});
+    }
+}
+
+/// What it holds is known there only.
+AdminReply elsewhere(const QueueEntry& queue) {
+    return {
+        AdminOutcome::unavailable,
+        fmt::format(
+            "queue '{}' in vhost '{}' lives at another node: ask that one",
+            queue.name,
+            queue.vhost->name()),
+        0};
+}
+
+}  // namespace
+
+/// A new queue is made where this node would make it, whatever the one who asks says of it. One that is there may move (queue_move_in.h).
+void Administration::make_own(MetadataCommand& command) {
+    auto* const put = std::get_if<PutQueue>(&command);
+    if (!put || core_.topology.find_entry(put->uid)) return;
+    put->uid = {};
+    put->exclusive = false;
+    put->home = replication_.servers.home_for(*put);
+}
+
+void Administration::administer(AdminId id, ChangeDefinitions& request) {
+    const bool is_too_early = core_.clustered() && !core_.all_replicate_by_policy &&
+                              std::erase_if(request.commands, makes_policy_decide) > 0;
+    add_deleted_access_keys(core_.topology, request.commands);
+    if (request.is_import) {
+        imports_.push_back(std::make_unique<Import>(core_.topology, id, std::move(request)));
+        if (is_too_early) imports_.back()->reply().passed_over.emplace_back(kTooEarly);
+        return;
+    }
+    if (is_too_early) return answer(id, {AdminOutcome::invalid, Bytes(kTooEarly), 0});
+    std::uint64_t added = 0;
+    for (const MetadataCommand& command : request.commands)
+        added += added_size(core_.topology, command);
+    if (const Done room =
+            check_definition_room(core_.topology, core_.options.definition_bytes_max, added);
+        added > 0 && room.has_error())
+        return answer(id, {AdminOutcome::invalid, room.error().text, 0});
+    add_deleted_parameters(core_.topology, request.commands);
+    for (MetadataCommand& command : request.commands) make_own(command);
+    if (core_.clustered()) {
+        (void)changes_.propose(request, Proposal::AnswerAdmin{id, {}});
+        return;
+    }
+    answer_when_durable(id, definitions_.define_all(request));
+}
+
+void Administration::go_on() {
+    while (!imports_.empty() && !core_.client_work.is_over()) {
+        if (!go_on(*imports_.front())) imports_.pop_front();
+    }
+    core_.client_work.begin_turn();
+}
+
+bool Administration::go_on(Import& import) {
+    constexpr std::size_t kLookedAtOnce = 100;
+    if (import.looks()) {
+        core_.client_work.add_settles(kLookedAtOnce * 5);
+        if (import.look_on(kLookedAtOnce)) return true;
+        if (import.reply().outcome != AdminOutcome::done)
+            return answer(import.id(), std::move(import.reply())), false;
+        const std::uint64_t added = import.added_bytes();
+        if (const Done room =
+                check_definition_room(core_.topology, core_.options.definition_bytes_max, added);
+            added > 0 && room.has_error())
+            return answer(import.id(), {AdminOutcome::invalid, room.error().text, 0}), false;
+        if (!core_.clustered()) return true;
+        for (MetadataCommand& command : import.request().commands) make_own(command);
+        (void)changes_.propose(
+            import.request(), Proposal::AnswerAdmin{import.id(), std::move(import.reply())});
+        return false;
+    }
+    MetadataCommand* const command = import.next();
+    if (!command) return answer_when_durable(import.id(), std::move(import.reply())), false;
+    core_.client_work.add_method();
+    make_own(*command);
+    std::optional<AdminReply> refused = refuse(core_.topology, *command, import.request().require);
+    if (!refused) return definitions_.define(*command), true;
+    refused->passed_over = std::move(import.reply().passed_over);
+    return answer_when_durable(import.id(), std::move(*refused)), false;
+}
+
+QueueEntry* Administration::queue_to_operate(ByteView vhost_name, ByteView name) {
+    const VirtualHost* const vhost = core_.topology.find_vhost(vhost_name);
+    QueueEntry* const entry = vhost ? vhost->find_queue(name) : nullptr;
+    if (entry && entry->here && entry->here->listed_to_run) runner_.run(*entry->here);
+    return entry;
+}
+
+Queue* Administration::queue_here(AdminId id, ByteView vhost, ByteView name) {
+    const QueueEntry* const entry = queue_to_operate(vhost, name);
+    if (!entry)
+        answer(id, {AdminOutcome::not_found, Bytes(name), 0});
+    else if (!entry->here)
+        answer(id, elsewhere(*entry));
+    return entry ? entry->here.get() : nullptr;
+}
+
+void Administration::administer(AdminId id, PurgeQueue& request) {
+    Queue* const queue = queue_here(id, request.vhost, request.queue);
+    if (!queue) return;
+    const bool persistent = queue->persistent;
+    AdminReply reply{AdminOutcome::done, {}, runner_.purge(*queue)};
+    if (persistent) return answer_when_durable(id, std::move(reply));
+    answer(id, std::move(reply));
+}
+
+void Administration::administer(AdminId id, RemoveQueue& request) {
+    QueueEntry* const entry = queue_to_operate(request.vhost, request.queue);
+    if (!entry) return answer(id, {AdminOutcome::not_found, request.queue, 0});
+    const Queue* const queue = entry->here.get();
+    if (!queue && (request.if_empty || request.if_unused)) return answer(id, elsewhere(*entry));
+    const std::uint64_t ready = queue ? queue->order.ready() : 0;
+    if (request.if_empty && ready > 0)
+        return answer(id, {AdminOutcome::not_empty, request.queue, 0});
+    if (request.if_unused && !queue->consumers.empty())
+        return answer(id, {AdminOutcome::in_use, request.queue, 0});
+    AdminReply reply{AdminOutcome::done, {}, ready};
+    if (core_.clustered()) {
+        ChangeDefinitions change;
+        change.commands.push_back(DeleteQueue{request.vhost, request.queue, entry->uid});
+        (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});
+        return;
+    }
+    const bool persistent = entry->persistent;
+    changes_.delete_queue(*entry);
+    if (persistent) return answer_when_durable(id, std::move(reply));
+    answer(id, std::move(reply));
+}
+
+void Administration::administer(AdminId id, CloseConnections& request) {
+    const std::set<std::uint64_t> numbers(request.numbers.begin(), request.numbers.end());
+    AdminReply reply;
+    for (auto& lane : sessions_.all()) {
+        for (auto& session : lane) {
+            if (!session || session->closing || session->internal) continue;
+            if (!request.all && !numbers.contains(session->number)) continue;
+            sessions_.force_close(*session, request.reason);
+            ++reply.count;
+        }
+    }
+    answer(id, std::move(reply));
+}
+
+void Administration::administer(AdminId id, const HandOverShard& request) {
+    const bool begun = replication_.shards.hand_over(request.shard, request.to);
+    answer(id, {begun ? AdminOutcome::done : AdminOutcome::not_found, {}, 0});
+}
+
+void Administration::administer(AdminId id, const ShortenShardLog& request) {
+    const bool kept = replication_.shards.shorten_log(request.shard);
+    answer(id, {kept ? AdminOutcome::done : AdminOutcome::not_found, {}, 0});
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,82 @@
+#include "broker/core/admin/peek_job.h"
+
+namespace lvt::broker {
+
+using storage::Seq;
+
+namespace {
+
+// A request ends at the first of these bounds, and the next one goes on where it ended: nobody waits long for the turn.
+constexpr std::uint64_t kScannedMax = 10'000;
+constexpr std::uint64_t kBytesMax = 16 * 1024 * 1024;
+constexpr std::size_t kReadsMax = 32;
+constexpr std::size_t kLookBytes = 1024 * 1024;
+
+bool holds(ByteView text, ByteView wanted) { return text.find(wanted) != ByteView::npos; }
+
+}  // namespace
+
+bool PeekJob::is_full() const {
+    return seen_.messages.size() >= request_.count || seen_.scanned >= kScannedMax ||
+           bytes_ >= kBytesMax || reads_ > kReadsMax;
+}
+
+bool PeekJob::is_wanted(const Message& message) const {
+    const ByteView wanted = request_.search;
+    return wanted.empty() || holds(message.body(), wanted) ||
+           holds(message.routing_key(), wanted) || holds(message.properties(), wanted);
+}
+
+void PeekJob::look_at(const QueuedMessage& entry) {
+    at_ = entry.seq + 1;
+    ++seen_.scanned;
+    bytes_ += entry.message->charge();
+    if (!is_wanted(*entry.message)) return;
+    seen_.messages.push_back(
+        {entry.seq,
+         entry.message,
+         entry.message->body().size(),
+         entry.delivery_count,
+         entry.delivered});
+}
+
+void PeekJob::take_look(const Queue& queue) {
+    const std::shared_ptr<const PagedLook> look = std::move(look_);
+    for (const QueuedMessage& entry : look->entries) {
+        // What was returned stands among them.
+        while (const QueuedMessage* const between = queue.order.find_from(at_)) {
+            if (between->seq >= entry.seq || is_full()) break;
+            look_at(*between);
+        }
+        if (is_full()) return;
+        if (entry.seq >= at_) look_at(entry);
+    }
+    at_ = std::max(at_, look->covered);
+}
+
+bool PeekJob::go_on(Queue& queue) {
+    if (look_) take_look(queue);
+    const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
+    while (!is_full()) {
+        const QueuedMessage* const next = queue.order.find_from(at_);
+        if (absent && (!next || absent->from < next->seq)) {
+            look_ = absent->page ? paging_.look(queue, *absent->page)
+                                 : paging_.look(queue, absent->from, kLookBytes);
+            ++reads_;
+            return false;
+        }
+        if (!next) return true;
+        look_at(*next);
+    }
+    if (absent || queue.order.find_from(at_)) seen_.next = at_;
+    return true;
+}
+
+AdminReply PeekJob::reply() {
+    AdminReply out;
+    out.count = seen_.messages.size();
+    out.seen = std::make_shared<const SeenMessages>(std::move(seen_));
+    return out;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,33 @@
+// PeekJob: looks through the messages of a queue, wherever they are. None is taken out, and none is marked.
+#pragma once
+
+#include "broker/core/admin/queue_jobs.h"
+#include "broker/core/message/message_preview.h"
+
+namespace lvt::broker {
+
+class PeekJob final : public QueueJob {
+public:
+    PeekJob(AdminId id, storage::QueueUid queue, Paging& paging, PeekMessages request)
+        : QueueJob(id, queue), paging_(paging), request_(std::move(request)), at_(request_.from) {}
+
+    bool go_on(Queue& queue) override;
+    AdminReply reply() override;
+
+private:
+    bool is_full() const;
+    bool is_wanted(const Message& message) const;
+    void look_at(const QueuedMessage& entry);
+    void take_look(const Queue& queue);
+
+    Paging& paging_;
+    const PeekMessages request_;
+    SeenMessages seen_;
+    /// All in front of it has been looked at.
+    storage::Seq at_;
+    std::uint64_t bytes_ = 0;
+    std::size_t reads_ = 0;
+    std::shared_ptr<const PagedLook> look_;
+};
+
+}  // namespace lvt::broker

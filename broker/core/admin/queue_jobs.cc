@@ -1,0 +1,46 @@
+#include "broker/core/admin/queue_jobs.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+bool waits_for_disk(const Queue& queue) { return queue.reading || queue.loading; }
+
+}  // namespace
+
+std::optional<AbsentPart> find_absent(const QueueOrder& order, storage::Seq from) {
+    std::optional<AbsentPart> first;
+    const auto consider = [&](storage::Seq begin, storage::Seq end, const QueuePage* page) {
+        begin = std::max(begin, from);
+        if (begin < end && (!first || begin < first->from)) first = AbsentPart{begin, page};
+    };
+    consider(order.cold().from, order.cold().to, nullptr);
+    order.for_each_page([&](const QueuePage& page) { consider(page.from, page.to, &page); });
+    return first;
+}
+
+bool QueueJobs::has_work() const {
+    return std::ranges::any_of(jobs_, [&](const auto& job) {
+        const Queue* const queue = topology_.find_queue(job->queue());
+        return !queue || !waits_for_disk(*queue);
+    });
+}
+
+std::vector<AdminAnswer> QueueJobs::go_on() {
+    std::vector<AdminAnswer> done;
+    std::erase_if(jobs_, [&](const std::unique_ptr<QueueJob>& job) {
+        Queue* const queue = topology_.find_queue(job->queue());
+        if (!queue) {
+            done.push_back({job->id(), {AdminOutcome::not_found, "the queue has gone", 0}});
+            return true;
+        }
+        if (waits_for_disk(*queue) || !job->go_on(*queue)) return false;
+        done.push_back({job->id(), job->reply()});
+        return true;
+    });
+    return done;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,70 @@
+#include "broker/core/admin/queue_operations.h"
+
+#include "broker/core/admin/move_job.h"
+#include "broker/core/admin/peek_job.h"
+#include "broker/core/context/permission_check.h"
+
+namespace lvt::broker {
+
+void QueueOperations::administer(AdminId id, PeekMessages& request) {
+    const Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    if (!queue) return;
+    jobs_.add(std::make_unique<PeekJob>(id, queue->uid, paging_, std::move(request)));
+}
+
+void QueueOperations::administer(AdminId id, MoveMessages& request) {
+    const Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    if (!queue) return;
+    if (auto refused = refuse(*queue, request))
+        return administration_.answer(id, std::move(*refused));
+    jobs_.add(std::make_unique<MoveJob>(
+        id, *queue, core_, paging_, dead_letters_, runner_, std::move(request)));
+}
+
+std::optional<AdminReply> QueueOperations::refuse(
+    const Queue& queue, const MoveMessages& request) const {
+    if (request.to != MoveMessages::To::queue) return std::nullopt;
+    const VirtualHost& vhost = *queue.entry.vhost;
+    const QueueEntry* const target = vhost.find_queue(request.target);
+    const auto invalid = [](std::string text) {
+        return AdminReply{AdminOutcome::invalid, std::move(text), 0};
+    };
+    if (!target) return invalid(fmt::format("there is no queue '{}'", request.target));
+    if (target == &queue.entry) return invalid("the messages are in this queue already");
+    if (request.user &&
+        !has_right(core_.topology, *request.user, vhost, Right::write, request.target))
+        return invalid(
+            fmt::format("user '{}' may not write to queue '{}'", *request.user, request.target));
+    return std::nullopt;
+}
+
+void QueueOperations::administer(AdminId id, const PauseQueue& request) {
+    Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    if (!queue) return;
+    if (queue->entry.replicated) {
+        ChangeDefinitions change;
+        change.commands.push_back(Definitions::pausing(queue->uid, request.paused));
+        return administration_.administer(id, change);
+    }
+    definitions_.pause(*queue, request.paused);
+    administration_.answer_when_durable(id, {});
+}
+
+void QueueOperations::administer(AdminId id, const TailQueue& request) {
+    Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    if (!queue) return;
+    if (!queue->tail) queue->tail = std::make_unique<MessageTail>();
+    queue->tail->asked(core_.now.monotonic);
+    upkeep_.arm(*queue, queue->tail->end());
+    AdminReply reply;
+    reply.seen = std::make_shared<const SeenMessages>(
+        queue->tail->messages(request.after, queue->order.next_seq()));
+    administration_.answer(id, std::move(reply));
+}
+
+void QueueOperations::run_jobs() {
+    for (AdminAnswer& done : jobs_.go_on())
+        administration_.answer_when_durable(done.id, std::move(done.reply));
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,50 @@
+// QueueOperations: what people do with the messages of one queue. They look at them and search them, send them elsewhere, pause the queue, and watch
+// what comes in.
+#pragma once
+
+#include "broker/core/admin/administration.h"
+#include "broker/core/admin/queue_jobs.h"
+
+namespace lvt::broker {
+
+class QueueOperations {
+public:
+    QueueOperations(
+        CoreContext& core, Paging& paging, DeadLetters& dead_letters, QueueUpkeep& upkeep,
+        QueueRunner& runner, Definitions& definitions, Administration& administration)
+        : core_(core),
+          paging_(paging),
+          dead_letters_(dead_letters),
+          upkeep_(upkeep),
+          runner_(runner),
+          definitions_(definitions),
+          administration_(administration),
+          jobs_(core.topology) {}
+
+    void administer(AdminId id, PeekMessages& request);
+    void administer(AdminId id, MoveMessages& request);
+    void administer(AdminId id, const PauseQueue& request);
+    void administer(AdminId id, const TailQueue& request);
+
+    bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
+    /// Once a turn.
+    void go_on() {
+        if (!jobs_.empty()) run_jobs();
+    }
+
+private:
+    void run_jobs();
+    /// Why none of them can go there; nothing: some may.
+    std::optional<AdminReply> refuse(const Queue& queue, const MoveMessages& request) const;
+
+    CoreContext& core_;
+    Paging& paging_;
+    DeadLetters& dead_letters_;
+    QueueUpkeep& upkeep_;
+    QueueRunner& runner_;
+    Definitions& definitions_;
+    Administration& administration_;
+    QueueJobs jobs_;
+};
+
+}  // namespace lvt::broker

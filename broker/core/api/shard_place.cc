@@ -1,0 +1,48 @@
+#include "broker/core/api/shard_place.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using cluster::NodeId;
+
+const ShardPlace::Member* ShardPlace::find(NodeId node) const {
+    const auto found = std::ranges::find(members, node, &Member::id);
+    return found == members.end() ? nullptr : &*found;
+}
+
+bool ShardPlace::has(NodeId node) const {
+    const Member* const member = find(node);
+    return member && member->part != ShardPart::left;
+}
+
+std::size_t ShardPlace::keepers() const {
+    return static_cast<std::size_t>(std::ranges::count(members, ShardPart::keeps, &Member::part));
+}
+
+bool ShardPlace::needs(NodeId node) const {
+    if (!has(node)) return false;
+    std::size_t votes = 0;
+    std::size_t others = 0;
+    for (const Member& member : members) {
+        if (member.part == ShardPart::left || !member.votes) continue;
+        ++votes;
+        if (member.online && member.id != node) ++others;
+    }
+    return others <= votes / 2;
+}
+
+bool ShardPlace::change(NodeId node, ShardPart part) {
+    const auto found = std::ranges::find(members, node, &Member::id);
+    if (part == ShardPart::keeps && keepers() >= kCopies) return false;
+    if (found == members.end()) {
+        members.push_back({node, part});
+        return true;
+    }
+    const bool follows =
+        part == ShardPart::keeps ? found->part == ShardPart::left : found->part < part;
+    if (follows) found->part = part;
+    return follows;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,140 @@
+#include "broker/core/commit/recovery.h"
+
+#include "broker/core/api/metadata_command.h"
+#include "protocol/base/byte_reader.h"
+#include "protocol/base/byte_writer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using storage::Lsn;
+
+namespace {
+
+// Metadata in a snapshot, frozen on disk:
+//   u8 format version (1) | metadata version u64 | next queue uid u64 | { u32 length, command } *
+constexpr std::uint8_t kMetadataFormat = 1;
+
+/// What is left of a definition where a node begins alone with a copy of another one's data: nothing of the cluster, nor of what was to end with
+/// the clients or with the broker.
+std::optional<MetadataCommand> without_cluster(const MetadataCommand& command) {
+    const bool of_cluster =
+        std::holds_alternative<NoteApplied>(command) ||
+        std::holds_alternative<BeginSeed>(command) || std::holds_alternative<ForgetNode>(command) ||
+        std::holds_alternative<BeginRun>(command) || std::holds_alternative<FoundShards>(command) ||
+        std::holds_alternative<ChangeShard>(command);
+    if (of_cluster) return std::nullopt;
+    const auto* const exchange = std::get_if<PutExchange>(&command);
+    if (exchange && !exchange->durable) return std::nullopt;
+    MetadataCommand own = command;
+    if (auto* const queue = std::get_if<PutQueue>(&own)) {
+        if (!queue->durable || queue->exclusive) return std::nullopt;
+        queue->home = {};
+    }
+    return own;
+}
+
+}  // namespace
+
+Result<void> Recovery::on_snapshot(storage::StateSnapshot snapshot) {
+    ByteReader in(snapshot.metadata);
+    const std::uint8_t format = in.u8();
+    if (format != kMetadataFormat) {
+        return Error{ErrorKind::unsupported, fmt::format("metadata of version {}", format)};
+    }
+    commits_.set_metadata_version(in.u64());
+    topology_.reserve_queue_uids(storage::QueueUid(in.u64()));
+    const auto commands = read_commands(in, "metadata");
+    if (commands.has_error()) return commands.error();
+    for (const MetadataCommand& command : *commands)
+        LVT_TRY(recover_metadata(snapshot.as_of, command));
+    for (const storage::QueueState& state : snapshot.queues) {
+        if (QueueRecord* const record = topology_.find_record(state.queue))
+            *record = QueueRecord(state, snapshot.as_of);
+    }
+    return {};
+}
+
+Result<void> Recovery::on_commit(Lsn lsn, ByteView record) {
+    return storage::for_each_entry(record, [&](const storage::RecordEntry& entry) {
+        if (const auto* const metadata = std::get_if<storage::MetadataEntry>(&entry))
+            return recover(lsn, *metadata);
+        if (const auto* const group = std::get_if<storage::GroupEntry>(&entry))
+            return recover(lsn, *group);
+        return recover_queues(lsn, entry);
+    });
+}
+
+Result<void> Recovery::on_message(Lsn lsn, storage::MessageEntry& entry) {
+    std::erase_if(entry.targets, [&](const storage::Target& target) {
+        QueueRecord* const record = topology_.find_record(target.queue);
+        if (!record || !record->lives(target.seq)) return true;
+        if (!entry.content.empty()) return false;
+        log_.log(
+            LogLevel::critical,
+            "queue '{}': message {} is lost, the store has its content no more",
+            topology_.find_entry(target.queue)->name,
+            target.seq);
+        record->apply(lsn, storage::SettledEntry{target.queue, {{target.seq, 1}}});
+        return true;
+    });
+    return {};
+}
+
+Result<void> Recovery::recover_queues(Lsn lsn, const storage::RecordEntry& entry) {
+    said_.clear();
+    LVT_TRY(queue_log_.read(entry, said_));
+    for (const QueueLogEntry& one : said_) {
+        if (QueueRecord* const record = topology_.find_record(queue_of(one)))
+            record->apply(lsn, one);
+    }
+    return {};
+}
+
+Result<void> Recovery::recover(Lsn lsn, const storage::MetadataEntry& entry) {
+    if (entry.version <= commits_.metadata_version()) return {};
+    const auto command = decode_metadata(entry.command);
+    if (command.has_error()) return command.error();
+    commits_.set_metadata_version(entry.version);
+    return recover_metadata(lsn, *command);
+}
+
+Result<void> Recovery::recover_metadata(Lsn lsn, const MetadataCommand& command) {
+    if (lsn > copied_) return topology_.apply(command);
+    if (const auto* const noted = std::get_if<NoteApplied>(&command))
+        topology_.reserve_queue_uids(noted->uid_max);
+    const std::optional<MetadataCommand> own = without_cluster(command);
+    return own ? topology_.apply(*own) : Result<void>();
+}
+
+Result<void> Recovery::recover(Lsn lsn, const storage::GroupEntry& entry) {
+    if (lsn <= copied_) return {};
+    return group_logs_[cluster::GroupId(entry.group)].replay(entry.record);
+}
+
+storage::StateSnapshot make_snapshot(
+    const Topology& topology, const CommitBuilder& commits, bool clustered) {
+    storage::StateSnapshot snapshot;
+    snapshot.as_of = commits.durable_lsn();
+    ByteWriter out(snapshot.metadata);
+    out.u8(kMetadataFormat);
+    out.u64(commits.metadata_version());
+    out.u64(topology.next_queue_uid().value() - 1);
+    for (MetadataCommand& command :
+         clustered ? topology.cluster_commands() : topology.durable_commands()) {
+        // What shards have agreed on since stands in no commit that counts here.
+        auto* const mark = std::get_if<NoteApplied>(&command);
+        if (mark && mark->is_of_shard()) mark->number = commits.recorded(mark->origin);
+        out.long_string(encode_metadata(command));
+    }
+    topology.for_each_entry([&](const QueueEntry& entry) {
+        if (const QueueRecord* const record = entry.record())
+            snapshot.queues.push_back(record->state(entry.uid));
+    });
+    return snapshot;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,121 @@
+#include "broker/core/context/client_limits.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/context/sessions.h"
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+/// Of this node's clients. Only what has limits is counted.
+LimitCounts ClientLimits::own_counts() {
+    if (std::exchange(changed_, false)) {
+        limited_ = {};
+        for (const auto& [name, user] : core_.topology.users())
+            if (!user.limits.empty()) limited_.users[name];
+        for (const auto& [name, vhost] : core_.topology.vhosts())
+            if (!core_.topology.definitions(name).limits.empty()) limited_.vhosts[name] = 0;
+    }
+    LimitCounts counts = limited_;
+    if (counts.users.empty() && counts.vhosts.empty()) return counts;
+    for (const auto& lane : sessions_.all()) {
+        for (const auto& session : lane) {
+            if (!session || session->internal) continue;
+            const bool is_open = session->vhost && !session->closing;
+            const auto user = counts.users.find(session->user);
+            if (user != counts.users.end()) {
+                user->second.connections += is_open;
+                user->second.channels += session->channels.size();
+            }
+            if (!is_open) continue;
+            const auto vhost = counts.vhosts.find(session->vhost->name());
+            if (vhost != counts.vhosts.end()) ++vhost->second;
+        }
+    }
+    return counts;
+}
+
+std::uint64_t ClientLimits::count_connections(ByteView vhost) {
+    std::uint64_t count = own_counts().of_vhost(vhost);
+    for (const auto& [id, peer] : peers_.all()) count += peer->limit_counts.of_vhost(vhost);
+    return count;
+}
+
+LimitCounts::OfUser ClientLimits::count_of_user(ByteView user) {
+    LimitCounts::OfUser count = own_counts().of_user(user);
+    for (const auto& [id, peer] : peers_.all()) {
+        const LimitCounts::OfUser theirs = peer->limit_counts.of_user(user);
+        count.connections += theirs.connections;
+        count.channels += theirs.channels;
+    }
+    return count;
+}
+
+/// At the end of a turn: limits hold in the whole cluster.
+void ClientLimits::tell_peers() {
+    const std::uint64_t changes = core_.stats.connections.opened + core_.stats.connections.closed +
+                                  core_.stats.channels.opened + core_.stats.channels.closed;
+    if (!stale_ && changes == told_changes_) return;
+    stale_ = false;
+    told_changes_ = changes;
+    const LimitCounts own = own_counts();
+    const Bytes counts = own.encode();
+    for (const auto& [id, peer] : peers_.all()) {
+        const bool is_news = peer->limit_counts_told != counts &&
+                             (own != LimitCounts{} || !peer->limit_counts_told.empty());
+        if (!peer->up || !is_news) continue;
+        peer->limit_counts_told = counts;
+        tell_aside(*peer, core_.pool, kLimitCounts, counts);
+    }
+}
+
+Done ClientLimits::check_connection(const SessionState& session, const VirtualHost& vhost) {
+    if (session.internal) return {};
+    const auto of_vhost =
+        find_limit(core_.topology.definitions(vhost.name()).limits, "max-connections");
+    if (of_vhost && count_connections(vhost.name()) >= *of_vhost) {
+        return AmqpError{
+            ReplyCode::not_allowed,
+            fmt::format(
+                "access to vhost '{}' refused for user '{}': connection limit ({}) is reached",
+                vhost.name(),
+                session.user,
+                *of_vhost)};
+    }
+    const User* const user = core_.topology.find_user(session.user);
+    const auto of_user = user ? find_limit(user->limits, "max-connections") : std::nullopt;
+    if (of_user && count_of_user(session.user).connections >= *of_user) {
+        return AmqpError{
+            ReplyCode::not_allowed,
+            fmt::format(
+                "connection refused for user '{}': user connection limit ({}) is reached",
+                session.user,
+                *of_user)};
+    }
+    return {};
+}
+
+Done ClientLimits::check_channel(const SessionState& session) {
+    const User* const user = core_.topology.find_user(session.user);
+    if (!user || user->limits.empty() || session.internal) return {};
+    const auto limit = find_limit(user->limits, "max-channels");
+    if (!limit || count_of_user(session.user).channels < *limit) return {};
+    return AmqpError{
+        ReplyCode::not_allowed,
+        fmt::format(
+            "number of channels opened for user '{}' has reached the maximum allowed user limit of "
+            "({})",
+            session.user,
+            *limit),
+        0,
+        0,
+        true};
+}
+
+bool channels_limited(const Topology& topology, const SessionState& session) {
+    const User* const user = topology.find_user(session.user);
+    return user && find_limit(user->limits, "max-channels").has_value();
+}
+
+}  // namespace lvt::broker

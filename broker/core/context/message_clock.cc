@@ -1,0 +1,46 @@
+#include "broker/core/context/message_clock.h"
+
+#include "broker/core/topology/topology.h"
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr Milliseconds kTimedMessageCheckInterval{1000};
+
+/// Replicas count too, because this node may become their leader.
+bool may_have_timed_messages(const QueueEntry& entry) {
+    if (!entry.here) {
+        return entry.replica && entry.replica->count() > 0 &&
+               (entry.replica->expiring() || entry.settings.message_ttl_ms);
+    }
+    const Queue& queue = *entry.here;
+    if (queue.held || queue.claimed || !queue.earlier_ttls.empty()) return true;
+    if (queue.delayed && queue.delayed->size() > 0) return true;
+    return queue.needs_upkeep && (queue.order.ready() > 0 || queue.unacked != 0);
+}
+
+}  // namespace
+
+void MessageClock::reconcile(Time now, const Topology& topology, LogSink& log) {
+    const Milliseconds step = now.wall - now.monotonic - wall_origin_;
+    if (std::chrono::abs(step) > kTolerance) {
+        log.log(
+            LogLevel::warning,
+            "the system clock was set {} by {} s; TTLs and delays ignore this until the next start",
+            step.count() > 0 ? "forward" : "back",
+            std::chrono::round<std::chrono::seconds>(std::chrono::abs(step)).count());
+        wall_origin_ += step;
+    } else if (now.monotonic < next_check_) {
+        return;
+    }
+    next_check_ = now.monotonic + kTimedMessageCheckInterval;
+    bool timed = false;
+    topology.for_each_entry(
+        [&](const QueueEntry& entry) { timed = timed || may_have_timed_messages(entry); });
+    if (timed) return;
+    set(now);
+    log.log(LogLevel::info, "no message has a TTL or delay: timestamps follow the system clock");
+}
+
+}  // namespace lvt::broker

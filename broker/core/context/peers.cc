@@ -1,0 +1,204 @@
+#include "broker/core/context/peers.h"
+
+#include "broker/core/topology/topology_errors.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace lvt::broker {
+
+namespace {
+
+bool is_awaited(const RemoteNode& peer, std::uint64_t index) {
+    return peer.applied_index && *peer.applied_index >= peer.overdue_index &&
+           *peer.applied_index < index;
+}
+
+template <class Number>
+Result<void> read_number(ByteView text, Number& into) {
+    if (std::from_chars(text.data(), text.data() + text.size(), into).ec == std::errc()) return {};
+    return Error{ErrorKind::corrupt, "a number of it makes no sense"};
+}
+
+Result<void> read_limit_counts(ByteView text, LimitCounts& into) {
+    std::optional<LimitCounts> counts = LimitCounts::decode(text);
+    if (!counts) return Error{ErrorKind::corrupt, "its counts of limits make no sense"};
+    into = std::move(*counts);
+    return {};
+}
+
+}  // namespace
+
+RemoteNode& Peers::of(cluster::NodeId id) {
+    std::unique_ptr<RemoteNode>& peer = peers_[id];
+    if (!peer) {
+        peer = std::make_unique<RemoteNode>();
+        peer->id = id;
+    }
+    return *peer;
+}
+
+RemoteNode* Peers::reachable(cluster::NodeId id) const {
+    const auto found = peers_.find(id);
+    return found != peers_.end() && found->second->up ? found->second.get() : nullptr;
+}
+
+amqp::AmqpError Peers::unreachable(const QueueEntry& queue) const {
+    if (queue.replicated) return not_served(queue);
+    const auto found = peers_.find(queue.home);
+    if (found != peers_.end() && !found->second->name.empty())
+        return home_is_down(queue, found->second->name);
+    return home_is_down(queue, fmt::format("{:016x}", queue.home.value()));
+}
+
+RemoteNode& Peers::begin_stream(cluster::NodeId id, ByteView name) {
+    RemoteNode& peer = of(id);
+    end_stream(peer);
+    peer.name = name;
+    peer.up = true;
+    ++peer.stream;
+    tell(peer, PeerHello{core_.node.id, core_.node.starts});
+    tell_aside(peer, core_.pool, kItemsKnown, std::to_string(std::variant_size_v<PeerItem>));
+    tell_applied(peer);
+    return peer;
+}
+
+void Peers::end_stream(RemoteNode& peer) {
+    if (!std::exchange(peer.up, false)) return;
+    peer.greeted = false;
+    peer.items_known = kFirstItems;
+    peer.out.clear();
+    peer.batches_sent = peer.batches_received = 0;
+    peer.told_index = peer.needed_index = peer.overdue_index = 0;
+    peer.applied_index.reset();
+    peer.held.clear();
+    peer.fault.reset();
+    peer.received = peer.settled = peer.withheld = 0;
+    peer.ticket = {};
+    peer.unsynced = {};
+    peer.borrowed = {};
+    peer.follows.clear();
+    peer.alarm = {};
+    peer.limit_counts = {};
+    peer.limit_counts_told.clear();
+    listener_.on_stream_ended(peer);
+}
+
+Result<void> Peers::on_batch(cluster::NodeId id, ByteView bytes) {
+    RemoteNode& peer = of(id);
+    if (!peer.up) return {};
+    if (!peer.fault && !peer.held.empty()) {
+        peer.held.emplace_back(bytes);
+        return {};
+    }
+    Result<void> taken = peer.fault ? Result<void>(*peer.fault) : take_batch(peer, bytes);
+    if (taken.has_error()) end_stream(peer);
+    return taken;
+}
+
+Result<void> Peers::take_batch(RemoteNode& peer, ByteView bytes) {
+    PeerBatchReader reader(bytes, core_.pool);
+    const Result<std::uint64_t> number = reader.number();
+    if (number.has_error()) return number.error();
+    if (*number != ++peer.batches_received)
+        return Error{
+            ErrorKind::corrupt,
+            fmt::format("batch {} came in the place of {}", *number, peer.batches_received)};
+    return take_items(peer, reader);
+}
+
+Result<void> Peers::take_items(RemoteNode& peer, PeerBatchReader& reader) {
+    PeerItem item;
+    while (peer.needed_index <= core_.topology.applied().index) {
+        const Result<bool> found = reader.next(item);
+        if (found.has_error()) return found.error();
+        if (!*found) {
+            listener_.on_batch_taken(peer);
+            return {};
+        }
+        LVT_TRY(take(peer, item));
+        if (!peer.up) return {};
+    }
+    peer.held.emplace_front(reader.rest());
+    return {};
+}
+
+Result<void> Peers::take(RemoteNode& peer, PeerItem& item) {
+    if (const auto* const hello = std::get_if<PeerHello>(&item)) {
+        if (hello->node != peer.id)
+            return Error{ErrorKind::corrupt, "it is another node than it said"};
+        peer.greeted = true;
+        peer.starts = hello->starts;
+        return {};
+    }
+    if (!peer.greeted) return Error{ErrorKind::corrupt, "it does not say who it is"};
+    if (const auto* const needs = std::get_if<PeerNeeds>(&item)) {
+        peer.needed_index = needs->index;
+        return {};
+    }
+    if (const auto* const aside = std::get_if<PeerDirectReply>(&item)) {
+        if (aside->name == kItemsKnown) return read_number(aside->vhost, peer.items_known);
+        if (aside->name == kApplied) return read_number(aside->vhost, peer.applied_index.emplace());
+        if (aside->name == kLimitCounts) return read_limit_counts(aside->vhost, peer.limit_counts);
+    }
+    return listener_.take(peer, item);
+}
+
+void Peers::tell_applied(RemoteNode& peer) const {
+    tell_aside(peer, core_.pool, kApplied, std::to_string(core_.topology.applied().index));
+}
+
+bool Peers::all_have_applied(std::uint64_t index) const {
+    return std::ranges::none_of(
+        peers_, [index](const auto& entry) { return is_awaited(*entry.second, index); });
+}
+
+void Peers::stop_waiting_for(std::uint64_t index) {
+    for (const auto& [id, peer] : peers_) {
+        if (is_awaited(*peer, index)) peer->overdue_index = index;
+    }
+}
+
+/// Of the metadata group's log there is more than before.
+void Peers::go_on_with_held() {
+    for (const auto& [id, peer] : peers_) {
+        bool has_begun = true;
+        while (!peer->held.empty() && !peer->fault &&
+               peer->needed_index <= core_.topology.applied().index) {
+            const Bytes bytes = std::move(peer->held.front());
+            peer->held.pop_front();
+            PeerBatchReader rest(bytes, core_.pool);
+            Result<void> taken = has_begun ? take_items(*peer, rest) : take_batch(*peer, bytes);
+            if (taken.has_error()) peer->fault = std::move(taken).error();
+            has_begun = false;
+        }
+    }
+}
+
+/// What the batch is about may be as new as this node's definitions.
+void Peers::tell_index(RemoteNode& peer) const {
+    const std::uint64_t index = core_.topology.applied().index;
+    if (core_.topology.shards().empty() || peer.told_index == index) return;
+    // In the first batch a greeting stands in front, and nothing that needs it behind that.
+    if (std::exchange(peer.told_index, index) == 0)
+        return append_peer_item(peer.out, PeerNeeds{index});
+    Bytes batch;
+    begin_peer_batch(batch, peer.batches_sent);
+    const std::size_t header = batch.size();
+    append_peer_item(batch, PeerNeeds{index});
+    batch.append(peer.out, header);
+    peer.out = std::move(batch);
+}
+
+void Peers::end_turn() {
+    for (auto& [id, peer] : peers_) {
+        if (peer->out.empty()) continue;
+        tell_index(*peer);
+        peer->last_batch_bytes = peer->out.size();
+        core_.output.peers.push_back({id, std::exchange(peer->out, {})});
+    }
+}
+
+}  // namespace lvt::broker

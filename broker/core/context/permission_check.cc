@@ -1,0 +1,62 @@
+#include "broker/core/context/permission_check.h"
+
+#include "broker/core/context/session_state.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+bool has_right(
+    const Topology& topology, ByteView user_name, const VirtualHost& vhost, Right right,
+    ByteView name) {
+    const User* const user = topology.find_user(user_name);
+    if (!user) return false;
+    const auto found = user->permissions.find(vhost.name());
+    if (found == user->permissions.end()) return false;
+    const Permissions& permissions = found->second;
+    const PermissionPattern& pattern = right == Right::configure ? permissions.configure
+                                       : right == Right::write   ? permissions.write
+                                                                 : permissions.read;
+    return pattern.matches(name);
+}
+
+Done check_right(
+    const Topology& topology, const SessionState& session, Right right, ByteView kind,
+    ByteView name) {
+    if (session.owner || has_right(topology, session.user, *session.vhost, right, name)) return {};
+    return AmqpError{
+        ReplyCode::access_refused,
+        fmt::format(
+            "access to {} '{}' in vhost '{}' refused for user '{}'",
+            kind,
+            name,
+            session.vhost->name(),
+            session.user)};
+}
+
+Done check_topic_right(
+    const Topology& topology, const SessionState& session, Right right, const Exchange& exchange,
+    ByteView key) {
+    if (exchange.type() != ExchangeType::topic || session.owner) return {};
+    const User* const user = topology.find_user(session.user);
+    if (!user || user->topic_permissions.empty()) return {};
+    const auto by_vhost = user->topic_permissions.find(session.vhost->name());
+    if (by_vhost == user->topic_permissions.end()) return {};
+    const auto found = by_vhost->second.find(exchange.name());
+    if (found == by_vhost->second.end()) return {};
+    const TopicPermissions& permissions = found->second;
+    if ((right == Right::write ? permissions.write : permissions.read).matches(key)) return {};
+    return AmqpError{
+        ReplyCode::access_refused,
+        fmt::format(
+            "access to topic '{}' in exchange '{}' in vhost '{}' refused for user '{}'",
+            key,
+            exchange.name(),
+            session.vhost->name(),
+            session.user)};
+}
+
+}  // namespace lvt::broker

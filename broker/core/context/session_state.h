@@ -1,0 +1,201 @@
+// SessionState and ChannelState: what the core knows of a connection and of its channels.
+#pragma once
+
+#include "broker/core/api/message_stats.h"
+#include "broker/core/api/turn.h"
+#include "broker/core/commit/commit_builder.h"
+#include "broker/core/peer/remote_peers.h"
+#include "broker/core/queue/consumer.h"
+#include "broker/core/topology/route_cache.h"
+#include "broker/core/topology/virtual_host.h"
+
+#include <algorithm>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+namespace lvt::broker {
+
+/// A publish that waits for tx.commit, and the queues that its exchange named when it came. The default exchange names whatever
+/// there is at the commit.
+struct TransactedPublish {
+    Publish publish;
+    std::vector<Bytes> queues;
+    /// Of x-delayed-message exchanges: no client knows these by a name.
+    std::vector<storage::QueueUid> delay_queues;
+};
+
+/// What a channel does at tx.commit, each kind in the order in which it came.
+struct Transaction {
+    MemoryShare memory;
+    std::vector<TransactedPublish> publishes;
+    std::vector<Settle> settles;
+    /// Replicated queues that it publishes to: its commit waits until they are served.
+    std::set<storage::QueueUid> replicated;
+    /// Its commit takes several turns, and so many of its publishes are done.
+    bool under_way = false;
+    std::size_t published = 0;
+    /// A full queue has rejected one of them.
+    bool refused = false;
+};
+
+enum class ChannelMode : std::uint8_t { plain, confirm, transaction };
+
+struct ChannelState {
+    /// `turnover`: see Counted. `got_bytes` counts what all channels hold by basic.get; it must outlive this.
+    ChannelState(Turnover& turnover, std::uint64_t& got_bytes)
+        : gets(&got_bytes), counted(turnover) {}
+
+    SessionState* session = nullptr;
+    ChannelId id;
+    std::uint64_t incarnation = 0;
+    ChannelMode mode = ChannelMode::plain;
+
+    /// basic.qos without global: for consumers to come.
+    std::uint64_t prefetch = 0;
+    /// basic.qos with global.
+    Credit credit;
+    /// By slot; null where none is.
+    std::vector<std::unique_ptr<Consumer>> consumers;
+    /// Slot 0.
+    UnackedList gets;
+
+    // Evidence that a returned message was in the client's hands, and counts as failed.
+    std::uint64_t next_ordinal = 0;
+    std::optional<std::uint64_t> last_acked_ordinal;
+
+    /// What makes all that it did durable.
+    Ticket last_ticket;
+    /// The empty queue name stands for it.
+    Bytes last_queue;
+    /// See Publishing::move_in.
+    bool refuses_moves = false;
+    RouteCache route_cache;
+
+    /// Its consumer of amq.rabbitmq.reply-to, 0 = none, and the name that leads to it.
+    ConsumerSlot reply_slot = 0;
+    Bytes reply_name;
+
+    Transaction transaction;
+
+    /// Of a cluster: what of it is at other nodes; null: nothing so far.
+    std::unique_ptr<RemoteChannel> remote;
+
+    /// An answer is held back (a commit, a read): what comes after it waits, in order.
+    bool waiting = false;
+    /// It waits for the end of an alarm, with a publish at the front of what is deferred.
+    bool alarmed = false;
+    /// It waits for a turn with room for the command at the front of what is deferred.
+    bool put_off = false;
+    std::list<LaneCommand> deferred;
+    /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
+    std::optional<Milliseconds> server_awaited_until;
+    /// ... or it is already, with all that waited behind it.
+    bool server_given_up = false;
+
+    ChannelStats stats;
+    Sampled sampled;
+    Counted counted;
+    /// Since its first publish.
+    std::optional<Counted> counted_as_publisher;
+
+    Consumer* consumer(ConsumerSlot slot) const {
+        return slot < consumers.size() ? consumers[slot].get() : nullptr;
+    }
+};
+
+struct SessionState {
+    LaneIndex lane = 0;
+    SessionId id;
+    /// Never reused while the process lives, also not by a channel.
+    std::uint64_t number = 0;
+    Bytes user;
+    Bytes mechanism;
+    /// "127.0.0.1:53211" and "127.0.0.1:5672".
+    Bytes peer;
+    Bytes local;
+    /// Null where nothing is encrypted.
+    std::shared_ptr<const TlsPeer> tls;
+    /// Wall time.
+    Milliseconds connected_at{0};
+    /// See Sessions::join.
+    VirtualHost* vhost = nullptr;
+    std::optional<Counted> counted;
+    /// Never null; its lane counts in it.
+    std::shared_ptr<const ConnectionStats> stats;
+    Sampled sampled;
+    amqp::Table client_properties;
+    std::uint16_t channel_max = 0;
+    std::uint32_t frame_max = 0;
+    std::uint16_t heartbeat_s = 0;
+
+    std::map<ChannelId, std::unique_ptr<ChannelState>> channels;
+    /// Incarnations of channels whose close was answered before the disk had all of them.
+    std::set<std::uint64_t> answered_closes;
+    /// The channel of the last command.
+    ChannelState* last_channel = nullptr;
+    /// kDeliveryWindowBytes.
+    Credit delivery_credit{kDeliveryWindowBytes, 0, {}};
+    std::vector<storage::QueueUid> exclusive_queues;
+    /// In a cluster: the number of the last change that it has asked for.
+    std::uint64_t last_proposal = 0;
+
+    /// Where it has shadows; null: nowhere so far.
+    std::unique_ptr<RemoteSession> remote;
+
+    /// The connection.close of the client, or of the core, is under way.
+    bool closing = false;
+    /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
+    /// connection is answered with 320 and this string literal.
+    const char* close_denial = nullptr;
+    /// It has published while an alarm was on, and was told.
+    bool blocked = false;
+    Milliseconds blocked_since{0};
+    /// It is read once more though it is blocked: what it has sent is nacked.
+    bool let_in = false;
+    /// It is not read because the disk, another node or a queue is behind.
+    bool throttled = false;
+    /// ... this queue, unless it is gone.
+    storage::QueueUid throttled_for;
+    /// Published while the memory alarm is on, less what it was given: octets. See is_spared().
+    std::uint64_t spared_bytes = 0;
+    /// It is not read because channels of it are put off.
+    bool waits_for_turn = false;
+    /// The connection's end, which waits for them too.
+    std::optional<CloseSession> put_off_close;
+    /// See Login.
+    bool internal = false;
+    bool owner = false;
+
+    /// Its publishes go into the queue that their channel declared last: see Publishing::move_in.
+    bool moves_in() const { return owner && !internal; }
+
+    void take_out(const Message& message) {
+        spared_bytes -= std::min<std::uint64_t>(spared_bytes, message.charge());
+    }
+    ChannelState* channel(ChannelId id) {
+        if (last_channel && last_channel->id == id) return last_channel;
+        const auto found = channels.find(id);
+        if (found == channels.end()) return nullptr;
+        return last_channel = found->second.get();
+    }
+};
+
+inline ChannelKey key_of(const ChannelState& channel) {
+    return {channel.session->lane, channel.session->id, channel.id, channel.incarnation};
+}
+
+inline RemoteChannel& remote_of(ChannelState& channel) {
+    if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
+    return *channel.remote;
+}
+
+/// The publish of this number is not taken.
+inline Confirm nack(const ChannelState& channel, std::uint64_t seqno) {
+    return {channel.session->id, channel.id, true, seqno, seqno};
+}
+
+}  // namespace lvt::broker

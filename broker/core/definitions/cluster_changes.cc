@@ -1,0 +1,327 @@
+#include "broker/core/definitions/cluster_changes.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_state.h"
+#include "broker/core/replication/queue_migration.h"
+#include "broker/core/topology/replicate_parameter.h"
+#include "protocol/base/byte_writer.h"
+
+#include <set>
+
+namespace lvt::broker {
+
+namespace {
+
+/// An election takes a tenth of it: who waits longer has no majority.
+constexpr Milliseconds kProposalTimeout{5000};
+/// For a node that hangs or does not hear the leader. One that works needs a thousandth of it.
+constexpr Milliseconds kOthersTimeout{1000};
+/// Below what an entry of the group's log can hold.
+constexpr std::size_t kProposalBytesMax = cluster::kEntryBytesMax - 4096;
+
+// In the group's log, frozen:
+//   u8 format version (1) | u8 require | { u32 length, command } *
+constexpr std::uint8_t kProposalFormat = 1;
+
+Bytes begin_proposal(ChangeDefinitions::Require require) {
+    Bytes out;
+    ByteWriter writer(out);
+    writer.u8(kProposalFormat);
+    writer.u8(static_cast<std::uint8_t>(require));
+    return out;
+}
+
+Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
+    ByteReader in(bytes);
+    const std::uint8_t format = in.u8();
+    ChangeDefinitions out;
+    out.require = static_cast<ChangeDefinitions::Require>(in.u8());
+    if (!in.ok() || format != kProposalFormat || out.require > ChangeDefinitions::Require::present)
+        return Error{
+            ErrorKind::unsupported, fmt::format("metadata proposal of version {}", format)};
+    auto commands = read_commands(in, "metadata proposal");
+    if (commands.has_error()) return std::move(commands).error();
+    out.commands = std::move(*commands);
+    return out;
+}
+
+}  // namespace
+
+std::uint64_t ClusterChanges::propose(const ChangeDefinitions& request, Proposal::Action action) {
+    const auto hand_out = [&](Bytes bytes, Proposal::Action what) {
+        core_.output.proposals.push_back({++last_proposal_, std::move(bytes)});
+        proposals_.push_back(
+            {last_proposal_, core_.now.monotonic + kProposalTimeout, std::move(what)});
+    };
+    Bytes bytes = begin_proposal(request.require);
+    for (const MetadataCommand& command : request.commands) {
+        const Bytes encoded = encode_metadata(command);
+        if (bytes.size() + encoded.size() + 4 > kProposalBytesMax && bytes.size() > 2) {
+            // What is too large for one entry comes in several; the last one answers.
+            hand_out(std::exchange(bytes, begin_proposal(request.require)), Proposal::Nothing{});
+        }
+        ByteWriter(bytes).long_string(encoded);
+    }
+    hand_out(std::move(bytes), std::move(action));
+    return last_proposal_;
+}
+
+void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
+    std::set<cluster::NodeId> origins;
+    for (const ClusterEntry& entry : entries) {
+        apply_entry(entry);
+        origins.insert(entry.origin);
+    }
+    for (const cluster::NodeId origin : origins) {
+        if (RemoteNode* const peer = peers_.reachable(origin)) peers_.tell_applied(*peer);
+    }
+}
+
+std::optional<Milliseconds> ClusterChanges::next_deadline() const {
+    std::optional<Milliseconds> out;
+    for (const Proposal& proposal : proposals_) {
+        if (std::holds_alternative<Proposal::Nothing>(proposal.action)) continue;
+        out = proposal.deadline;
+        break;
+    }
+    const auto also = [&](Milliseconds one) { out = std::min(out.value_or(one), one); };
+    if (!applied_.empty()) also(applied_.front().proposal.deadline);
+    for (const DeferredClose& close : closes_) also(close.deadline);
+    return out;
+}
+
+bool ClusterChanges::is_answered(std::uint64_t number) const {
+    if (!applied_.empty()) return number < applied_.front().proposal.number;
+    return proposals_.empty() || number < proposals_.front().number;
+}
+
+bool ClusterChanges::put_off(SessionState& session, CloseSession& command) {
+    if (is_answered(session.last_proposal)) return false;
+    closes_.push_back(
+        {session.last_proposal,
+         core_.now.monotonic + kProposalTimeout,
+         session.lane,
+         std::move(command)});
+    return true;
+}
+
+void ClusterChanges::run_closes() {
+    for (std::size_t i = 0; i < closes_.size();) {
+        if (!is_answered(closes_[i].number) && closes_[i].deadline > core_.now.monotonic) {
+            ++i;
+            continue;
+        }
+        DeferredClose close = std::move(closes_[i]);
+        closes_.erase(closes_.begin() + static_cast<std::ptrdiff_t>(i));
+        SessionState* const session = sessions_.find(close.lane, close.command.session);
+        if (!session) continue;
+        // In time or not, it does not wait again for the same.
+        if (session->last_proposal == close.number) session->last_proposal = 0;
+        sessions_.perform(close.lane, std::move(close.command));
+        i = 0;
+    }
+}
+
+void ClusterChanges::on_leading() {
+    if (!core_.clustered() || core_.topology.applied().seeded ||
+        std::exchange(seed_proposed_, true))
+        return;
+    ChangeDefinitions seed;
+    seed.commands.push_back(BeginSeed{});
+    std::vector<MetadataCommand> definitions = core_.topology.durable_commands();
+    if (definitions.empty() && !core_.options.default_vhost.empty())
+        definitions = definitions_.defaults();
+    const Replicate wanted = core_.options.replicate.value_or(Replicate::durable);
+    // What a founder of an earlier version would refuse is said when none is left.
+    const bool is_known = wanted != Replicate::policy || core_.all_replicate_by_policy;
+    if (is_known && !core_.topology.global_parameters().contains(kReplicateParameter))
+        seed.commands.emplace_back(replicate_parameter(wanted));
+    for (MetadataCommand& command : definitions) {
+        if (is_of_one_node(command, core_.topology)) continue;
+        if (auto* const queue = std::get_if<PutQueue>(&command)) queue->home = core_.node.id;
+        seed.commands.push_back(std::move(command));
+    }
+    (void)propose(seed, Proposal::Nothing{});
+}
+
+/// Clients of an earlier process have gone, and so have what only they could use and what was not to survive it.
+void ClusterChanges::on_joined() {
+    core_.topology.for_each_entry([&](QueueEntry& queue) {
+        if (queue.home != core_.node.id || queue.persistent || queue.owner) return;
+        delete_queue(queue);
+    });
+}
+
+void ClusterChanges::apply_entry(const ClusterEntry& entry) {
+    const AppliedLog& applied = core_.topology.applied();
+    if (entry.index <= applied.index) return;
+    const auto mark = applied.marks.find(entry.origin);
+    const auto [starts, number] = mark == applied.marks.end() ? AppliedLog::Mark{} : mark->second;
+    const bool next = entry.starts == starts ? entry.number == number + 1
+                                             : entry.starts > starts && entry.number == 1;
+    if (!next)
+        return;  // It came twice, or one before it is still on its way and this one comes again.
+    const bool own = entry.origin == core_.node.id && entry.starts == core_.node.starts;
+    std::optional<Proposal> proposal;
+    SessionState* client = nullptr;
+    if (own) {
+        ASSERT(!proposals_.empty() && proposals_.front().number == entry.number);
+        proposal = std::move(proposals_.front());
+        proposals_.pop_front();
+        if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
+            client = sessions_.find(waiting->channel.lane, waiting->channel.session);
+            tell_before(*waiting);
+        }
+    }
+    AdminReply outcome;
+    auto request = decode_proposal(entry.command);
+    if (request.has_value()) {
+        std::erase_if(request->commands, [this](const MetadataCommand& command) {
+            return comes_too_late(core_.topology, command);
+        });
+        outcome = definitions_.define_all(*request, client);
+    } else {
+        // Of a later version of Leveret: all of this one pass over it alike.
+        core_.log.log(LogLevel::error, "cluster: {}", request.error().message);
+        outcome = {AdminOutcome::invalid, request.error().message, 0};
+    }
+    definitions_.change(
+        NoteApplied{entry.index, entry.origin, entry.starts, entry.number, {}}, true);
+    for (const storage::QueueUid uid : definitions_.take_ownerless()) {
+        if (QueueEntry* const queue = core_.topology.find_entry(uid)) delete_queue(*queue);
+    }
+    if (proposal) await_others(std::move(*proposal), entry.index, std::move(outcome));
+}
+
+void ClusterChanges::await_others(Proposal proposal, std::uint64_t index, AdminReply outcome) {
+    proposal.deadline = core_.now.monotonic + kOthersTimeout;
+    applied_.push_back({std::move(proposal), index, std::move(outcome)});
+    answer_applied();
+}
+
+void ClusterChanges::answer_applied() {
+    while (!applied_.empty()) {
+        const std::uint64_t index = applied_.front().index;
+        if (core_.stopping || applied_.front().proposal.deadline <= core_.now.monotonic)
+            peers_.stop_waiting_for(index);
+        if (!peers_.all_have_applied(index)) return;
+        AppliedProposal done = std::move(applied_.front());
+        applied_.pop_front();
+        finish(done.proposal, std::move(done.outcome));
+        run_closes();
+    }
+}
+
+/// As where there is no cluster: the end of a queue's consumers reaches its channel after delete-ok.
+void ClusterChanges::tell_before(Proposal::Client& client) {
+    const ChannelKey& key = client.channel;
+    if (client.before && sessions_.find_channel(key))
+        core_.effects(key.lane).push_back(
+            Reply{key.session, key.channel, std::move(client.before)});
+}
+
+void ClusterChanges::finish(Proposal& proposal, AdminReply outcome) {
+    if (auto* const client = std::get_if<Proposal::Client>(&proposal.action)) {
+        go_on(*client, outcome);
+    } else if (auto* const admin = std::get_if<Proposal::AnswerAdmin>(&proposal.action)) {
+        const bool done = outcome.outcome == AdminOutcome::done;
+        core_.output.answers.push_back(
+            {admin->id, done ? std::move(admin->reply) : std::move(outcome)});
+    }
+}
+
+void ClusterChanges::go_on(Proposal::Client& client, const AdminReply& outcome) {
+    ChannelState* const channel = sessions_.find_channel(client.channel);
+    if (!channel || channel->session->closing) return;
+    channel->waiting = false;
+    if (client.after) client.after(*channel, outcome);
+    if (ChannelState* const still = sessions_.find_channel(client.channel))
+        sessions_.run_deferred(*still);
+}
+
+/// A state that came as a whole may hold what was proposed here.
+void ClusterChanges::settle() {
+    const auto mark = core_.topology.applied().marks.find(core_.node.id);
+    if (mark == core_.topology.applied().marks.end() || mark->second.starts != core_.node.starts)
+        return;
+    while (!proposals_.empty() && proposals_.front().number <= mark->second.number) {
+        Proposal proposal = std::move(proposals_.front());
+        proposals_.pop_front();
+        if (auto* const client = std::get_if<Proposal::Client>(&proposal.action))
+            tell_before(*client);
+        // The others were ahead of this node.
+        await_others(std::move(proposal), 0, {});
+    }
+}
+
+void ClusterChanges::give_up_overdue() {
+    for (Proposal& proposal : proposals_) {
+        if (proposal.deadline > core_.now.monotonic) break;
+        Proposal::Action action = std::exchange(proposal.action, Proposal::Nothing{});
+        if (auto* const client = std::get_if<Proposal::Client>(&action)) {
+            ChannelState* const channel = sessions_.find_channel(client->channel);
+            if (!channel || channel->session->closing) continue;
+            if (client->done) {
+                tell_before(*client);
+                go_on(*client, {});
+                continue;
+            }
+            sessions_.fail(
+                *channel,
+                amqp::AmqpError{
+                    amqp::ReplyCode::precondition_failed,
+                    "the cluster has no majority: the change cannot be agreed on now"});
+        } else if (const auto* const admin = std::get_if<Proposal::AnswerAdmin>(&action)) {
+            core_.output.answers.push_back(
+                {admin->id, {AdminOutcome::unavailable, "the cluster has no majority", 0}});
+        }
+    }
+    run_closes();
+}
+
+void ClusterChanges::fail(ChannelState& channel, amqp::AmqpError error) {
+    sessions_.fail(channel, std::move(error));
+}
+
+void ClusterChanges::propose_for(
+    ChannelState& channel, MetadataCommand command, Proposal::Client client) {
+    sessions_.pause(channel);
+    client.channel = key_of(channel);
+    ChangeDefinitions request;
+    const Bytes& user = channel.session->user;
+    const auto* const queue = std::get_if<PutQueue>(&command);
+    const bool replicated = queue && core_.topology.shards().contains(queue->home);
+    request.commands.push_back(std::move(command));
+    // Whoever serves it is to know who has declared it.
+    if (replicated && !user.empty())
+        request.commands.emplace_back(
+            PutGlobalParameter{queue_parameter_name(QueueParameter::maker, {}), user});
+    channel.session->last_proposal = propose(request, std::move(client));
+}
+
+void ClusterChanges::delete_queue(QueueEntry& entry) {
+    if (!core_.clustered()) return definitions_.drop_queue(entry);
+    if (std::exchange(entry.going, true)) return;
+    ChangeDefinitions request;
+    request.commands.push_back(DeleteQueue{entry.vhost->name(), entry.name, entry.uid});
+    const std::uint64_t number = propose(request, Proposal::Nothing{});
+    if (entry.owner) entry.owner->last_proposal = number;
+}
+
+Result<void> ClusterChanges::on_installed(std::uint64_t index, ByteView state) {
+    if (index <= core_.topology.applied().index) return {};
+    Result<std::vector<MetadataCommand>> commands = commands_towards(state, core_.topology);
+    if (commands.has_error()) return std::move(commands).error();
+    for (MetadataCommand& command : *commands) {
+        ChangeDefinitions one;
+        one.commands.push_back(std::move(command));
+        (void)definitions_.define_all(one);
+    }
+    definitions_.change(NoteApplied{index, {}, 0, 0, {}}, true);
+    settle();
+    for (const auto& [id, peer] : peers_.all()) peers_.tell_applied(*peer);
+    return {};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,91 @@
+// ClusterChanges: definitions that the nodes of a cluster share. Every change goes to the metadata group first, and is made when it comes back,
+// by all nodes in the same order. A proposal is a list of commands with what they require; a node's proposals are carried out once each and
+// in their order, whatever of them the group got twice or not at all. Whoever has asked is answered when the other nodes have made the change too.
+#pragma once
+
+#include "broker/core/api/cluster_entry.h"
+#include "broker/core/context/permission_check.h"
+#include "broker/core/definitions/cluster_proposal.h"
+#include "broker/core/definitions/definitions.h"
+#include "broker/core/topology/topology_errors.h"
+
+#include <deque>
+
+namespace lvt::broker {
+
+class Peers;
+class Sessions;
+
+class ClusterChanges {
+public:
+    ClusterChanges(CoreContext& core, Definitions& definitions, Sessions& sessions, Peers& peers)
+        : core_(core), definitions_(definitions), sessions_(sessions), peers_(peers) {}
+
+    /// Answers the number of the last proposal that it takes.
+    std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action);
+    /// The channel does nothing else until the change is made.
+    void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
+    /// Makes the change that the method M needs: alone at once, in a cluster when all nodes make it. Then the client has its answer by
+    /// `answer(ChannelState&)`, which fails the channel where it is an error.
+    template <class M, class Answer>
+    Done make(ChannelState& channel, MetadataCommand command, Answer answer);
+    /// At once, or when the cluster has agreed.
+    void delete_queue(QueueEntry& entry);
+    /// True where the command waits until what its connection has proposed is done.
+    bool put_off(SessionState& session, CloseSession& command);
+
+    void on_committed(const std::vector<ClusterEntry>& entries);
+    /// The state of a node that is far ahead takes the place of this one's.
+    Result<void> on_installed(std::uint64_t index, ByteView state);
+    /// Whoever leads first founds the cluster, with what it has.
+    void on_leading();
+    void on_joined();
+    /// Answers what all nodes have applied, or were waited for long enough.
+    void answer_applied();
+    /// What has no majority is given up as far as clients are concerned; the group may still come to it.
+    void give_up_overdue();
+    std::optional<Milliseconds> next_deadline() const;
+
+private:
+    void fail(ChannelState& channel, amqp::AmqpError error);
+    void apply_entry(const ClusterEntry& entry);
+    /// Its answer is due when the other nodes have applied the log up to `index`.
+    void await_others(Proposal proposal, std::uint64_t index, AdminReply outcome);
+    bool is_answered(std::uint64_t number) const;
+    void tell_before(Proposal::Client& client);
+    void finish(Proposal& proposal, AdminReply outcome);
+    void go_on(Proposal::Client& client, const AdminReply& outcome);
+    void settle();
+    void run_closes();
+
+    CoreContext& core_;
+    Definitions& definitions_;
+    Sessions& sessions_;
+    Peers& peers_;
+    std::uint64_t last_proposal_ = 0;
+    /// What was proposed and has not come back; numbers without gaps.
+    std::deque<Proposal> proposals_;
+    /// Those before them that have no answer yet.
+    std::deque<AppliedProposal> applied_;
+    std::vector<DeferredClose> closes_;
+    bool seed_proposed_ = false;
+};
+
+template <class M, class Answer>
+Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, Answer answer) {
+    if (!core_.clustered()) {
+        definitions_.define(command, channel.session);
+        return answer(channel);
+    }
+    Proposal::Client client;
+    client.after = [this, answer](ChannelState& waiting, const AdminReply& outcome) {
+        const Done done = outcome.outcome == AdminOutcome::done
+                              ? answer(waiting)
+                              : amqp::AmqpError{amqp::ReplyCode::not_found, outcome.text};
+        if (done.has_error()) fail(waiting, caused_by<M>(done.error()));
+    };
+    propose_for(channel, std::move(command), std::move(client));
+    return {};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,430 @@
+#include "broker/core/definitions/definitions.h"
+
+#include "broker/auth/password_hash.h"
+#include "broker/core/context/client_limits.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/definitions/definition_check.h"
+#include "broker/core/delivery/consumers.h"
+#include "broker/core/delivery/queue_limits.h"
+#include "broker/core/remote/remote_queues.h"
+
+namespace lvt::broker {
+
+void Definitions::change(const MetadataCommand& command, bool durable) {
+    if (const auto* const gone = std::get_if<DeleteExchange>(&command)) {
+        forget_delay_queue(*core_.topology.find_vhost(gone->vhost)->find_exchange(gone->name));
+    }
+    std::vector<Bytes> orphaned;
+    const auto applied = core_.topology.apply(command, &orphaned);
+    ASSERT(applied.has_value());
+    if (std::holds_alternative<PutLimits>(command) || std::holds_alternative<DeleteUser>(command) ||
+        std::holds_alternative<DeleteVhost>(command))
+        client_limits_.on_change();
+    if ((durable || core_.clustered()) && core_.commits.enabled())
+        core_.commits.add_metadata(command);
+    if (durable && !core_.clustered()) core_.topology_ticket = core_.commits.ticket();
+    if (const auto* const made = std::get_if<PutExchange>(&command)) {
+        make_delay_queue(
+            *core_.topology.find_vhost(made->vhost)->find_exchange(made->name), made->vhost);
+    }
+    apply_changed_policies();
+    if (orphaned.empty()) return;
+    const Bytes vhost_name = std::visit(
+        [](const auto& c) -> Bytes {
+            if constexpr (requires { c.vhost; })
+                return c.vhost;
+            else
+                return {};
+        },
+        command);
+    for (const Bytes& name : orphaned) {
+        const VirtualHost* const vhost = core_.topology.find_vhost(vhost_name);
+        const Exchange* const exchange = vhost ? vhost->find_exchange(name) : nullptr;
+        if (exchange) change(DeleteExchange{vhost_name, name}, exchange->durable);
+    }
+}
+
+AdminReply Definitions::define_all(ChangeDefinitions& request, SessionState* client) {
+    for (MetadataCommand& command : request.commands) {
+        // Another node was quicker to found the cluster.
+        if (std::holds_alternative<BeginSeed>(command) && core_.topology.applied().seeded)
+            return {};
+        if (auto refused = refuse(core_.topology, command, request.require))
+            return std::move(*refused);
+        define(command, client);
+    }
+    return {};
+}
+
+void Definitions::define(MetadataCommand& command, SessionState* client) {
+    SessionState* const outer = std::exchange(client_, client);
+    std::visit([&](auto& c) { carry_out(c); }, command);
+    client_ = outer;
+}
+
+template <class Command>
+void Definitions::carry_out(Command& command) {
+    change(command, true);
+}
+
+void Definitions::carry_out(DeleteVhost& command) {
+    VirtualHost* const vhost = core_.topology.find_vhost(command.name);
+    if (!vhost) return;
+    for (auto& lane : sessions_.all()) {
+        for (auto& session : lane) {
+            if (!session || session->vhost != vhost) continue;
+            sessions_.force_close(*session, fmt::format("vhost '{}' is deleted", command.name));
+            sessions_.leave(*session);
+        }
+    }
+    while (!vhost->queues().empty()) drop_queue(*vhost->queues().begin()->second);
+    for (const auto& [name, exchange] : vhost->exchanges()) forget_delay_queue(*exchange);
+    core_.stats.deleted_vhosts += vhost->stats;
+    change(command, true);
+}
+
+void Definitions::carry_out(DeleteUser& command) {
+    for (auto& lane : sessions_.all()) {
+        for (auto& session : lane) {
+            if (session && session->user == command.name)
+                sessions_.force_close(*session, fmt::format("user '{}' is deleted", command.name));
+        }
+    }
+    change(command, true);
+}
+
+void Definitions::carry_out(PutLimits& command) {
+    change(command, true);
+    if (!command.of_user) return;
+    for (auto& lane : sessions_.all()) {
+        for (auto& session : lane) {
+            if (!session || session->user != command.name) continue;
+            core_.effects(session->lane)
+                .push_back(LimitChannels{session->id, channels_limited(core_.topology, *session)});
+        }
+    }
+}
+
+void Definitions::carry_out(PutExchange& command) { change(command, command.durable); }
+
+void Definitions::carry_out(DeleteExchange& command) {
+    const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
+    const Exchange* const exchange = vhost.find_exchange(command.name);
+    if (exchange && !exchange->predeclared) change(command, exchange->durable);
+}
+
+void Definitions::carry_out(PutQueue& command) {
+    made_ = {};
+    const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
+    if (const QueueEntry* const found = vhost.find_queue(command.name)) {
+        if (found->home == command.home) return;
+        change(command, true);
+        if (found->here && found->replicated) share_parameters(*found);
+        return;
+    }
+    if (command.uid.value() == 0) command.uid = core_.topology.next_queue_uid();
+    made_ = command.uid;
+    change(command, command.durable && !command.exclusive);
+    QueueEntry& queue = *core_.topology.find_entry(command.uid);
+    upkeep_.apply_settings(queue);
+    if (!queue.here) return;
+    ++core_.stats.queues_created;
+    if (!client_) ++core_.stats.queues_declared;
+    // Of a replicated queue all nodes are told (ClusterChanges::propose_for).
+    if (client_ && !queue.replicated) {
+        queue.here->maker = client_->user;
+        const Bytes name = queue_parameter_name(QueueParameter::maker, queue.uid);
+        if (queue.persistent && !client_->user.empty())
+            change(PutGlobalParameter{name, client_->user}, true);
+    }
+    if (!queue.exclusive) return;
+    // Its connection may be gone by now.
+    if (!client_ || client_->closing) {
+        ownerless_.push_back(queue.uid);
+        return;
+    }
+    queue.owner = client_;
+    client_->exclusive_queues.push_back(queue.uid);
+}
+
+void Definitions::carry_out(DeleteQueue& command) {
+    QueueEntry* const queue = core_.topology.find_vhost(command.vhost)->find_queue(command.name);
+    if (queue && (command.uid.value() == 0 || command.uid == queue->uid)) drop_queue(*queue);
+}
+
+void Definitions::carry_out(BeginSeed& command) { change(command, true); }
+
+void Definitions::carry_out(ForgetNode& command) {
+    std::vector<QueueEntry*> gone;
+    core_.topology.for_each_entry([&](QueueEntry& queue) {
+        if (queue.home == command.node && !queue.here) gone.push_back(&queue);
+    });
+    for (QueueEntry* const queue : gone) drop_queue(*queue);
+    change(command, true);
+}
+
+void Definitions::carry_out(BeginRun& command) {
+    const auto& marks = core_.topology.applied().marks;
+    const bool went_on = std::ranges::any_of(command.alive, [&](const ClusterNode& one) {
+        const auto mark = marks.find(one.id);
+        return mark != marks.end() && mark->second.starts == one.starts;
+    });
+    if (went_on) return;
+    std::vector<DeleteExchange> gone;
+    for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {
+        for (const auto& [name, exchange] : vhost->exchanges())
+            if (!exchange->durable) gone.push_back({vhost_name, name});
+    }
+    for (DeleteExchange& one : gone) carry_out(one);
+}
+
+void Definitions::carry_out(DeleteBinding& command) {
+    const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
+    const Exchange* const source = vhost.find_exchange(command.source);
+    if (!source) return;
+    const BindingKey key{
+        command.to_queue,
+        command.destination,
+        command.routing_key,
+        Bytes(command.arguments.bytes())};
+    const auto found = source->bindings().find(key);
+    if (found != source->bindings().end())
+        change(command, binding_is_durable(*source, found->second));
+}
+
+void Definitions::carry_out(PutBinding& command) {
+    const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
+    Destination destination;
+    if (command.to_queue)
+        destination.queue = vhost.find_queue(command.destination);
+    else
+        destination.exchange = vhost.find_exchange(command.destination);
+    change(command, binding_is_durable(*vhost.find_exchange(command.source), destination));
+}
+
+void Definitions::drop_queue(QueueEntry& entry) {
+    std::vector<ChannelKey> waiting;
+    if (entry.here) {
+        drop_consumers(*entry.here);
+        ++core_.stats.queues_deleted;
+        waiting = forget(*entry.here);
+    }
+    if (entry.persistent) forget_parameters(entry.uid);
+    if (entry.owner) {
+        // Where all of them go, it is the last one.
+        auto& of_owner = entry.owner->exclusive_queues;
+        if (!of_owner.empty() && of_owner.back() == entry.uid)
+            of_owner.pop_back();
+        else
+            std::erase(of_owner, entry.uid);
+    }
+    const Bytes vhost = entry.vhost->name();
+    const Bytes name = entry.name;
+    change(DeleteQueue{vhost, name, {}}, entry.persistent);
+    resume(waiting);
+}
+
+std::vector<ChannelKey> Definitions::forget(Queue& queue) {
+    runner_.forget(queue);
+    return std::exchange(queue.waiting_gets, {});
+}
+
+void Definitions::resume(const std::vector<ChannelKey>& channels) {
+    for (const ChannelKey& key : channels) {
+        if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
+    }
+}
+
+void Definitions::take_over(cluster::NodeId shard) {
+    core_.topology.set_server(shard, core_.node.id);
+    core_.topology.for_each_entry([&](QueueEntry& entry) {
+        if (entry.home != shard) return;
+        upkeep_.restore(*entry.here);
+        entry.here->served_since = core_.commits.ticket().value();
+        upkeep_.apply_settings(entry);
+    });
+    restore_queue_parameters();
+}
+
+void Definitions::let_go(cluster::NodeId shard) {
+    std::vector<ChannelKey> waiting;
+    core_.topology.for_each_entry([&](QueueEntry& entry) {
+        if (entry.home != shard || !entry.here) return;
+        for (Consumer* const consumer : std::vector(entry.here->consumers.all())) {
+            const SessionState& session = *consumer->channel->session;
+            if (sessions_.is_guest(session))
+                consumers_.forget_hand(*consumer);
+            else if (!session.internal)
+                remote_.move_away(*consumer);
+        }
+        drop_consumers(*entry.here);
+        std::ranges::move(forget(*entry.here), std::back_inserter(waiting));
+    });
+    core_.topology.set_server(shard, {});
+    resume(waiting);
+}
+
+/// They hear that their queue has gone.
+void Definitions::drop_consumers(Queue& queue) {
+    const std::vector<Consumer*> consumers = queue.consumers.all();
+    for (Consumer* const consumer : consumers) consumer->leaving = true;
+    queue.consumers.remove_leaving();
+    for (Consumer* const consumer : consumers) {
+        ChannelState& channel = *consumer->channel;
+        (void)consumers_.remove(*consumer);
+        consumer->leaving = false;
+        ConsumerCancelled cancelled{channel.session->id, channel.id, consumer->slot};
+        if (core_.commits.keeps(queue))
+            core_.wait(
+                {core_.commits.ticket(),
+                 key_of(channel),
+                 Waiter::ConsumerGone{cancelled, consumer->id}});
+        else
+            core_.effects(channel.session->lane).push_back(cancelled);
+    }
+}
+
+void Definitions::apply_changed_policies() {
+    const QueueEntry* last = nullptr;
+    for (const storage::QueueUid uid : core_.topology.take_changed_queues()) {
+        QueueEntry* const queue = core_.topology.find_entry(uid);
+        if (!queue) continue;
+        const MessageTtl before = queue->settings.message_ttl_ms;
+        upkeep_.apply_settings(*queue, last);
+        last = queue;
+        if (queue->here && queue->settings.message_ttl_ms != before) keep_ttl(*queue->here, before);
+    }
+}
+
+void Definitions::keep_ttl(Queue& queue, MessageTtl before) {
+    if (queue.order.ready() == 0 && queue.unacked == 0) return;
+    queue.earlier_ttls.add(core_.wall_ms(), before);
+    if (!queue.persistent) return;
+    keep(
+        queue.entry,
+        PutGlobalParameter{
+            queue_parameter_name(QueueParameter::ttl, queue.uid), queue.earlier_ttls.text()});
+}
+
+void Definitions::forget_ttls(Queue& queue) {
+    if (queue.earlier_ttls.empty()) return;
+    queue.earlier_ttls.clear();
+    if (!queue.persistent) return;
+    keep(queue.entry, DeleteGlobalParameter{queue_parameter_name(QueueParameter::ttl, queue.uid)});
+}
+
+void Definitions::restore() {
+    core_.topology.for_each_entry([&](QueueEntry& entry) { upkeep_.apply_settings(entry); });
+    restore_queue_parameters();
+    // A crash may have come between an exchange and its delay queue.
+    for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {
+        for (const auto& [name, exchange] : vhost->exchanges())
+            make_delay_queue(*exchange, vhost_name);
+    }
+}
+
+void Definitions::pause(Queue& queue, bool paused) {
+    if (queue.paused == paused) return;
+    set_paused(queue, paused);
+    if (queue.persistent) change(pausing(queue.uid, paused), true);
+}
+
+void Definitions::set_paused(Queue& queue, bool paused) {
+    if (std::exchange(queue.paused, paused) != paused) core_.list_to_run(queue);
+}
+
+MetadataCommand Definitions::pausing(storage::QueueUid queue, bool paused) {
+    Bytes name = queue_parameter_name(QueueParameter::paused, queue);
+    if (paused) return PutGlobalParameter{std::move(name), "true"};
+    return DeleteGlobalParameter{std::move(name)};
+}
+
+void Definitions::keep(const QueueEntry& queue, MetadataCommand command) {
+    if (!queue.replicated) return change(command, true);
+    ChangeDefinitions request;
+    request.commands.push_back(std::move(command));
+    (void)changes_.propose(request, Proposal::Nothing{});
+}
+
+void Definitions::share_parameters(const QueueEntry& queue) {
+    const auto& all = core_.topology.global_parameters();
+    for (const QueueParameter parameter : kQueueParameters) {
+        const auto found = all.find(queue_parameter_name(parameter, queue.uid));
+        if (found != all.end()) keep(queue, PutGlobalParameter{found->first, found->second});
+    }
+}
+
+void Definitions::forget_parameters(storage::QueueUid queue) {
+    for (const QueueParameter parameter : kQueueParameters) {
+        const Bytes name = queue_parameter_name(parameter, queue);
+        if (core_.topology.global_parameters().contains(name))
+            change(DeleteGlobalParameter{name}, true);
+    }
+}
+
+void Definitions::carry_out(PutGlobalParameter& command) {
+    auto of_queue = read_queue_parameter_name(command.name);
+    if (of_queue && of_queue->queue == storage::QueueUid()) {
+        of_queue->queue = std::exchange(made_, {});
+        if (of_queue->queue == storage::QueueUid()) return;
+        command.name = queue_parameter_name(of_queue->parameter, of_queue->queue);
+    }
+    change(command, true);
+    if (of_queue) restore(*of_queue, command.value);
+}
+
+void Definitions::carry_out(DeleteGlobalParameter& command) {
+    change(command, true);
+    const auto of_queue = read_queue_parameter_name(command.name);
+    if (!of_queue || of_queue->parameter != QueueParameter::paused) return;
+    if (Queue* const queue = core_.topology.find_queue(of_queue->queue)) set_paused(*queue, false);
+}
+
+void Definitions::restore_queue_parameters() {
+    for (const auto& [name, value] : core_.topology.global_parameters()) {
+        if (const auto of_queue = read_queue_parameter_name(name)) restore(*of_queue, value);
+    }
+}
+
+/// What is known here of its times to live is as new.
+void Definitions::restore(const QueueParameterName& name, const Bytes& value) {
+    Queue* const queue = core_.topology.find_queue(name.queue);
+    if (!queue) return;
+    if (name.parameter == QueueParameter::maker) {
+        queue->maker = value;
+    } else if (name.parameter == QueueParameter::paused) {
+        set_paused(*queue, true);
+    } else if (queue->earlier_ttls.empty()) {
+        queue->earlier_ttls = TtlHistory::parse(value);
+        queue->needs_upkeep = true;
+    }
+}
+
+void Definitions::make_delay_queue(const Exchange& exchange, const Bytes& vhost) {
+    if (!exchange.delays || exchange.delay_queue) return;
+    // Of a cluster's nodes each has its own.
+    const storage::QueueUid uid =
+        core_.clustered() ? storage::QueueUid(Topology::kPrivateQueueUid | core_.random.next())
+                          : core_.topology.next_queue_uid();
+    change(PutDelayQueue{vhost, exchange.name(), uid}, exchange.durable);
+}
+
+void Definitions::forget_delay_queue(const Exchange& exchange) {
+    if (exchange.delay_queue) runner_.forget(*exchange.delay_queue->here);
+}
+
+std::vector<MetadataCommand> Definitions::defaults() {
+    const CoreOptions& o = core_.options;
+    return {
+        PutVhost{o.default_vhost},
+        DescribeVhost{o.default_vhost, "Default virtual host", {}, {}},
+        PutUser{
+            o.default_user,
+            hash_password(o.default_pass, core_.random.bytes(4)),
+            o.default_user_tags},
+        PutPermissions{
+            o.default_user, o.default_vhost, o.default_configure, o.default_write, o.default_read}};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,221 @@
+#include "broker/core/delivery/dead_letters.h"
+
+#include "broker/core/context/message_counts.h"
+#include "broker/core/message/death_headers.h"
+#include "broker/core/message/delay.h"
+#include "broker/core/message/message_copy.h"
+#include "protocol/amqp/properties.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using amqp::Properties;
+using amqp::Table;
+
+namespace {
+
+const char* name_of(DeathReason reason) {
+    switch (reason) {
+        case DeathReason::rejected:
+            return "rejected";
+        case DeathReason::expired:
+            return "expired";
+        case DeathReason::maxlen:
+            return "maxlen";
+        case DeathReason::delivery_limit:
+            return "delivery_limit";
+    }
+    return "";
+}
+
+/// A copy and the settle of its original are agreed on together only within one log. Queues of another one count as elsewhere.
+void set_apart(Route& route, const QueueEntry& from) {
+    std::erase_if(route.queues, [&](Queue* target) {
+        QueueEntry& to = target->entry;
+        const bool is_apart =
+            (to.replicated || from.replicated) && to.home != from.home && !target->delayed;
+        if (is_apart) route.elsewhere.push_back(&to);
+        return is_apart;
+    });
+}
+
+}  // namespace
+
+void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason) {
+    count_death(core_.stats, queue, reason);
+    give_up(queue, {std::move(entry), reason});
+}
+
+void DeadLetters::give_up(Queue& queue, HeldDeath death) {
+    core_.work.add_discard();
+    const QueueSettings& settings = queue.entry.settings;
+    if (settings.keeps_deaths()) return send_or_hold(queue, std::move(death));
+    const QueuedMessage& entry = death.entry;
+    RemoteMoves moves;
+    if (settings.dead_letter_exchange)
+        moves = dead_letter(queue, *entry.message, death.reason, nullptr);
+    if (!mover_.move(std::move(moves), queue, entry.seq, entry.message))
+        core_.settle(queue, entry.seq, *entry.message);
+}
+
+void DeadLetters::send_or_hold(Queue& queue, HeldDeath death) {
+    Arrivals arrivals{death.arrived};
+    RemoteMoves moves = dead_letter(queue, *death.entry.message, death.reason, &arrivals);
+    if (moves.empty()) {
+        if (arrivals.misses) return hold(queue, std::move(death));
+        ++core_.stats.deaths_arrived;
+        return core_.settle(queue, death.entry.seq, *death.entry.message);
+    }
+    RemoteMove::Original original{queue.uid, death.entry.seq, death.entry.message, moves.size()};
+    original.misses = arrivals.misses;
+    original.death = std::make_unique<HeldDeath>(std::move(death));
+    send_elsewhere(std::move(moves), queue, std::move(original));
+}
+
+void DeadLetters::send_elsewhere(
+    RemoteMoves moves, const Queue& from, RemoteMove::Original original) {
+    const auto shared = std::make_shared<RemoteMove::Original>(std::move(original));
+    for (auto& [node, move] : moves) move.original = shared;
+    (void)mover_.move(std::move(moves), from, 0, {});
+}
+
+void DeadLetters::hold(Queue& queue, HeldDeath death) {
+    if (!queue.held_deaths) queue.held_deaths = std::make_unique<HeldDeaths>();
+    // It looks when the next try is due.
+    queue.needs_upkeep = true;
+    if (queue.held_deaths->is_full()) return give_back(queue, std::move(death.entry));
+    queue.held_deaths->hold(std::move(death), core_.now.monotonic);
+    core_.list_to_run(queue);
+}
+
+void DeadLetters::give_back(Queue& queue, QueuedMessage entry) {
+    std::vector<QueuedMessage> back;
+    back.push_back(std::move(entry));
+    queue.order.requeue(std::move(back));
+    core_.list_to_run(queue);
+}
+
+void DeadLetters::try_again(Queue& queue) {
+    while (!core_.work.is_over()) {
+        std::optional<HeldDeath> death = queue.held_deaths->take_due(core_.now.monotonic);
+        if (!death) return;
+        give_up(queue, std::move(*death));
+    }
+}
+
+/// The copy and the settle of the original stand in one commit: a crash may double a message, never lose it.
+RemoteMoves DeadLetters::dead_letter(
+    Queue& queue, const Message& message, DeathReason reason, Arrivals* arrivals) {
+    VirtualHost& vhost = *queue.entry.vhost;
+    const Bytes exchange_name = *queue.entry.settings.dead_letter_exchange;
+    Exchange* const exchange = exchange_name.empty() ? nullptr : vhost.find_exchange(exchange_name);
+    if (!exchange && !exchange_name.empty()) {
+        if (arrivals) arrivals->misses = true;
+        return {};
+    }
+    const auto& key = queue.entry.settings.dead_letter_routing_key;
+    const DeathHeaders deaths(message, queue.entry.name, name_of(reason), core_.now.wall);
+    const Table headers = deaths.build(key.has_value());
+    amqp::PropertiesBuilder properties{Properties(message.properties())};
+    properties.set_headers(headers).clear(amqp::property::kExpiration);
+    const Bytes built = properties.build();
+    MessageParts parts;
+    parts.exchange = exchange_name;
+    parts.routing_key = key ? ByteView(*key) : message.routing_key();
+    parts.properties = built;
+    parts.body_size = message.body().size();
+    parts.priority = message.priority();
+    parts.persistent = message.persistent();
+    MessagePtr copy = MessageBuilder::build(core_.pool, parts, message.body());
+    if ((message.hides_bcc() && !key) || deaths.hide_deaths()) copy.mutable_get()->hide_bcc();
+    return forward(queue, exchange, std::move(copy), &deaths, arrivals);
+}
+
+RemoteMoves DeadLetters::forward(
+    const Queue& from, Exchange* exchange, MessagePtr message, const DeathHeaders* deaths,
+    Arrivals* arrivals) {
+    Route route;
+    from.entry.vhost->route(exchange, *message, route, copy_keys(*message));
+    set_apart(route, from.entry);
+    const auto goes_round = [&](const QueueEntry& target) {
+        return deaths && deaths->goes_round(target.name);
+    };
+    const auto has_it = [&](storage::QueueUid uid) {
+        return arrivals && std::ranges::find(arrivals->arrived, uid) != arrivals->arrived.end();
+    };
+    // All are asked before any takes it: see RefusingQueues.
+    std::erase_if(route.queues, [&](Queue* target) {
+        if (has_it(target->uid)) return true;
+        // A delay queue has no name of its own, and what waited there is on its way again.
+        if (!target->delayed && goes_round(target->entry)) return true;
+        // The length of the queue itself is what it goes for.
+        const bool refuses =
+            target->refuses_when_full && target != &from && refusing_.refuses(*target, *message);
+        if (refuses && arrivals) arrivals->misses = true;
+        return refuses;
+    });
+    std::erase_if(route.elsewhere, [&](const QueueEntry* target) {
+        return goes_round(*target) || has_it(target->uid);
+    });
+    if (arrivals) {
+        for (const Queue* const target : route.queues) arrivals->arrived.push_back(target->uid);
+        arrivals->misses |= arrivals->arrived.empty() && route.elsewhere.empty();
+    }
+    return put(route, std::move(message));
+}
+
+RemoteMoves DeadLetters::put(const Route& route, MessagePtr message) {
+    message.mutable_get()->set_published_at_ms(core_.wall_ms());
+    if (route.keeps_all()) message.mutable_get()->keep();
+    Placement placement(core_.commits);
+    for (Queue* const target : route.queues) core_.enqueue(*target, MessagePtr(message), placement);
+    (void)core_.store(placement, message);
+    RemoteMoves moves;
+    for (const QueueEntry* const target : route.elsewhere) {
+        RemoteMove& move = moves[target->destination()];
+        move.copy = message;
+        move.queues.push_back(target->uid);
+    }
+    core_.work.add_message(message->properties().size(), message->body().size(), route.size());
+    return moves;
+}
+
+/// The copy and the settle of the original stand in one commit, as with dead letters.
+void DeadLetters::send(
+    Queue& from, const QueuedMessage& original, MessagePtr copy, QueueEntry& to) {
+    Route route;
+    route.add(to);
+    set_apart(route, from.entry);
+    RemoteMoves moves = put(route, std::move(copy));
+    if (moves.empty()) return core_.settle(from, original.seq, *original.message);
+    RemoteMove::Original sent{from.uid, original.seq, original.message, moves.size()};
+    sent.sent = std::make_unique<QueuedMessage>(original);
+    send_elsewhere(std::move(moves), from, std::move(sent));
+}
+
+void DeadLetters::add_refused(const Refusals& refusals, const Message& message) {
+    if (!refusals) return;
+    for (Queue* const queue : *refusals) {
+        if (queue->entry.settings.overflow != Overflow::reject_publish_dlx ||
+            !queue->entry.settings.dead_letter_exchange)
+            continue;
+        count_death(core_.stats, *queue, DeathReason::maxlen);
+        (void)mover_.move(
+            dead_letter(*queue, message, DeathReason::maxlen, nullptr), *queue, 0, {});
+    }
+}
+
+/// The copy and the settle of the original stand in one commit: a crash may double a message, never lose it.
+void DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
+    RemoteMoves moves = forward(
+        queue,
+        &queue.delayed->exchange(),
+        after_delay(core_.pool, *entry.message),
+        nullptr,
+        nullptr);
+    if (!mover_.move(std::move(moves), queue, entry.seq, entry.message))
+        core_.settle(queue, entry.seq, *entry.message);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,200 @@
+#include "broker/core/delivery/dispatcher.h"
+
+#include "broker/core/context/message_counts.h"
+#include "broker/core/message/message_copy.h"
+
+namespace lvt::broker {
+
+namespace {
+
+/// Messages that a turn hands to consumers: some milliseconds.
+constexpr std::uint64_t kHandOutsMax = 8192;
+/// Running a queue may ask the next one for room, and so on.
+constexpr int kRunsMax = 16;
+
+}  // namespace
+
+void QueueRunner::begin_turn() {
+    core_.work.begin_turn();
+    hand_outs_end_ = hand_outs_ + kHandOutsMax;
+}
+
+void QueueRunner::run_all() {
+    while (!core_.to_run.empty() && turn_has_room()) {
+        Queue* const queue = core_.topology.find_queue(core_.to_run.pop_front());
+        if (!queue || !queue->listed_to_run) continue;
+        const bool was_behind = queue->behind;
+        run(*queue);
+        if (was_behind && !queue->behind) listener_.on_readable(*queue);
+    }
+}
+
+void QueueRunner::run(Queue& queue) {
+    if (!std::exchange(queue.listed_to_run, false))
+        queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
+    if (!queue.needs_upkeep) return hand_out(queue);
+    ++runs_;
+    if (queue.delayed) {
+        run_delayed(queue);
+    } else {
+        upkeep_.begin_turn(queue);
+        if (!core_.work.is_over()) hand_out(queue);
+        const bool done = !core_.work.is_over() && upkeep_.end_turn(queue);
+        if (done && queue.order.ready() == 0 && queue.unacked == 0) listener_.on_empty(queue);
+    }
+    --runs_;
+    note_behind(queue, core_.work.is_over());
+}
+
+void QueueRunner::note_behind(Queue& queue, bool behind) {
+    if (behind) core_.list_to_run(queue);
+    if (std::exchange(queue.behind, behind) == behind) return;
+    behind_ += behind ? 1 : -1;
+    caught_up_ |= !behind;
+}
+
+bool QueueRunner::may_hand_out(const Queue& queue) const {
+    return !core_.commits.keeps(queue) || queue.record.delivering();
+}
+
+[[gnu::noinline]] void QueueRunner::log_redelivery(Queue& queue, const QueuedMessage& entry) {
+    if (!queue.entry.replicated || queue.entry.settings.type != QueueType::quorum) return;
+    if (entry.delivery_count < 2 || !entry.message->persistent()) return;
+    core_.commits.add_counts(queue, entry, core_.now.monotonic + core_.options.state_interval);
+    core_.commits.request();
+}
+
+void QueueRunner::open(Queue& queue) {
+    if (may_hand_out(queue) || std::exchange(queue.opening, true)) return;
+    core_.commits.add_delivering(queue, core_.now.monotonic);
+    core_.commits.request();
+    core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue.uid}});
+}
+
+[[gnu::flatten]] void QueueRunner::hand_out(Queue& queue) {
+    if (queue.paused || !may_hand_out(queue) || is_held_back(queue)) return;
+    while (queue.order.has_first()) {
+        if (!queue.is_first_agreed()) [[unlikely]] {
+            if (queue.consumers.has_taker()) core_.commits.request();
+            break;
+        }
+        Consumer* const consumer = queue.consumers.next();
+        if (!consumer) break;
+        hand_out(queue, *consumer);
+        if (hand_outs_ >= hand_outs_end_) [[unlikely]] {
+            core_.list_to_run(queue);
+            break;
+        }
+        // It may have stood in front of others that had less time.
+        if (!queue.needs_upkeep) continue;
+        upkeep_.begin_turn(queue);
+        if (core_.work.is_over()) break;
+    }
+    for (Consumer* const consumer : queue.consumers.take_filled())
+        consumers_.watch_slow_start(*consumer);
+    if (queue.needs_upkeep && queue.unacked > 0) upkeep_.arm_ack_timeout(queue);
+    if (!queue.order.all_in_memory() && !queue.consumers.empty()) paging_.read_ahead(queue);
+}
+
+[[gnu::always_inline]] inline void QueueRunner::hand_out(Queue& queue, Consumer& consumer) {
+    QueuedMessage entry = queue.order.take_next();
+    ConsumerRound::charge(consumer, *entry.message);
+    ChannelState& channel = *consumer.channel;
+    SessionState& session = *channel.session;
+    consumer.served_at = ++hand_outs_;
+    const bool was_delivered = entry.delivered;
+    count_consumed(queue, channel, consumer.no_ack, was_delivered);
+    if (core_.any_traced) listener_.on_delivered(channel, queue, *entry.message, was_delivered);
+    if (core_.alarm.any()) [[unlikely]]
+        session.take_out(*entry.message);
+    const std::uint64_t ordinal = channel.next_ordinal++;
+    DeliveryIndex index = 0;
+    MessagePtr shown;
+    if (entry.delivery_count > 0 && queue.entry.settings.type == QueueType::quorum) [[unlikely]]
+        shown = with_delivery_count(core_.pool, *entry.message, entry.delivery_count);
+    else if (entry.message->hides_bcc()) [[unlikely]]
+        shown = as_seen(core_.pool, entry.message);
+    if (consumer.no_ack) {
+        if (queue.persistent && entry.message->persistent()) {
+            channel.last_ticket = core_.commits.ticket();
+            core_.settle(queue, entry.seq, *entry.message);
+        }
+        if (!shown) shown = std::move(entry.message);
+    } else {
+        if (!shown) shown = entry.message;
+        queue.count_unacked(*entry.message);
+        entry.delivered = true;
+        ++entry.delivery_count;
+        if (was_delivered) [[unlikely]]
+            log_redelivery(queue, entry);
+        index = consumer.unacked.push(
+            {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
+    }
+    core_.effects(session.lane)
+        .emplace_back(Deliver{
+            session.id,
+            channel.id,
+            was_delivered,
+            consumer.no_ack,
+            consumer.slot,
+            index,
+            std::move(shown)});
+}
+
+/// The queue of an x-delayed-message exchange: the messages are taken out, held back, and routed when their time has come.
+void QueueRunner::run_delayed(Queue& queue) {
+    DelayedMessages& delayed = *queue.delayed;
+    TurnWork& work = core_.work;
+    const std::uint64_t now = core_.wall_ms();
+    while (!work.is_over()) {
+        auto entry = queue.order.take();
+        if (!entry) break;
+        delayed.add(std::move(*entry), now);
+        work.add_delayed();
+    }
+    if (queue.order.wants_page_in()) paging_.request_page_in(queue);
+    while (!work.is_over() && delayed.move_one(now)) work.add_delayed();
+    paging_.load_page(queue, delayed.wanted_page(now));
+    while (!work.is_over()) {
+        const auto entry = delayed.take_due(now);
+        if (!entry) break;
+        dead_letters_.release_delayed(queue, *entry);
+    }
+    if (work.is_over()) return;
+    if (const auto at = delayed.next_look(now))
+        upkeep_.arm(
+            queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*at - now)));
+}
+
+bool QueueRunner::refuses(Queue& queue, const Message& message) {
+    if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
+    // Some of what it holds may be about to go.
+    if (queue.listed_to_run || upkeep_.has_room_for(queue, message)) return false;
+    return !may_hand_out(queue) || queue.paused || queue.order.ready() > 0 ||
+           !queue.consumers.has_taker();
+}
+
+std::uint64_t QueueRunner::purge(Queue& queue) {
+    CommitBuilder& commits = core_.commits;
+    if (commits.keeps(queue)) {
+        const Milliseconds deadline = core_.now.monotonic + core_.options.state_interval;
+        queue.order.for_each_resident([&](const QueuedMessage& entry) {
+            commits.settle(queue, entry.seq, *entry.message, deadline, Settled::otherwise);
+        });
+        queue.order.for_each_page(
+            [&](const QueuePage& page) { commits.settle_page(queue, page, deadline); });
+        commits.settle_cold(queue, deadline);
+    }
+    paging_.drop_pages(queue);
+    queue.loading.reset();
+    return queue.order.purge();
+}
+
+void QueueRunner::forget(Queue& queue) {
+    paging_.drop_pages(queue);
+    core_.commits.forget(queue);
+    upkeep_.disarm(queue);
+    note_behind(queue, false);
+}
+
+}  // namespace lvt::broker

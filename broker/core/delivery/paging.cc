@@ -1,0 +1,315 @@
+#include "broker/core/delivery/paging.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr std::size_t kReadBytes = 1024 * 1024;
+/// Where nobody waits for it, and only the first message's time is of interest.
+constexpr std::size_t kPeekBytes = 64 * 1024;
+constexpr std::size_t kAllPeeksBytes = 16 * 1024 * 1024;
+/// What a queue keeps in memory at its head when the rest is paged out: its share of the limit, within these bounds.
+constexpr std::uint64_t kHeadBytesMin = 2 * 1024;
+constexpr std::uint64_t kHeadBytesMax = 256 * 1024;
+/// Of messages in pages that are written at once, by Message::charge(). A page (storage::Scratch) has twice what stays at the head, but not
+/// less than kPageBytesMin; one message may be more.
+constexpr std::uint64_t kPagedAtOnce = 8 * 1024 * 1024;
+/// What one message costs beside its octets, in octets.
+constexpr std::uint64_t kPagedMessageCost = 400;
+constexpr std::uint64_t kLargeBytes = 1024 * 1024;
+constexpr std::uint64_t kPageBytesMin = 8 * 1024;
+/// Of delayed messages.
+constexpr std::uint64_t kDelayedPageMin = 64 * 1024;
+/// Pages that are not on the disk yet hold memory too.
+constexpr std::uint64_t kUnwrittenPagesMax = 16 * 1024 * 1024;
+
+std::uint64_t share_of_queue(const Topology& topology, std::uint64_t bytes) {
+    std::uint64_t queues = 1;
+    for (const auto& [name, vhost] : topology.vhosts()) queues += vhost->queues().size();
+    return bytes / queues;
+}
+
+/// What stays at the head: not a very large message that nobody waits for.
+std::uint64_t kept_bytes(const Queue& queue, std::uint64_t head_bytes) {
+    if (queue.needs_upkeep || !queue.consumers.empty() || !queue.waiting_gets.empty())
+        return head_bytes;
+    bool is_large = false;
+    queue.order.head().for_each_first(
+        [&](const Message& first) { is_large |= first.charge() > kLargeBytes; });
+    return is_large ? 0 : head_bytes;
+}
+
+/// As it stood in the store, and was told since.
+void restore_counts(
+    const Queue& queue, const storage::MessageHeader& header, QueuedMessage& entry) {
+    entry.delivery_count = header.delivery_count;
+    entry.return_count = static_cast<std::uint16_t>(header.return_count);
+    if (const QueueRecord::Counts* const counts = queue.record.find_counts(entry.seq)) {
+        entry.delivery_count = counts->delivery_count;
+        entry.return_count = static_cast<std::uint16_t>(counts->return_count);
+    }
+    entry.delivered = entry.delivery_count > 0 ||
+                      (queue.handed_out_before && queue.handed_out_before->contains(entry.seq));
+}
+
+}  // namespace
+
+void Paging::request_page_in(Queue& queue, bool much) {
+    if (queue.reading) return;
+    queue.reading = true;
+    const ColdRange& cold = queue.order.cold();
+    const bool wanted =
+        much || queue.delayed || !queue.consumers.empty() || !queue.waiting_gets.empty();
+    core_.output.store.push_back(
+        ReadRequest{queue.uid, cold.from, cold.to, wanted ? kReadBytes : peek_bytes()});
+}
+
+std::shared_ptr<const PagedLook> Paging::look(Queue& queue, const QueuePage& page) {
+    load_page(queue, page.id);
+    auto look = std::make_shared<PagedLook>();
+    look->covered = page.to;
+    page_looks_[page.id] = look;
+    return look;
+}
+
+std::shared_ptr<const PagedLook> Paging::look(
+    Queue& queue, storage::Seq from, std::size_t bytes_max) {
+    queue.reading = true;
+    auto look = std::make_shared<PagedLook>();
+    looks_[queue.uid] = look;
+    core_.output.store.push_back(ReadRequest{queue.uid, from, queue.order.cold().to, bytes_max});
+    return look;
+}
+
+/// After a start every queue is looked at.
+std::size_t Paging::peek_bytes() const {
+    return std::clamp<std::uint64_t>(share_of_queue(core_.topology, kAllPeeksBytes), 1, kPeekBytes);
+}
+
+Queue* Paging::on_read(LoadedBatch batch) {
+    const auto look = looks_.extract(batch.queue);
+    Queue* const queue = core_.topology.find_queue(batch.queue);
+    if (!queue) return nullptr;
+    queue->reading = false;
+    core_.stats.disk_reads += batch.messages.size();
+    if (look) {
+        PagedLook& seen = *look.mapped();
+        seen.entries = entries_of(*queue, batch);
+        seen.covered = batch.covered;
+        return queue;
+    }
+    std::vector<QueuedMessage> entries = entries_of(*queue, batch);
+    if (!queue->order.counted()) settle_missing(*queue, batch);
+    for (const auto& held : {&queue->held, &queue->claimed})
+        if (*held) keep_held(*queue, **held, entries);
+    const Recount recount = queue->order.page_in(std::move(entries), batch.covered);
+    queue->persistents.add(recount);
+    for (const auto& held : {&queue->held, &queue->claimed}) {
+        if (!*held || !(*held)->awaits()) continue;
+        const ColdRange& cold = queue->order.cold();
+        (*held)->pass(cold.active() ? cold.from : queue->order.next_seq());
+        const bool in_time = held == &queue->held || core_.now.monotonic < queue->claims_until;
+        if ((*held)->awaits() && in_time) request_page_in(*queue, true);
+    }
+    return queue;
+}
+
+void Paging::keep_held(Queue& queue, HeldMessages& held, std::vector<QueuedMessage>& entries) {
+    std::vector<QueuedMessage> others;
+    others.reserve(entries.size());
+    const ColdRange cold = queue.order.cold();
+    for (QueuedMessage& entry : entries) {
+        if (entry.seq < cold.from || entry.seq >= cold.to || !held.awaits(entry.seq)) {
+            others.push_back(std::move(entry));
+            continue;
+        }
+        queue.persistents.add(queue.order.hand_out_cold(entry));
+        queue.count_unacked(*entry.message);
+        held.add(std::move(entry));
+    }
+    entries = std::move(others);
+}
+
+std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& batch) {
+    std::vector<QueuedMessage> entries;
+    for (LoadedBatch::Stored& stored : batch.messages) {
+        if (queue.is_settled(stored.seq)) continue;
+        if (stored.message.has_error()) {
+            core_.log.log(
+                LogLevel::critical,
+                "queue '{}': stored message {} is unreadable: {}",
+                queue.entry.name,
+                stored.seq,
+                stored.message.error().message);
+            continue;
+        }
+        QueuedMessage entry;
+        entry.seq = stored.seq;
+        entry.message = std::move(*stored.message);
+        restore_counts(queue, stored.header, entry);
+        entries.push_back(std::move(entry));
+    }
+    return entries;
+}
+
+/// Versions that counted less exactly have left messages in the record of a queue that no store has.
+void Paging::settle_missing(Queue& queue, const LoadedBatch& batch) {
+    const ColdRange& cold = queue.order.cold();
+    storage::Seq at = cold.from;
+    const auto settle_up_to = [&](storage::Seq end) {
+        if (at >= end) return;
+        const Milliseconds deadline = core_.now.monotonic + core_.options.state_interval;
+        for (const storage::SeqRun& run : queue.record.settled().missing({at, end - at}))
+            core_.commits.settle_lost(queue, run, deadline);
+    };
+    for (const LoadedBatch::Stored& stored : batch.messages) {
+        settle_up_to(stored.seq);
+        at = std::max(at, stored.seq + 1);
+    }
+    settle_up_to(std::min(batch.covered, cold.to));
+}
+
+void Paging::page_out() {
+    const std::uint64_t limit = core_.options.resident_bytes_max;
+    constexpr Milliseconds pause{20};
+    next_page_out_ = core_.now.monotonic + pause;
+    const std::uint64_t head_bytes =
+        std::clamp(share_of_queue(core_.topology, limit), kHeadBytesMin, kHeadBytesMax);
+    for_each_large_queue(limit, 2 * head_bytes, [&](Queue& queue) {
+        if (queue.persistent) queue.order.page_out(queue.stored.end, kept_bytes(queue, head_bytes));
+    });
+    const storage::PageId last = last_page_id_;
+    write_pages(limit, head_bytes);
+    // Nobody else may cause a turn.
+    more_ = last_page_id_ != last;
+}
+
+/// Calls visit(Queue&) for those that hold more than `large` in memory, while all hold more than `limit`.
+template <class Visit>
+void Paging::for_each_large_queue(std::uint64_t limit, std::uint64_t large, Visit&& visit) {
+    for (const auto& [name, vhost] : core_.topology.vhosts()) {
+        for (const auto& [queue_name, entry] : vhost->queues()) {
+            if (core_.topology.resident_bytes() <= limit) return;
+            if (entry->here && entry->here->order.resident_bytes() > large) visit(*entry->here);
+        }
+    }
+}
+
+void Paging::put_page(storage::PageId id, storage::Draft page) {
+    unwritten_bytes_ += page.size();
+    core_.output.store.push_back(WritePageRequest{id, std::move(page)});
+}
+
+void Paging::write_pages(std::uint64_t limit, std::uint64_t head_bytes) {
+    const std::uint64_t enough = limit - limit / 8;
+    std::uint64_t written = 0;
+    // False where there was nothing to write, or is no need for more.
+    const auto write_page = [&](auto&& take) {
+        if (written >= kPagedAtOnce || unwritten_bytes_ >= kUnwrittenPagesMax ||
+            core_.topology.resident_bytes() <= enough)
+            return false;
+        const storage::PageId id(last_page_id_.value() + 1);
+        std::vector<QueuedMessage> entries = take(id);
+        if (entries.empty()) return false;
+        last_page_id_ = id;
+        written += entries.size() * kPagedMessageCost;
+        storage::Draft page = page_of(std::move(entries));
+        written += page.size();
+        put_page(id, std::move(page));
+        return true;
+    };
+    for (const auto& [name, vhost] : core_.topology.vhosts()) {
+        for (const auto& [exchange_name, exchange] : vhost->exchanges()) {
+            if (!exchange->delay_queue) continue;
+            DelayedMessages& delayed = *exchange->delay_queue->here->delayed;
+            while (write_page([&](storage::PageId id) {
+                return delayed.page_out(id, kDelayedPageMin, 2 * kHeadBytesMax);
+            })) {
+            }
+        }
+    }
+    const std::uint64_t page_bytes = std::max(2 * head_bytes, kPageBytesMin);
+    const std::uint64_t large = head_bytes + page_bytes;
+    for_each_large_queue(enough, large, [&](Queue& queue) {
+        const std::uint64_t written_before = written;
+        while (queue.order.resident_bytes() > large && write_page([&](storage::PageId id) {
+                   return queue.order.page_out_to(
+                       id, kept_bytes(queue, head_bytes), page_bytes, !queue.persistent);
+               })) {
+        }
+        // With more to come it would be copied again and again.
+        if (written != written_before && queue.order.resident_bytes() <= large)
+            queue.order.repack(core_.pool);
+    });
+}
+
+void Paging::on_pages_settled(std::uint64_t bytes) {
+    unwritten_bytes_ -= std::min(unwritten_bytes_, bytes);
+}
+
+/// What consumers will ask for next.
+void Paging::read_ahead(Queue& queue) {
+    if (queue.order.runs_low()) return request_page_in(queue);
+    load_page(queue, queue.order.wanted_page());
+}
+
+void Paging::load_page(Queue& queue, std::optional<storage::PageId> page) {
+    if (queue.loading || !page) return;
+    queue.loading = page;
+    loading_[*page] = queue.uid;
+    core_.output.store.push_back(TakePageRequest{*page});
+}
+
+void Paging::load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions) {
+    load_page(queue, page);
+    chosen_[page] = std::move(positions);
+}
+
+Queue* Paging::on_page(LoadedPage page) {
+    const auto loading = loading_.extract(page.id);
+    const auto chosen = chosen_.extract(page.id);
+    const auto look = page_looks_.extract(page.id);
+    Queue* const queue = loading ? core_.topology.find_queue(loading.mapped()) : nullptr;
+    if (!queue) return nullptr;
+    queue->loading.reset();
+    if (look) {
+        look.mapped()->entries = page.entries;
+        put_page(page.id, page_of(std::move(page.entries)));
+    } else if (chosen) {
+        std::vector<QueuedMessage> rest =
+            queue->order.page_in_only(page.id, std::move(page.entries), chosen.mapped());
+        if (!rest.empty()) put_page(page.id, page_of(std::move(rest)));
+    } else if (queue->delayed)
+        queue->delayed->page_in(page.id, std::move(page.entries));
+    else
+        queue->order.page_in(page.id, std::move(page.entries));
+    return queue;
+}
+
+void Paging::drop_pages(const Queue& queue) {
+    const auto drop = [&](storage::PageId id) {
+        // One that is on its way here finds nobody waiting.
+        if (loading_.erase(id) == 0) core_.output.store.push_back(DropPageRequest{id});
+    };
+    queue.order.for_each_page([&](const QueuePage& page) { drop(page.id); });
+    if (queue.delayed) queue.delayed->for_each_page(drop);
+}
+
+void Paging::on_retired(storage::Lsn last) {
+    next_page_out_ = Milliseconds{0};
+    core_.topology.for_each_queue([&](Queue& queue) { queue.stored.on_retired(last); });
+    reclaim_when_empty();
+}
+
+void Paging::reclaim_when_empty() {
+    core_.topology.for_each_entry([&](QueueEntry& entry) {
+        const QueueRecord* const record = entry.record();
+        entry.unreclaimed = record && record->next_seq() > 1;
+        if (const auto floor = entry.take_reclaimable())
+            core_.output.store.push_back(ReclaimRequest{entry.uid, *floor});
+    });
+}
+
+}  // namespace lvt::broker

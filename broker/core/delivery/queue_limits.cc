@@ -1,0 +1,187 @@
+#include "broker/core/delivery/queue_limits.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Wall clock; nothing where the message stays for ever.
+std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queue) {
+    MessageTtl ttl = queue.entry.settings.message_ttl_ms;
+    if (!queue.earlier_ttls.empty()) ttl = queue.earlier_ttls.at(message.published_at_ms(), ttl);
+    if (message.expires()) {
+        ttl = ttl ? std::min(*ttl, *message.expiration_ms()) : *message.expiration_ms();
+    }
+    if (!ttl) return std::nullopt;
+    const std::uint64_t end = message.published_at_ms() + *ttl;
+    return end < *ttl ? std::nullopt : std::optional(end);
+}
+
+/// With so much more than is ready.
+bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t bytes = 0) {
+    const QueueSettings& settings = queue.entry.settings;
+    const QueueOrder& order = queue.order;
+    if (queue.held_deaths) {
+        messages += queue.held_deaths->size();
+        bytes += queue.held_deaths->body_bytes();
+    }
+    return (settings.max_length && order.surely_ready() + messages > *settings.max_length) ||
+           (settings.max_length_bytes &&
+            order.surely_ready_body_bytes() + bytes > *settings.max_length_bytes);
+}
+
+/// What dies stays in the queue then.
+bool keeps_too_many(const Queue& queue) {
+    return queue.held_deaths && queue.held_deaths->is_full();
+}
+
+}  // namespace
+
+void QueueUpkeep::apply_settings(QueueEntry& entry, const QueueEntry* like) {
+    const bool is_like = like && like->arguments == entry.arguments && like->policy == entry.policy;
+    entry.settings = is_like ? like->settings : make_queue_settings(entry.arguments, entry.policy);
+    if (!entry.here) return;
+    Queue& queue = *entry.here;
+    const QueueSettings& settings = entry.settings;
+    const bool limited = settings.max_length || settings.max_length_bytes;
+    queue.refuses_when_full = settings.overflow != Overflow::drop_head && limited;
+    queue.needs_upkeep =
+        queue.needs_upkeep || settings.message_ttl_ms || limited || ack_timeout(queue);
+    touch(queue);
+    core_.list_to_run(queue);
+}
+
+void QueueUpkeep::restore(Queue& queue) {
+    queue.restore();
+    queue.held = HeldMessages::find(
+        queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
+    if (!queue.held) return;
+    arm(queue, core_.now.monotonic);
+    paging_.request_page_in(queue, true);
+}
+
+std::optional<Milliseconds> QueueUpkeep::release_held(
+    Queue& queue, std::unique_ptr<HeldMessages>& held) {
+    std::vector<QueuedMessage> due = held->take_due(core_.wall_ms());
+    for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
+    if (!due.empty()) returns_.give_back(queue, std::move(due), ReturnedBy::loss);
+    if (const auto end = held->next_end())
+        return core_.now.monotonic +
+               Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
+    held.reset();
+    return std::nullopt;
+}
+
+std::optional<Milliseconds> QueueUpkeep::ack_timeout(const Queue& queue) const {
+    const std::uint64_t ms = queue.entry.settings.consumer_timeout_ms.value_or(
+        static_cast<std::uint64_t>(core_.options.consumer_timeout.count()));
+    if (ms == 0) return std::nullopt;
+    return Milliseconds(static_cast<std::int64_t>(ms));
+}
+
+void QueueUpkeep::touch(Queue& queue) {
+    if (!queue.entry.settings.expires_ms) return;
+    queue.last_used = core_.now.monotonic;
+    arm(queue, core_.now.monotonic + Milliseconds(*queue.entry.settings.expires_ms));
+}
+
+void QueueUpkeep::arm(Queue& queue, Milliseconds when) {
+    // A timer that fires too early looks again.
+    if (queue.timer_at && *queue.timer_at <= when) return;
+    if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
+    queue.timer_at = when;
+    timers_.emplace(when, queue.uid);
+}
+
+void QueueUpkeep::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
+    const auto expired = [&](const QueuedMessage& entry) {
+        const auto end = expiry_of(*entry.message, queue);
+        return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
+    };
+    while (!core_.work.is_over() && !keeps_too_many(queue)) {
+        auto entry = queue.order.take_first(expired);
+        if (!entry) break;
+        dead_letters_.discard(queue, std::move(*entry), DeathReason::expired);
+    }
+}
+
+/// After hand-outs: what a consumer could take at once neither expires nor overflows.
+bool QueueUpkeep::end_turn(Queue& queue) {
+    drop_expired(queue, core_.wall_ms());
+    if (!queue.refuses_when_full && over_length(queue)) {
+        while (over_length(queue) && !core_.work.is_over()) {
+            auto entry = queue.order.take();
+            if (!entry) break;
+            dead_letters_.discard(queue, std::move(*entry), DeathReason::maxlen);
+        }
+        // What has come to the front may have expired behind them.
+        drop_expired(queue, core_.wall_ms());
+    }
+    if (core_.work.is_over()) return false;
+    std::optional<std::uint64_t> next;
+    queue.order.head().for_each_first([&](const Message& message) {
+        const auto end = expiry_of(message, queue);
+        if (end && (!next || *end < *next)) next = end;
+    });
+    if (queue.held_deaths && queue.held_deaths->next_try())
+        arm(queue, *queue.held_deaths->next_try());
+    if (next && !keeps_too_many(queue)) {
+        const std::uint64_t now = core_.wall_ms();
+        arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*next - now)));
+    }
+    if (!queue.order.has_first())
+        paging_.read_ahead(queue);
+    else  // Of lower priorities the first one may expire before anybody asks for it.
+        paging_.load_page(queue, queue.order.head().hidden_page());
+    return true;
+}
+
+bool QueueUpkeep::has_room_for(const Queue& queue, const Message& message) const {
+    return !over_length(queue, 1, message.body().size());
+}
+
+void QueueUpkeep::arm_ack_timeout(Queue& queue) {
+    if (const auto timeout = ack_timeout(queue)) arm(queue, core_.now.monotonic + *timeout);
+}
+
+void QueueUpkeep::disarm(Queue& queue) {
+    if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
+}
+
+std::vector<storage::QueueUid> QueueUpkeep::run_timers() {
+    std::vector<storage::QueueUid> unused;
+    while (!timers_.empty() && timers_.begin()->first <= core_.now.monotonic) {
+        Queue* const queue = core_.topology.find_queue(timers_.begin()->second);
+        timers_.erase(timers_.begin());
+        if (!queue) continue;
+        queue->timer_at.reset();
+        const auto& expires = queue->entry.settings.expires_ms;
+        if (expires && queue->consumers.empty()) {
+            const Milliseconds end = queue->last_used + Milliseconds(*expires);
+            if (end <= core_.now.monotonic) {
+                unused.push_back(queue->uid);
+                continue;
+            }
+            arm(*queue, end);
+        }
+        if (queue->held_deaths) dead_letters_.try_again(*queue);
+        if (queue->tail) {
+            if (queue->tail->end() <= core_.now.monotonic)
+                queue->tail.reset();
+            else
+                arm(*queue, queue->tail->end());
+        }
+        for (std::unique_ptr<HeldMessages>* const held : {&queue->held, &queue->claimed}) {
+            const auto next = *held ? release_held(*queue, *held) : std::nullopt;
+            if (next) arm(*queue, *next);
+        }
+        if (const auto timeout = ack_timeout(*queue)) {
+            if (const auto next = returns_.take_back_overdue(*queue, *timeout)) arm(*queue, *next);
+        }
+        core_.list_to_run(*queue);
+    }
+    return unused;
+}
+
+}  // namespace lvt::broker

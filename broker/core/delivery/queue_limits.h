@@ -1,0 +1,63 @@
+// QueueUpkeep: what a queue does by itself. It drops what has expired or has no room, takes back what is held too long, and ends when nobody
+// uses it.
+#pragma once
+
+#include "broker/core/delivery/paging.h"
+#include "broker/core/delivery/requeue.h"
+
+#include <optional>
+#include <set>
+#include <utility>
+
+namespace lvt::broker {
+
+class QueueUpkeep {
+public:
+    QueueUpkeep(
+        CoreContext& core, Paging& paging, MessageReturns& returns, DeadLetters& dead_letters)
+        : core_(core), paging_(paging), returns_(returns), dead_letters_(dead_letters) {}
+
+    /// Makes QueueEntry::settings anew: it was declared, recovered, or its policy has changed. `like`: it may have the same settings.
+    void apply_settings(QueueEntry& entry, const QueueEntry* like = nullptr);
+    /// Makes what it hands out anew of its record: at a start, or where this node comes to serve it.
+    void restore(Queue& queue);
+    /// Somebody uses it (x-expires).
+    void touch(Queue& queue);
+
+    /// Before its hand-outs: what came in this turn is handed out first, whatever its time.
+    void begin_turn(Queue& queue) {
+        drop_expired(queue, static_cast<std::uint64_t>(queue.fresh_since.count()), 1);
+    }
+    /// After them: what a consumer could take at once neither expires nor overflows. True where it came to the end.
+    bool end_turn(Queue& queue);
+    /// What expired up to `now_ms`, at the head of each priority. What was never handed out may stay for `grace_ms` more.
+    void drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms = 0);
+    /// With one more it would hold more than it may.
+    bool has_room_for(const Queue& queue, const Message& message) const;
+
+    // Timers.
+
+    void arm(Queue& queue, Milliseconds when);
+    /// Clients have its messages in hand.
+    void arm_ack_timeout(Queue& queue);
+    void disarm(Queue& queue);
+    std::optional<Milliseconds> next_timer() const {
+        return timers_.empty() ? std::nullopt : std::optional(timers_.begin()->first);
+    }
+    /// Runs what is due. Answers queues that nobody has used for so long that they are to go.
+    std::vector<storage::QueueUid> run_timers();
+
+private:
+    std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
+    /// Those whose time is up. Answers when the next ones are due.
+    std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<HeldMessages>& held);
+
+    CoreContext& core_;
+    Paging& paging_;
+    MessageReturns& returns_;
+    DeadLetters& dead_letters_;
+    /// (monotonic deadline, queue); at most one a queue.
+    std::set<std::pair<Milliseconds, storage::QueueUid>> timers_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,154 @@
+#include "broker/core/delivery/requeue.h"
+
+#include "broker/core/context/message_counts.h"
+
+#include <map>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Without any ack, so many hand-outs of a closing channel count as tried.
+constexpr std::uint64_t kTriedWithoutAck = 8;
+/// Of one slot; the rest has its turn later.
+constexpr std::uint64_t kReturnedAtOnce = 20'000;
+
+DeliveryIndex encoded_of(
+    const std::vector<SlotProgress>& progress, ChannelId channel, ConsumerSlot slot,
+    const UnackedList& list) {
+    for (const SlotProgress& entry : progress) {
+        if (entry.channel == channel && entry.slot == slot) return entry.encoded;
+    }
+    return list.next_index();
+}
+
+/// Evidence that the client had it in hand and did not manage: it acked something later, or it acked nothing and this was among the
+/// first that it got.
+bool counts_as_failed(const ChannelState& channel, const Unacked& unacked) {
+    if (channel.last_acked_ordinal) return unacked.ordinal < *channel.last_acked_ordinal;
+    return unacked.ordinal < kTriedWithoutAck;
+}
+
+}  // namespace
+
+void MessageReturns::give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
+    std::vector<QueuedMessage> in_place;
+    std::vector<QueuedMessage> to_tail;
+    const auto& limit = queue.entry.settings.delivery_limit;
+    const bool is_quorum = queue.entry.settings.type == QueueType::quorum;
+    const bool to_the_tail = is_quorum && !limit && by == ReturnedBy::client;
+    const std::uint64_t returns_max =
+        limit ? 0
+              : queue.entry.settings.poison_returns_max.value_or(core_.options.poison_returns_max);
+    for (QueuedMessage& entry : entries) {
+        if (limit && entry.delivery_count > *limit) {
+            dead_letters_.discard(queue, std::move(entry), DeathReason::delivery_limit);
+            continue;
+        }
+        const bool poison = (returns_max && entry.return_count >= returns_max) ||
+                            (to_the_tail && entry.delivery_count > 0);
+        (poison ? to_tail : in_place).push_back(std::move(entry));
+    }
+    const bool on_disk = core_.commits.keeps(queue);
+    for (const QueuedMessage& entry : in_place) {
+        if (!on_disk || !entry.message->persistent()) continue;
+        if (entry.return_count == 0 && !limit && !is_quorum) continue;
+        core_.commits.add_counts(queue, entry, core_.now.monotonic + core_.options.state_interval);
+    }
+    queue.order.requeue(std::move(in_place));
+    for (QueuedMessage& entry : to_tail) {
+        entry.return_count = 0;
+        QueuedMessage moved = entry;
+        core_.settle(queue, entry.seq, *entry.message);
+        moved.seq = queue.order.enqueue(std::move(entry));
+        if (!on_disk) continue;
+        if (moved.message->persistent()) {
+            queue.persistents.add(*moved.message);
+            core_.commits.add_moved(
+                moved, queue.uid, core_.now.monotonic + core_.options.publish_interval);
+        } else {
+            queue.changes.pass_over(moved.seq);
+        }
+    }
+    core_.list_to_run(queue);
+}
+
+void MessageReturns::return_all(
+    ChannelState& channel, UnackedList& list, DeliveryIndex encoded, std::size_t most) {
+    const DeliveryRange range{0, list.end_of_first(most)};
+    take_back(list, range, ReturnedBy::loss, [&](Queue& queue, Unacked& unacked) {
+        if (unacked.index >= encoded) {
+            count_taken_back(queue, channel, unacked.was_delivered);
+            unacked.entry.delivered = unacked.was_delivered;
+            --unacked.entry.delivery_count;
+        } else if (counts_as_failed(channel, unacked)) {
+            ++unacked.entry.return_count;
+        }
+    });
+}
+
+bool MessageReturns::return_most(ChannelState& channel, const std::vector<SlotProgress>& progress) {
+    const auto return_some = [&](ConsumerSlot slot, UnackedList& list) {
+        if (list.count() <= kReturnedAtOnce) return false;
+        return_all(channel, list, encoded_of(progress, channel.id, slot, list), kReturnedAtOnce);
+        core_.client_work.add_settles(kReturnedAtOnce);
+        return true;
+    };
+    for (const auto& consumer : channel.consumers) {
+        if (!consumer || consumer->unacked.count() <= kReturnedAtOnce) continue;
+        // It gets nothing more; all else of its end comes later.
+        if (consumer->queue) consumer->queue->consumers.remove(*consumer);
+        return !return_some(consumer->slot, consumer->unacked);
+    }
+    return !return_some(0, channel.gets);
+}
+
+void MessageReturns::return_range(UnackedList& list, DeliveryRange range) {
+    take_back(list, range, ReturnedBy::client, [](Queue&, Unacked&) {});
+}
+
+template <class Adjust>
+void MessageReturns::take_back(
+    UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust) {
+    std::map<storage::QueueUid, std::vector<QueuedMessage>> returned;
+    list.take_range(range.first, range.end, [&](Unacked&& unacked) {
+        Queue* const queue = core_.topology.find_queue(unacked.queue);
+        if (!queue) return;
+        queue->uncount_unacked(*unacked.entry.message);
+        adjust(*queue, unacked);
+        returned[queue->uid].push_back(std::move(unacked.entry));
+    });
+    for (auto& [uid, entries] : returned)
+        give_back(*core_.topology.find_queue(uid), std::move(entries), by);
+    consumers_.release(core_.all_unacked, 0);
+}
+
+std::optional<Milliseconds> MessageReturns::take_back_overdue(Queue& queue, Milliseconds timeout) {
+    std::optional<Milliseconds> next;
+    std::vector<QueuedMessage> overdue;
+    for (Consumer* const consumer : queue.consumers.all()) {
+        UnackedList& list = consumer->unacked;
+        std::uint64_t count = 0;
+        while (const Unacked* const oldest = list.oldest()) {
+            const Milliseconds due = oldest->handed_out_at + timeout;
+            if (due > core_.now.monotonic) {
+                next = std::min(next.value_or(due), due);
+                break;
+            }
+            list.take_range(oldest->index, oldest->index + 1, [&](Unacked&& unacked) {
+                queue.uncount_unacked(*unacked.entry.message);
+                ++unacked.entry.return_count;
+                overdue.push_back(std::move(unacked.entry));
+            });
+            ++count;
+        }
+        consumers_.release(consumer->prefetch, count);
+        consumers_.release(consumer->channel->credit, count);
+    }
+    if (overdue.empty()) return next;
+    give_back(queue, std::move(overdue), ReturnedBy::loss);
+    consumers_.release(core_.all_unacked, 0);
+    return next;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,93 @@
+#include "broker/core/delivery/settlement.h"
+
+#include "broker/core/context/message_counts.h"
+
+#include <algorithm>
+#include <limits>
+
+namespace lvt::broker {
+
+namespace {
+
+/// With so many messages ready a consumer is behind, and about so many are read from a publisher at once then.
+constexpr std::uint64_t kMessagesBehind = 128;
+/// What a publish takes beside its body, about.
+constexpr std::uint64_t kFramingBytes = 96;
+constexpr std::size_t kReadBytesMin = 16 * 1024;
+constexpr Milliseconds kBehindFor{20};
+
+/// Keeps an ack or a discard for the shard's next leader. A guest's own node does that itself.
+[[gnu::noinline]] void keep_outcome(
+    CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry,
+    Outcome outcome) {
+    if (channel.session->internal || !entry.message->persistent()) return;
+    Unreceipted::OfShard& open = await_receipt(core, channel, queue.entry.home);
+    append_to_runs(open.runs_of(outcome), queue.uid, entry.seq);
+}
+
+}  // namespace
+
+[[gnu::flatten]] void Settlement::settle(ChannelState& channel, const Settle& command) {
+    Consumer* const consumer = command.slot ? channel.consumer(command.slot) : nullptr;
+    if (command.slot && !consumer) return;
+    UnackedList& list = consumer ? consumer->unacked : channel.gets;
+    Queue* queue = nullptr;
+    std::vector<QueuedMessage> returned;
+    std::uint64_t count = 0;
+    std::uint64_t acked = 0;
+    const auto flush_acked = [&] {
+        if (queue && acked) count_acked(*queue, channel, std::exchange(acked, 0));
+    };
+    const auto flush_returned = [&] {
+        if (queue && !returned.empty())
+            returns_.give_back(*queue, std::exchange(returned, {}), ReturnedBy::client);
+    };
+    list.take_range(command.first, command.first + command.count, [&](Unacked&& unacked) {
+        ++count;
+        if (!queue || queue->uid != unacked.queue) {
+            flush_returned();
+            flush_acked();
+            queue = core_.topology.find_queue(unacked.queue);
+        }
+        if (command.outcome == Outcome::ack) {
+            channel.last_acked_ordinal =
+                std::max(channel.last_acked_ordinal.value_or(0), unacked.ordinal);
+        }
+        if (!queue) return;
+        if (queue->entry.replicated && command.outcome != Outcome::requeue) [[unlikely]]
+            keep_outcome(core_, channel, *queue, unacked.entry, command.outcome);
+        if (command.outcome == Outcome::requeue) {
+            ++unacked.entry.return_count;
+            queue->uncount_unacked(*unacked.entry.message);
+            returned.push_back(std::move(unacked.entry));
+        } else if (command.outcome == Outcome::discard) {
+            queue->uncount_unacked(*unacked.entry.message);
+            dead_letters_.discard(*queue, std::move(unacked.entry), DeathReason::rejected);
+        } else {
+            ++acked;
+            queue->uncount_unacked(*unacked.entry.message);
+            core_.settle(*queue, unacked.entry.seq, *unacked.entry.message, Settled::by_ack);
+        }
+        if (queue->persistent) channel.last_ticket = core_.commits.ticket();
+    });
+    flush_returned();
+    flush_acked();
+    if (!core_.all_unacked.parked.empty()) consumers_.release(core_.all_unacked, 0);
+    if (!consumer) return;
+    if (queue) note_backlog(*queue);
+    consumer->prefetch.give_back(count);
+    consumer->slow_start.on_settled(count, consumer->prefetch.used);
+    consumers_.release(consumer->prefetch, 0);
+    consumers_.release(channel.credit, count);
+}
+
+void Settlement::note_backlog(const Queue& queue) {
+    const std::uint64_t ready = queue.order.ready();
+    const Milliseconds until = core_.now.monotonic + kBehindFor;
+    if (ready <= kMessagesBehind || behind_until_ == until) return;  // known since this turn began
+    const std::uint64_t each = queue.order.ready_body_bytes() / ready + kFramingBytes;
+    read_bytes_behind_ = std::max<std::size_t>(kMessagesBehind * each, kReadBytesMin);
+    behind_until_ = until;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,43 @@
+// Settlement: what clients say of messages that they have in hand: done, rejected, or to be handed out again.
+#pragma once
+
+#include "broker/core/delivery/requeue.h"
+
+#include <limits>
+
+namespace lvt::broker {
+
+class Settlement {
+public:
+    Settlement(
+        CoreContext& core, Consumers& consumers, DeadLetters& dead_letters, MessageReturns& returns)
+        : core_(core), consumers_(consumers), dead_letters_(dead_letters), returns_(returns) {}
+
+    void settle(ChannelState& channel, const Settle& command);
+    /// These settle messages that no channel of this node has among its unacknowledged ones.
+    void discard(Queue& queue, QueuedMessage entry) {
+        dead_letters_.discard(queue, std::move(entry), DeathReason::rejected);
+    }
+    void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
+        returns_.give_back(queue, std::move(entries), by);
+    }
+    /// Where a backlog waits, less is read from a publisher's socket at once: else a window of deliveries would stand against thousands of
+    /// publishes in each turn.
+    std::size_t read_bytes_max() const {
+        return core_.now.monotonic < behind_until_ ? read_bytes_behind_
+                                                   : std::numeric_limits<std::size_t>::max();
+    }
+
+private:
+    void note_backlog(const Queue& queue);
+
+    CoreContext& core_;
+    Consumers& consumers_;
+    DeadLetters& dead_letters_;
+    MessageReturns& returns_;
+    // A consumer that acks is behind: what may be read at once, and until when.
+    std::size_t read_bytes_behind_ = 0;
+    Milliseconds behind_until_{0};
+};
+
+}  // namespace lvt::broker

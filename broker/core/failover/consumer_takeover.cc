@@ -1,0 +1,142 @@
+#include "broker/core/failover/consumer_takeover.h"
+
+#include "broker/core/context/sessions.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/methods/basic_methods.h"
+#include "broker/core/topology/topology_errors.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// The queue hands out nothing for so long while they are read.
+constexpr Milliseconds kClaimReading{1000};
+/// What nobody takes over, since its client has gone meanwhile, comes back to the queue.
+constexpr Milliseconds kClaimPatience{5000};
+
+}  // namespace
+
+void Claims::attach(ChannelState& channel, Attach& command) {
+    if (command.method && !begin(channel, command)) return;
+    Consumer* const consumer = channel.consumer(command.slot);
+    Queue* const queue = consumer ? consumer->queue : nullptr;
+    if (!queue) return;
+    const bool all_read = reserve(*queue, command.claims->messages);
+    const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
+    if (!all_read && waits) {
+        // The same again when they are in memory.
+        sessions_.pause(channel);
+        queue->waiting_gets.push_back(key_of(channel));
+        channel.deferred.push_front(std::move(command));
+        return;
+    }
+    hand_back(channel, *consumer, *command.claims);
+    settle_again(channel, command);
+    release(*queue, command.claims->messages);
+    core_.list_to_run(*queue);
+}
+
+bool Claims::begin(ChannelState& channel, Attach& command) {
+    const std::unique_ptr<amqp::BasicConsume> method = std::move(command.method);
+    const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
+    if (!entry || !entry->here) {
+        // It is gone, or yet another node serves it by now. A client's own node knows which.
+        if (entry && channel.remote && !sessions_.is_guest(*channel.session))
+            replication_.moving.add(key_of(channel), command.slot);
+        else
+            core_.effects(channel.session->lane)
+                .push_back(ConsumerCancelled{channel.session->id, channel.id, command.slot});
+        return false;
+    }
+    Consume consume{
+        command.session,
+        command.channel,
+        command.slot,
+        std::make_unique<amqp::BasicConsume>(std::move(*method))};
+    const Done done = basic_.consume(channel, consume);
+    if (done.has_error()) {
+        sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
+        return false;
+    }
+    Consumer& consumer = *channel.consumer(command.slot);
+    consumer.unacked.begin_at(command.claims->next);
+    // The single active consumer is the one that has worked on the queue.
+    if (command.claims->next > 0) consumer.queue->consumers.prefer(consumer);
+    return true;
+}
+
+bool Claims::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
+    if (messages.empty()) return true;
+    if (!queue.claimed) {
+        queue.claimed = std::make_unique<HeldMessages>();
+        queue.claims_until = core_.now.monotonic + kClaimReading;
+        upkeep_.arm(queue, core_.now.monotonic + kClaimPatience);
+    }
+    const std::uint64_t until_ms =
+        core_.wall_ms() + static_cast<std::uint64_t>(kClaimPatience.count());
+    const ColdRange cold = queue.order.cold();
+    for (const ClaimedMessage& one : messages) {
+        const bool is_known =
+            queue.claimed->knows(one.seq) || (queue.held && queue.held->knows(one.seq));
+        const bool is_stored = queue.record.lives(one.seq) && !queue.is_settled(one.seq);
+        // After a failover, the number of a message that was not stored may belong to another one.
+        if (is_known || (!is_stored && queue.entry.replicated)) continue;
+        if (is_stored && one.seq >= cold.from && one.seq < cold.to) {
+            queue.claimed->await(one.seq, until_ms);
+        } else if (auto entry = queue.order.take_at(one.seq)) {
+            queue.count_unacked(*entry->message);
+            queue.claimed->hold(std::move(*entry), until_ms);
+        }
+    }
+    if (!queue.claimed->awaits()) return true;
+    paging_.request_page_in(queue, true);
+    return false;
+}
+
+void Claims::hand_back(ChannelState& channel, Consumer& consumer, const ClaimList& claims) {
+    Queue& queue = *consumer.queue;
+    UnackedList& list = consumer.unacked;
+    // It has got something newer, since they took too long: they come back to the queue.
+    if (!queue.claimed || list.next_index() != claims.next) return;
+    for (const ClaimedMessage& one : claims.messages) {
+        std::optional<QueuedMessage> entry = queue.claimed->take(one.seq);
+        if (!entry) continue;
+        consumer.prefetch.take(1);
+        consumer.channel_credit->take(1);
+        entry->delivered = true;
+        // The node before may have taken it back, and counted this hand-out then.
+        entry->delivery_count = std::max<std::uint32_t>(entry->delivery_count, 1);
+        list.begin_at(one.index);
+        list.push(
+            {std::move(*entry), queue.uid, 0, channel.next_ordinal++, core_.now.monotonic, true});
+    }
+    list.begin_at(claims.next);
+}
+
+void Claims::release(Queue& queue, const std::vector<ClaimedMessage>& messages) {
+    if (!queue.claimed) return;
+    std::vector<QueuedMessage> back;
+    for (const ClaimedMessage& one : messages) {
+        queue.claimed->forget(one.seq);
+        std::optional<QueuedMessage> entry = queue.claimed->take(one.seq);
+        if (!entry) continue;
+        queue.uncount_unacked(*entry->message);
+        back.push_back(std::move(*entry));
+    }
+    if (!back.empty()) queue.order.requeue(std::move(back));
+    if (queue.claimed->empty()) queue.claimed.reset();
+}
+
+/// The node before may not have been able to tell what became of them.
+void Claims::settle_again(ChannelState& channel, const Attach& command) {
+    for (const ClaimedMessage& one : command.claims->messages) {
+        if (one.state == ClaimState::discarded)
+            basic_.settle(
+                channel,
+                {channel.session->id, channel.id, command.slot, Outcome::discard, one.index, 1});
+    }
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,274 @@
+#include "broker/core/failover/shard_leaders.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/methods/basic_methods.h"
+#include "broker/core/remote/forwarded_sessions.h"
+#include "broker/core/remote/remote_answers.h"
+#include "broker/core/remote/remote_mover.h"
+#include "broker/core/replication/queue_migration.h"
+#include "broker/core/topology/replicate_parameter.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace lvt::broker {
+
+using cluster::NodeId;
+
+namespace {
+
+/// Nodes that are well answer within milliseconds.
+constexpr Milliseconds kAttachPatience{200};
+
+}  // namespace
+
+NodeId ShardServers::home_for(const PutQueue& queue) {
+    const auto& shards = core_.topology.shards();
+    if (shards.empty()) return core_.node.id;
+    const Replicate which = replicate_in_force(core_.topology, core_.options.replicate);
+    if (!is_replicated(core_.topology, which, queue)) return core_.node.id;
+    const NodeId self = core_.node.id;
+    const auto rank = [&](const auto& shard) {
+        const auto& [id, place] = shard;
+        // The shard that this node founded stays its choice through restarts and failovers.
+        const bool is_own =
+            place.members.front().id == self && place.has(self) && !is_further_shard(id);
+        // A shard that takes old queues in has a single member until it has them.
+        return std::tuple(is_available(id, place), is_own, place.server == self, place.keepers());
+    };
+    return std::ranges::max_element(shards, {}, rank)->first;
+}
+
+bool ShardServers::is_available(NodeId shard, const ShardPlace& place) {
+    if (place.server != NodeId{}) return true;
+    std::size_t voters = 0;
+    std::size_t online = 0;
+    for (const ShardPlace::Member& member : place.members) {
+        if (member.part == ShardPart::left || !member.votes) continue;
+        ++voters;
+        if (member.online || member.id == core_.node.id) ++online;
+    }
+    if (2 * online <= voters) return false;
+    const Milliseconds now = core_.now.monotonic;
+    return now < leaderless_since_.try_emplace(shard, now).first->second + kServerPatience;
+}
+
+void ShardServers::look() {
+    for (const auto& [shard, server] : servers_) {
+        const auto place = core_.topology.shards().find(shard);
+        // What is told of one may come before its definition.
+        if (place == core_.topology.shards().end() || place->second.server == server.node) continue;
+        // Another node has taken over from this one. Its own group will tell it so, too.
+        if (place->second.server == core_.node.id) continue;
+        set_server(shard, server.node);
+        return look();
+    }
+    begin_copies();
+}
+
+void ShardServers::note_members() {
+    for (const auto& [id, peer] : peers_.all())
+        core_.topology.note_member(id, peer->name, peer->up);
+}
+
+void ShardServers::begin_copies() {
+    for (const auto& [shard, place] : core_.topology.shards()) {
+        if (!shards_.is_behind(shard)) continue;
+        for (const ShardPlace::Member& member : place.members) {
+            const bool may_answer = place.server == member.id ||
+                                    (place.server == NodeId{} && member.part != ShardPart::left);
+            RemoteNode* const node = may_answer ? peers_.reachable(member.id) : nullptr;
+            if (node) copies_.begin(shard, *node);
+        }
+    }
+}
+
+void ShardServers::set_server(NodeId shard, NodeId node) {
+    RemoteNode* const before = server_of(shard);
+    // What has no answer from it until now is told to the next one.
+    if (before) replication_.repeated.take_back(*before, shard);
+    if (node == core_.node.id)
+        definitions_.take_over(shard);
+    else
+        core_.topology.set_server(shard, node);
+    copies_.end(shard);
+    mover_.forward_moves(shard);
+    if (node == NodeId{}) return;
+    leaderless_since_.erase(shard);
+    RemoteNode* const server = server_of(shard);
+    const bool is_told = server && takes_claims(*server);
+    if (is_told) broker::tell(*server, PeerFollows{shard});
+    replication_.repeated.go_on();
+    replication_.receipts.ask_again(shard);
+    replication_.detached.announce(shard);
+    for (const auto& [id, peer] : peers_.all())
+        if (id != node) answers_.detach_consumers(shard, *peer);
+    if (before) answers_.leave_server(*before);
+    replication_.moving.go_on();
+    if (is_told) broker::tell(*server, PeerAttached{shard, servers_[shard].term.value()});
+    replication_.awaited.wake();
+}
+
+void ShardServers::await_consumers(NodeId shard, cluster::Term term) {
+    Attaching attaching{term, {}, core_.now.monotonic + kAttachPatience};
+    for (const auto& [id, peer] : peers_.all())
+        if (peer->up && takes_claims(*peer)) attaching.awaited.insert(id);
+    core_.topology.note_attaching(shard, !attaching.awaited.empty());
+    if (!attaching.awaited.empty()) attaching_[shard] = std::move(attaching);
+}
+
+void ShardServers::take(const RemoteNode& peer, const PeerAttached& item) {
+    const auto found = attaching_.find(item.shard);
+    if (found == attaching_.end() || found->second.term.value() != item.term) return;
+    found->second.awaited.erase(peer.id);
+    if (found->second.awaited.empty()) end_attaching(found);
+}
+
+void ShardServers::on_timer() {
+    for (auto at = attaching_.begin(); at != attaching_.end();) {
+        const auto one = at++;
+        if (one->second.until <= core_.now.monotonic) end_attaching(one);
+    }
+}
+
+std::optional<Milliseconds> ShardServers::next_deadline() const {
+    std::optional<Milliseconds> out;
+    for (const auto& [shard, attaching] : attaching_)
+        out = std::min(out.value_or(attaching.until), attaching.until);
+    return out;
+}
+
+void ShardServers::end_attaching(std::map<NodeId, Attaching>::iterator which) {
+    const NodeId shard = which->first;
+    attaching_.erase(which);
+    core_.topology.note_attaching(shard, false);
+    let_run(shard);
+}
+
+RemoteNode* ShardServers::server_of(NodeId shard) const {
+    const auto found = peers_.all().find(core_.topology.shards().at(shard).server);
+    return found == peers_.all().end() ? nullptr : found->second.get();
+}
+
+Result<void> ShardServers::take(RemoteNode& peer, const PeerServes& item) {
+    Server& known = servers_[item.shard];
+    const cluster::Term term{item.term};
+    if (item.serves && term >= known.term)
+        known = {term, peer.id};
+    else if (!item.serves && known.node == peer.id)
+        known.node = {};
+    look();
+    return {};
+}
+
+void ShardServers::tell(RemoteNode& peer) {
+    note_members();
+    for (const auto& [shard, place] : core_.topology.shards()) {
+        if (place.server == core_.node.id)
+            broker::tell(peer, PeerServes{shard, shards_.term_of(shard).value(), true});
+    }
+}
+
+void ShardServers::lose(const RemoteNode& peer) {
+    copies_.lose(peer);
+    replication_.detached.release_all(peer.id);
+    note_members();
+    for (auto& [shard, server] : servers_)
+        if (server.node == peer.id) server.node = {};
+    for (auto at = attaching_.begin(); at != attaching_.end();) {
+        const auto one = at++;
+        one->second.awaited.erase(peer.id);
+        if (one->second.awaited.empty()) end_attaching(one);
+    }
+    look();
+}
+
+void ShardServers::on_shard_gained(NodeId shard, cluster::Term term) {
+    // This node has slept, and another one leads by now. Its own group will tell it so soon.
+    if (servers_[shard].term > term) return;
+    core_.log.log(
+        LogLevel::info, "cluster: this node serves the queues of shard {:016x}", shard.value());
+    servers_[shard] = {term, core_.node.id};
+    // Its messages are in the journal, where so far nobody had to look for them.
+    core_.output.store.push_back(FollowJournalRequest{});
+    for (const auto& [id, peer] : peers_.all())
+        broker::tell(*peer, PeerServes{shard, term.value(), true});
+    await_consumers(shard, term);
+    set_server(shard, core_.node.id);
+}
+
+void ShardServers::on_shard_lost(NodeId shard) {
+    core_.log.log(
+        LogLevel::info,
+        "cluster: this node serves the queues of shard {:016x} no more",
+        shard.value());
+    if (servers_[shard].node == core_.node.id) servers_[shard].node = {};
+    attaching_.erase(shard);
+    core_.topology.note_attaching(shard, false);
+    // While it is known which messages they are.
+    guests_.tell_guests();
+    refuse_waiting();
+    replication_.detached.on_shard_lost(shard);
+    disown(shard);
+    for (const auto& [id, peer] : peers_.all()) {
+        peer->follows.erase(shard);
+        broker::tell(*peer, PeerServes{shard, 0, false});
+    }
+    definitions_.let_go(shard);
+    replication_.repeated.take_back_own(shard);
+    look();
+}
+
+void ShardServers::let_run(NodeId shard) {
+    core_.topology.for_each_entry([&](QueueEntry& entry) {
+        if (entry.home != shard || !entry.here) return;
+        core_.list_to_run(*entry.here);
+        basic_.resume_gets(*entry.here);
+    });
+}
+
+void ShardServers::on_member_left(NodeId shard, NodeId node) {
+    ChangeDefinitions change;
+    change.commands.emplace_back(ChangeShard{shard, node, ShardPart::left});
+    (void)changes_.propose(change, Proposal::Nothing{});
+}
+
+void ShardServers::refuse_waiting() {
+    core_.commits.give_up();
+    for (const ChannelKey& key : core_.waiters.refuse_all()) {
+        // The transactions of clients are retried at the next leader.
+        ChannelState* const channel = sessions_.find_channel(key);
+        if (channel && channel->session->internal) transactions_.fail_partial(*channel);
+    }
+}
+
+void ShardServers::disown(NodeId shard) {
+    const auto forget = [&](ChannelState& channel, ConsumerSlot slot, UnackedList& list) {
+        list.for_each([&](Unacked& one) {
+            const QueueEntry* const queue = core_.topology.find_entry(one.queue);
+            if (!queue || queue->home != shard) return;
+            if (!channel.session->internal && one.entry.message->persistent())
+                remote_of(channel).unreceipted.in_hand[{slot, one.index}] = {
+                    one.queue, one.entry.seq};
+            one.queue = {};
+        });
+    };
+    sessions_.for_each_channel([&](ChannelState& channel) {
+        forget(channel, 0, channel.gets);
+        for (const auto& consumer : channel.consumers)
+            if (consumer) forget(channel, consumer->slot, consumer->unacked);
+    });
+}
+
+std::vector<storage::DeliveredAtStopEntry> ShardServers::handed_out(NodeId shard) {
+    std::vector<storage::DeliveredAtStopEntry> out;
+    core_.topology.for_each_entry([&](const QueueEntry& entry) {
+        if (entry.home == shard && entry.here) out.push_back({entry.uid, entry.here->handed_out()});
+    });
+    return out;
+}
+
+}  // namespace lvt::broker

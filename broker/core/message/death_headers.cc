@@ -1,0 +1,256 @@
+#include "broker/core/message/death_headers.h"
+
+#include "broker/core/message/message_copy.h"
+#include "protocol/amqp/properties.h"
+
+#include <algorithm>
+#include <bit>
+#include <limits>
+
+namespace lvt::broker {
+
+using amqp::ArrayView;
+using amqp::FieldValue;
+using amqp::Properties;
+using amqp::Table;
+using amqp::TableView;
+
+namespace {
+
+constexpr ByteView kRejected = "rejected";
+constexpr std::int64_t kMillisecondsInASecond = 1000;
+/// A place in group() that nobody has taken.
+constexpr std::size_t kFree = std::numeric_limits<std::size_t>::max();
+
+/// In the place of the count that it has, else first.
+Table with_count(TableView death, bool counted, std::int64_t count) {
+    Table out;
+    if (!counted) out.add_long("count", count);
+    for (const auto& [name, value] : death) {
+        if (name == "count")
+            out.add_long(name, count);
+        else
+            out.add_value(name, value);
+    }
+    return out;
+}
+
+}  // namespace
+
+DeathHeaders::DeathHeaders(
+    const Message& message, ByteView queue, ByteView reason, Milliseconds wall)
+    : message_(message), queue_(queue), reason_(reason), wall_(wall) {
+    const auto headers = Properties(message.properties()).headers();
+    if (!headers) return;
+    before_ = TableView(*headers);
+    std::vector<Death> deaths;
+    for (const auto& [name, value] : before_) {
+        if (name == kDiedIn && message.hides_bcc()) died_in_ = value.array();
+        if (name != kDeaths || !first_) continue;
+        // What is there and makes no sense counts as told.
+        first_ = false;
+        if (!value.array()) continue;
+        ArrayView(*value.array()).for_each([&](const FieldValue& death) {
+            if (death.table()) deaths.push_back(read(*death.table()));
+        });
+    }
+    others_ = group(deaths);
+    set_apart_known();
+}
+
+DeathHeaders::Death DeathHeaders::read(ByteView table) {
+    Death out;
+    out.table = table;
+    bool has_queue = false;
+    bool has_reason = false;
+    for (const auto& [name, value] : TableView(table)) {
+        if (name == "queue" && !std::exchange(has_queue, true))
+            out.queue = value.string().value_or(ByteView());
+        else if (name == "reason" && !std::exchange(has_reason, true))
+            out.reason = value.string().value_or(ByteView());
+        else if (name == "count")
+            out.counted = true;
+    }
+    return out;
+}
+
+/// RabbitMQ before 3.5 wrote an entry a death, without a count: those of one queue and reason become one. And where there are several,
+/// RabbitMQ turns them round each time.
+std::vector<DeathHeaders::Death> DeathHeaders::group(const std::vector<Death>& deaths) {
+    if (deaths.size() < 2) return deaths;
+    // Open addressing, half full at most.
+    std::vector<std::size_t> places(std::bit_ceil(deaths.size() * 2), kFree);
+    std::vector<Death> out;
+    for (const Death& death : deaths) {
+        const std::hash<ByteView> hash;
+        std::size_t at = hash(death.queue) * 31 + hash(death.reason);
+        const auto known = [&] {
+            const std::size_t place = places[at % places.size()];
+            return place != kFree && out[place].queue == death.queue &&
+                   out[place].reason == death.reason;
+        };
+        while (places[at % places.size()] != kFree && !known()) ++at;
+        std::size_t& place = places[at % places.size()];
+        if (place == kFree) {
+            place = out.size();
+            out.push_back(death);
+        }
+        ++out[place].entries;
+    }
+    std::reverse(out.begin(), out.end());
+    return out;
+}
+
+void DeathHeaders::set_apart_known() {
+    const auto found = std::find_if(others_.begin(), others_.end(), [&](const Death& death) {
+        return death.queue == queue_ && death.reason == reason_;
+    });
+    if (found == others_.end()) return;
+    known_ = *found;
+    others_.erase(found);
+}
+
+Table DeathHeaders::build(bool drop_copies) const {
+    // Newest first: the one of this queue and reason moves to the front and counts up.
+    const Table newest = known_ ? counted_up(*known_) : first_death();
+    const bool only = others_.empty() && !known_;
+    Bytes array;
+    amqp::append_value(array, {'F', (only ? newest : amqp::sorted_by_name(newest.view())).bytes()});
+    for (const Death& death : others_) {
+        if (death.counted || death.entries == 0) {
+            amqp::append_value(array, {'F', death.table});
+            continue;
+        }
+        const Table counted = with_count(TableView(death.table), false, death.entries);
+        amqp::append_value(array, {'F', counted.bytes()});
+    }
+    Table out;
+    for (const auto& [name, value] : before_) {
+        if (name == kDeaths || (drop_copies && (name == "CC" || name == "BCC"))) continue;
+        if (name == kDiedIn && died_in_) continue;
+        out.add_value(name, value);
+    }
+    out.add_value(kDeaths, {'A', array});
+    if (first_) {
+        out.add_string("x-first-death-exchange", message_.exchange());
+        out.add_string("x-first-death-queue", queue_);
+        out.add_string("x-first-death-reason", reason_);
+    }
+    if (died_in_) {
+        Bytes died_in;
+        if (reason_ != kRejected) {
+            died_in = *died_in_;
+            amqp::append_value(died_in, {'S', queue_});
+        }
+        out.add_value(kDiedIn, {'A', died_in});
+    }
+    // RabbitMQ keeps the tables that it changes in the order of their keys.
+    return amqp::sorted_by_name(out.view());
+}
+
+/// count first, then what happened.
+Table DeathHeaders::first_death() const {
+    Table out;
+    out.add_long("count", 1);
+    out.add_string("reason", reason_);
+    out.add_string("queue", queue_);
+    out.add_timestamp("time", static_cast<std::uint64_t>(wall_.count() / kMillisecondsInASecond));
+    out.add_string("exchange", message_.exchange());
+    Bytes keys;
+    amqp::append_value(keys, {'S', message_.routing_key()});
+    if (const auto cc = before_.find("CC"); cc && cc->array()) {
+        ArrayView(*cc->array()).for_each([&](const FieldValue& key) {
+            amqp::append_value(keys, key);
+        });
+    }
+    out.add_value("routing-keys", {'A', keys});
+    if (const auto expiration = Properties(message_.properties()).expiration()) {
+        out.add_string("original-expiration", *expiration);
+    }
+    return out;
+}
+
+Table DeathHeaders::counted_up(const Death& death) const {
+    const TableView table(death.table);
+    const auto count = table.find("count");
+    const std::int64_t before = count ? count->integer().value_or(0) : death.entries;
+    return with_count(table, death.counted, before + 1);
+}
+
+bool DeathHeaders::goes_round(ByteView queue) const {
+    if (reason_ == kRejected) return false;
+    if (queue == queue_) return true;
+    if (died_in_) {
+        bool found = false;
+        ArrayView(*died_in_).for_each([&](const FieldValue& name) { found |= name.raw == queue; });
+        return found;
+    }
+    for (const Death& death : others_) {
+        if (death.reason == kRejected) return false;
+        if (death.queue == queue) return true;
+    }
+    return false;
+}
+
+namespace {
+
+std::optional<TableView> last_death(const Message& message) {
+    const auto headers = Properties(message.properties()).headers();
+    const auto deaths = headers ? TableView(*headers).find(kDeaths) : std::nullopt;
+    if (!deaths || !deaths->array()) return std::nullopt;
+    std::optional<TableView> first;
+    ArrayView(*deaths->array()).for_each([&](const FieldValue& death) {
+        if (!first && death.table()) first = TableView(*death.table());
+    });
+    return first;
+}
+
+ByteView text_in(TableView table, ByteView key) {
+    const auto value = table.find(key);
+    return value ? value->string().value_or(ByteView()) : ByteView();
+}
+
+}  // namespace
+
+std::optional<Bytes> last_death_queue(const Message& message) {
+    const auto death = last_death(message);
+    const ByteView queue = death ? text_in(*death, "queue") : ByteView();
+    return queue.empty() ? std::nullopt : std::optional(Bytes(queue));
+}
+
+MessagePtr as_before_death(MessagePool& pool, const Message& message) {
+    const TableView death = *last_death(message);
+    ByteView key = message.routing_key();
+    if (const auto keys = death.find("routing-keys"); keys && keys->array()) {
+        bool is_first = true;
+        ArrayView(*keys->array()).for_each([&](const FieldValue& one) {
+            if (std::exchange(is_first, false) && one.string()) key = *one.string();
+        });
+    }
+    const Properties properties(message.properties());
+    amqp::PropertiesBuilder changed{properties};
+    changed.set_headers(with_deaths_behind_it(TableView(*properties.headers())));
+    const Bytes built = changed.build();
+    MessageParts parts;
+    parts.exchange = text_in(death, "exchange");
+    parts.routing_key = key;
+    parts.properties = built;
+    parts.body_size = message.body().size();
+    parts.priority = message.priority();
+    parts.persistent = message.persistent();
+    parts.expiration_ms = message.expiration_ms();
+    MessagePtr out = MessageBuilder::build(pool, parts, message.body());
+    out.mutable_get()->hide_bcc();
+    return out;
+}
+
+Table with_deaths_behind_it(TableView headers) {
+    Table out;
+    for (const auto& [name, value] : headers) {
+        if (name != kDiedIn) out.add_value(name, value);
+    }
+    out.add_value(kDiedIn, {'A', ByteView()});
+    return out;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,14 @@
+// The x-delay header of messages for x-delayed-message exchanges.
+#pragma once
+
+#include "broker/core/message/message.h"
+
+namespace lvt::broker {
+
+/// Milliseconds, at most a thousand years, from a number of any kind or its digits; 0 where there is none, or it is not positive.
+std::uint64_t delay_of(const Message& message);
+
+/// The same message with its x-delay negated, which tells consumers how long it waited and other such exchanges that it has.
+MessagePtr after_delay(MessagePool& pool, const Message& message);
+
+}  // namespace lvt::broker

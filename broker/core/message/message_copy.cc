@@ -1,0 +1,83 @@
+#include "broker/core/message/message_copy.h"
+
+#include "protocol/amqp/properties.h"
+
+namespace lvt::broker {
+
+namespace {
+
+MessagePtr rebuilt(MessagePool& pool, const Message& message, ByteView properties, ByteView body) {
+    const MessageParts parts{
+        message.exchange(),
+        message.routing_key(),
+        properties,
+        body.size(),
+        message.priority(),
+        message.persistent(),
+        message.expiration_ms()};
+    return MessageBuilder::build(pool, parts, body);
+}
+
+}  // namespace
+
+MessagePtr with_properties(MessagePool& pool, const Message& message, ByteView properties) {
+    return rebuilt(pool, message, properties, message.body());
+}
+
+amqp::Table headers_as_seen(const Message& message) {
+    amqp::Table out;
+    const auto headers = amqp::Properties(message.properties()).headers();
+    if (!headers) return out;
+    for (const auto& [name, value] : amqp::TableView(*headers)) {
+        const bool hidden = message.hides_bcc() && (name == "BCC" || name == kDiedIn);
+        if (!hidden) out.add_value(name, value);
+    }
+    return out;
+}
+
+MessagePtr copy_of(MessagePool& pool, const Message& message, std::size_t body_bytes_max) {
+    MessagePtr copy =
+        rebuilt(pool, message, message.properties(), message.body().substr(0, body_bytes_max));
+    Message& made = *copy.mutable_get();
+    made.set_published_at_ms(message.published_at_ms());
+    if (message.hides_bcc()) made.hide_bcc();
+    return copy;
+}
+
+MessagePtr as_seen(MessagePool& pool, const MessagePtr& message) {
+    if (!message->hides_bcc()) [[likely]]
+        return message;
+    amqp::PropertiesBuilder changed{amqp::Properties(message->properties())};
+    changed.set_headers(headers_as_seen(*message));
+    return with_properties(pool, *message, changed.build());
+}
+
+MessagePtr with_delivery_count(MessagePool& pool, const Message& message, std::uint32_t count) {
+    const amqp::Table before = headers_as_seen(message);
+    amqp::Table headers;
+    for (const auto& [name, value] : before.view()) {
+        if (name != "x-delivery-count") headers.add_value(name, value);
+    }
+    headers.add_long("x-delivery-count", count);
+    amqp::PropertiesBuilder changed{amqp::Properties(message.properties())};
+    changed.set_headers(amqp::sorted_by_name(headers.view()));
+    return with_properties(pool, message, changed.build());
+}
+
+void add_copy_keys(const std::optional<amqp::FieldValue>& header, std::vector<Bytes>& keys) {
+    if (!header || !header->array()) return;
+    amqp::ArrayView(*header->array()).for_each([&](const amqp::FieldValue& key) {
+        if (key.tag == 'S') keys.emplace_back(*key.string());
+    });
+}
+
+std::vector<Bytes> copy_keys(const Message& message) {
+    std::vector<Bytes> keys;
+    const ByteView headers = amqp::Properties(message.properties()).headers().value_or(ByteView());
+    if (!may_name_copies(headers)) return keys;
+    add_copy_keys(amqp::TableView(headers).find("CC"), keys);
+    if (message.hides_bcc()) add_copy_keys(amqp::TableView(headers).find("BCC"), keys);
+    return keys;
+}
+
+}  // namespace lvt::broker

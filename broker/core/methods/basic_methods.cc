@@ -1,0 +1,386 @@
+#include "broker/core/methods/basic_methods.h"
+
+#include "broker/core/context/message_counts.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/delivery/consumers.h"
+#include "broker/core/delivery/direct_replies.h"
+#include "broker/core/delivery/dispatcher.h"
+#include "broker/core/delivery/leases.h"
+#include "broker/core/delivery/paging.h"
+#include "broker/core/delivery/queue_limits.h"
+#include "broker/core/delivery/requeue.h"
+#include "broker/core/delivery/settlement.h"
+#include "broker/core/message/message_copy.h"
+#include "broker/core/message/reply_to.h"
+#include "broker/core/methods/queue_methods.h"
+#include "broker/core/methods/tracer.h"
+#include "broker/core/methods/transactions.h"
+#include "broker/core/remote/remote_queues.h"
+#include "broker/core/topology/argument_rules.h"
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+namespace {
+
+/// Of one ack for many; the rest has its turn later. What is dead-lettered or returned costs more: an eighth.
+constexpr std::uint64_t kSettledAtOnce = 20'000;
+/// What clients may hold by basic.get, in what they may hold as consumers.
+constexpr std::uint64_t kGotShare = 2;
+/// Messages of one consumer; the rest has its turn later.
+constexpr std::size_t kRecoveredAtOnce = 20'000;
+
+AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, std::move(text)}; }
+
+}  // namespace
+
+void BasicMethods::perform(ChannelState& channel, Settle& command) {
+    if (channel.mode == ChannelMode::transaction) {
+        channel.transaction.settles.push_back(command);
+        return;
+    }
+    if (command.count > kSettledAtOnce / 8) [[unlikely]] {
+        const std::uint64_t most =
+            command.outcome == Outcome::ack ? kSettledAtOnce : kSettledAtOnce / 8;
+        if (command.count <= most) return settle(channel, command);
+        Settle first = command;
+        first.count = most;
+        command.first += most;
+        command.count -= most;
+        core_.client_work.add_settles(kSettledAtOnce);
+        if (sessions_.put_off(channel, command)) return settle(channel, first);
+        settle(channel, first);
+    }
+    settle(channel, command);
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
+    if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
+    sessions_.reply(channel, amqp::ChannelFlowOk{true});
+    return {};
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::AccessRequest&) {
+    sessions_.reply(channel, amqp::AccessRequestOk{1});
+    return {};
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::ConfirmSelect& method) {
+    if (channel.mode == ChannelMode::transaction) {
+        return basic_refused("cannot switch from tx to confirm mode");
+    }
+    channel.mode = ChannelMode::confirm;
+    if (!method.nowait) sessions_.reply(channel, amqp::ConfirmSelectOk{});
+    return {};
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::TxSelect&) {
+    if (channel.mode == ChannelMode::confirm) {
+        return basic_refused("cannot switch from confirm to tx mode");
+    }
+    channel.mode = ChannelMode::transaction;
+    sessions_.reply(channel, amqp::TxSelectOk{});
+    return {};
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::TxCommit&) {
+    if (channel.mode != ChannelMode::transaction) {
+        return basic_refused("channel is not transactional");
+    }
+    transactions_.commit(channel);
+    return {};
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::TxRollback&) {
+    if (channel.mode != ChannelMode::transaction) {
+        return basic_refused("channel is not transactional");
+    }
+    channel.transaction = {};
+    sessions_.reply(channel, amqp::TxRollbackOk{});
+    return {};
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
+    if (method.prefetch_size != 0) {
+        return AmqpError{
+            ReplyCode::not_implemented, fmt::format("prefetch_size!=0 ({})", method.prefetch_size)};
+    }
+    if (method.global) {
+        channel.credit.limit = method.prefetch_count;
+        consumers_.release(channel.credit, 0);
+    } else {
+        channel.prefetch = method.prefetch_count;
+    }
+    if (channel.remote) remote_.qos(channel, method);
+    sessions_.reply(channel, amqp::BasicQosOk{});
+    return {};
+}
+
+void BasicMethods::perform(ChannelState& channel, Consume& command) {
+    if (channel.remote) channel.remote->unreceipted.forget_slot(command.slot);
+    const Done done = consume(channel, command);
+    if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
+}
+
+Done BasicMethods::consume(ChannelState& channel, Consume& command) {
+    const amqp::BasicConsume& method = *command.method;
+    if (channel.remote) RemoteQueues::consumes_here(channel, command.slot);
+    if (method.queue == kReplyTo) return replies_.consume(channel, command);
+    const auto found = queue_methods_.find_readable(channel, method.queue);
+    if (found.has_error()) return found.error();
+    if (!(*found)->here) return remote_.consume(channel, **found, command);
+    Queue& queue = *(*found)->here;
+    if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
+        return AmqpError{
+            ReplyCode::not_implemented,
+            fmt::format(
+                "queue '{}' in vhost '{}' does not support global qos",
+                queue.entry.name,
+                queue.entry.vhost->name())};
+    }
+    Done valid =
+        check_consume_arguments(method.arguments, queue.entry, channel.session->vhost->name());
+    if (valid.has_error()) return valid;
+    const bool shared = queue.entry.settings.single_active_consumer || !queue.consumers.empty();
+    if (queue.has_exclusive_consumer || (method.exclusive && shared)) {
+        return AmqpError{
+            ReplyCode::access_refused,
+            fmt::format(
+                "queue '{}' in vhost '{}' in exclusive use",
+                queue.entry.name,
+                queue.entry.vhost->name())};
+    }
+    auto consumer = std::make_unique<Consumer>(core_.all_unacked);
+    consumer->channel = &channel;
+    consumer->queue = &queue;
+    consumer->slot = command.slot;
+    consumer->tag = method.consumer_tag;
+    consumer->arguments = method.arguments;
+    consumer->no_ack = method.no_ack;
+    consumer->exclusive = method.exclusive;
+    if (const auto priority = method.arguments.find("x-priority")) {
+        consumer->priority = priority->integer().value_or(0);
+    }
+    consumer->prefetch.limit = channel.prefetch;
+    const bool unlimited = channel.prefetch == 0 && channel.credit.limit == 0;
+    consumer->slow_start = SlowStart(unlimited ? core_.options.slow_start_window : 0);
+    consumer->channel_credit = &channel.credit;
+    consumer->session_credit = &channel.session->delivery_credit;
+    if (channel.consumers.size() <= command.slot) channel.consumers.resize(command.slot + 1);
+    ASSERT(!channel.consumers[command.slot] || !channel.consumers[command.slot]->queue);
+    channel.consumers[command.slot] = std::move(consumer);
+    Consumer& added = *channel.consumers[command.slot];
+    queue.had_consumer = true;
+    queue.has_exclusive_consumer = method.exclusive;
+    consumers_.add(added);
+    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
+    runner_.open(queue);
+    core_.list_to_run(queue);
+    return {};
+}
+
+void BasicMethods::perform(ChannelState& channel, Cancel& command) {
+    if (channel.remote && remote_.cancel(channel, command)) return;
+    Consumer* const consumer = command.slot ? channel.consumer(command.slot) : nullptr;
+    Queue* const queue = consumer ? cancel(channel, *consumer, command) : nullptr;
+    if (command.slot && command.slot == channel.reply_slot) replies_.forget(channel);
+    amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
+    if (queue && core_.clustered() && is_done_with(*queue) && !queue->entry.going) {
+        // The cluster is to delete the queue: the client does not meet it again.
+        queue->entry.going = true;
+        Proposal::Client client;
+        client.done = true;
+        if (!command.no_wait) client.before = std::make_unique<amqp::Method>(std::move(ok));
+        const QueueEntry& entry = queue->entry;
+        changes_.propose_for(
+            channel, DeleteQueue{entry.vhost->name(), entry.name, entry.uid}, std::move(client));
+        return;
+    }
+    if (queue) queue_lost_consumer(*queue);
+    if (!command.no_wait) sessions_.reply(channel, std::move(ok));
+}
+
+/// Answers its queue; null where that is gone.
+Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Cancel& command) {
+    // What came before the cancel is its own: messages, and room in its window.
+    if (command.keep && consumer.queue && consumer.queue->listed_to_run)
+        runner_.run(*consumer.queue);
+    Queue* const queue = consumers_.remove(consumer);
+    consumer.id = 0;
+    // What never went out is taken back; what is in the client's hands stays there.
+    std::vector<QueuedMessage> taken_back;
+    std::uint64_t count = 0;
+    const DeliveryIndex end = consumer.unacked.next_index();
+    const DeliveryIndex from = command.keep ? end : command.encoded;
+    consumer.unacked.take_range(from, end, [&](Unacked&& unacked) {
+        unacked.entry.delivered = unacked.was_delivered;
+        --unacked.entry.delivery_count;
+        ++count;
+        if (!queue) return;
+        queue->uncount_unacked(*unacked.entry.message);
+        count_taken_back(*queue, channel, unacked.was_delivered);
+        taken_back.push_back(std::move(unacked.entry));
+    });
+    if (queue) returns_.give_back(*queue, std::move(taken_back), ReturnedBy::loss);
+    consumers_.release(channel.credit, count);
+    return queue;
+}
+
+bool BasicMethods::is_done_with(const Queue& queue) {
+    return queue.entry.auto_delete && queue.had_consumer && queue.consumers.empty();
+}
+
+void BasicMethods::queue_lost_consumer(Queue& queue) {
+    if (is_done_with(queue)) return changes_.delete_queue(queue.entry);
+    upkeep_.touch(queue);
+    core_.list_to_run(queue);
+}
+
+void BasicMethods::perform(ChannelState& channel, Recover& command) {
+    const auto encoded = [&](ConsumerSlot slot) -> DeliveryIndex {
+        for (const SlotProgress& entry : command.progress) {
+            if (entry.slot == slot) return entry.encoded;
+        }
+        return 0;
+    };
+    bool all = true;
+    // Answers how many went back.
+    const auto return_up_to = [&](ConsumerSlot slot, UnackedList& list, DeliveryIndex end) {
+        const std::uint64_t before = list.count();
+        const auto return_some = [&](DeliveryIndex to) {
+            for (const DeliveryRange range : outside_transaction(channel, slot, to))
+                returns_.return_range(list, range);
+            return before != list.count();
+        };
+        const DeliveryIndex first = list.end_of_first(kRecoveredAtOnce);
+        if (!sessions_.is_draining() && first < end && return_some(first))
+            all = false;
+        else
+            (void)return_some(end);
+        return before - list.count();
+    };
+    for (auto& consumer : channel.consumers) {
+        if (!consumer) continue;
+        const std::uint64_t count =
+            return_up_to(consumer->slot, consumer->unacked, encoded(consumer->slot));
+        consumers_.release(consumer->prefetch, count);
+        consumers_.release(channel.credit, count);
+    }
+    return_up_to(0, channel.gets, channel.gets.next_index());
+    if (!all) {
+        core_.client_work.add_settles(kRecoveredAtOnce);
+        if (sessions_.put_off(channel, command)) return;
+    }
+    if (channel.remote) remote_.recover(channel, command);
+    if (!command.no_wait) sessions_.reply(channel, amqp::BasicRecoverOk{});
+}
+
+void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
+    const QueueEntry* const entry = channel.session->vhost->find_queue(*command.queue);
+    Queue* const queue = entry ? entry->here.get() : nullptr;
+    if (!queue || !queue->held || !queue->held->awaits())
+        return take_held(core_, channel, queue, command);
+    // The same again when they are in memory.
+    sessions_.pause(channel);
+    channel.deferred.push_front(std::move(command));
+    queue->waiting_gets.push_back(key_of(channel));
+    paging_.request_page_in(*queue, true);
+}
+
+Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
+    const auto found = queue_methods_.find_readable(channel, method.queue);
+    if (found.has_error()) return found.error();
+    if (!(*found)->here) return remote_.get(channel, **found, method);
+    Queue& queue = *(*found)->here;
+    if (queue.entry.settings.type == QueueType::quorum &&
+        queue.entry.settings.single_active_consumer) {
+        return AmqpError{
+            ReplyCode::resource_locked,
+            fmt::format(
+                "cannot obtain access to locked queue '{}' in vhost '{}'. basic.get operations are "
+                "not supported by quorum queues with single active consumer",
+                queue.entry.name,
+                queue.entry.vhost->name())};
+    }
+    upkeep_.touch(queue);
+    if (queue.order.ready() == 0) {
+        count_get_empty(queue, channel);
+        sessions_.reply(channel, amqp::BasicGetEmpty{});
+        return {};
+    }
+    // An answer that waits for an ack would wait for ever.
+    const std::uint64_t most = kGotShare * core_.options.unacked_bytes_max;
+    if (!method.no_ack && most != 0 && sessions_.got_bytes() >= most &&
+        channel.gets.count() >= kUnackedFree) {
+        return basic_refused(fmt::format(
+            "clients hold {} bytes by basic.get without an ack, and may hold {} (twice what "
+            "unacked_memory_ratio leaves for consumers)",
+            sessions_.got_bytes(),
+            most));
+    }
+    const bool held_back = runner_.is_held_back(queue);
+    const bool closed = !held_back && (!runner_.may_hand_out(queue) ||
+                                       (queue.order.has_first() && !queue.is_first_agreed()));
+    if (held_back || closed || queue.behind || !queue.order.has_first()) {
+        // The same method again when the queue is ready for it.
+        sessions_.pause(channel);
+        channel.deferred.push_front(
+            Perform{channel.session->id, channel.id, std::make_unique<amqp::Method>(method)});
+        if (closed) {
+            runner_.open(queue);
+            core_.wait({core_.commits.ticket(), key_of(channel), Waiter::HeldReply{nullptr}});
+            core_.commits.request();
+        } else {
+            queue.waiting_gets.push_back(key_of(channel));
+            if (!held_back) paging_.read_ahead(queue);
+        }
+        return {};
+    }
+    hand_to_get(channel, queue, method.no_ack);
+    return {};
+}
+
+void BasicMethods::resume_gets(Queue& queue) {
+    for (const ChannelKey& key : std::exchange(queue.waiting_gets, {})) {
+        if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
+    }
+}
+
+void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack) {
+    QueuedMessage entry = *queue.order.take();
+    count_got(queue, channel, no_ack, entry.delivered);
+    GotMessage got{channel.session->id, channel.id, entry.delivered, no_ack, 0, 0, MessagePtr{}};
+    got.message = queue.entry.settings.type == QueueType::quorum
+                      ? with_delivery_count(core_.pool, *entry.message, entry.delivery_count)
+                      : as_seen(core_.pool, entry.message);
+    if (queue.needs_upkeep) {
+        upkeep_.drop_expired(queue, core_.wall_ms());
+        // What is first now has its own time, or is still on the disk.
+        core_.list_to_run(queue);
+    }
+    got.message_count = static_cast<std::uint32_t>(queue.order.ready());
+    if (core_.any_traced) tracer_.on_delivered(channel, queue, *entry.message, entry.delivered);
+    channel.session->take_out(*entry.message);
+    const std::uint64_t ordinal = channel.next_ordinal++;
+    if (no_ack) {
+        core_.settle(queue, entry.seq, *entry.message);
+        if (queue.persistent) channel.last_ticket = core_.commits.ticket();
+    } else {
+        queue.count_unacked(*entry.message);
+        const bool was_delivered = std::exchange(entry.delivered, true);
+        ++entry.delivery_count;
+        if (was_delivered) runner_.log_redelivery(queue, entry);
+        got.index = channel.gets.push(
+            {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
+    }
+    core_.effects(channel.session->lane).push_back(std::move(got));
+}
+
+void BasicMethods::settle(ChannelState& channel, const Settle& command) {
+    if (!channel.remote || !remote_.settle(channel, command)) settlement_.settle(channel, command);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,236 @@
+#include "broker/core/methods/exchange_methods.h"
+
+#include "broker/core/context/sessions.h"
+#include "broker/core/methods/queue_methods.h"
+#include "broker/core/topology/argument_check.h"
+#include "broker/core/topology/argument_rules.h"
+#include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/topology_errors.h"
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& method) {
+    SessionState& session = *channel.session;
+    VirtualHost& vhost = *session.vhost;
+    amqp::ExchangeDeclare declare = method;
+    declare.exchange = without_line_ends(method.exchange);
+    const Bytes& name = declare.exchange;
+    const Exchange* const exchange = vhost.find_exchange(name);
+    if (method.passive) {
+        if (name.empty()) return default_exchange_refused();
+        if (!exchange) return not_found("exchange", name, vhost);
+        const bool made_durable = exchange->durable && !exchange->predeclared;
+        sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
+        return {};
+    }
+    if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) {
+        AmqpError error{
+            ReplyCode::command_invalid,
+            method.type.empty() ? "invalid exchange type ''"
+                                : fmt::format("unknown exchange type '{}'", method.type)};
+        error.hard = true;
+        return error;
+    }
+    if (name.empty()) return default_exchange_refused();
+    Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
+    if (right.has_error()) return right;
+    if (exchange) return answer(channel, declare);
+    if (name.starts_with("amq.")) return reserved_name("exchange", name);
+    return make(channel, declare);
+}
+
+Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& method) {
+    SessionState& session = *channel.session;
+    VirtualHost& vhost = *session.vhost;
+    const Bytes& name = method.exchange;
+    const auto alternate =
+        exchange_argument(method.arguments, "alternate-exchange", "exchange", name, vhost.name());
+    if (alternate.has_error()) return alternate.error();
+    Done fed = check_forwarding(core_.topology, session, "exchange", name, *alternate);
+    if (fed.has_error()) return fed;
+    Done valid = check_exchange_arguments(method);
+    if (valid.has_error()) return valid;
+    Done room = check_definition_room(
+        core_.topology, core_.options.definition_bytes_max, exchange_size(name, method.arguments));
+    if (room.has_error()) return room;
+    PutExchange put{
+        vhost.name(),
+        name,
+        method.type,
+        method.durable,
+        method.auto_delete,
+        method.internal,
+        method.arguments};
+    return changes_.make<amqp::ExchangeDeclare>(
+        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
+}
+
+Done ExchangeMethods::answer(ChannelState& channel, const amqp::ExchangeDeclare& method) {
+    const VirtualHost& vhost = *channel.session->vhost;
+    const Exchange* const exchange = vhost.find_exchange(method.exchange);
+    if (!exchange) return not_found("exchange", method.exchange, vhost);
+    Done same = check_equivalent(*exchange, method, vhost.name());
+    if (same.has_error()) return same;
+    const bool made_durable = exchange->durable && !exchange->predeclared;
+    sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
+    return {};
+}
+
+Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDelete& method) {
+    SessionState& session = *channel.session;
+    VirtualHost& vhost = *session.vhost;
+    const Bytes name = without_line_ends(method.exchange);
+    if (name.empty()) return default_exchange_refused();
+    if (name.starts_with("amq.")) {
+        return AmqpError{
+            ReplyCode::access_refused,
+            fmt::format(
+                "deletion of system exchange '{}' in vhost '{}' not allowed", name, vhost.name())};
+    }
+    Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
+    if (right.has_error()) return right;
+    const Exchange* const exchange = vhost.find_exchange(name);
+    if (exchange && method.if_unused && !exchange->bindings().empty()) {
+        return AmqpError{
+            ReplyCode::precondition_failed,
+            fmt::format("exchange '{}' in vhost '{}' in use", name, vhost.name())};
+    }
+    const auto answer = [this, no_wait = method.no_wait](ChannelState& c) -> Done {
+        sessions_.reply_unchanged(c, true, no_wait, amqp::ExchangeDeleteOk{});
+        return {};
+    };
+    if (!exchange) return answer(channel);
+    return changes_.make<amqp::ExchangeDelete>(channel, DeleteExchange{vhost.name(), name}, answer);
+}
+
+amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
+    const SessionState& session, const BindingRequest& request) const {
+    const std::optional<MetadataCommand> nothing;
+    const Topology& topology = core_.topology;
+    const VirtualHost& vhost = *session.vhost;
+    const char* const kind = request.to_queue ? "queue" : "exchange";
+    const bool to_default = !request.to_queue && request.destination.empty();
+    const Done write = check_right(
+        topology,
+        session,
+        Right::write,
+        kind,
+        to_default ? ByteView("amq.default") : request.destination);
+    if (write.has_error()) return write.error();
+    if (to_default || request.source.empty()) return default_exchange_refused();
+    const Done read = check_right(topology, session, Right::read, "exchange", request.source);
+    if (read.has_error()) return read.error();
+    const Exchange* const source = vhost.find_exchange(request.source);
+    if (source) {
+        const Done topic =
+            check_topic_right(topology, session, Right::read, *source, request.routing_key);
+        if (topic.has_error()) return topic.error();
+    }
+    Destination destination;
+    if (request.to_queue)
+        destination.queue = vhost.find_queue(request.destination);
+    else
+        destination.exchange = vhost.find_exchange(request.destination);
+    const bool found = destination.queue || destination.exchange;
+    if (!request.bind && (!source || !found)) return nothing;
+    if (!source) return not_found("exchange", request.source, vhost);
+    if (!found) return not_found(kind, request.destination, vhost);
+    const BindingKey key{
+        request.to_queue,
+        request.destination,
+        Bytes(request.routing_key),
+        Bytes(request.arguments.bytes())};
+    const bool bound = source->bindings().contains(key);
+    if (!request.bind && !bound) return nothing;
+    const QueueEntry* const queue = destination.queue;
+    if (queue && is_locked(*queue, session)) return locked(*queue);
+    if (bound == request.bind) return nothing;
+    const auto command = [&]<class Command>(Command) -> std::optional<MetadataCommand> {
+        return Command{
+            vhost.name(),
+            source->name(),
+            request.to_queue,
+            request.destination,
+            key.routing_key,
+            request.arguments};
+    };
+    if (!request.bind) return command(DeleteBinding{});
+    const Done valid = source->check_binding(key);
+    if (valid.has_error()) return valid.error();
+    const Done room =
+        check_definition_room(topology, core_.options.definition_bytes_max, binding_size(key));
+    if (room.has_error()) return room.error();
+    return command(PutBinding{});
+}
+
+template <class M, class Ok>
+Done ExchangeMethods::bind(ChannelState& channel, const BindingRequest& request, bool no_wait) {
+    auto command = plan(*channel.session, request);
+    if (command.has_error()) return command.error();
+    const auto answer = [this, no_wait](ChannelState& c) -> Done {
+        sessions_.reply_unchanged(c, true, no_wait, Ok{});
+        return {};
+    };
+    if (!*command) return answer(channel);
+    return changes_.make<M>(channel, std::move(**command), answer);
+}
+
+Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeBind& method) {
+    return bind<amqp::ExchangeBind, amqp::ExchangeBindOk>(
+        channel,
+        {true,
+         false,
+         without_line_ends(method.source),
+         without_line_ends(method.destination),
+         method.routing_key,
+         method.arguments},
+        method.no_wait);
+}
+
+Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeUnbind& method) {
+    return bind<amqp::ExchangeUnbind, amqp::ExchangeUnbindOk>(
+        channel,
+        {false,
+         false,
+         without_line_ends(method.source),
+         without_line_ends(method.destination),
+         method.routing_key,
+         method.arguments},
+        method.no_wait);
+}
+
+Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueBind& method) {
+    const auto name = resolve_queue_name(channel, method.queue);
+    if (name.has_error()) return name.error();
+    // With neither queue nor key named, the queue's name is the key.
+    const bool by_name = method.queue.empty() && method.routing_key.empty();
+    return bind<amqp::QueueBind, amqp::QueueBindOk>(
+        channel,
+        {true,
+         true,
+         without_line_ends(method.exchange),
+         without_line_ends(*name),
+         by_name ? *name : method.routing_key,
+         method.arguments},
+        method.no_wait);
+}
+
+Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueUnbind& method) {
+    const auto name = resolve_queue_name(channel, method.queue);
+    if (name.has_error()) return name.error();
+    const bool by_name = method.queue.empty() && method.routing_key.empty();
+    return bind<amqp::QueueUnbind, amqp::QueueUnbindOk>(
+        channel,
+        {false,
+         true,
+         without_line_ends(method.exchange),
+         without_line_ends(*name),
+         by_name ? *name : method.routing_key,
+         method.arguments},
+        false);
+}
+
+}  // namespace lvt::broker

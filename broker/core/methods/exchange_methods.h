@@ -1,0 +1,47 @@
+// ExchangeMethods: exchange.* and bindings. What they check, in RabbitMQ's order and words, and what they change.
+#pragma once
+
+#include "broker/core/context/permission_check.h"
+#include "broker/core/definitions/cluster_changes.h"
+
+namespace lvt::broker {
+
+class Sessions;
+
+class ExchangeMethods {
+public:
+    ExchangeMethods(CoreContext& core, ClusterChanges& changes, Sessions& sessions)
+        : core_(core), changes_(changes), sessions_(sessions) {}
+
+    Done run(ChannelState& channel, const amqp::ExchangeDeclare& method);
+    Done run(ChannelState& channel, const amqp::ExchangeDelete& method);
+    Done run(ChannelState& channel, const amqp::ExchangeBind& method);
+    Done run(ChannelState& channel, const amqp::ExchangeUnbind& method);
+    Done run(ChannelState& channel, const amqp::QueueBind& method);
+    Done run(ChannelState& channel, const amqp::QueueUnbind& method);
+
+private:
+    struct BindingRequest {
+        bool bind = true;
+        bool to_queue = true;
+        Bytes source;
+        Bytes destination;
+        Bytes routing_key;
+        const amqp::Table& arguments;
+    };
+
+    Done make(ChannelState& channel, const amqp::ExchangeDeclare& method);
+    /// It is there, made by this declaration or by another one.
+    Done answer(ChannelState& channel, const amqp::ExchangeDeclare& method);
+    /// The change that it takes; nothing where all is as it is to be.
+    amqp::AmqpResult<std::optional<MetadataCommand>> plan(
+        const SessionState& session, const BindingRequest& request) const;
+    template <class M, class Ok>
+    Done bind(ChannelState& channel, const BindingRequest& request, bool no_wait);
+
+    CoreContext& core_;
+    ClusterChanges& changes_;
+    Sessions& sessions_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,300 @@
+#include "broker/core/methods/publishing.h"
+
+#include "broker/core/context/message_counts.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/dead_letters.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/message/death_headers.h"
+#include "broker/core/message/message_copy.h"
+#include "broker/core/message/reply_to.h"
+#include "broker/core/methods/transactions.h"
+#include "broker/core/remote/remote_publishes.h"
+#include "protocol/amqp/properties.h"
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::FieldValue;
+using amqp::Properties;
+using amqp::ReplyCode;
+
+namespace {
+
+AmqpError publish_error(ReplyCode code, Bytes text) {
+    return {code, std::move(text), amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId};
+}
+
+}  // namespace
+
+void Publishing::publish(ChannelState& channel, Publish& command) {
+    if (core_.is_short()) [[unlikely]]
+        held_.hold_back(*channel.session, *command.message);
+    // RabbitMQ stops reading between header and body.
+    if (channel.session->blocked && !command.message->body().empty()) [[unlikely]]
+        return held_.hold_back(channel, command);
+    if (channel.session->moves_in()) [[unlikely]]
+        return move_in(channel, command);
+    const Properties properties(command.message->properties());
+    if (properties.has(amqp::property::kHeaders | amqp::property::kReplyTo) &&
+        !rewrite(channel, command))
+        return;
+    const Route* const route =
+        command.more_keys ? route_copies(channel, command) : this->route(channel, *command.message);
+    if (!route) return;
+    if (channel.mode == ChannelMode::transaction)
+        return transactions_.add(channel, command, *route);
+    if (runner_.behind() > 0) [[unlikely]]
+        held_.hold_back_if_behind(*channel.session, *route);
+    if (!route->elsewhere.empty() && replication_.awaited.wait(channel, *route, command))
+        [[unlikely]]
+        return;
+    publish_to(*route, channel, command);
+}
+
+bool Publishing::publish_to(
+    const Route& route, ChannelState& channel, Publish& command, const RemoteWaitPtr* transaction) {
+    Message& message = *command.message.mutable_get();
+    message.set_published_at_ms(core_.wall_ms());
+    count_published(core_.stats, route, channel, command);
+    if (core_.any_traced) tracer_.on_published(channel, message, route);
+    const bool replied = (route.empty() || command.more_keys) && replies_.deliver(channel, command);
+    if (route.empty()) {
+        if (!replied) count_unroutable(channel, command.mandatory);
+        if (command.mandatory && !replied) {
+            core_.effects(channel.session->lane)
+                .push_back(ReturnMessage{
+                    channel.session->id,
+                    channel.id,
+                    ReplyCode::no_route,
+                    as_seen(core_.pool, command.message)});
+        }
+        if (command.publish_seqno) confirm(channel, command.publish_seqno, false);
+        return true;
+    }
+    if (!message.persistent() && core_.commits.enabled() && route.keeps_all()) {
+        message.keep();
+        if (core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max)
+            held_.throttle(*channel.session);
+    }
+    if (!route.elsewhere.empty() || (core_.clustered() && route.has_replicated_here()))
+        [[unlikely]] {
+        if (route.queues.size() > 1) count_copies(*channel.session, route.queues.size());
+        return remote_publishes_.publish(route, channel, command, transaction);
+    }
+    if (route.queues.size() == 1 && !route.queues.front()->refuses_when_full) [[likely]] {
+        publish_to_one(*route.queues.front(), channel, command);
+        return true;
+    }
+    return publish_to_all(route.queues, channel, command);
+}
+
+/// Most messages go to one queue, which takes whatever comes.
+void Publishing::publish_to_one(Queue& queue, ChannelState& channel, Publish& command) {
+    Placement placement(core_.commits);
+    const bool kept = command.message->persistent() && core_.commits.keeps(queue);
+    ++queue.stats.publish;
+    if (kept) {
+        core_.enqueue(queue, MessagePtr(command.message), placement);
+        (void)store(placement, command.message, channel);
+    } else {
+        core_.enqueue(queue, std::move(command.message), placement);
+    }
+    if (command.publish_seqno) confirm(channel, command.publish_seqno, kept);
+}
+
+[[gnu::noinline]] bool Publishing::publish_to_all(
+    const std::vector<Queue*>& queues, ChannelState& channel, Publish& command) {
+    if (queues.size() > 1) count_copies(*channel.session, queues.size());
+    const Refusals refusals = runner_.find(queues, *command.message);
+    bool refused = false;
+    Placement placement(core_.commits);
+    for (Queue* const queue : queues)
+        refused |= !offer(core_, *queue, MessagePtr(command.message), placement, refusals);
+    const bool stored = store(placement, command.message, channel);
+    if (refused) dead_letters_.add_refused(refusals, *command.message);
+    if (!command.publish_seqno) return !refused;
+    if (refused)
+        refuse(channel, command.publish_seqno);
+    else
+        confirm(channel, command.publish_seqno, stored);
+    return !refused;
+}
+
+bool Publishing::store(
+    const Placement& placement, const MessagePtr& message, ChannelState& publisher) {
+    if (!core_.store(placement, message)) return false;
+    ++core_.stats.disk_writes;
+    publisher.last_ticket = core_.commits.ticket();
+    return true;
+}
+
+void Publishing::count_copies(SessionState& session, std::size_t queues) {
+    core_.client_work.add_copies(queues);
+    if (paging_.lags()) core_.client_work.fill();
+    core_.output.grown_bytes += queues * sizeof(QueuedMessage);
+    if (core_.alarm.any()) session.spared_bytes += queues * sizeof(QueuedMessage);
+}
+
+const Route* Publishing::route(ChannelState& channel, const Message& message) {
+    const Route* const known = channel.route_cache.find(message, core_.topology.epoch());
+    return known ? known : find_route(channel, message);
+}
+
+[[gnu::noinline]] const Route* Publishing::find_route(
+    ChannelState& channel, const Message& message) {
+    RouteCache& cache = channel.route_cache;
+    VirtualHost& vhost = *channel.session->vhost;
+    const ByteView name = message.exchange();
+    const auto right = check_right(
+        core_.topology,
+        *channel.session,
+        Right::write,
+        "exchange",
+        name.empty() ? "amq.default" : name);
+    if (right.has_error()) {
+        sessions_.fail(channel, publish_error(right.error().code, right.error().text));
+        return nullptr;
+    }
+    Exchange* const exchange = name.empty() ? nullptr : vhost.find_exchange(name);
+    if (!exchange && !name.empty()) {
+        sessions_.fail(
+            channel,
+            publish_error(
+                ReplyCode::not_found,
+                fmt::format("no exchange '{}' in vhost '{}'", name, vhost.name())));
+        return nullptr;
+    }
+    if (exchange && exchange->internal) {
+        sessions_.fail(
+            channel,
+            publish_error(
+                ReplyCode::access_refused,
+                fmt::format(
+                    "cannot publish to internal exchange '{}' in vhost '{}'", name, vhost.name())));
+        return nullptr;
+    }
+    if (exchange && exchange->type() == ExchangeType::topic) {
+        const auto topic = check_topic_right(
+            core_.topology, *channel.session, Right::write, *exchange, message.routing_key());
+        if (topic.has_error()) {
+            sessions_.fail(channel, publish_error(topic.error().code, topic.error().text));
+            return nullptr;
+        }
+    }
+    Route& route = cache.room();
+    vhost.route(exchange, message, route);
+    core_.client_work.add_route(route.passed);
+    if (route.cacheable) cache.keep(message);
+    return &route;
+}
+
+[[gnu::noinline]] bool Publishing::rewrite(ChannelState& channel, Publish& command) {
+    const Properties properties(command.message->properties());
+    const ByteView bytes = properties.headers().value_or(ByteView());
+    const amqp::TableView headers(bytes);
+    std::optional<FieldValue> cc;
+    std::optional<FieldValue> bcc;
+    if (may_name_copies(bytes)) {
+        cc = headers.find("CC");
+        bcc = headers.find("BCC");
+    }
+    const bool asks = properties.reply_to() == kReplyTo;
+    const bool died = bytes.find(kDeaths) != ByteView::npos && headers.find(kDeaths);
+    if (!cc && !bcc && !asks && !died) return true;
+
+    // Whether it may publish there at all comes first.
+    if (!route(channel, *command.message)) return false;
+    const auto refuse = [&](Bytes text) {
+        sessions_.fail(channel, publish_error(ReplyCode::precondition_failed, std::move(text)));
+        return false;
+    };
+    if (asks && !channel.reply_slot) return refuse("fast reply consumer does not exist");
+    for (const auto& [name, value] : {std::pair("CC", &cc), std::pair("BCC", &bcc)}) {
+        if (!*value) continue;
+        if (!(*value)->array()) {
+            return refuse(fmt::format(
+                "invalid message: {{unacceptable_type_in_header,\"{}\",{}}}",
+                name,
+                (*value)->type_name()));
+        }
+        if (!command.more_keys) command.more_keys = std::make_unique<std::vector<Bytes>>();
+        add_copy_keys(*value, *command.more_keys);
+    }
+    if (asks || died) {
+        amqp::PropertiesBuilder changed(properties);
+        if (asks) changed.set_text(amqp::property::kReplyTo, channel.reply_name);
+        if (died) changed.set_headers(with_deaths_behind_it(headers));
+        command.message = with_properties(core_.pool, *command.message, changed.build());
+    }
+    if (bcc || died) command.message.mutable_get()->hide_bcc();
+    return true;
+}
+
+[[gnu::noinline]] const Route* Publishing::route_copies(
+    ChannelState& channel, const Publish& command) {
+    const Message& message = *command.message;
+    if (!route(channel, message)) return nullptr;
+    VirtualHost& vhost = *channel.session->vhost;
+    Exchange* const exchange =
+        message.exchange().empty() ? nullptr : vhost.find_exchange(message.exchange());
+    for (const Bytes& key : *command.more_keys) {
+        if (!exchange) break;
+        const auto topic =
+            check_topic_right(core_.topology, *channel.session, Right::write, *exchange, key);
+        if (topic.has_value()) continue;
+        sessions_.fail(channel, publish_error(topic.error().code, topic.error().text));
+        return nullptr;
+    }
+    vhost.route(exchange, message, copies_route_, *command.more_keys);
+    return &copies_route_;
+}
+
+/// The queue that the channel declared last takes the message as it is. Exchange and routing key only
+/// tell how the message reached its queue in the other broker, so they, CC and BCC route nothing here.
+/// A queue drops nothing to make room for such a message. It refuses the message instead, and with it
+/// all that follow on the channel: what is refused would otherwise come behind what is not.
+[[gnu::noinline]] void Publishing::move_in(ChannelState& channel, Publish& command) {
+    const QueueEntry* const entry = channel.session->vhost->find_queue(channel.last_queue);
+    Queue* const queue = entry ? entry->here.get() : nullptr;
+    if (!queue) {
+        return sessions_.fail(
+            channel,
+            AmqpError{
+                ReplyCode::not_found,
+                fmt::format("no queue '{}' on this node", channel.last_queue),
+                amqp::BasicPublish::kClassId,
+                amqp::BasicPublish::kMethodId});
+    }
+    const QueueSettings& settings = queue->entry.settings;
+    const bool limited = settings.max_length || settings.max_length_bytes;
+    if (!channel.refuses_moves && limited)
+        channel.refuses_moves = runner_.refuses(*queue, *command.message);
+    if (channel.refuses_moves) return refuse(channel, command.publish_seqno);
+    const Route route{{queue}, {}, nullptr, false};
+    publish_to(route, channel, command);
+}
+
+/// Confirms leave in the order in which they become due; runs of them as one.
+void Publishing::confirm(ChannelState& channel, std::uint64_t seqno, bool when_durable) {
+    SessionState& session = *channel.session;
+    if (!when_durable) {
+        count_confirmed(channel, 1);
+        EffectBatch& batch = core_.effects(session.lane);
+        auto* const last = batch.empty() ? nullptr : std::get_if<Confirm>(&batch.back());
+        if (last && last->session == session.id && last->channel == channel.id && !last->nack &&
+            last->last + 1 == seqno) {
+            last->last = seqno;
+        } else {
+            batch.push_back(Confirm{session.id, channel.id, false, seqno, seqno});
+        }
+        return;
+    }
+    core_.commits.request();
+    core_.waiters.add_confirm(core_.commits.ticket(), key_of(channel), seqno);
+}
+
+void Publishing::refuse(ChannelState& channel, std::uint64_t seqno) {
+    core_.effects(channel.session->lane).push_back(nack(channel, seqno));
+}
+
+}  // namespace lvt::broker

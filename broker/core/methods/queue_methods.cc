@@ -1,0 +1,253 @@
+#include "broker/core/methods/queue_methods.h"
+
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/dispatcher.h"
+#include "broker/core/delivery/queue_limits.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/message/reply_to.h"
+#include "broker/core/remote/remote_queues.h"
+#include "broker/core/topology/argument_check.h"
+#include "broker/core/topology/argument_rules.h"
+#include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/queue_arguments.h"
+#include "broker/core/topology/topology_errors.h"
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+namespace {
+
+/// Bindings of one queue that go in one turn.
+constexpr std::size_t kUnboundAtOnce = 1'000;
+/// In settled messages.
+constexpr std::size_t kUnbindCost = 30;
+
+/// A declaration that names no queue type gets its virtual host's, unless that type cannot be such a queue.
+amqp::QueueDeclare with_default_type(
+    amqp::QueueDeclare declare, const VhostDefinitions& definitions) {
+    const Bytes& type = definitions.default_queue_type;
+    if (type.empty() || declare.arguments.find("x-queue-type")) return declare;
+    const bool replicable = declare.durable && !declare.exclusive && !declare.auto_delete;
+    if (type == "classic" || replicable) declare.arguments.add_string("x-queue-type", type);
+    return declare;
+}
+
+amqp::QueueDeclareOk declare_ok(const Queue& queue) {
+    return {
+        queue.entry.name,
+        static_cast<std::uint32_t>(queue.order.ready()),
+        static_cast<std::uint32_t>(queue.consumers.size())};
+}
+
+bool consumes_from(const SessionState& session, const Queue& queue) {
+    return std::ranges::any_of(queue.consumers.all(), [&](const Consumer* consumer) {
+        return consumer->channel->session == &session;
+    });
+}
+
+}  // namespace
+
+amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView name) {
+    if (!name.empty()) return Bytes(name);
+    if (channel.last_queue.empty()) {
+        return AmqpError{ReplyCode::not_found, "no previously declared queue"};
+    }
+    return channel.last_queue;
+}
+
+Done check_forwarding(
+    const Topology& topology, const SessionState& session, ByteView kind, ByteView name,
+    const std::optional<Bytes>& target) {
+    if (!target) return {};
+    Done read = check_right(topology, session, Right::read, kind, name);
+    if (read.has_error()) return read;
+    const ByteView to = target->empty() ? ByteView("amq.default") : *target;
+    return check_right(topology, session, Right::write, "exchange", to);
+}
+
+amqp::AmqpResult<QueueEntry*> QueueMethods::find_accessible(ChannelState& channel, ByteView name) {
+    VirtualHost& vhost = *channel.session->vhost;
+    QueueEntry* const entry = vhost.find_queue(name);
+    if (!entry) return not_found("queue", name, vhost);
+    if (is_locked(*entry, *channel.session)) return locked(*entry);
+    Queue* const queue = entry->here.get();
+    // What its consumers are to have is handed out first, so that counts and gets see the rest.
+    if (queue && (queue->listed_to_run || queue->needs_upkeep)) runner_.run(*queue);
+    return entry;
+}
+
+amqp::AmqpResult<QueueEntry*> QueueMethods::find_readable(ChannelState& channel, ByteView name) {
+    const auto resolved = resolve_queue_name(channel, name);
+    if (resolved.has_error()) return resolved.error();
+    const Done right =
+        check_right(core_.topology, *channel.session, Right::read, "queue", *resolved);
+    if (right.has_error()) return right.error();
+    return find_accessible(channel, *resolved);
+}
+
+Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) {
+    SessionState& session = *channel.session;
+    VirtualHost& vhost = *session.vhost;
+    amqp::QueueDeclare declare = method;
+    declare.queue = without_line_ends(method.queue);
+    if (declare.queue.starts_with(kReplyTo)) {
+        if (const auto done = replies_.declare(channel, method)) return *done;
+    }
+    if (method.passive) return look(channel, declare);
+    if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
+    declare = with_default_type(std::move(declare), core_.topology.definitions(vhost.name()));
+    if (declare.queue.empty()) {
+        if (declared_type(declare.arguments) == QueueType::quorum)
+            return AmqpError{
+                ReplyCode::precondition_failed,
+                "Cannot declare a server-named queue for type rabbit_quorum_queue"};
+        declare.queue = "amq.gen-" + core_.random.name();
+    }
+    Done right = check_right(core_.topology, session, Right::configure, "queue", declare.queue);
+    if (right.has_error()) return right;
+    return vhost.find_queue(declare.queue) ? answer(channel, declare) : make(channel, declare);
+}
+
+Done QueueMethods::look(ChannelState& channel, const amqp::QueueDeclare& method) {
+    const auto found = find_accessible(channel, method.queue);
+    if (found.has_error()) return found.error();
+    Queue* const queue = (*found)->here.get();
+    if (!queue) return remote_.declare(channel, **found, method.no_wait);
+    upkeep_.touch(*queue);
+    channel.last_queue = method.queue;
+    sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
+    return {};
+}
+
+Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method) {
+    SessionState& session = *channel.session;
+    VirtualHost& vhost = *session.vhost;
+    const Bytes& name = method.queue;
+    Done limit = check_queue_limit(core_.topology, vhost, name);
+    if (limit.has_error()) return limit;
+    Done room = check_definition_room(
+        core_.topology, core_.options.definition_bytes_max, queue_size(name, method.arguments));
+    if (room.has_error()) return room;
+    const auto dead_letters =
+        exchange_argument(method.arguments, "x-dead-letter-exchange", "queue", name, vhost.name());
+    if (dead_letters.has_error()) return dead_letters.error();
+    Done fed = check_forwarding(core_.topology, session, "queue", name, *dead_letters);
+    if (fed.has_error()) return fed;
+    Done valid = check_queue_arguments(method, name, vhost.name());
+    if (valid.has_error()) return valid;
+    PutQueue put{
+        vhost.name(),
+        name,
+        {},
+        method.durable,
+        method.auto_delete,
+        method.exclusive,
+        method.arguments,
+        {}};
+    put.home = replication_.servers.home_for(put);
+    return changes_.make<amqp::QueueDeclare>(
+        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
+}
+
+Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& method) {
+    SessionState& session = *channel.session;
+    const QueueEntry* const queue = session.vhost->find_queue(method.queue);
+    if (!queue) {
+        // It was made, and has gone while the other nodes learnt of it.
+        channel.last_queue = method.queue;
+        if (!method.no_wait) sessions_.reply(channel, amqp::QueueDeclareOk{method.queue, 0, 0});
+        return {};
+    }
+    if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
+    Done same = check_equivalent(*queue, method, session.vhost->name());
+    if (same.has_error()) return same;
+    if (!queue->here) return remote_.declare(channel, *queue, method.no_wait);
+    ++core_.stats.queues_declared;
+    upkeep_.touch(*queue->here);
+    channel.last_queue = method.queue;
+    sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
+    return {};
+}
+
+Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
+    const auto found = find_readable(channel, method.queue);
+    if (found.has_error()) return found.error();
+    if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
+    Queue& queue = *(*found)->here;
+    const auto count = static_cast<std::uint32_t>(runner_.purge(queue));
+    if (queue.persistent) channel.last_ticket = core_.commits.ticket();
+    if (method.no_wait) return {};
+    if (queue.persistent)
+        sessions_.reply_when_durable(channel, amqp::QueuePurgeOk{count});
+    else
+        sessions_.reply(channel, amqp::QueuePurgeOk{count});
+    return {};
+}
+
+Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
+    const auto name = resolve_queue_name(channel, method.queue);
+    if (name.has_error()) return name.error();
+    SessionState& session = *channel.session;
+    const Bytes stripped = without_line_ends(*name);
+    Done right = check_right(core_.topology, session, Right::configure, "queue", stripped);
+    if (right.has_error()) return right;
+    QueueEntry* const entry = session.vhost->find_queue(stripped);
+    if (!entry) {
+        sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
+        return {};
+    }
+    if (is_locked(*entry, session)) return locked(*entry);
+    if (!entry->here) return remote_.remove(channel, *entry, method);
+    const Queue& queue = *entry->here;
+    if (entry->settings.type == QueueType::quorum && (method.if_empty || method.if_unused)) {
+        return AmqpError{
+            ReplyCode::not_implemented,
+            fmt::format(
+                "cannot delete queue '{}' in vhost '{}'. queue.delete operations with {} flag set "
+                "are not supported by quorum queues",
+                entry->name,
+                session.vhost->name(),
+                method.if_unused ? "if-unused" : "if-empty")};
+    }
+    const auto refuse = [&](const char* why) {
+        return AmqpError{
+            ReplyCode::precondition_failed,
+            fmt::format("queue '{}' in vhost '{}' {}", entry->name, session.vhost->name(), why)};
+    };
+    if (method.if_unused && !queue.consumers.empty()) return refuse("in use");
+    if (method.if_empty && queue.order.ready() > 0) return refuse("not empty");
+    // Of very many bindings, most go before it: nobody sees a queue that is on its way out.
+    if (!core_.clustered() && !sessions_.is_draining() &&
+        core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
+        core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
+        Perform again{session.id, channel.id, std::make_unique<amqp::Method>(method)};
+        (void)sessions_.put_off(channel, again);
+        return {};
+    }
+    // The answer first: the end of its own consumers reaches the channel after it.
+    const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(queue.order.ready())};
+    if (core_.clustered()) {
+        Proposal::Client client;
+        if (!method.no_wait && consumes_from(session, queue))
+            client.before = std::make_unique<amqp::Method>(ok);
+        else if (!method.no_wait)
+            client.after = [this, ok](ChannelState& c, const AdminReply&) {
+                sessions_.reply(c, ok);
+            };
+        entry->going = true;
+        changes_.propose_for(
+            channel, DeleteQueue{session.vhost->name(), stripped, entry->uid}, std::move(client));
+        return {};
+    }
+    if (entry->persistent) channel.last_ticket = core_.commits.ticket();
+    if (!method.no_wait && entry->persistent)
+        sessions_.reply_when_durable(channel, ok);
+    else if (!method.no_wait)
+        sessions_.reply(channel, ok);
+    definitions_.drop_queue(*entry);
+    return {};
+}
+
+}  // namespace lvt::broker

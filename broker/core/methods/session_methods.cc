@@ -1,0 +1,241 @@
+#include "broker/core/methods/session_methods.h"
+
+#include "broker/auth/password_hash.h"
+#include "broker/core/context/client_limits.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/delivery/consumers.h"
+#include "broker/core/delivery/direct_replies.h"
+#include "broker/core/delivery/requeue.h"
+#include "broker/core/methods/basic_methods.h"
+#include "broker/core/methods/transactions.h"
+#include "broker/core/remote/leader_wait.h"
+#include "broker/core/remote/remote_queues.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+void SessionMethods::perform(LaneIndex lane, Login& command) {
+    LoginRequest& request = *command.request;
+    const User* const user = core_.topology.find_user(request.user);
+    LoginDecided decided{command.session};
+    // A user that is not there costs as much as a wrong password.
+    const bool proved =
+        request.owner || request.internal || request.by_certificate
+            ? user != nullptr || request.owner
+            : verify_password(request.password, user ? user->password_hash : ByteView());
+    if (!proved) {
+        decided.reason = request.by_certificate ? "there is no such user" : "invalid credentials";
+    } else if (
+        !request.internal && !request.loopback &&
+        core_.options.loopback_users.contains(request.user)) {
+        decided.reason = "user can only log in via localhost";
+    } else {
+        decided.accepted = true;
+        decided.impersonator =
+            request.owner ||
+            (user &&
+             std::find(user->tags.begin(), user->tags.end(), "impersonator") != user->tags.end());
+        SessionState* const session = &sessions_.add(lane, command.session);
+        session->user = request.user;
+        session->mechanism = request.mechanism;
+        session->peer = request.peer;
+        session->local = request.local;
+        session->stats =
+            request.stats ? std::move(request.stats) : std::make_shared<const ConnectionStats>();
+        session->connected_at = core_.now.wall;
+        session->internal = request.internal;
+        session->owner = request.owner;
+    }
+    if (!request.internal)
+        ++(decided.accepted ? core_.stats.auth_attempts_succeeded
+                            : core_.stats.auth_attempts_failed);
+    core_.effects(lane).push_back(decided);
+}
+
+void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
+    VhostRequest& request = *command.request;
+    SessionState* const session = sessions_.find(lane, command.session);
+    if (!session) return;
+    const auto refuse = [&](ReplyCode code, Bytes text) {
+        // What is on its way behind this command has no virtual host to work in.
+        session->closing = true;
+        core_.effects(lane).push_back(SessionFailed{
+            session->id,
+            AmqpError{
+                code,
+                std::move(text),
+                amqp::ConnectionOpen::kClassId,
+                amqp::ConnectionOpen::kMethodId,
+                true}});
+    };
+    VirtualHost* const vhost = core_.topology.find_vhost(request.vhost);
+    if (!vhost) {
+        // What some clients make of amqp://HOST/, others of amqp://HOST//.
+        const char* const remedy =
+            request.vhost.empty() ? ": its name is empty; a URL ends with /%2F for the one named /"
+                                  : "";
+        return refuse(
+            ReplyCode::not_allowed, fmt::format("vhost {} not found{}", request.vhost, remedy));
+    }
+    const Done limits = client_limits_.check_connection(*session, *vhost);
+    if (limits.has_error()) return refuse(limits.error().code, limits.error().text);
+    const User* const user = core_.topology.find_user(session->user);
+    if (!session->owner && (!user || !user->permissions.contains(request.vhost))) {
+        return refuse(
+            ReplyCode::not_allowed,
+            fmt::format(
+                "access to vhost '{}' refused for user '{}'", request.vhost, session->user));
+    }
+    if (core_.stopping) {
+        return refuse(
+            ReplyCode::connection_forced,
+            "broker forced connection closure with reason 'shutdown'");
+    }
+    sessions_.join(*session, *vhost);
+    session->client_properties = std::move(request.client_properties);
+    session->tls = std::move(request.tls);
+    session->channel_max = request.channel_max;
+    session->frame_max = request.frame_max;
+    session->heartbeat_s = request.heartbeat_s;
+    if (channels_limited(core_.topology, *session))
+        core_.effects(lane).push_back(LimitChannels{session->id, true});
+    core_.effects(lane).push_back(VhostOpened{session->id});
+}
+
+void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
+    SessionState* const session = sessions_.find(lane, command.session);
+    if (!session || session->closing) return;
+    if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
+    if (const Done limit = client_limits_.check_channel(*session); limit.has_error()) {
+        session->closing = true;
+        core_.effects(lane).push_back(SessionFailed{session->id, limit.error()});
+        return;
+    }
+    ChannelState& opened = sessions_.add_channel(*session, command.channel);
+    if (command.answer) sessions_.reply(opened, amqp::ChannelOpenOk{});
+}
+
+void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
+    ChannelState* const channel = sessions_.addressed(lane, command.session, command.channel);
+    if (!channel) {
+        // The core has failed it in the same moment.
+        core_.effects(lane).push_back(ChannelClosed{command.session, command.channel});
+        return;
+    }
+    if (sessions_.deferred(*channel, command)) return;
+    if (!sessions_.is_draining() && !returns_.return_most(*channel, command.progress))
+        return (void)sessions_.put_off(*channel, command);
+    tear_down(*channel, command.progress);
+    const Ticket ticket = channel->last_ticket;
+    if (channel->remote &&
+        remote_.ends_elsewhere(*channel, {ticket, key_of(*channel), Waiter::ChannelDone{}}))
+        return;
+    if (!core_.options.close_barrier || core_.commits.durable(ticket))
+        return sessions_.finish_channel(key_of(*channel));
+    // It stays known until then, for the confirms that come before its end.
+    core_.commits.request();
+    core_.wait({ticket, key_of(*channel), Waiter::ChannelDone{}});
+}
+
+void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
+    SessionState* const session = sessions_.find(lane, command.session);
+    if (!session) {
+        core_.effects(lane).push_back(SessionClosed{command.session});
+        return;
+    }
+    if (session->waits_for_turn) return sessions_.put_off_close(*session, std::move(command));
+    if (changes_.put_off(*session, command) || awaited_.wait_with_close(*session, command)) return;
+    if (core_.client_work.is_over()) return sessions_.put_off_close(*session, std::move(command));
+    core_.client_work.add_end();
+    std::vector<ChannelId> ids;
+    for (const auto& [id, channel] : session->channels) ids.push_back(id);
+    for (const ChannelId id : ids) sessions_.drain_deferred(*session, id);
+    for (const auto& [id, channel] : session->channels) {
+        if (!returns_.return_most(*channel, command.progress))
+            return sessions_.put_off_close(*session, std::move(command));
+    }
+    session->closing = true;
+    Ticket ticket;
+    for (auto& [id, channel] : session->channels) {
+        std::vector<SlotProgress> progress;
+        for (const SlotProgress& slot : command.progress) {
+            if (slot.channel == id) progress.push_back(slot);
+        }
+        tear_down(*channel, progress);
+        ticket = std::max(ticket, channel->last_ticket);
+    }
+    while (!session->exclusive_queues.empty()) {
+        if (core_.client_work.is_over())
+            return sessions_.put_off_close(*session, {command.session, {}});
+        core_.client_work.add_method();
+        const storage::QueueUid uid = session->exclusive_queues.back();
+        if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
+        // A cluster takes its time.
+        if (QueueEntry* const still = core_.topology.find_entry(uid)) still->owner = nullptr;
+        if (!session->exclusive_queues.empty() && session->exclusive_queues.back() == uid)
+            session->exclusive_queues.pop_back();
+    }
+    // They are gone when it is: another connection may declare them again.
+    CloseSession again{command.session, {}};
+    if (changes_.put_off(*session, again)) return;
+    finish_session(*session, ticket);
+}
+
+void SessionMethods::finish_session(SessionState& session, Ticket ticket) {
+    const ChannelKey key{session.lane, session.id, {}};
+    if (core_.clustered() && remote_.ends_elsewhere(session, ticket)) return;
+    if (!core_.options.close_barrier || core_.commits.durable(ticket))
+        return sessions_.forget_session(key);
+    // Its channels stay known until then, for the confirms that come before its end.
+    core_.commits.request();
+    core_.wait({ticket, key, Waiter::SessionDone{}});
+}
+
+void SessionMethods::perform(LaneIndex lane, DeliveriesTaken& command) {
+    SessionState* const session = sessions_.find(lane, command.session);
+    if (!session) return;
+    consumers_.release(session->delivery_credit, command.bytes);
+    if (session->remote) remote_.grant(*session, command.bytes);
+}
+
+void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProgress>& progress) {
+    if (channel.reply_slot) replies_.forget(channel);
+    if (channel.transaction.under_way) sessions_.at_once([&] { transactions_.complete(channel); });
+    channel.transaction = {};
+    if (channel.remote) remote_.close(channel, progress);
+    if (channel.consumers.empty() && channel.gets.count() == 0) return;
+    std::vector<std::optional<DeliveryIndex>> told(channel.consumers.size());
+    for (const SlotProgress& entry : progress) {
+        if (entry.slot < told.size()) told[entry.slot] = entry.encoded;
+    }
+    const auto encoded = [&](ConsumerSlot slot, const UnackedList& list) {
+        return told[slot].value_or(list.next_index());
+    };
+    std::vector<storage::QueueUid> lost;
+    for (auto& consumer : channel.consumers) {
+        if (!consumer || !consumer->queue) continue;
+        consumer->leaving = true;
+        lost.push_back(consumer->queue->uid);
+    }
+    std::sort(lost.begin(), lost.end());
+    lost.erase(std::unique(lost.begin(), lost.end()), lost.end());
+    for (const storage::QueueUid uid : lost)
+        core_.topology.find_queue(uid)->consumers.remove_leaving();
+    for (auto& consumer : channel.consumers) {
+        if (!consumer) continue;
+        (void)consumers_.remove(*consumer);
+        returns_.return_all(channel, consumer->unacked, encoded(consumer->slot, consumer->unacked));
+        consumer.reset();
+    }
+    returns_.return_all(channel, channel.gets, channel.gets.next_index());
+    for (const storage::QueueUid uid : lost) {
+        if (Queue* const queue = core_.topology.find_queue(uid)) basic_.queue_lost_consumer(*queue);
+    }
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,404 @@
+#include "broker/core/peer/peer_item.h"
+
+#include "broker/core/message/message_codec.h"
+#include "protocol/base/byte_reader.h"
+#include "protocol/base/byte_writer.h"
+#include "protocol/base/prefetch.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <concepts>
+#include <type_traits>
+#include <utility>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr std::uint8_t kVersion = 1;
+constexpr std::size_t kHeaderBytes = 9;
+/// Room for all that stands before the message of a publish or a delivery.
+constexpr std::size_t kNumbersBytes = 64;
+
+/// One archive writes and one reads the fields that `fields()` names, so both agree on their order.
+class ItemWriter {
+public:
+    explicit ItemWriter(Bytes& out) : out_(out) {}
+    /// After the last field.
+    void flush() {
+        if (numbers_size_ > 0) out_.append(numbers_.data(), std::exchange(numbers_size_, 0));
+    }
+
+    void operator()(const bool& value) { number(static_cast<std::uint8_t>(value)); }
+    void operator()(const Outcome& value) { number(static_cast<std::uint8_t>(value)); }
+    void operator()(const DetachedAction& value) { number(static_cast<std::uint8_t>(value)); }
+    template <std::unsigned_integral Number>
+    void operator()(const Number& value) {
+        number(value);
+    }
+    void operator()(const amqp::ReplyCode& value) { number(static_cast<std::uint16_t>(value)); }
+    template <class Tag, class Value>
+    void operator()(const StrongId<Tag, Value>& value) {
+        (*this)(value.value());
+    }
+    void operator()(const Bytes& value) {
+        flush();
+        ByteWriter(out_).long_string(value);
+    }
+    void operator()(const SessionId& value) { number(value.slot), number(value.epoch); }
+    void operator()(const SlotProgress& value) {
+        (*this)(value.channel), (*this)(value.slot), (*this)(value.encoded);
+    }
+    void operator()(const PeerShardState::End& value) { (*this)(value.queue), (*this)(value.next); }
+    void operator()(const ClaimedMessage& value) {
+        (*this)(value.index), (*this)(value.seq);
+        number(static_cast<std::uint8_t>(value.state));
+    }
+    void operator()(const storage::TargetRun& value) {
+        (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
+    }
+    void operator()(const ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
+    template <class T>
+    void operator()(const std::vector<T>& values) {
+        number(static_cast<std::uint32_t>(values.size()));
+        for (const T& value : values) (*this)(value);
+    }
+    template <class T>
+    void operator()(const Boxed<T>& value) {
+        (*this)(*value);
+    }
+    void operator()(const amqp::AmqpError& value) {
+        (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
+        (*this)(value.hard);
+    }
+    template <class M>
+    void operator()(const std::unique_ptr<M>& method) {
+        flush();
+        ByteWriter out(out_);
+        const std::size_t at = out.size();
+        out.u32(0);
+        amqp::encode_method(*method, out);
+        out.patch_u32(at, static_cast<std::uint32_t>(out.size() - at - sizeof(std::uint32_t)));
+    }
+    void operator()(const MessagePtr& message) {
+        const ByteView octets = message->head_and_body();
+        number(static_cast<std::uint32_t>(kMessagePrefixBytes + octets.size()));
+        encode_message_prefix(*message, room(kMessagePrefixBytes));
+        flush();
+        out_.append(octets);
+    }
+
+private:
+    template <class Number>
+    void number(Number value) {
+        store_big_endian(room(sizeof value), value);
+    }
+    char* room(std::size_t bytes) {
+        if (numbers_size_ + bytes > numbers_.size()) flush();
+        return numbers_.data() + std::exchange(numbers_size_, numbers_size_ + bytes);
+    }
+
+    Bytes& out_;
+    /// What is not in `out_` yet: to append each by itself would cost more than the message's body.
+    std::array<char, kNumbersBytes> numbers_;
+    std::size_t numbers_size_ = 0;
+};
+
+class ItemReader {
+public:
+    ItemReader(ByteView bytes, MessagePool& pool) : in_(bytes), pool_(pool) {}
+    void operator()(bool& value) { value = in_.u8() != 0; }
+    void operator()(Outcome& value) {
+        value = static_cast<Outcome>(in_.u8());
+        sound_ = sound_ && value <= Outcome::discard;
+    }
+    void operator()(DetachedAction& value) {
+        value = static_cast<DetachedAction>(in_.u8());
+        sound_ = sound_ && value <= DetachedAction::discard;
+    }
+    void operator()(std::uint16_t& value) { value = in_.u16(); }
+    void operator()(std::uint32_t& value) { value = in_.u32(); }
+    void operator()(std::uint64_t& value) { value = in_.u64(); }
+    void operator()(amqp::ReplyCode& value) { value = static_cast<amqp::ReplyCode>(in_.u16()); }
+    template <class Tag, class Value>
+    void operator()(StrongId<Tag, Value>& value) {
+        Value plain{};
+        (*this)(plain);
+        value = StrongId<Tag, Value>(plain);
+    }
+    void operator()(Bytes& value) { value = Bytes(in_.long_string()); }
+    void operator()(SessionId& value) {
+        value.slot = in_.u32();
+        value.epoch = in_.u32();
+    }
+    void operator()(SlotProgress& value) {
+        (*this)(value.channel), (*this)(value.slot), (*this)(value.encoded);
+    }
+    void operator()(PeerShardState::End& value) { (*this)(value.queue), (*this)(value.next); }
+    void operator()(ClaimedMessage& value) {
+        (*this)(value.index), (*this)(value.seq);
+        value.state = static_cast<ClaimState>(in_.u8());
+        sound_ = sound_ && value.state <= ClaimState::discarded;
+    }
+    void operator()(storage::TargetRun& value) {
+        (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
+        sound_ = sound_ && value.run.end() > value.run.first;
+    }
+    void operator()(ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
+    template <class T>
+    void operator()(std::vector<T>& values) {
+        values.clear();
+        for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left)
+            (*this)(values.emplace_back());
+    }
+    template <class T>
+    void operator()(Boxed<T>& value) {
+        (*this)(*value);
+    }
+    void operator()(amqp::AmqpError& value) {
+        (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
+        (*this)(value.hard);
+    }
+    void operator()(std::unique_ptr<amqp::Method>& method) {
+        auto decoded = amqp::decode_method(in_.long_string());
+        sound_ = sound_ && decoded.has_value();
+        method = std::make_unique<amqp::Method>(
+            decoded.has_value() ? std::move(*decoded) : amqp::Method());
+    }
+    void operator()(std::unique_ptr<amqp::BasicConsume>& method) {
+        std::unique_ptr<amqp::Method> any;
+        (*this)(any);
+        auto* const consume = std::get_if<amqp::BasicConsume>(any.get());
+        sound_ = sound_ && consume;
+        method = std::make_unique<amqp::BasicConsume>(
+            consume ? std::move(*consume) : amqp::BasicConsume());
+    }
+    void operator()(MessagePtr& message) {
+        const ByteView stored = in_.long_string();
+        if (!ok()) return;
+        Result<MessagePtr> decoded = decode_message(pool_, stored);
+        sound_ = decoded.has_value();
+        if (!sound_) return;
+        message = std::move(*decoded);
+    }
+    bool ok() const { return in_.ok() && sound_; }
+    ByteView rest() const { return in_.rest(); }
+
+private:
+    ByteReader in_;
+    MessagePool& pool_;
+    bool sound_ = true;
+};
+
+template <class Item, class Archive>
+void item_fields(Item& item, Archive& archive);
+
+/// Those about shards.
+template <class Item, class Archive>
+void shard_item_fields(Item& item, Archive& archive) {
+    using T = std::remove_const_t<Item>;
+    const auto all = [&](auto&... field) { (archive(field), ...); };
+    if constexpr (std::is_same_v<T, PeerServes>)
+        all(item.shard, item.term, item.serves);
+    else if constexpr (std::is_same_v<T, PeerAsksShard>)
+        all(item.shard, item.index);
+    else if constexpr (std::is_same_v<T, PeerShardState>)
+        all(item.shard, item.index, item.ends, item.said);
+    else if constexpr (std::is_same_v<T, PeerAsksMessages>)
+        all(item.queue, item.from, item.to);
+    else if constexpr (std::is_same_v<T, ShardPublish>)
+        all(item.shard, item.mark, item.queues, item.awaited, item.message);
+    else if constexpr (std::is_same_v<T, PeerNeeds>)
+        all(item.index);
+    else if constexpr (std::is_same_v<T, PeerMessages>)
+        all(item.queue, item.covered, item.messages);
+    else if constexpr (std::is_same_v<T, PeerAttached>)
+        all(item.shard, item.term);
+    else if constexpr (std::is_same_v<T, PeerFollows>)
+        all(item.shard);
+    else if constexpr (std::is_same_v<T, NotServed>)
+        all(item.session, item.channel);
+    else if constexpr (std::is_same_v<T, PeerAsksReceipt>)
+        all(item.shard, item.number, item.acked);
+    else if constexpr (std::is_same_v<T, PeerReceipt>)
+        all(item.number, item.refused);
+    else if constexpr (std::is_same_v<T, PeerDetached>)
+        all(item.shard, item.action, item.messages);
+    else if constexpr (std::is_same_v<T, ShardGot>) {
+        all(item.seq);
+        item_fields(item.got, archive);
+    } else {
+        static_assert(std::is_same_v<T, ShardDeliver>);
+        all(item.seq);
+        item_fields(item.deliver, archive);
+    }
+}
+
+template <class Item, class Archive>
+void item_fields(Item& item, Archive& archive) {
+    using T = std::remove_const_t<Item>;
+    const auto all = [&](auto&... field) { (archive(field), ...); };
+    const auto head_of = [&](auto& to) {
+        all(to.session, to.channel, to.redelivered, to.no_ack, to.slot, to.index);
+    };
+    if constexpr (std::is_same_v<T, PeerHello>)
+        all(item.node, item.starts);
+    else if constexpr (std::is_same_v<T, OpenShadow>)
+        all(item.session, item.user, item.peer, item.local, item.vhost);
+    else if constexpr (std::is_same_v<T, OpenChannel> || std::is_same_v<T, ChannelClosed>)
+        all(item.session, item.channel);
+    else if constexpr (std::is_same_v<T, CloseChannel>)
+        all(item.session, item.channel, item.progress);
+    else if constexpr (std::is_same_v<T, CloseSession>)
+        all(item.session, item.progress);
+    else if constexpr (std::is_same_v<T, Perform> || std::is_same_v<T, Reply>)
+        all(item.session, item.channel, item.method);
+    else if constexpr (std::is_same_v<T, Attach>)
+        all(item.session, item.channel, item.slot, item.method, item.claims);
+    else if constexpr (std::is_same_v<T, Consume>)
+        all(item.session, item.channel, item.slot, item.method);
+    else if constexpr (std::is_same_v<T, Cancel>) {
+        all(item.session, item.channel, item.slot, item.encoded, item.consumer_tag);
+        all(item.no_wait, item.keep);
+    } else if constexpr (std::is_same_v<T, Recover>)
+        all(item.session, item.channel, item.no_wait, item.progress);
+    else if constexpr (std::is_same_v<T, Settle>)
+        all(item.session, item.channel, item.slot, item.outcome, item.first, item.count);
+    else if constexpr (std::is_same_v<T, DeliveriesTaken>)
+        all(item.session, item.bytes);
+    else if constexpr (std::is_same_v<T, PeerPublish>)
+        all(item.queues, item.awaited, item.message);
+    else if constexpr (std::is_same_v<T, LentPublish>)
+        item_fields(item.publish, archive);
+    else if constexpr (std::is_same_v<T, PeerPublished>)
+        all(item.up_to);
+    else if constexpr (std::is_same_v<T, PeerRefused>)
+        all(item.number);
+    else if constexpr (std::is_same_v<T, Deliver>) {
+        head_of(item);
+        all(item.message);
+    } else if constexpr (std::is_same_v<T, LentDeliver>) {
+        all(item.number);
+        head_of(item.deliver);
+    } else if constexpr (std::is_same_v<T, GotMessage>) {
+        all(item.session, item.channel, item.redelivered, item.no_ack, item.message_count);
+        all(item.index, item.message);
+    } else if constexpr (std::is_same_v<T, ChannelFailed>)
+        all(item.session, item.channel, item.error);
+    else if constexpr (std::is_same_v<T, SessionFailed>)
+        all(item.session, item.error);
+    else if constexpr (std::is_same_v<T, SessionClosed>)
+        all(item.session);
+    else if constexpr (std::is_same_v<T, ConsumerCancelled>)
+        all(item.session, item.channel, item.slot);
+    else if constexpr (std::is_same_v<T, PeerAlarm>)
+        all(item.memory, item.disk);
+    else if constexpr (std::is_same_v<T, PeerDirectReply>)
+        all(item.vhost, item.name, item.message);
+    else if constexpr (!std::is_same_v<T, PeerTransaction>)
+        shard_item_fields(item, archive);
+}
+
+template <class Item>
+void read_as(ItemReader& archive, PeerItem& into) {
+    // Their lists of queues keep their memory.
+    constexpr bool kIsPublish = std::is_same_v<Item, PeerPublish> ||
+                                std::is_same_v<Item, LentPublish> ||
+                                std::is_same_v<Item, ShardPublish>;
+    Item* const last = kIsPublish ? std::get_if<Item>(&into) : nullptr;
+    item_fields(last ? *last : into.emplace<Item>(), archive);
+}
+
+/// By their place in the variant.
+template <class... Items>
+constexpr auto readers_of(const std::variant<Items...>*) {
+    return std::array{&read_as<Items>...};
+}
+constexpr auto kItemReaders = readers_of(static_cast<const PeerItem*>(nullptr));
+
+}  // namespace
+
+void begin_peer_batch(Bytes& out, std::uint64_t number) {
+    ByteWriter writer(out);
+    writer.u8(kVersion);
+    writer.u64(number);
+}
+
+template <class Item>
+void append_peer_item(Bytes& out, const Item& item) {
+    ItemWriter archive(out);
+    archive(static_cast<std::uint8_t>(index_of_item<Item>() + 1));
+    item_fields(item, archive);
+    archive.flush();
+}
+
+Result<std::uint64_t> PeerBatchReader::number() {
+    if (rest_.size() < kHeaderBytes) return Error{ErrorKind::corrupt, "a batch was cut off"};
+    ByteReader in(rest_);
+    const std::uint8_t version = in.u8();
+    const std::uint64_t number = in.u64();
+    rest_ = in.rest();
+    if (version != kVersion)
+        return Error{ErrorKind::unsupported, fmt::format("a batch is of version {}", version)};
+    return number;
+}
+
+Result<bool> PeerBatchReader::next(PeerItem& item) {
+    if (rest_.empty()) return false;
+    const auto type = static_cast<std::uint8_t>(rest_.front());
+    const bool is_known = type >= 1 && type <= kItemReaders.size();
+    ItemReader archive(rest_.substr(1), pool_);
+    if (is_known) kItemReaders[type - 1](archive, item);
+    prefetch_ahead(archive.rest(), rest_.size() - archive.rest().size());
+    rest_ = archive.rest();
+    if (!is_known || !archive.ok())
+        return Error{ErrorKind::corrupt, fmt::format("an item of type {} makes no sense", type)};
+    return true;
+}
+
+template void append_peer_item(Bytes&, const PeerHello&);
+template void append_peer_item(Bytes&, const OpenShadow&);
+template void append_peer_item(Bytes&, const OpenChannel&);
+template void append_peer_item(Bytes&, const CloseChannel&);
+template void append_peer_item(Bytes&, const CloseSession&);
+template void append_peer_item(Bytes&, const Perform&);
+template void append_peer_item(Bytes&, const Consume&);
+template void append_peer_item(Bytes&, const Cancel&);
+template void append_peer_item(Bytes&, const Recover&);
+template void append_peer_item(Bytes&, const Settle&);
+template void append_peer_item(Bytes&, const DeliveriesTaken&);
+template void append_peer_item(Bytes&, const PeerPublish&);
+template void append_peer_item(Bytes&, const PeerPublished&);
+template void append_peer_item(Bytes&, const PeerRefused&);
+template void append_peer_item(Bytes&, const Deliver&);
+template void append_peer_item(Bytes&, const GotMessage&);
+template void append_peer_item(Bytes&, const Reply&);
+template void append_peer_item(Bytes&, const ChannelFailed&);
+template void append_peer_item(Bytes&, const SessionFailed&);
+template void append_peer_item(Bytes&, const ChannelClosed&);
+template void append_peer_item(Bytes&, const SessionClosed&);
+template void append_peer_item(Bytes&, const ConsumerCancelled&);
+template void append_peer_item(Bytes&, const PeerAlarm&);
+template void append_peer_item(Bytes&, const PeerDirectReply&);
+template void append_peer_item(Bytes&, const PeerServes&);
+template void append_peer_item(Bytes&, const PeerAsksShard&);
+template void append_peer_item(Bytes&, const PeerShardState&);
+template void append_peer_item(Bytes&, const PeerAsksMessages&);
+template void append_peer_item(Bytes&, const PeerMessages&);
+template void append_peer_item(Bytes&, const ShardPublish&);
+template void append_peer_item(Bytes&, const PeerNeeds&);
+template void append_peer_item(Bytes&, const ShardDeliver&);
+template void append_peer_item(Bytes&, const Attach&);
+template void append_peer_item(Bytes&, const PeerAttached&);
+template void append_peer_item(Bytes&, const ShardGot&);
+template void append_peer_item(Bytes&, const PeerFollows&);
+template void append_peer_item(Bytes&, const NotServed&);
+template void append_peer_item(Bytes&, const PeerAsksReceipt&);
+template void append_peer_item(Bytes&, const PeerReceipt&);
+template void append_peer_item(Bytes&, const LentPublish&);
+template void append_peer_item(Bytes&, const LentDeliver&);
+template void append_peer_item(Bytes&, const PeerTransaction&);
+template void append_peer_item(Bytes&, const PeerDetached&);
+
+}  // namespace lvt::broker

@@ -1,0 +1,241 @@
+// What two nodes tell each other of queues: a node forwards what its clients want of a queue to the queue's home, where a shadow of the
+// client's session does it, and gets the effects back. Everything of one turn of a core is one batch:
+//
+//   u8 version (1) | u64 number, from 1 without gaps | items: u8 type, fields            big-endian; types are frozen, see PeerItem
+//
+// Texts and tables have a u32 length before them, lists a u32 count; a message is u32 size, then as it stands in the store
+// (message_codec.h).
+#pragma once
+
+#include "broker/core/api/effect.h"
+#include "cluster/raft/types.h"
+#include "protocol/base/result.h"
+#include "storage/types.h"
+
+#include <optional>
+#include <variant>
+#include <vector>
+
+namespace lvt::broker {
+
+/// The first item of a stream: who speaks, and in which of its lives.
+struct PeerHello {
+    cluster::NodeId node;
+    std::uint64_t starts = 0;
+};
+
+/// A session that stands for one of a client at the other node, who has proved everything there.
+struct OpenShadow {
+    SessionId session;
+    Bytes user;
+    Bytes peer;
+    Bytes local;
+    Bytes vhost;
+};
+
+/// A message for queues of the other node. They are numbered from 1 in each stream, in the order in which they come.
+struct PeerPublish {
+    std::vector<storage::QueueUid> queues;
+    MessagePtr message;
+    /// Somebody waits for it: it is written at once.
+    bool awaited = false;
+};
+
+/// As PeerPublish, and numbered with these. `mark` counts what the node has published to the shard since its start: what the shard's nodes have
+/// already is not put into the queues again.
+struct ShardPublish {
+    cluster::NodeId shard;
+    std::uint64_t mark = 0;
+    std::vector<storage::QueueUid> queues;
+    MessagePtr message;
+    bool awaited = false;
+};
+
+/// All publishes up to this number have what they were promised.
+struct PeerPublished {
+    std::uint64_t up_to = 0;
+};
+
+/// A queue had no room for this publish, or was not there. Comes before the PeerPublished that covers it.
+struct PeerRefused {
+    std::uint64_t number = 0;
+};
+
+/// Resource alarms of the node, when they change and at the beginning.
+struct PeerAlarm {
+    bool memory = false;
+    bool disk = false;
+};
+
+/// A direct reply for a client of the other node; or what the node's clients have of what limits count (limit_counts.h).
+struct PeerDirectReply {
+    Bytes vhost;
+    Bytes name;
+    MessagePtr message;
+};
+
+/// The node serves the queues of this shard from here on, as the leader of its group in that term; or does no more.
+struct PeerServes {
+    cluster::NodeId shard;
+    std::uint64_t term = 0;
+    bool serves = false;
+};
+
+/// What follows needs the metadata group's log up to there: it may be about queues that the other node does not know yet.
+struct PeerNeeds {
+    std::uint64_t index = 0;
+};
+
+// A member of a shard that is too far behind for its log asks the one that serves it (ShardCopies).
+
+/// What do the records of its queues say? They must have all of the log up to `index`.
+struct PeerAsksShard {
+    cluster::NodeId shard;
+    std::uint64_t index = 0;
+};
+struct PeerShardState {
+    struct End {
+        storage::QueueUid queue;
+        /// Of its next message.
+        storage::Seq next = 0;
+    };
+    cluster::NodeId shard;
+    /// All of the log up to here.
+    std::uint64_t index = 0;
+    std::vector<End> ends;
+    /// The payload of a commit: what of all that is settled, and how often the rest was handed out.
+    Bytes said;
+};
+/// Which messages live in [from, to)?
+struct PeerAsksMessages {
+    storage::QueueUid queue;
+    storage::Seq from = 0;
+    storage::Seq to = 0;
+};
+struct PeerMessages {
+    storage::QueueUid queue;
+    /// There are no others below.
+    storage::Seq covered = 0;
+    /// The payload of a commit.
+    Bytes messages;
+};
+
+/// A delivery from a replicated queue, with the message's place there: the client's node tells the next one that serves the queue what the client
+/// has in hand (Attach).
+struct ShardDeliver {
+    storage::Seq seq = 0;
+    Deliver deliver;
+};
+/// All consumers of the node's clients that were at another node are attached here, which has led the shard since that term.
+struct PeerAttached {
+    cluster::NodeId shard;
+    std::uint64_t term = 0;
+};
+
+/// As ShardDeliver, for basic.get.
+struct ShardGot {
+    storage::Seq seq = 0;
+    GotMessage got;
+};
+/// The node has heard that the other one serves the shard, and tells it from here on all that has no answer. What it has sent before may have gaps.
+struct PeerFollows {
+    cluster::NodeId shard;
+};
+/// The answer to a method about a replicated queue that another node serves by now, or none does.
+struct NotServed {
+    SessionId session;
+    ChannelId channel;
+};
+
+/// These messages of replicated queues are to be settled, if they are not. Answer: PeerReceipt, when the shard has agreed on that and on the node's publishes before.
+/// If `shard` is the receiver's own node id, the receipt says that all earlier acknowledgements to
+/// its queues are on its disk. Version 0.2.0 ignores such a request.
+struct PeerAsksReceipt {
+    cluster::NodeId shard;
+    std::uint64_t number = 0;
+    std::vector<storage::TargetRun> acked;
+};
+struct PeerReceipt {
+    std::uint64_t number = 0;
+    /// Some of the messages stay in their queue.
+    bool refused = false;
+};
+
+/// The publisher's node keeps the message until the publish is answered: see LentMessages.
+struct LentPublish {
+    PeerPublish publish;
+};
+/// Of the message of the LentPublish with this number, which has not been answered or delivered so. `deliver` has no message.
+struct LentDeliver {
+    std::uint64_t number = 0;
+    Deliver deliver;
+};
+
+/// Acknowledgements that follow in the batch are of a transaction that has publishes too.
+struct PeerTransaction {};
+
+/// The values are frozen.
+enum class DetachedAction : std::uint8_t {
+    hold,     // A client has the messages, so the leader must not deliver them.
+    requeue,  // The client has rejected them with requeue.
+    release,  // The client's channel has ended.
+    discard,  // The client has rejected them without requeue. A PeerAsksReceipt follows.
+};
+/// Names deliveries of replicated queues by queue and seq. See DetachedDeliveries.
+struct PeerDetached {
+    cluster::NodeId shard;
+    DetachedAction action = DetachedAction::hold;
+    std::vector<storage::TargetRun> messages;
+};
+
+/// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
+/// kFirstItems.
+inline constexpr ByteView kItemsKnown = "items";
+inline constexpr std::size_t kFirstItems = 31;
+/// In the same way it says how far it has applied the metadata group's log: at first, and to whoever has proposed a change.
+inline constexpr ByteView kApplied = "applied";
+
+/// Type on the wire = index + 1. Sessions are those of the node that has the client. Shadows hear of the effects named here only.
+using PeerItem = std::variant<
+    PeerHello, OpenShadow, OpenChannel, CloseChannel, CloseSession, Perform, Consume, Cancel,
+    Recover, Settle, DeliveriesTaken, PeerPublish, PeerPublished, PeerRefused, Deliver, GotMessage,
+    Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
+    PeerDirectReply, PeerServes, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
+    ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotServed,
+    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver, PeerTransaction, PeerDetached>;
+
+/// The place of `Item` in PeerItem.
+template <class Item, std::size_t index = 0>
+constexpr std::size_t index_of_item() {
+    if constexpr (std::is_same_v<Item, std::variant_alternative_t<index, PeerItem>>)
+        return index;
+    else
+        return index_of_item<Item, index + 1>();
+}
+
+/// Begins a batch in `out`, which is empty.
+void begin_peer_batch(Bytes& out, std::uint64_t number);
+
+/// Item is one of PeerItem.
+template <class Item>
+void append_peer_item(Bytes& out, const Item& item);
+
+/// Reads one batch, item by item. The bytes must outlive it.
+class PeerBatchReader {
+public:
+    /// `pool` is where messages are made.
+    PeerBatchReader(ByteView bytes, MessagePool& pool) : rest_(bytes), pool_(pool) {}
+
+    /// First of all. corrupt or unsupported where it makes no sense.
+    Result<std::uint64_t> number();
+    /// Into `item`, whose memory is used again. False at the end; corrupt where it makes no sense: the rest is lost.
+    Result<bool> next(PeerItem& item);
+    /// What next() has not read.
+    ByteView rest() const { return rest_; }
+
+private:
+    ByteView rest_;
+    MessagePool& pool_;
+};
+
+}  // namespace lvt::broker

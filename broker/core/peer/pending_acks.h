@@ -1,0 +1,61 @@
+// Unreceipted: what a channel has done to replicated queues, until their shards are asked for a receipt (ShardReceipts).
+#pragma once
+
+#include "broker/core/peer/peer_item.h"
+
+#include <map>
+#include <utility>
+#include <vector>
+
+namespace lvt::broker {
+
+struct ChannelState;
+struct CoreContext;
+
+/// Appends a message to `runs`, and extends the last run if possible.
+inline void append_to_runs(
+    std::vector<storage::TargetRun>& runs, storage::QueueUid queue, storage::Seq seq) {
+    if (!runs.empty() && runs.back().queue == queue && runs.back().run.end() == seq)
+        ++runs.back().run.count;
+    else
+        runs.push_back({queue, {seq, 1}});
+}
+
+struct Unreceipted {
+    struct OfShard {
+        std::vector<storage::TargetRun> acked;
+        /// Messages that the client has rejected without requeue.
+        std::vector<storage::TargetRun> discarded;
+        /// The channel has acknowledged or published since the last question.
+        bool changed = false;
+        std::uint64_t last_question = 0;
+
+        /// Requires that `outcome` is `ack` or `discard`.
+        std::vector<storage::TargetRun>& runs_of(Outcome outcome) {
+            return outcome == Outcome::ack ? acked : discarded;
+        }
+    };
+    std::map<cluster::NodeId, OfShard> shards;
+    /// Deliveries that the queue's server may not know by their index, and that no RemoteHand has: which messages they are.
+    std::map<std::pair<ConsumerSlot, DeliveryIndex>, storage::Target> in_hand;
+    /// A leader was asked to hold deliveries of the channel (DetachedDeliveries).
+    bool has_detached = false;
+
+    /// Removes [first, end) of the slot from `in_hand`, and calls take(storage::Target) for each.
+    template <class Take>
+    void take_in_hand(ConsumerSlot slot, DeliveryIndex first, DeliveryIndex end, Take&& take) {
+        for (auto at = in_hand.lower_bound({slot, first});
+             at != in_hand.end() && at->first < std::pair(slot, end);
+             at = in_hand.erase(at))
+            take(at->second);
+    }
+    void forget_slot(ConsumerSlot slot) {
+        in_hand.erase(in_hand.lower_bound({slot, 0}), in_hand.lower_bound({slot + 1, 0}));
+    }
+};
+
+/// The channel publishes to the shard, or acknowledges what the caller adds.
+Unreceipted::OfShard& await_receipt(
+    CoreContext& core, ChannelState& channel, cluster::NodeId shard);
+
+}  // namespace lvt::broker

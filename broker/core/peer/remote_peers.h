@@ -1,0 +1,345 @@
+// What the core knows of the other nodes of its cluster, and of what it has asked of them: see Peers and RemoteQueues.
+#pragma once
+
+#include "broker/core/api/core_options.h"
+#include "broker/core/commit/waiter.h"
+#include "broker/core/peer/lent_messages.h"
+#include "broker/core/peer/limit_counts.h"
+#include "broker/core/peer/peer_item.h"
+#include "broker/core/peer/pending_acks.h"
+#include "broker/core/peer/remote_unacked.h"
+#include "broker/core/peer/unsynced_publishes.h"
+#include "broker/core/queue/pending_dead_letters.h"
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+namespace lvt::broker {
+
+/// Octets of publishes on their way to one node above which publishers are held back.
+inline constexpr std::uint64_t kPeerUnansweredBytesMax = 16 * 1024 * 1024;
+/// Octets of messages that wait for a node that is away, to be moved there; what is more is given up.
+inline constexpr std::uint64_t kPeerMovesBytesMax = 64 * 1024 * 1024;
+
+/// Something that several nodes are to answer before it happens.
+struct RemoteWait {
+    /// Answers that have not come.
+    std::size_t awaited = 0;
+    /// Of a publish: a queue refused it, or its node is gone.
+    bool refused = false;
+    /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
+    std::optional<Waiter> then;
+};
+using RemoteWaitPtr = std::shared_ptr<RemoteWait>;
+
+/// A message that this node gives to queues of another one, and settles when they have it: a dead letter, a delayed message.
+struct RemoteMove {
+    struct Original {
+        storage::QueueUid queue;
+        storage::Seq seq = 0;
+        MessagePtr message;
+        /// Nodes that are to have a copy.
+        std::size_t awaited = 0;
+        /// Not null: it is kept until all have one.
+        std::unique_ptr<HeldDeath> death = {};
+        /// Not null: it goes back to its place where there is no room for it.
+        std::unique_ptr<QueuedMessage> sent = {};
+        /// Somebody who was to have one has none.
+        bool misses = false;
+        Ticket began = {};
+    };
+    /// Null: there is nothing to settle.
+    std::shared_ptr<Original> original;
+    MessagePtr copy;
+    std::vector<storage::QueueUid> queues;
+    /// Those whose server has changed since the node was told.
+    std::vector<storage::QueueUid> unserved = {};
+    /// The node did not serve one of them, or had no room there.
+    bool refused = false;
+};
+
+/// By the nodes that serve their queues, or by the shard where none does.
+using RemoteMoves = std::map<cluster::NodeId, RemoteMove>;
+
+/// Publishes to a node that have no answer, in the order of their numbers.
+struct AwaitedPublish {
+    /// Of the last one.
+    std::uint64_t number = 0;
+    /// Of one channel: `run.last` is that of the last number, those before it are consecutive.
+    struct Run {
+        ChannelKey channel;
+        Waiter::ConfirmRun seqnos;
+    };
+    std::variant<Run, RemoteWaitPtr, RemoteMove> what;
+};
+
+/// A publish to a shard that has no answer: another node may come to serve it.
+struct KeptPublish {
+    std::uint64_t number = 0;
+    ShardPublish publish;
+    /// Set if the channel has neither confirms nor transactions, so a nack cannot report a loss.
+    std::optional<ChannelKey> unconfirmed;
+};
+
+/// A channel of a shadow at another node.
+struct ShadowChannel {
+    /// The client's.
+    ChannelKey key;
+    /// It was told to close. The answer may be awaited.
+    bool closing = false;
+    RemoteWaitPtr wait;
+    /// The round of RemoteNode::acks that covers its last acknowledgement; 0 if it has sent none.
+    std::uint64_t ack_round = 0;
+};
+
+/// A session at another node that stands for one of a client here.
+struct Shadow {
+    SessionId id;
+    /// The client's.
+    LaneIndex lane = 0;
+    SessionId client;
+    /// Octets of deliveries that came and that the client's connection has not taken.
+    std::uint64_t outstanding = 0;
+    std::uint16_t last_channel = 0;
+    std::map<ChannelId, ShadowChannel> channels;
+    /// Of the queues that it has used: shards, or its node.
+    std::set<cluster::NodeId> homes;
+    bool closing = false;
+    RemoteWaitPtr wait;
+};
+
+/// Another node of the cluster. Never destroyed while the core lives.
+struct RemoteNode {
+    cluster::NodeId id;
+    /// "rabbit@h"
+    Bytes name;
+    /// There is a stream to it.
+    bool up = false;
+    bool greeted = false;
+    /// Kinds of items (PeerItem).
+    std::size_t items_known = kFirstItems;
+    /// Which of its processes it is.
+    std::uint64_t starts = 0;
+    /// Counts the streams, so that what belongs to an old one is known.
+    std::uint64_t stream = 0;
+    /// The batch of this turn; empty: nothing to say.
+    Bytes out;
+    /// Of the last one. The next may be like it: one that grows is copied again and again.
+    std::size_t last_batch_bytes = 0;
+    std::uint64_t batches_sent = 0;
+    std::uint64_t batches_received = 0;
+    /// Of the metadata group's log, as it was last told.
+    std::uint64_t told_index = 0;
+    /// Batches that wait for this node to have all up to `needed_index`; the first is the rest of one that has begun.
+    std::deque<Bytes> held;
+    std::uint64_t needed_index = 0;
+    /// Of that log, as it has said last. Nothing: it is of a version that does not say.
+    std::optional<std::uint64_t> applied_index;
+    /// It was waited for in vain to apply this, and is not waited for until it has.
+    std::uint64_t overdue_index = 0;
+    /// What is wrong with one of them: the next one ends the stream.
+    std::optional<Error> fault;
+    AlarmState alarm;
+    /// What its clients have, and what it was last told of this node's, encoded.
+    LimitCounts limit_counts;
+    Bytes limit_counts_told;
+
+    // What is asked of it.
+    /// By slot; null where free.
+    std::vector<std::unique_ptr<Shadow>> shadows;
+    std::vector<std::uint32_t> free_shadows;
+    std::uint32_t last_shadow_epoch = 0;
+    std::uint64_t published = 0;
+    std::uint64_t answered = 0;
+    std::deque<AwaitedPublish> awaited;
+    std::deque<KeptPublish> kept;
+    /// Publishes that have no answer: up to which number, in which batch, how many octets.
+    struct Unanswered {
+        std::uint64_t number = 0;
+        std::uint64_t batch = 0;
+        std::uint64_t bytes = 0;
+    };
+    std::deque<Unanswered> unanswered;
+    std::uint64_t unanswered_bytes = 0;
+    /// Acknowledgements to its durable queues that are not replicated. ShardReceipts asks in
+    /// numbered rounds whether they are on its disk.
+    struct AckRounds {
+        std::uint64_t asked = 0;
+        std::uint64_t receipted = 0;
+        /// The monotonic time of the next round, if there are new acknowledgements.
+        std::optional<Milliseconds> next;
+    } acks;
+    /// Kept while it is away.
+    std::deque<RemoteMove> moves;
+    std::uint64_t moves_bytes = 0;
+    /// Reused from publish to publish.
+    LentPublish item;
+    LentMessages lent;
+    /// Publishes before this number are lent: consumers here have had deliveries from it lately.
+    std::uint64_t lends_before = 0;
+
+    // What it asks of this node.
+    /// Its sessions' shadows here, by its slots.
+    std::unordered_map<std::uint32_t, SessionId> guests;
+    /// Shards that this node serves, and of which it has said PeerFollows.
+    std::set<cluster::NodeId> follows;
+    std::uint64_t received = 0;
+    /// ... and answered, or soon to be.
+    std::uint64_t settled = 0;
+    Ticket ticket;
+    UnsyncedPublishes unsynced;
+    BorrowedMessages borrowed;
+    /// Pacing keeps the answers to its publishes back. Up to this number one is due; 0: none is.
+    bool paced = false;
+    std::uint64_t withheld = 0;
+};
+
+/// Puts it into the batch of this turn. Nothing where there is no stream to the peer.
+template <class Item>
+void tell(RemoteNode& peer, const Item& item) {
+    if (!peer.up) return;
+    if (peer.out.empty()) {
+        peer.out.reserve(peer.last_batch_bytes);
+        begin_peer_batch(peer.out, ++peer.batches_sent);
+    }
+    append_peer_item(peer.out, item);
+}
+
+/// Its publishes up to this number are done with.
+inline void tell_published(RemoteNode& peer, std::uint64_t up_to) {
+    if (peer.paced) {
+        peer.withheld = std::max(peer.withheld, up_to);
+        return;
+    }
+    peer.borrowed.release_up_to(up_to);
+    tell(peer, PeerPublished{up_to});
+}
+
+/// What versions that do not know `name` pass over.
+inline void tell_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes text) {
+    const MessageParts nothing{"", "", ByteView("\0\0", 2), 0};
+    tell(
+        peer,
+        PeerDirectReply{std::move(text), Bytes(name), MessageBuilder::build(pool, nothing, {})});
+}
+
+template <class Item>
+bool knows(const RemoteNode& peer) {
+    return index_of_item<Item>() < peer.items_known;
+}
+
+/// It knows how consumers come from one node to the next with what they have in hand, and gives receipts.
+inline bool takes_claims(const RemoteNode& peer) { return knows<ShardDeliver>(peer); }
+
+/// Whose shadow a session of the peers' lane is, by its slot.
+struct Guest {
+    /// Null: free, or its node has gone.
+    RemoteNode* peer = nullptr;
+    SessionId theirs;
+    std::uint32_t epoch = 0;
+    /// Its close is under way.
+    bool ended = false;
+};
+
+/// A client's session: where it has shadows.
+struct RemoteSession {
+    std::vector<std::pair<RemoteNode*, Shadow*>> shadows;
+};
+
+/// A consumer of a client here.
+struct RemoteConsumer {
+    /// Where it consumes; null: here, or nowhere.
+    RemoteNode* peer = nullptr;
+    /// Of a replicated queue: how it goes on where another node comes to serve that. Null: it does not.
+    std::unique_ptr<amqp::BasicConsume> again;
+    storage::QueueUid queue;
+    /// The client's index of its next numbered delivery, and of the first one that `peer` counts.
+    DeliveryIndex next = 0;
+    DeliveryIndex first = 0;
+    /// Null: nothing is known of it.
+    std::unique_ptr<RemoteHand> hand;
+    /// Its lane may have given the slot to another consumer, and must not hear of this one again.
+    bool cancelled = false;
+    /// The cancel takes back the deliveries that are on their way, so the client never sees them.
+    bool drops_deliveries = false;
+
+    /// False where it was cancelled before.
+    bool cancel() {
+        again.reset();
+        return !std::exchange(cancelled, true);
+    }
+};
+
+/// A client's channel: what of it is elsewhere.
+struct RemoteChannel {
+    struct Place {
+        RemoteNode* peer = nullptr;
+        Shadow* shadow = nullptr;
+        ChannelId channel;
+    };
+    std::vector<Place> places;
+    /// By slot.
+    std::vector<RemoteConsumer> consumers;
+    /// What basic.get brought from elsewhere, by its index here.
+    struct Got {
+        /// Null once the stream to the node has ended.
+        RemoteNode* peer = nullptr;
+        DeliveryIndex index = 0;
+        storage::QueueUid queue;
+    };
+    std::map<DeliveryIndex, Got> gets;
+    /// The last publish to each node.
+    struct Published {
+        RemoteNode* peer = nullptr;
+        std::uint64_t number = 0;
+        /// The number of the last one that only close-ok reports as stored; 0 if there is none.
+        std::uint64_t unconfirmed = 0;
+    };
+    std::vector<Published> published;
+    Unreceipted unreceipted;
+
+    /// Whose answer it waits for; null: nobody's.
+    RemoteNode* asked = nullptr;
+    /// The queue that it is about, and the method.
+    storage::QueueUid asked_queue;
+    std::uint16_t asked_class = 0;
+    std::uint16_t asked_method = 0;
+    /// Of a basic.consume; else 0.
+    ConsumerSlot asked_slot = 0;
+    /// The client does not want to know.
+    bool silent = false;
+    /// The answer where the node goes down instead; null: the channel fails.
+    std::unique_ptr<amqp::Method> if_lost;
+    /// Where another node comes to serve the queue instead: what that one is asked. Nothing: it cannot be.
+    std::optional<LaneCommand> again;
+    /// What it is answered with when the queue is gone here too.
+    std::unique_ptr<amqp::Method> when_gone;
+
+    /// What its end waits for; null: nothing yet.
+    RemoteWaitPtr end;
+
+    Place* place(const RemoteNode* peer) {
+        for (Place& one : places) {
+            if (one.peer == peer) return &one;
+        }
+        return nullptr;
+    }
+    RemoteConsumer* consumer(ConsumerSlot slot) {
+        return slot < consumers.size() ? &consumers[slot] : nullptr;
+    }
+    /// That node has not answered yet whether the client may consume there.
+    bool asks_to_consume(const RemoteNode* peer, ConsumerSlot slot) const {
+        return asked == peer && asked_slot == slot;
+    }
+    RemoteNode* consumes_at(ConsumerSlot slot) const {
+        return slot < consumers.size() ? consumers[slot].peer : nullptr;
+    }
+};
+
+}  // namespace lvt::broker

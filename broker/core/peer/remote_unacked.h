@@ -1,0 +1,47 @@
+// RemoteHand: what a client here has in hand of a replicated queue that another node serves. The next node to serve the queue is told of it, so that
+// nobody else gets these messages, and the client can still acknowledge them.
+#pragma once
+
+#include "broker/core/api/command.h"
+#include "broker/core/peer/pending_acks.h"
+#include "broker/core/queue/consumer.h"
+
+#include <deque>
+
+namespace lvt::broker {
+
+class RemoteHand {
+public:
+    /// Ascending by index.
+    void add(DeliveryIndex index, storage::Seq seq);
+    /// Removes the deliveries in [first, end), and appends them to `to` as messages of `queue`.
+    void take(
+        DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue,
+        std::vector<storage::TargetRun>& to) {
+        open_.take_range(
+            first, end, [&](Unacked&& one) { append_to_runs(to, queue, one.entry.seq); });
+    }
+    /// Does the same for deliveries that the client has rejected without requeue. They stay in
+    /// claims() for a few seconds, because a dead letter may still be on its way to another log.
+    void discard(
+        DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue,
+        std::vector<storage::TargetRun>& to, Milliseconds now);
+    /// Appends all unacknowledged deliveries to `to` as messages of `queue`.
+    void list(storage::QueueUid queue, std::vector<storage::TargetRun>& to) const {
+        open_.for_each([&](const Unacked& one) { append_to_runs(to, queue, one.entry.seq); });
+    }
+    /// Ascending by index.
+    std::vector<ClaimedMessage> claims() const;
+
+private:
+    struct Settled {
+        ClaimedMessage message;
+        Milliseconds at{0};
+    };
+
+    /// Of each, index and seq alone.
+    UnackedList open_;
+    std::deque<Settled> settled_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,129 @@
+#include "broker/core/queue/page_codec.h"
+
+#include "broker/core/message/message_codec.h"
+#include "protocol/base/assert.h"
+#include "protocol/base/byte_reader.h"
+
+#include <cstring>
+#include <memory>
+#include <type_traits>
+
+namespace lvt::broker {
+
+namespace {
+
+/// What a page has of an entry in front of its message's octets.
+struct PagedHead {
+    storage::Seq seq = 0;
+    std::uint64_t published_at_ms = 0;
+    /// And one; 0 = none.
+    std::uint64_t expiration_ms = 0;
+    std::uint64_t body_bytes = 0;
+    std::uint32_t properties_bytes = 0;
+    std::uint32_t delivery_count = 0;
+    std::uint16_t return_count = 0;
+    std::uint8_t exchange_bytes = 0;
+    std::uint8_t routing_key_bytes = 0;
+    std::uint8_t priority = 0;
+    bool delivered = false;
+    bool persistent = false;
+    bool hides_bcc = false;
+};
+static_assert(std::is_trivially_copyable_v<PagedHead>);
+
+/// Up to this size a page is made at once. Another thread would have to fetch all of its messages from this one's caches.
+constexpr std::size_t kMadeAtOnceMax = 1024 * 1024;
+
+/// The core alone may read the time from the message.
+void append_entry(Bytes& page, const QueuedMessage& entry, std::uint64_t published_at_ms) {
+    const Message& message = *entry.message;
+    const std::optional<std::uint64_t> expiration_ms = message.expiration_ms();
+    const PagedHead head{
+        .seq = entry.seq,
+        .published_at_ms = published_at_ms,
+        .expiration_ms = expiration_ms ? *expiration_ms + 1 : 0,
+        .body_bytes = message.body().size(),
+        .properties_bytes = static_cast<std::uint32_t>(message.properties().size()),
+        .delivery_count = entry.delivery_count,
+        .return_count = entry.return_count,
+        .exchange_bytes = static_cast<std::uint8_t>(message.exchange().size()),
+        .routing_key_bytes = static_cast<std::uint8_t>(message.routing_key().size()),
+        .priority = message.priority(),
+        .delivered = entry.delivered,
+        .persistent = message.persistent(),
+        .hides_bcc = message.hides_bcc()};
+    page.append(reinterpret_cast<const char*>(&head), sizeof head);
+    page.append(message.head_and_body());
+}
+
+QueuedMessage read_entry(MessagePool& pool, ByteReader& in) {
+    PagedHead head;
+    std::memcpy(&head, in.view(sizeof head).data(), sizeof head);
+    MessageParts parts;
+    parts.exchange = in.view(head.exchange_bytes);
+    parts.routing_key = in.view(head.routing_key_bytes);
+    parts.properties = in.view(head.properties_bytes);
+    parts.body_size = head.body_bytes;
+    parts.priority = head.priority;
+    parts.persistent = head.persistent;
+    if (head.expiration_ms != 0) parts.expiration_ms = head.expiration_ms - 1;
+    const ByteView body = in.view(head.body_bytes);
+    ASSERT(in.ok());
+    QueuedMessage entry;
+    entry.seq = head.seq;
+    entry.message = MessageBuilder::build(pool, parts, body);
+    entry.delivery_count = head.delivery_count;
+    entry.return_count = head.return_count;
+    entry.delivered = head.delivered;
+    Message& message = *entry.message.mutable_get();
+    message.set_published_at_ms(head.published_at_ms);
+    if (head.hides_bcc) message.hide_bcc();
+    return entry;
+}
+
+}  // namespace
+
+storage::Draft page_of(std::vector<QueuedMessage> entries) {
+    std::size_t size = 0;
+    for (const QueuedMessage& entry : entries)
+        size += sizeof(PagedHead) + entry.message->head_and_body().size();
+    if (size <= kMadeAtOnceMax) {
+        Bytes page;
+        page.reserve(size);
+        for (const QueuedMessage& entry : entries)
+            append_entry(page, entry, entry.message->published_at_ms());
+        return page;
+    }
+    std::vector<std::uint64_t> times;
+    for (const QueuedMessage& entry : entries) times.push_back(entry.message->published_at_ms());
+    // What a function keeps must be copyable.
+    const auto shared = std::make_shared<std::vector<QueuedMessage>>(std::move(entries));
+    return {size, [shared, times = std::move(times), size] {
+                Bytes page;
+                page.reserve(size);
+                for (std::size_t i = 0; i < shared->size(); ++i)
+                    append_entry(page, (*shared)[i], times[i]);
+                return page;
+            }};
+}
+
+LoadedPage load(MessagePool& pool, const storage::Page& page) {
+    LoadedPage loaded{page.id, {}};
+    ByteReader in(page.bytes);
+    while (!in.done()) loaded.entries.push_back(read_entry(pool, in));
+    return loaded;
+}
+
+LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch) {
+    LoadedBatch loaded{batch.queue, {}, batch.covered, batch.from};
+    loaded.messages.reserve(batch.messages.size());
+    for (const storage::StoredMessage& stored : batch.messages) {
+        Result<MessagePtr> message = decode_message(pool, stored.content);
+        if (message.has_value())
+            message->mutable_get()->set_published_at_ms(stored.header.published_at_ms);
+        loaded.messages.push_back({stored.seq, stored.header, std::move(message)});
+    }
+    return loaded;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,40 @@
+// What comes back from the store, made messages of; on its threads, so that the core does not wait for large ones. And pages:
+// messages out of memory, one after the other. A page is read by the process that wrote it, so the format may change at any time, and nothing
+// in it is checked or parsed again:
+//
+//   PagedHead (page_codec.cc) | exchange | routing key | properties | body
+#pragma once
+
+#include "broker/core/queue/consumer.h"
+#include "storage/durable_store.h"
+
+#include <vector>
+
+namespace lvt::broker {
+
+/// Where they are large, it holds the messages until it is written.
+storage::Draft page_of(std::vector<QueuedMessage> entries);
+
+struct LoadedPage {
+    storage::PageId id;
+    std::vector<QueuedMessage> entries;
+};
+LoadedPage load(MessagePool& pool, const storage::Page& page);
+
+/// What the store has of a queue's messages; see storage::ColdBatch.
+struct LoadedBatch {
+    struct Stored {
+        storage::Seq seq = 0;
+        storage::MessageHeader header;
+        /// corrupt or unsupported where the octets make no sense.
+        Result<MessagePtr> message;
+    };
+    storage::QueueUid queue;
+    std::vector<Stored> messages;
+    storage::Seq covered = 0;
+    /// As it was asked for.
+    storage::Seq from = 0;
+};
+LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch);
+
+}  // namespace lvt::broker

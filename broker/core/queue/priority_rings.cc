@@ -1,0 +1,64 @@
+#include "broker/core/queue/priority_rings.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+void PriorityRings::put_by_priority(QueuedMessage&& entry) {
+    const std::size_t priority = std::min<std::size_t>(entry.message->priority(), higher_.size());
+    if (priority == 0) return lowest_.push_back(std::move(entry));
+    ++higher_count_;
+    higher_[priority - 1].push_back(std::move(entry));
+}
+
+void PriorityRings::merge(std::vector<QueuedMessage> entries) {
+    if (higher_.empty()) return lowest_.merge(std::move(entries));
+    std::vector<std::vector<QueuedMessage>> by_priority(higher_.size() + 1);
+    for (QueuedMessage& entry : entries) {
+        const std::size_t at = std::min<std::size_t>(entry.message->priority(), higher_.size());
+        if (at > 0) ++higher_count_;
+        by_priority[at].push_back(std::move(entry));
+    }
+    lowest_.merge(std::move(by_priority[0]));
+    for (std::size_t at = 1; at < by_priority.size(); ++at)
+        higher_[at - 1].merge(std::move(by_priority[at]));
+}
+
+const PagedRing* PriorityRings::highest() const {
+    std::size_t at = higher_.size();
+    while (higher_[at - 1].empty()) --at;
+    const PagedRing& ring = higher_[at - 1];
+    return ring.has_front() ? &ring : nullptr;
+}
+
+std::optional<QueuedMessage> PriorityRings::take_at(storage::Seq seq) {
+    if (auto entry = lowest_.take_at(seq)) return entry;
+    for (PagedRing& ring : higher_) {
+        auto entry = ring.take_at(seq);
+        if (!entry) continue;
+        --higher_count_;
+        return entry;
+    }
+    return std::nullopt;
+}
+
+void PriorityRings::clear() {
+    for_each([](PagedRing& ring) { ring.clear(); });
+    higher_count_ = 0;
+}
+
+std::optional<storage::PageId> PriorityRings::wanted_page() const {
+    for (std::size_t i = higher_count_ ? higher_.size() : 0; i > 0; --i) {
+        if (!higher_[i - 1].empty()) return higher_[i - 1].wanted_page();
+    }
+    return lowest_.wanted_page();
+}
+
+std::optional<storage::PageId> PriorityRings::hidden_page() const {
+    for (const PagedRing& ring : higher_) {
+        if (!ring.empty() && !ring.has_front()) return ring.wanted_page();
+    }
+    return lowest_.empty() || lowest_.has_front() ? std::nullopt : lowest_.wanted_page();
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,127 @@
+#include "broker/core/queue/queue.h"
+
+namespace lvt::broker {
+
+using storage::Lsn;
+using storage::Seq;
+
+namespace {
+
+constexpr std::size_t kCommitsMax = 64;
+
+}  // namespace
+
+QueueEntry::QueueEntry() = default;
+QueueEntry::~QueueEntry() = default;
+
+const QueueRecord* QueueEntry::record() const {
+    if (!here) return replica.get();
+    return here->persistent ? &here->record : nullptr;
+}
+
+std::optional<Seq> QueueEntry::take_reclaimable() {
+    const QueueRecord* const kept = unreclaimed ? record() : nullptr;
+    if (!kept || kept->count() > 0) return std::nullopt;
+    unreclaimed = false;
+    return kept->settled().floor();
+}
+
+void StoredMessages::on_committed(Lsn lsn, Seq commit_end) {
+    if (!commits.empty() && commits.back().first == lsn) {
+        commits.back().second = std::max(commits.back().second, commit_end);
+        return;
+    }
+    if (commits.size() >= kCommitsMax) {
+        // Every other one goes: what is left says a little less, and nothing wrong.
+        for (std::size_t i = 1; i < commits.size(); i += 2) commits[i / 2] = commits[i];
+        commits.resize(commits.size() / 2);
+    }
+    commits.emplace_back(lsn, commit_end);
+}
+
+void StoredMessages::on_retired(Lsn last) {
+    auto at = commits.begin();
+    while (at != commits.end() && at->first <= last) end = (at++)->second;
+    commits.erase(commits.begin(), at);
+}
+
+Queue::Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals)
+    : entry(of),
+      uid(of.uid),
+      persistent(of.persistent),
+      order(gauge, totals.messages_ready, of.settings.max_priority),
+      unacked(totals.messages_unacknowledged) {
+    consumers.set_single_active(of.settings.single_active_consumer);
+}
+
+void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
+    record.apply(lsn, committed);
+    if (const auto* const messages = std::get_if<MessagesEntry>(&committed))
+        stored.on_committed(lsn, messages->run.end());
+    else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed))
+        changes.on_committed(settled->runs, record.settled().floor());
+}
+
+const Queue& contents_of(const QueueEntry& entry) {
+    if (entry.here) return *entry.here;
+    static std::uint64_t gauge = 0;
+    static QueueTotals totals;
+    static QueueEntry none;
+    static const Queue empty(none, gauge, totals);
+    return empty;
+}
+
+SeqSet Queue::returned() const {
+    SeqSet out;
+    const ColdRange& cold = order.cold();
+    if (cold.active() && handed_out_before) {
+        const Seq cold_end = std::min(cold.to, handed_out_before->end);
+        if (cold_end > cold.from) out.insert_run({cold.from, cold_end - cold.from});
+        for (const storage::SeqRun& run : handed_out_before->exactly.all_runs())
+            out.insert_run(run);
+    }
+    order.for_each_resident([&](const QueuedMessage& entry) {
+        if (entry.delivered) out.insert(entry.seq);
+    });
+    return out;
+}
+
+std::vector<storage::SeqRun> Queue::handed_out() const {
+    SeqSet others = record.settled();
+    order.for_each_resident([&](const QueuedMessage& entry) {
+        if (!entry.delivered) others.insert(entry.seq);
+    });
+    const ColdRange& cold = order.cold();
+    const Seq from = std::max(cold.from, handed_out_before ? handed_out_before->end : 0);
+    if (from < cold.to) {
+        static const SeqSet none;
+        const SeqSet& exactly = handed_out_before ? handed_out_before->exactly : none;
+        for (const storage::SeqRun& run : exactly.missing({from, cold.to - from}))
+            others.insert_run(run);
+    }
+    return others.missing({1, order.next_seq() - 1});
+}
+
+void Queue::restore() {
+    const Seq next = record.next_seq();
+    if (record.delivering() || !record.delivered().empty()) {
+        auto before = std::make_unique<HandedOutBefore>();
+        if (record.delivering()) before->end = next;
+        for (const storage::SeqRun& run : record.delivered()) before->exactly.insert_run(run);
+        handed_out_before = std::move(before);
+    }
+    changes.on_committed({}, record.settled().floor());
+    stored.end = agreed_end = next;
+    persistents = {record.count(), record.bytes(), record.body_bytes()};
+    order.restore(
+        next,
+        {record.settled().floor(),
+         next,
+         persistents.count,
+         persistents.bytes,
+         persistents.body_bytes},
+        record.exact());
+    needs_upkeep = needs_upkeep || record.expiring();
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,189 @@
+// Queue: the messages and consumers of a queue, at the node that has them. What all nodes know of it is its QueueEntry.
+//
+//   record     what is true of it on disk, changed by committed entries alone
+//   changes    what became of its messages since
+//   order      what it hands out, and in which order
+//   consumers  who gets it
+#pragma once
+
+#include "broker/core/api/message_stats.h"
+#include "broker/core/api/stats_history.h"
+#include "broker/core/api/turn.h"
+#include "broker/core/queue/consumer_round.h"
+#include "broker/core/queue/delayed_messages.h"
+#include "broker/core/queue/message_tail.h"
+#include "broker/core/queue/pending_dead_letters.h"
+#include "broker/core/queue/queue_changes.h"
+#include "broker/core/queue/queue_entry.h"
+#include "broker/core/queue/queue_order.h"
+#include "broker/core/queue/queue_record.h"
+#include "broker/core/queue/reserved_messages.h"
+#include "broker/core/queue/ttl_history.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <vector>
+
+namespace lvt::broker {
+
+/// A channel, named so that one that is gone is not found.
+struct ChannelKey {
+    LaneIndex lane = 0;
+    SessionId session;
+    ChannelId channel;
+    /// Tells the channel from a later one of the same number.
+    std::uint64_t incarnation = 0;
+};
+
+/// Persistent messages that are not done with, counted at once.
+struct PersistentMessages {
+    std::uint64_t count = 0;
+    std::uint64_t bytes = 0;
+    std::uint64_t body_bytes = 0;
+
+    void add(const Message& message) {
+        ++count;
+        bytes += message.charge();
+        body_bytes += message.body().size();
+    }
+    void remove(std::uint64_t messages, std::uint64_t all_bytes, std::uint64_t of_bodies) {
+        count -= std::min(count, messages);
+        bytes -= std::min(bytes, all_bytes);
+        body_bytes -= std::min(body_bytes, of_bodies);
+    }
+    void remove(const Message& message) { remove(1, message.charge(), message.body().size()); }
+    void add(const Recount& recount) {
+        count += static_cast<std::uint64_t>(recount.messages);
+        bytes += static_cast<std::uint64_t>(recount.bytes);
+        body_bytes += static_cast<std::uint64_t>(recount.body_bytes);
+    }
+};
+
+/// Which persistent messages the store can give back.
+struct StoredMessages {
+    /// Those below.
+    storage::Seq end = 1;
+    /// (lsn, end): messages below `end` are in commits up to `lsn`. Ascending; some may be merged.
+    std::vector<std::pair<storage::Lsn, storage::Seq>> commits;
+
+    void on_committed(storage::Lsn lsn, storage::Seq commit_end);
+    void on_retired(storage::Lsn last);
+};
+
+/// Which messages an earlier process may have handed out: those below `end`, or exactly these.
+struct HandedOutBefore {
+    storage::Seq end = 0;
+    SeqSet exactly;
+
+    bool contains(storage::Seq seq) const { return seq < end || exactly.contains(seq); }
+};
+
+struct Queue {
+    /// `gauge`: see QueueOrder. `totals` of its virtual host must outlive it.
+    Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals);
+
+    /// Its commit is durable.
+    void apply(storage::Lsn lsn, const QueueLogEntry& committed);
+    /// Makes the order anew of what the record says: all that lives is in the store.
+    void restore();
+    /// Ready messages that were handed out before.
+    SeqSet returned() const;
+    /// All that clients have had and the record does not know to be settled: returned, in hand, or settled just now.
+    std::vector<storage::SeqRun> handed_out() const;
+    /// The first ready message, which is in memory, may be handed out.
+    bool is_first_agreed() const {
+        if (!entry.replicated) return true;
+        const QueuedMessage& first = order.first();
+        return first.seq < agreed_end || !first.message->persistent();
+    }
+    bool is_settled(storage::Seq seq) const {
+        return changes.is_settled(seq) || record.settled().contains(seq);
+    }
+    void count_unacked(const Message& message) {
+        ++unacked;
+        unacked_body_bytes += message.body().size();
+    }
+    void uncount_unacked(const Message& message) {
+        --unacked;
+        unacked_body_bytes -= message.body().size();
+    }
+
+    QueueEntry& entry;
+    // As the entry says, for ever.
+    const storage::QueueUid uid;
+    const bool persistent;
+
+    QueueRecord record;
+    QueueChanges changes;
+    QueueOrder order;
+    ConsumerRound consumers;
+
+    PersistentMessages persistents;
+    StoredMessages stored;
+    /// Of a replicated queue: persistent messages below are agreed on. Others are not handed out: the next node to serve the queue would do
+    /// so as if for the first time.
+    storage::Seq agreed_end = 1;
+    /// The Ticket with which this node came to serve it.
+    std::uint64_t served_since = 0;
+    /// Null: none.
+    std::unique_ptr<const HandedOutBefore> handed_out_before;
+    /// Null: none. They count as unacked.
+    std::unique_ptr<HeldMessages> held;
+    /// As these, of consumers that come from another node. Until this time nothing is handed out while some are to be read.
+    std::unique_ptr<HeldMessages> claimed;
+    Milliseconds claims_until{0};
+    /// A commit is to say that messages may be handed out: after a crash they are flagged redelivered.
+    bool opening = false;
+    /// Where its messages stand among the entries of the commit that is being built.
+    storage::Lsn noted_in;
+    std::size_t noted_at = 0;
+
+    /// Of messages that were published before the time to live in the settings held.
+    TtlHistory earlier_ttls;
+    /// It has messages that expire, or a limit: QueueUpkeep is to look at it.
+    bool needs_upkeep = false;
+    /// Null: there never were any.
+    std::unique_ptr<HeldDeaths> held_deaths;
+    /// Its consumers get nothing until somebody resumes it.
+    bool paused = false;
+    /// The user who declared it; empty: nobody knows.
+    Bytes maker;
+    /// Its overflow is one of the reject-publish kinds.
+    bool refuses_when_full = false;
+    /// Monotonic: the last declare, get or consumer; for x-expires.
+    Milliseconds last_used{0};
+    /// What is armed for it.
+    std::optional<Milliseconds> timer_at;
+
+    /// What clients have in hand: messages, and the octets of their bodies.
+    PartialCount unacked;
+    std::uint64_t unacked_body_bytes = 0;
+    QueueStats stats;
+    Sampled sampled;
+    bool had_consumer = false;
+    bool has_exclusive_consumer = false;
+    /// In the list of queues that have something to hand out at the end of the turn.
+    bool listed_to_run = false;
+    /// It has more to give up than there was room for in its last turn (TurnWork): whoever publishes to it or gets from it waits.
+    bool behind = false;
+    /// Wall clock: what came since then is handed out first, whatever its time.
+    Milliseconds fresh_since{0};
+    /// A read of its cold messages is under way.
+    bool reading = false;
+    /// The page that is on its way back.
+    std::optional<storage::PageId> loading;
+    /// Channels whose basic.get waits for one of these reads.
+    std::vector<ChannelKey> waiting_gets;
+
+    /// Somebody watches what comes in.
+    std::unique_ptr<MessageTail> tail;
+
+    /// It is the delay queue of an exchange.
+    std::unique_ptr<DelayedMessages> delayed;
+};
+
+/// For listings: an empty queue where its messages are at another node.
+const Queue& contents_of(const QueueEntry& entry);
+
+}  // namespace lvt::broker

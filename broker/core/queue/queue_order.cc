@@ -1,0 +1,239 @@
+#include "broker/core/queue/queue_order.h"
+
+#include "broker/core/message/message_copy.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using storage::Seq;
+
+void QueueOrder::restore(Seq next, ColdRange cold, bool exact) {
+    next_seq_ = next;
+    if (!cold.active() || cold.count == 0) return;
+    ready_total_ += cold.count;
+    cold_.set(cold, exact);
+    note_what_is_behind();
+}
+
+Seq QueueOrder::enqueue(QueuedMessage&& entry) {
+    const Seq seq = next_seq_++;
+    entry.seq = seq;
+    ++ready_total_;
+    resident_.add(*entry.message);
+    body_bytes_ += entry.message->body().size();
+    if (behind_head_)
+        tail_.push_back(std::move(entry));
+    else
+        head_.put(std::move(entry));
+    return seq;
+}
+
+void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
+    ready_total_ += entries.size();
+    for (const auto& entry : entries) {
+        resident_.add(*entry.message);
+        body_bytes_ += entry.message->body().size();
+    }
+    head_.merge(std::move(entries));
+}
+
+std::optional<QueuedMessage> QueueOrder::take() {
+    if (!has_first()) return std::nullopt;
+    return take_next();
+}
+
+[[gnu::always_inline]] inline void QueueOrder::uncount(const QueuedMessage& entry) {
+    --ready_total_;
+    resident_.remove(*entry.message);
+    body_bytes_ -= entry.message->body().size();
+    if (behind_head_ && head_.lowest().empty() && !cold_.active()) {
+        std::swap(head_.lowest(), tail_);
+        behind_head_ = false;
+    }
+}
+
+QueuedMessage QueueOrder::take_from(PagedRing& ring) {
+    QueuedMessage entry = head_.take_front(ring);
+    handed_out_end_ = std::max(handed_out_end_, entry.seq + 1);
+    uncount(entry);
+    return entry;
+}
+
+const QueuedMessage* QueueOrder::find_from(Seq seq) const {
+    const QueuedMessage* found = nullptr;
+    for_each_ring([&](const PagedRing& ring) {
+        const QueuedMessage* const other = ring.find_from(seq);
+        if (other && (!found || other->seq < found->seq)) found = other;
+    });
+    return found;
+}
+
+std::optional<QueuedMessage> QueueOrder::take_at(Seq seq) {
+    auto entry = head_.take_at(seq);
+    if (!entry) entry = tail_.take_at(seq);
+    if (!entry) return std::nullopt;
+    uncount(*entry);
+    note_what_is_behind();
+    return entry;
+}
+
+Recount QueueOrder::take_cold(const QueuedMessage& entry) {
+    Recount recount;
+    ready_total_ -= ready();
+    cold_.take(entry, recount);
+    ready_total_ += ready();
+    return recount;
+}
+
+bool QueueOrder::drop_cold(Seq seq) {
+    const bool counted = cold_.drop(seq);
+    if (counted) --ready_total_;
+    return counted;
+}
+
+void QueueOrder::release_memory() {
+    for_each_resident([&](const QueuedMessage& entry) { resident_.remove(*entry.message); });
+}
+
+std::uint64_t QueueOrder::purge() {
+    const std::uint64_t count = ready();
+    ready_total_ -= count;
+    release_memory();
+    head_.clear();
+    tail_.clear();
+    cold_.clear();
+    behind_head_ = false;
+    body_bytes_ = 0;
+    paged_bytes_ = 0;
+    return count;
+}
+
+std::uint64_t QueueOrder::absent_count() const {
+    std::uint64_t count = cold_.range().count;
+    for_each_ring([&](const PagedRing& ring) { count += ring.paged_count(); });
+    return count;
+}
+
+bool QueueOrder::runs_low() const {
+    if (!cold_.active()) return false;
+    if (gathering()) return true;
+    const PagedRing& head = head_.lowest();
+    if (head.has_pages()) return false;
+    const std::uint64_t of_each =
+        cold_.range().bytes / std::max<std::uint64_t>(1, cold_.range().count);
+    return head.empty() || head.size() * of_each < kLowBytes;
+}
+
+void QueueOrder::swallow(const QueuedMessage& entry) {
+    cold_.add(entry);
+    resident_.remove(*entry.message);
+    body_bytes_ -= entry.message->body().size();
+}
+
+std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
+    PagedRing& head = head_.lowest();
+    if (head_.has_priorities() || head.has_pages()) return 0;
+    if (!cold_.active() && !tail_.empty()) return 0;
+    const std::uint64_t before = resident_.bytes();
+    const auto evictable = [&](const QueuedMessage& entry) {
+        return entry.seq < stored_end && entry.seq >= handed_out_end_ &&
+               entry.message->persistent();
+    };
+    if (!cold_.active()) {
+        std::size_t keep = 0;
+        for (std::uint64_t kept = 0; keep < head.size() && kept < keep_bytes; ++keep)
+            kept += head[keep].message->charge();
+        keep = std::max(keep, head.position(handed_out_end_));
+        if (keep == head.size() || head[keep].seq >= stored_end) return 0;
+        while (keep < head.size() && !evictable(head[keep])) ++keep;
+        std::size_t end = keep;
+        while (end < head.size() && evictable(head[end])) ++end;
+        if (end == keep) return 0;
+        // What stands behind the part that goes becomes the tail.
+        while (head.size() > end) tail_.push_front(head.pop_back());
+        for (std::size_t i = keep; i < end; ++i) swallow(head[i]);
+        while (head.size() > keep) head.pop_back();
+    }
+    while (tail_.has_front() && evictable(tail_.front())) swallow(tail_.pop_front());
+    note_what_is_behind();
+    return before - resident_.bytes();
+}
+
+Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
+    Recount recount;
+    if (!cold_.active()) return recount;
+    ready_total_ -= ready();
+    for (auto& entry : entries) {
+        if (entry.seq < cold_.range().from || entry.seq >= cold_.range().to) continue;
+        resident_.add(*entry.message);
+        body_bytes_ += entry.message->body().size();
+        cold_.take(entry, recount);
+        head_.put(std::move(entry));
+    }
+    cold_.pass(covered, recount);
+    ready_total_ += ready();
+    if (cold_.active()) return recount;
+    if (head_.lowest().empty() && !head_.has_priorities()) std::swap(head_.lowest(), tail_);
+    if (!tail_.has_pages()) {
+        while (!tail_.empty()) head_.put(tail_.pop_front());
+    }
+    note_what_is_behind();
+    return recount;
+}
+
+std::vector<QueuedMessage> QueueOrder::page_out_to(
+    storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes, bool any) {
+    std::vector<QueuedMessage> out;
+    if (!head_.has_priorities()) out = tail_.page_out(id, 0, page_bytes, any);
+    head_.for_each([&](PagedRing& ring) {
+        if (out.empty()) out = ring.page_out(id, keep_bytes, page_bytes, any);
+    });
+    for (const QueuedMessage& entry : out) {
+        resident_.remove(*entry.message);
+        paged_bytes_ += entry.message->charge();
+    }
+    return out;
+}
+
+void QueueOrder::repack(MessagePool& pool) {
+    head_.lowest().for_each_outside_pages([&](QueuedMessage& entry) {
+        if (!entry.message.is_sole()) return;
+        MessagePtr copy = copy_of(pool, *entry.message);
+        resident_.remove(*entry.message);
+        resident_.add(*copy);
+        entry.message = std::move(copy);
+    });
+}
+
+void QueueOrder::page_in(storage::PageId id, std::vector<QueuedMessage> entries) {
+    for (const QueuedMessage& entry : entries) {
+        resident_.add(*entry.message);
+        paged_bytes_ -= std::min<std::uint64_t>(paged_bytes_, entry.message->charge());
+    }
+    PagedRing* of_page = tail_.begins_with(id) ? &tail_ : nullptr;
+    head_.for_each([&](PagedRing& ring) {
+        if (ring.begins_with(id)) of_page = &ring;
+    });
+    if (of_page) of_page->page_in(std::move(entries));
+}
+
+std::vector<QueuedMessage> QueueOrder::page_in_only(
+    storage::PageId id, std::vector<QueuedMessage> entries, const std::vector<Seq>& positions) {
+    std::vector<QueuedMessage> chosen;
+    std::vector<QueuedMessage> rest;
+    for (QueuedMessage& entry : entries) {
+        const bool is_chosen = std::ranges::binary_search(positions, entry.seq);
+        (is_chosen ? chosen : rest).push_back(std::move(entry));
+    }
+    for (const QueuedMessage& entry : chosen) {
+        resident_.add(*entry.message);
+        paged_bytes_ -= std::min<std::uint64_t>(paged_bytes_, entry.message->charge());
+    }
+    if (chosen.empty() || tail_.shrink_page(id, chosen, rest)) return rest;
+    bool found = false;
+    head_.for_each([&](PagedRing& ring) { found = found || ring.shrink_page(id, chosen, rest); });
+    return rest;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,44 @@
+// MovingConsumers: consumers of clients here whose queue is served by another node than before. They go on there, and their clients see nothing of it
+// but that what they had in hand may come once more, flagged redelivered.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/queue/queue.h"
+
+#include <optional>
+#include <vector>
+
+namespace lvt::broker {
+
+class RemoteQueues;
+class Sessions;
+
+class MovingConsumers {
+public:
+    MovingConsumers(CoreContext& core, Sessions& sessions, RemoteQueues& remote)
+        : core_(core), sessions_(sessions), remote_(remote) {}
+
+    /// Nobody serves the consumer in this slot any more.
+    void add(const ChannelKey& channel, ConsumerSlot slot);
+    /// Attaches the consumers whose queue has a leader, and cancels those whose queue is deleted.
+    /// The others keep waiting, however long their queue has no majority.
+    void go_on();
+    std::optional<Milliseconds> next_deadline() const;
+
+private:
+    struct Moving {
+        ChannelKey channel;
+        ConsumerSlot slot = 0;
+    };
+    /// True where it need not wait any longer.
+    bool move(const Moving& one);
+
+    CoreContext& core_;
+    Sessions& sessions_;
+    RemoteQueues& remote_;
+    std::vector<Moving> moving_;
+    /// The monotonic time of the next go_on().
+    Milliseconds next_try_{0};
+};
+
+}  // namespace lvt::broker

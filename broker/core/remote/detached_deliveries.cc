@@ -1,0 +1,173 @@
+#include "broker/core/remote/detached_deliveries.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/paging.h"
+#include "broker/core/delivery/queue_limits.h"
+#include "broker/core/delivery/settlement.h"
+#include "broker/core/replication/late_acks.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using cluster::NodeId;
+using storage::QueueUid;
+using storage::Seq;
+using storage::TargetRun;
+
+namespace {
+
+/// A held message is requeued after this time, which is the default of consumer_timeout.
+constexpr Milliseconds kDetachedTimeout{30 * 60 * 1000};
+/// A queue delivers nothing for at most this time while held messages are read from the store.
+constexpr Milliseconds kDetachedReadTime{1000};
+constexpr Milliseconds kDiscardRetry{10};
+
+}  // namespace
+
+void DetachedDeliveries::announce(NodeId shard) {
+    PeerDetached item{shard, DetachedAction::hold, {}};
+    const auto is_of_shard = [&](QueueUid uid) {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        return queue && queue->home == shard;
+    };
+    sessions_.for_each_channel([&](ChannelState& channel) {
+        if (!channel.remote) return;
+        RemoteChannel& remote = *channel.remote;
+        for (const auto& [delivery, message] : remote.unreceipted.in_hand) {
+            // An active consumer claims its own deliveries when it attaches to the leader.
+            const RemoteConsumer* const consumer = remote.consumer(delivery.first);
+            if ((consumer && consumer->again) || !is_of_shard(message.queue)) continue;
+            append_to_runs(item.messages, message.queue, message.seq);
+            remote.unreceipted.has_detached = true;
+        }
+        for (const RemoteConsumer& consumer : remote.consumers) {
+            if (consumer.again || !consumer.hand || !is_of_shard(consumer.queue)) continue;
+            consumer.hand->list(consumer.queue, item.messages);
+            remote.unreceipted.has_detached = true;
+        }
+    });
+    send(item);
+}
+
+void DetachedDeliveries::give_back(
+    ChannelState& channel, ConsumerSlot slot, DeliveryRange range, DetachedAction action) {
+    RemoteChannel& remote = *channel.remote;
+    std::vector<TargetRun> runs;
+    remote.unreceipted.take_in_hand(slot, range.first, range.end, [&](storage::Target message) {
+        append_to_runs(runs, message.queue, message.seq);
+    });
+    if (const RemoteConsumer* const consumer = remote.consumer(slot); consumer && consumer->hand)
+        consumer->hand->take(range.first, range.end, consumer->queue, runs);
+    if (!remote.unreceipted.has_detached) return;
+    std::map<NodeId, std::vector<TargetRun>> by_shard;
+    for (const TargetRun& run : runs) {
+        const QueueEntry* const queue = core_.topology.find_entry(run.queue);
+        if (queue && queue->replicated) by_shard[queue->home].push_back(run);
+    }
+    for (auto& [shard, messages] : by_shard) send({shard, action, std::move(messages)});
+}
+
+void DetachedDeliveries::send(const PeerDetached& item) {
+    if (item.messages.empty()) return;
+    const NodeId leader = core_.topology.shards().at(item.shard).server;
+    if (leader == core_.node.id) return take(leader, item);
+    RemoteNode* const peer = peers_.reachable(leader);
+    if (peer && knows<PeerDetached>(*peer)) tell(*peer, item);
+}
+
+void DetachedDeliveries::take(NodeId node, const PeerDetached& item) {
+    if (item.action == DetachedAction::discard) return discard(item.messages);
+    Messages& held = held_[node];
+    Messages returned;
+    for (const auto& [uid, run] : item.messages) {
+        const Queue* const queue = core_.topology.find_queue(uid);
+        const Seq end = queue ? std::min(run.end(), queue->agreed_end) : 0;
+        for (Seq seq = run.first; seq < end; ++seq) {
+            if (item.action != DetachedAction::hold)
+                returned.insert(held.extract({uid, seq}));
+            else if (hold(uid, seq))
+                held.emplace(uid, seq);
+        }
+    }
+    const bool by_client = item.action == DetachedAction::requeue;
+    requeue(returned, by_client ? ReturnedBy::client : ReturnedBy::loss);
+}
+
+bool DetachedDeliveries::hold(QueueUid uid, Seq seq) {
+    Queue& queue = *core_.topology.find_queue(uid);
+    if (queue.is_settled(seq) || (queue.held && queue.held->knows(seq))) return false;
+    if (queue.claimed && queue.claimed->knows(seq)) return false;
+    const ColdRange cold = queue.order.cold();
+    const bool is_cold = seq >= cold.from && seq < cold.to;
+    std::optional<QueuedMessage> entry = is_cold ? std::nullopt : queue.order.take_at(seq);
+    if (!is_cold && !entry) return false;
+    if (!queue.claimed) queue.claimed = std::make_unique<HeldMessages>();
+    queue.claims_until = core_.now.monotonic + kDetachedReadTime;
+    // The timer resumes deliveries after a slow read, and then arms itself for the next expiry.
+    upkeep_.arm(queue, queue.claims_until);
+    const std::uint64_t until_ms =
+        core_.wall_ms() + static_cast<std::uint64_t>(kDetachedTimeout.count());
+    if (entry) {
+        queue.count_unacked(*entry->message);
+        queue.claimed->hold(std::move(*entry), until_ms);
+    } else {
+        queue.claimed->await(seq, until_ms);
+        paging_.request_page_in(queue, true);
+    }
+    return true;
+}
+
+void DetachedDeliveries::requeue(const Messages& messages, ReturnedBy by) {
+    std::map<QueueUid, std::vector<QueuedMessage>> by_queue;
+    for (const auto& [uid, seq] : messages) {
+        Queue* const queue = core_.topology.find_queue(uid);
+        if (!queue || !queue->claimed) continue;
+        queue->claimed->forget(seq);
+        core_.list_to_run(*queue);
+        std::optional<QueuedMessage> entry = queue->claimed->take(seq);
+        if (!entry) continue;
+        queue->uncount_unacked(*entry->message);
+        // The log counts only redeliveries, so it may lack this delivery.
+        entry->delivered = true;
+        entry->delivery_count = std::max<std::uint32_t>(entry->delivery_count, 1);
+        if (by == ReturnedBy::client) ++entry->return_count;
+        by_queue[uid].push_back(std::move(*entry));
+    }
+    for (auto& [uid, entries] : by_queue)
+        settlement_.requeue(*core_.topology.find_queue(uid), std::move(entries), by);
+}
+
+void DetachedDeliveries::discard(const std::vector<TargetRun>& messages) {
+    for (const storage::Target& unread : late_acks_.discard(messages)) {
+        (void)hold(unread.queue, unread.seq);
+        paging_.request_page_in(*core_.topology.find_queue(unread.queue), true);
+        if (unread_.empty()) next_try_ = core_.now.monotonic + kDiscardRetry;
+        append_to_runs(unread_, unread.queue, unread.seq);
+    }
+}
+
+void DetachedDeliveries::release_all(NodeId node) {
+    if (const auto held = held_.extract(node)) requeue(held.mapped(), ReturnedBy::loss);
+}
+
+void DetachedDeliveries::on_shard_lost(NodeId shard) {
+    const auto is_gone = [&](QueueUid uid) {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        return !queue || queue->home == shard;
+    };
+    for (auto& [node, held] : held_)
+        std::erase_if(held, [&](const auto& message) { return is_gone(message.first); });
+    std::erase_if(unread_, [&](const TargetRun& run) { return is_gone(run.queue); });
+}
+
+void DetachedDeliveries::on_timer() {
+    if (!unread_.empty() && next_try_ <= core_.now.monotonic) discard(std::exchange(unread_, {}));
+}
+
+std::optional<Milliseconds> DetachedDeliveries::next_deadline() const {
+    return unread_.empty() ? std::nullopt : std::optional(next_try_);
+}
+
+}  // namespace lvt::broker

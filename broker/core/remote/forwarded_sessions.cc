@@ -1,0 +1,259 @@
+#include "broker/core/remote/forwarded_sessions.h"
+
+#include "broker/core/api/guest.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/direct_replies.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// A client has less than 65,536 channels of less consumers; what is far beyond is no slot.
+constexpr ConsumerSlot kSlotMax = 1u << 24;
+/// Octets of deliveries that may be on their way to one client of another node: the way is longer than to a lane, and credit comes back
+/// behind that client's node's publishes.
+constexpr std::uint64_t kGuestWindowBytesMax = 4 * 1024 * 1024;
+/// What the clients of one node share of that, about; each has at least a lane's window.
+constexpr std::uint64_t kGuestWindowsBytes = 64 * 1024 * 1024;
+
+/// Where the message stands in its replicated queue. Nothing: the client does not have it in hand, or no other node has it.
+std::optional<storage::Seq> seq_of(
+    const Topology& topology, ChannelState* channel, ConsumerSlot slot, DeliveryIndex index) {
+    Consumer* const consumer = channel ? channel->consumer(slot) : nullptr;
+    if (!channel || (slot != 0 && !consumer)) return std::nullopt;
+    if (consumer && consumer->queue && !consumer->queue->entry.replicated) return std::nullopt;
+    const Unacked* const unacked = (consumer ? consumer->unacked : channel->gets).find(index);
+    if (!unacked || !unacked->entry.message->persistent()) return std::nullopt;
+    const QueueEntry* const queue = topology.find_entry(unacked->queue);
+    return queue && queue->replicated ? std::optional(unacked->entry.seq) : std::nullopt;
+}
+
+bool is_get(const LaneCommand& command) {
+    const auto* const perform = std::get_if<Perform>(&command);
+    return perform && std::holds_alternative<amqp::BasicGet>(*perform->method);
+}
+
+/// For a consumer that is to begin. The slot may have a consumer of a replicated queue still: its own node has taken that one to the queue's
+/// next server, and this node has not yet heard that there is one.
+Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, ConsumerSlot slot) {
+    const ChannelState* const channel = guest ? guest->channel(id) : nullptr;
+    const Consumer* const there = channel ? channel->consumer(slot) : nullptr;
+    const Queue* const queue = there ? there->queue : nullptr;
+    if (slot == 0 || slot > kSlotMax || (queue && !queue->entry.replicated))
+        return Error{ErrorKind::corrupt, "it consumes in a slot that is taken"};
+    if (!queue) return {};
+    Cancel cancel;
+    cancel.session = guest->id;
+    cancel.channel = id;
+    cancel.slot = slot;
+    cancel.no_wait = true;
+    sessions.perform(sessions.guest_lane(), std::move(cancel));
+    return {};
+}
+
+/// A stopping node hands its shards over long before this time has passed.
+constexpr std::uint64_t kHandoverHoldMs = 60'000;
+
+/// Moves the unacknowledged messages of replicated queues from `list` to Queue::claimed. The client
+/// keeps them at the next leader, so the end of its shadow must not requeue them.
+void hold_for_next_leader(CoreContext& core, UnackedList& list) {
+    std::vector<DeliveryIndex> indexes;
+    list.for_each([&](const Unacked& one) {
+        const Queue* const queue = core.topology.find_queue(one.queue);
+        if (queue && queue->entry.replicated && one.entry.message->persistent())
+            indexes.push_back(one.index);
+    });
+    for (const DeliveryIndex index : indexes) {
+        list.take_range(index, index + 1, [&](Unacked&& one) {
+            std::unique_ptr<HeldMessages>& claimed = core.topology.find_queue(one.queue)->claimed;
+            if (!claimed) claimed = std::make_unique<HeldMessages>();
+            claimed->hold(std::move(one.entry), core.wall_ms() + kHandoverHoldMs);
+        });
+    }
+}
+
+}  // namespace
+
+SessionState* Guests::find_guest(const RemoteNode& peer, SessionId theirs) {
+    const auto found = peer.guests.find(theirs.slot);
+    if (found == peer.guests.end() || slots_[found->second.slot].theirs != theirs) return nullptr;
+    return sessions_.find(sessions_.guest_lane(), found->second);
+}
+
+Result<void> Guests::take(RemoteNode& peer, OpenShadow& item) {
+    if (peer.guests.contains(item.session.slot))
+        return Error{ErrorKind::corrupt, "it opens a session twice"};
+    std::uint32_t slot = 0;
+    if (free_slots_.empty()) {
+        slot = static_cast<std::uint32_t>(slots_.size());
+        slots_.emplace_back();
+    } else {
+        slot = free_slots_.back();
+        free_slots_.pop_back();
+    }
+    slots_[slot] = {&peer, item.session, ++last_epoch_};
+    const SessionId id{slot, last_epoch_};
+    peer.guests[item.session.slot] = id;
+    LoginRequest request;
+    request.user = std::move(item.user);
+    request.peer = std::move(item.peer);
+    request.local = std::move(item.local);
+    request.internal = request.owner = true;
+    sessions_.perform(sessions_.guest_lane(), Login{id, std::move(request)});
+    VhostRequest vhost;
+    vhost.vhost = std::move(item.vhost);
+    // For listings: whose client it is.
+    vhost.client_properties.add_string(kGuestNode, peer.name);
+    sessions_.perform(sessions_.guest_lane(), OpenVhost{id, std::move(vhost)});
+    if (SessionState* const guest = sessions_.find(sessions_.guest_lane(), id)) {
+        guest->delivery_credit.limit = std::clamp(
+            kGuestWindowsBytes / peer.guests.size(), kDeliveryWindowBytes, kGuestWindowBytesMax);
+    }
+    return {};
+}
+
+template <class Command>
+Result<void> Guests::take_command(RemoteNode& peer, Command& command) {
+    const SessionState* const guest = find_guest(peer, command.session);
+    // It was closed here, and the other node does not know yet.
+    if (!guest) return {};
+    command.session = guest->id;
+    sessions_.perform(sessions_.guest_lane(), std::move(command));
+    return {};
+}
+
+Result<void> Guests::take(RemoteNode& peer, OpenChannel& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, CloseChannel& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Perform& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Cancel& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Recover& item) { return take_command(peer, item); }
+
+Result<void> Guests::take(RemoteNode& peer, Settle& item) {
+    // An older node does not say which are of a transaction.
+    if (!knows<PeerTransaction>(peer)) core_.commits.note_transaction();
+    return take_command(peer, item);
+}
+
+Result<void> Guests::take(RemoteNode&, PeerTransaction&) {
+    core_.commits.note_transaction();
+    return {};
+}
+
+Result<void> Guests::take(RemoteNode& peer, DeliveriesTaken& item) {
+    return take_command(peer, item);
+}
+
+Result<void> Guests::take(RemoteNode& peer, CloseSession& item) {
+    if (const SessionState* const guest = find_guest(peer, item.session)) end_guest(guest->id);
+    return {};
+}
+
+void Guests::end_guest(SessionId id) {
+    if (std::exchange(slots_[id.slot].ended, true)) return;
+    // The close would carry out a basic.get that waits, and nobody would have its message.
+    if (SessionState* const guest = sessions_.find(sessions_.guest_lane(), id)) {
+        for (const auto& [number, channel] : guest->channels)
+            std::erase_if(channel->deferred, is_get);
+    }
+    sessions_.perform(sessions_.guest_lane(), CloseSession{id, {}});
+}
+
+Result<void> Guests::take(RemoteNode& peer, Consume& item) {
+    LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
+    return take_command(peer, item);
+}
+
+Result<void> Guests::take(RemoteNode& peer, Attach& item) {
+    LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
+    DeliveryIndex end = 0;
+    for (const ClaimedMessage& one : item.claims->messages) {
+        if (one.index < end || one.index >= item.claims->next)
+            return Error{ErrorKind::corrupt, "its claims are in no order"};
+        end = one.index + 1;
+    }
+    return take_command(peer, item);
+}
+
+Result<void> Guests::take(RemoteNode&, PeerDirectReply& item) {
+    const VirtualHost* const vhost = core_.topology.find_vhost(item.vhost);
+    if (vhost) (void)replies_.deliver(*vhost, item.name, item.message);
+    return {};
+}
+
+bool Guests::tell_not_served(const ChannelState& channel) {
+    const Guest& guest = slots_[channel.session->id.slot];
+    if (!guest.peer || !takes_claims(*guest.peer)) return false;
+    tell(*guest.peer, NotServed{guest.theirs, channel.id});
+    return true;
+}
+
+void Guests::tell_guests() {
+    EffectBatch& batch = core_.effects(sessions_.guest_lane());
+    for (LaneEffect& effect : batch) {
+        const SessionId id = session_of(effect);
+        Guest& guest = slots_[id.slot];
+        if (guest.epoch != id.epoch) continue;
+        if (guest.peer) std::visit([&](auto& one) { tell_guest(guest, one); }, effect);
+        if (!std::holds_alternative<SessionClosed>(effect)) continue;
+        if (guest.peer) guest.peer->guests.erase(guest.theirs.slot);
+        guest = {};
+        free_slots_.push_back(id.slot);
+    }
+    batch.clear();
+}
+
+template <class Effect>
+void Guests::tell_guest(const Guest& guest, Effect& effect) {
+    constexpr bool kOfNoConcern =
+        std::is_same_v<Effect, Confirm> || std::is_same_v<Effect, ReturnMessage> ||
+        std::is_same_v<Effect, LoginDecided> || std::is_same_v<Effect, VhostOpened> ||
+        std::is_same_v<Effect, LimitChannels> || std::is_same_v<Effect, Throttle> ||
+        std::is_same_v<Effect, Blocked>;
+    if constexpr (!kOfNoConcern) {
+        [[maybe_unused]] const SessionId own = std::exchange(effect.session, guest.theirs);
+        if constexpr (std::is_same_v<Effect, Deliver> || std::is_same_v<Effect, GotMessage>) {
+            ChannelState* const channel =
+                effect.no_ack || !takes_claims(*guest.peer)
+                    ? nullptr
+                    : sessions_.addressed(sessions_.guest_lane(), own, effect.channel);
+            if constexpr (std::is_same_v<Effect, Deliver>) {
+                if (const auto seq = seq_of(core_.topology, channel, effect.slot, effect.index))
+                    return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
+                if (const auto number = guest.peer->borrowed.take(*effect.message))
+                    return tell(*guest.peer, LentDeliver{*number, std::move(effect)});
+            } else if (const auto seq = seq_of(core_.topology, channel, 0, effect.index)) {
+                return tell(*guest.peer, ShardGot{*seq, std::move(effect)});
+            }
+        }
+        tell(*guest.peer, effect);
+    }
+}
+
+void Guests::end_guests(RemoteNode& peer) {
+    for (const auto& [slot, id] : std::exchange(peer.guests, {})) {
+        slots_[id.slot].peer = nullptr;
+        end_guest(id);
+    }
+}
+
+void Guests::end_guests() {
+    for (std::uint32_t slot = 0; slot < slots_.size(); ++slot) {
+        const SessionId id{slot, slots_[slot].epoch};
+        const SessionState* const guest = sessions_.find(sessions_.guest_lane(), id);
+        if (!guest) continue;
+        for (const auto& [number, channel] : guest->channels) {
+            hold_for_next_leader(core_, channel->gets);
+            for (const auto& consumer : channel->consumers)
+                if (consumer) hold_for_next_leader(core_, consumer->unacked);
+        }
+        end_guest(id);
+    }
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,57 @@
+// Guests: the sessions of other nodes' clients that want something of queues of this one. A guest is a session like any other, in a lane of its
+// own, with every right: what its client may was looked at where the client is.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/context/session_state.h"
+
+namespace lvt::broker {
+
+class DirectReplies;
+class Sessions;
+
+class Guests {
+public:
+    Guests(CoreContext& core, Sessions& sessions, DirectReplies& replies)
+        : core_(core), sessions_(sessions), replies_(replies) {}
+
+    Result<void> take(RemoteNode& peer, OpenShadow& item);
+    Result<void> take(RemoteNode& peer, OpenChannel& item);
+    Result<void> take(RemoteNode& peer, CloseChannel& item);
+    Result<void> take(RemoteNode& peer, Perform& item);
+    Result<void> take(RemoteNode& peer, Cancel& item);
+    Result<void> take(RemoteNode& peer, Recover& item);
+    Result<void> take(RemoteNode& peer, Settle& item);
+    Result<void> take(RemoteNode& peer, PeerTransaction& item);
+    Result<void> take(RemoteNode& peer, DeliveriesTaken& item);
+    Result<void> take(RemoteNode& peer, CloseSession& item);
+    Result<void> take(RemoteNode& peer, Consume& item);
+    Result<void> take(RemoteNode& peer, Attach& item);
+    Result<void> take(RemoteNode& peer, PeerDirectReply& item);
+    /// What the turn had for guests.
+    void tell_guests();
+    /// The guest's node is to ask whoever serves the queue next. False where it is of a version that cannot.
+    bool tell_not_served(const ChannelState& channel);
+    /// Its node is gone.
+    void end_guests(RemoteNode& peer);
+    /// This node is about to be gone.
+    void end_guests();
+
+private:
+    SessionState* find_guest(const RemoteNode& peer, SessionId theirs);
+    template <class Command>
+    Result<void> take_command(RemoteNode& peer, Command& command);
+    void end_guest(SessionId id);
+    template <class Effect>
+    void tell_guest(const Guest& guest, Effect& effect);
+
+    CoreContext& core_;
+    Sessions& sessions_;
+    DirectReplies& replies_;
+    /// Whose shadow each session of the guests' lane is.
+    std::vector<Guest> slots_;
+    std::vector<std::uint32_t> free_slots_;
+    std::uint32_t last_epoch_ = 0;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,93 @@
+// RepeatedPublishes: keeps what this node's clients publish to shards until it is committed, and
+// retries it in order at the next leader. Each publish has a number in its shard, so that a retry
+// does not enqueue it twice. This also holds while this node is the leader.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/peer/remote_peers.h"
+
+#include <deque>
+#include <map>
+#include <unordered_map>
+
+namespace lvt::broker {
+
+class GuestPublishes;
+class Peers;
+class RemotePublishes;
+class Sessions;
+class Shards;
+
+class RepeatedPublishes {
+public:
+    RepeatedPublishes(
+        CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
+        GuestPublishes& guest_publishes, Sessions& sessions, Shards& shards)
+        : core_(core),
+          peers_(peers),
+          remote_publishes_(remote_publishes),
+          guest_publishes_(guest_publishes),
+          sessions_(sessions),
+          shards_(shards) {}
+
+    /// A publish, and what waits for its answer.
+    struct Item {
+        ShardPublish publish;
+        std::optional<AwaitedPublish> awaited;
+        /// See KeptPublish.
+        std::optional<ChannelKey> unconfirmed;
+    };
+
+    /// Of the next publish to the shard.
+    std::uint64_t next_mark(cluster::NodeId shard) { return ++marks_[shard]; }
+    /// Does the same for a shard that this node leads, and adds the number to the shard's log.
+    /// Must precede CoreContext::store of the message.
+    std::uint64_t take_own_mark(cluster::NodeId shard);
+    /// Keeps a publish that this node has enqueued as the leader until it is committed.
+    void keep_own(Item item, bool refused = false);
+    /// Handles Waiter::PublishedHere.
+    void on_committed(Ticket ticket);
+    /// Prepares the retry of what keep_own() has for a shard whose leadership this node has lost.
+    void take_back_own(cluster::NodeId shard);
+    /// Adds the confirms that keep_own() delays to `counts`, by the incarnations of channels.
+    void count_unconfirmed(std::unordered_map<std::uint64_t, std::uint64_t>& counts) const;
+    /// The node, which may go on, does not serve the shard any more.
+    void take_back(RemoteNode& peer, cluster::NodeId shard);
+    /// Somebody may serve what nobody did, or the time of some is over: these are nacked.
+    void go_on();
+    /// Others to the shard have to wait: some here come first.
+    bool holds(cluster::NodeId shard) const { return items_.contains(shard); }
+    std::optional<Milliseconds> next_deadline() const;
+
+private:
+    struct Waiting {
+        Item item;
+        /// Monotonic: it is given up then.
+        Milliseconds until{0};
+    };
+    struct Own {
+        Item item;
+        Ticket ticket;
+        /// A full queue has rejected the message.
+        bool refused = false;
+    };
+
+    void await_leader(Item item);
+    void repeat(RemoteNode& peer, Item& item);
+    void repeat_here(Item& item);
+    void give_up(Item& item);
+
+    CoreContext& core_;
+    Peers& peers_;
+    RemotePublishes& remote_publishes_;
+    GuestPublishes& guest_publishes_;
+    Sessions& sessions_;
+    Shards& shards_;
+    /// In the order of their tickets.
+    Ring<Own> own_;
+    std::map<cluster::NodeId, std::uint64_t> marks_;
+    /// By shard.
+    std::map<cluster::NodeId, std::deque<Waiting>> items_;
+};
+
+}  // namespace lvt::broker

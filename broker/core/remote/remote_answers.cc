@@ -1,0 +1,339 @@
+#include "broker/core/remote/remote_answers.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/topology/topology_errors.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+namespace {
+
+/// What the node says of the slot is about the consumer that is in it. A node that hung may speak of an earlier one, until its consume-ok.
+bool is_heard(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
+    return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
+}
+
+}  // namespace
+
+Shadow* RemoteAnswers::find_shadow(RemoteNode& peer, SessionId id) {
+    Shadow* const shadow = id.slot < peer.shadows.size() ? peer.shadows[id.slot].get() : nullptr;
+    return shadow && shadow->id == id ? shadow : nullptr;
+}
+
+/// The client's channel; null where it is gone.
+ChannelState* RemoteAnswers::client_of(RemoteNode& peer, SessionId session, ChannelId channel) {
+    Shadow* const shadow = find_shadow(peer, session);
+    if (!shadow) return nullptr;
+    const auto found = shadow->channels.find(channel);
+    return found == shadow->channels.end() ? nullptr : sessions_.find_channel(found->second.key);
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
+    Shadow* const shadow = find_shadow(peer, item.session);
+    if (!shadow) return {};
+    const std::uint64_t bytes = item.message->charge();
+    ChannelState* const channel = client_of(peer, item.session, item.channel);
+    RemoteConsumer* const consumer = channel ? channel->remote->consumer(item.slot) : nullptr;
+    // A node that hung does not know yet that another one serves the queue.
+    const bool has_moved = consumer && !is_heard(*channel->remote, peer, item.slot);
+    if (!channel || has_moved) {
+        // Nobody takes it: its session there may go on to others.
+        if (!shadow->closing) tell(peer, DeliveriesTaken{shadow->id, bytes});
+        return {};
+    }
+    SessionState& session = *channel->session;
+    if (consumer && !item.no_ack) {
+        item.index += consumer->first;
+        consumer->next = item.index + 1;
+    }
+    shadow->outstanding += bytes;
+    peer.lends_before = peer.published + LentMessages::kSpanMax;
+    session.delivery_credit.take(bytes);
+    core_.effects(session.lane)
+        .emplace_back(Deliver{
+            session.id,
+            channel->id,
+            item.redelivered,
+            item.no_ack,
+            item.slot,
+            item.index,
+            std::move(item.message)});
+    return {};
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, LentDeliver& item) {
+    item.deliver.message = peer.lent.take(item.number);
+    if (!item.deliver.message) return Error{ErrorKind::corrupt, "it delivers what was not lent"};
+    return take(peer, item.deliver);
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
+    const Deliver& deliver = item.deliver;
+    ChannelState* const channel = client_of(peer, deliver.session, deliver.channel);
+    RemoteConsumer* const consumer = channel ? channel->remote->consumer(deliver.slot) : nullptr;
+    if (consumer && !consumer->drops_deliveries && is_heard(*channel->remote, peer, deliver.slot)) {
+        if (!consumer->hand) consumer->hand = std::make_unique<RemoteHand>();
+        consumer->hand->add(deliver.index + consumer->first, item.seq);
+    }
+    return take(peer, item.deliver);
+}
+
+/// Its index there is not the one that the client's lane counts with.
+Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
+    ChannelState* const channel = client_of(peer, item.session, item.channel);
+    if (!channel || channel->remote->asked != &peer) return {};
+    if (!item.no_ack) {
+        const DeliveryIndex index = channel->gets.skip();
+        channel->remote->gets[index] = {&peer, item.index, channel->remote->asked_queue};
+        item.index = index;
+    }
+    channel->remote->asked = nullptr;
+    item.session = channel->session->id;
+    item.channel = channel->id;
+    core_.effects(channel->session->lane).push_back(std::move(item));
+    sessions_.resume(*channel);
+    return {};
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, ShardGot& item) {
+    ChannelState* const channel = client_of(peer, item.got.session, item.got.channel);
+    if (channel && channel->remote->asked == &peer)
+        channel->remote->unreceipted.in_hand[{0, channel->gets.next_index()}] = {
+            channel->remote->asked_queue, item.seq};
+    return take(peer, item.got);
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, NotServed& item) {
+    ChannelState* const channel = client_of(peer, item.session, item.channel);
+    if (!channel || channel->remote->asked != &peer) return {};
+    RemoteChannel& remote = *channel->remote;
+    if (!remote.again) return fail_asked(*channel), Result<void>();
+    if (const auto* const consume = std::get_if<Consume>(&*remote.again))
+        remote.consumers[consume->slot] = {};
+    ask_next_server(*channel);
+    return {};
+}
+
+void RemoteAnswers::ask_next_server(ChannelState& channel) {
+    channel.remote->asked = nullptr;
+    replication_.awaited.wait(channel, *std::exchange(channel.remote->again, std::nullopt));
+    replication_.awaited.wake_soon();
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, Reply& item) {
+    // The client has had its own answer.
+    if (std::holds_alternative<amqp::BasicQosOk>(*item.method)) return {};
+    ChannelState* const channel = client_of(peer, item.session, item.channel);
+    if (!channel || channel->remote->asked != &peer) return {};
+    RemoteChannel& remote = *channel->remote;
+    if (std::holds_alternative<amqp::QueueDeleteOk>(*item.method) &&
+        core_.topology.find_entry(remote.asked_queue)) {
+        // It is still on its way to here: the client must not meet it again.
+        remote.when_gone = std::move(item.method);
+        awaiting_gone_.push_back(key_of(*channel));
+        return {};
+    }
+    answer_asked(*channel, std::move(item.method));
+    return {};
+}
+
+void RemoteAnswers::answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method) {
+    SessionState& session = *channel.session;
+    channel.remote->asked = nullptr;
+    if (!channel.remote->silent)
+        core_.effects(session.lane).push_back(Reply{session.id, channel.id, std::move(method)});
+    sessions_.resume(channel);
+}
+
+void RemoteAnswers::answer_gone() {
+    for (const ChannelKey& key : std::exchange(awaiting_gone_, {})) {
+        ChannelState* const channel = sessions_.find_channel(key);
+        if (!channel || !channel->remote->when_gone) continue;
+        if (core_.topology.find_entry(channel->remote->asked_queue))
+            awaiting_gone_.push_back(key);
+        else
+            answer_asked(*channel, std::move(channel->remote->when_gone));
+    }
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelFailed& item) {
+    Shadow* const shadow = find_shadow(peer, item.session);
+    const auto found = shadow ? shadow->channels.find(item.channel)
+                              : std::map<ChannelId, ShadowChannel>::iterator();
+    if (!shadow || found == shadow->channels.end() || found->second.closing) return {};
+    ChannelState* const channel = sessions_.find_channel(found->second.key);
+    shadow->channels.erase(found);
+    if (!channel) return {};
+    std::erase_if(channel->remote->places, [&](const auto& place) { return place.peer == &peer; });
+    if (!channel->session->closing) sessions_.fail(*channel, std::move(*item.error));
+    return {};
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
+    Shadow* const shadow = find_shadow(peer, item.session);
+    if (!shadow) return {};
+    if (item.error->code == ReplyCode::connection_forced)
+        replication_.receipts.on_shadow_lost(peer, *shadow);
+    if (shadow->closing) return {};
+    SessionState* const session = sessions_.find(shadow->lane, shadow->client);
+    // It shuts down, else it is the client's own fault.
+    if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
+        session->closing = true;
+        core_.effects(session->lane).push_back(SessionFailed{session->id, std::move(item.error)});
+        return {};
+    }
+    abandon(peer, *shadow);
+    return {};
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelClosed& item) {
+    Shadow* const shadow = find_shadow(peer, item.session);
+    if (!shadow) return {};
+    const auto found = shadow->channels.find(item.channel);
+    if (found == shadow->channels.end()) return {};
+    const RemoteWaitPtr wait = std::move(found->second.wait);
+    shadow->channels.erase(found);
+    if (wait) remote_publishes_.answered(wait, false);
+    return {};
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, SessionClosed& item) {
+    Shadow* const shadow = find_shadow(peer, item.session);
+    if (!shadow) return {};
+    const std::unique_ptr<Shadow> gone = std::move(peer.shadows[item.session.slot]);
+    peer.free_shadows.push_back(item.session.slot);
+    lose_shadow(peer, *gone);
+    return {};
+}
+
+/// Another node has come to serve its queue, or will: the consumer is nowhere until then. False: the queue has gone, or `cancelled_by` serves it
+/// still.
+bool RemoteAnswers::goes_on(
+    const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by) {
+    RemoteConsumer& consumer = *sessions_.find_channel(key)->remote->consumer(slot);
+    const QueueEntry* const queue =
+        consumer.again ? core_.topology.find_entry(consumer.queue) : nullptr;
+    if (!queue || !queue->replicated) return false;
+    if (cancelled_by && queue->server == cancelled_by->id) return false;
+    consumer.peer = nullptr;
+    replication_.moving.add(key, slot);
+    return true;
+}
+
+void RemoteAnswers::leave_server(RemoteNode& before) {
+    const auto is_served_there = [&](cluster::NodeId home) {
+        const auto place = core_.topology.shards().find(home);
+        return place == core_.topology.shards().end() || place->second.server == before.id;
+    };
+    // Channels go on meanwhile, and may add shadows.
+    for (std::size_t slot = 0; slot < before.shadows.size(); ++slot) {
+        Shadow* const shadow = before.shadows[slot].get();
+        if (shadow && std::ranges::none_of(shadow->homes, is_served_there))
+            abandon(before, *shadow);
+    }
+}
+
+void RemoteAnswers::abandon(RemoteNode& peer, Shadow& shadow) {
+    if (!std::exchange(shadow.closing, true)) tell(peer, CloseSession{shadow.id, {}});
+    lose_shadow(peer, shadow);
+}
+
+void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& before) {
+    for (const auto& place : before.shadows) {
+        if (!place) continue;
+        for (const auto& [id, there] : place->channels) {
+            const ChannelState* const channel = sessions_.find_channel(there.key);
+            if (!channel) continue;
+            const RemoteChannel& remote = *channel->remote;
+            for (ConsumerSlot slot = 0; slot < remote.consumers.size(); ++slot) {
+                const RemoteConsumer& consumer = remote.consumers[slot];
+                const QueueEntry* const queue = core_.topology.find_entry(consumer.queue);
+                if (consumer.peer != &before || !queue || queue->home != shard) continue;
+                if (!remote.asks_to_consume(&before, slot)) (void)goes_on(there.key, slot);
+            }
+        }
+    }
+}
+
+Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
+    const ChannelState* const channel = client_of(peer, item.session, item.channel);
+    if (!channel || !is_heard(*channel->remote, peer, item.slot)) return {};
+    if (goes_on(key_of(*channel), item.slot, &peer)) return {};
+    if (!channel->remote->consumer(item.slot)->cancel()) return {};
+    item.session = channel->session->id;
+    item.channel = channel->id;
+    core_.effects(channel->session->lane).push_back(item);
+    return {};
+}
+
+void RemoteAnswers::lose_shadows(RemoteNode& peer) {
+    const auto shadows = std::exchange(peer.shadows, {});
+    peer.free_shadows.clear();
+    for (const auto& shadow : shadows) {
+        if (!shadow) continue;
+        replication_.receipts.on_shadow_lost(peer, *shadow);
+        lose_shadow(peer, *shadow);
+    }
+}
+
+void RemoteAnswers::lose_shadow(RemoteNode& peer, Shadow& shadow) {
+    SessionState* const session = sessions_.find(shadow.lane, shadow.client);
+    if (session && session->remote) {
+        std::erase_if(
+            session->remote->shadows, [&](const auto& one) { return one.second == &shadow; });
+    }
+    for (auto& [id, channel] : std::exchange(shadow.channels, {})) {
+        lose_place(peer, channel.key);
+        if (channel.wait) remote_publishes_.answered(channel.wait, false);
+    }
+    if (const RemoteWaitPtr wait = std::exchange(shadow.wait, nullptr))
+        remote_publishes_.answered(wait, false);
+}
+
+/// As RabbitMQ, whose clients learn that a node of their queues is down.
+void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
+    ChannelState* const channel = sessions_.find_channel(key);
+    if (!channel) return;
+    RemoteChannel& remote = *channel->remote;
+    const auto places =
+        std::erase_if(remote.places, [&](const auto& place) { return place.peer == &peer; });
+    if (places == 0) return;
+    for (auto& [index, got] : remote.gets)
+        if (got.peer == &peer) got.peer = nullptr;
+    EffectBatch& out = core_.effects(key.lane);
+    for (ConsumerSlot slot = 0; slot < remote.consumers.size(); ++slot) {
+        if (remote.consumers[slot].peer != &peer) continue;
+        const bool is_asked = remote.asks_to_consume(&peer, slot);
+        // Also where the node still serves the queue: one that stops ends its guests before it hands over.
+        if (!is_asked && goes_on(key, slot)) continue;
+        // What it has in hand may still be acknowledged.
+        remote.consumers[slot].peer = nullptr;
+        if (remote.consumers[slot].cancel() && !is_asked)
+            out.push_back(ConsumerCancelled{key.session, key.channel, slot});
+    }
+    // The queue is gone there, so it will be here.
+    if (remote.asked != &peer || remote.when_gone) return;
+    if (remote.if_lost) return answer_asked(*channel, std::move(remote.if_lost));
+    if (remote.again && !channel->session->closing) return ask_next_server(*channel);
+    fail_asked(*channel);
+}
+
+void RemoteAnswers::fail_asked(ChannelState& channel) {
+    RemoteChannel& remote = *channel.remote;
+    const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
+    AmqpError error =
+        queue ? peers_.unreachable(*queue) : AmqpError{ReplyCode::not_found, "the queue is gone"};
+    error.class_id = remote.asked_class;
+    error.method_id = remote.asked_method;
+    remote.asked = nullptr;
+    if (!channel.session->closing) sessions_.fail(channel, std::move(error));
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,129 @@
+#include "broker/core/remote/remote_mover.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/delivery/dead_letters.h"
+#include "broker/core/remote/forwarded_publishes.h"
+#include "broker/core/remote/remote_publishes.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace lvt::broker {
+
+bool RemoteMover::move(
+    RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) {
+    if (moves.empty()) return false;
+    std::shared_ptr<RemoteMove::Original> original;
+    if (message) {
+        original = std::make_shared<RemoteMove::Original>();
+        *original = {from.uid, seq, message, moves.size()};
+    }
+    for (auto& [home, move] : moves) {
+        if (original) move.original = original;
+        if (move.original) move.original->began = core_.commits.ticket();
+        move_to(home, std::move(move));
+    }
+    return true;
+}
+
+void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
+    if (node != core_.node.id) {
+        RemoteNode& peer = peers_.of(node);
+        return peer.up ? send_move(peer, std::move(move)) : keep_move(peer, std::move(move));
+    }
+    move.refused = guest_publishes_.publish(move.queues, move.copy).refused;
+    moved_here_.push_back(std::move(move));
+    core_.commits.request();
+    core_.wait({core_.commits.ticket(), {}, Waiter::MovedHere{}});
+}
+
+void RemoteMover::on_moved_here(Ticket ticket) {
+    RemoteMove move = std::move(moved_here_.front());
+    moved_here_.pop_front();
+    if (!core_.commits.is_given_up(ticket)) return settle_move(move);
+    forward_move(std::move(move));
+}
+
+void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
+    peer.item.publish.queues = move.queues;
+    remote_publishes_.send_publish(peer, move.copy, true);
+    peer.awaited.push_back({peer.published, std::move(move)});
+}
+
+void RemoteMover::keep_move(RemoteNode& peer, RemoteMove move) {
+    if (peer.moves_bytes > kPeerMovesBytesMax) {
+        move.refused = true;
+        return settle_move(move);
+    }
+    peer.moves_bytes += move.copy->charge();
+    peer.moves.push_back(std::move(move));
+}
+
+void RemoteMover::send_moves(RemoteNode& peer) {
+    peer.moves_bytes = 0;
+    for (RemoteMove& move : std::exchange(peer.moves, {})) send_move(peer, std::move(move));
+}
+
+void RemoteMover::forward_moves(cluster::NodeId shard) {
+    const auto is_of_shard = [&](storage::QueueUid uid) {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        return queue && queue->home == shard;
+    };
+    for (const auto& [id, peer] : peers_.all()) {
+        for (AwaitedPublish& awaited : peer->awaited) {
+            if (auto* const move = std::get_if<RemoteMove>(&awaited.what))
+                std::ranges::copy_if(move->queues, std::back_inserter(move->unserved), is_of_shard);
+        }
+    }
+    RemoteNode& waiting = peers_.of(shard);
+    waiting.moves_bytes = 0;
+    for (RemoteMove& move : std::exchange(waiting.moves, {})) forward_move(std::move(move));
+}
+
+void RemoteMover::forward_move(RemoteMove move) {
+    RemoteMoves parts;
+    for (const storage::QueueUid uid : move.queues) {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        if (!queue) continue;
+        RemoteMove& part = parts[queue->destination()];
+        part.original = move.original;
+        part.copy = move.copy;
+        part.queues.push_back(uid);
+    }
+    if (parts.empty()) {
+        move.refused = true;
+        return settle_move(move);
+    }
+    if (move.original) move.original->awaited += parts.size() - 1;
+    for (auto& [node, part] : parts) move_to(node, std::move(part));
+}
+
+void RemoteMover::settle_move(const RemoteMove& move) {
+    if (!move.original) return;
+    RemoteMove::Original& original = *move.original;
+    if (move.refused)
+        original.misses = true;
+    else if (original.death)
+        std::ranges::copy(move.queues, std::back_inserter(original.death->arrived));
+    if (--original.awaited > 0) return;
+    Queue* const queue = core_.topology.find_queue(original.queue);
+    // A queue that was made anew meanwhile has the message again, or another one in its place.
+    if (!queue || original.began.value() < queue->served_since) return;
+    if (original.death && original.misses)
+        return dead_letters_.hold(*queue, std::move(*original.death));
+    if (original.sent && original.misses)
+        return dead_letters_.give_back(*queue, std::move(*original.sent));
+    if (original.death) ++core_.stats.deaths_arrived;
+    core_.settle(*queue, original.seq, *original.message);
+}
+
+void RemoteMover::finish_move(RemoteMove& move) {
+    // What has to arrive has its time for another try.
+    const bool waits = move.original && move.original->death;
+    if (!move.refused || waits || move.unserved.empty()) return settle_move(move);
+    move.queues = std::exchange(move.unserved, {});
+    move.refused = false;
+    forward_move(std::move(move));
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,54 @@
+// RemoteMover: dead letters and delayed messages whose queue is at another node. The original is settled when that node has the copy, so that a crash
+// of either may double it and loses nothing; while the node is away they wait, here and in the journal.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/context/session_state.h"
+#include "broker/core/delivery/dead_letters.h"
+
+namespace lvt::broker {
+
+class DeadLetters;
+class GuestPublishes;
+class Peers;
+class RemotePublishes;
+
+class RemoteMover final : public MessageMover {
+public:
+    RemoteMover(
+        CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
+        DeadLetters& dead_letters, GuestPublishes& guest_publishes)
+        : core_(core),
+          peers_(peers),
+          remote_publishes_(remote_publishes),
+          dead_letters_(dead_letters),
+          guest_publishes_(guest_publishes) {}
+
+    bool move(
+        RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) override;
+    void send_moves(RemoteNode& peer);
+    /// Another node serves the shard, or none does. Whom it was told before refuses it perhaps for that alone.
+    void forward_moves(cluster::NodeId shard);
+    /// To where its queues are served by now. For those that cannot be reached it waits.
+    void forward_move(RemoteMove move);
+    /// A queue without room has refused it for good. Where another node may serve the queue by now, that one is asked.
+    void finish_move(RemoteMove& move);
+    /// Waiter::MovedHere.
+    void on_moved_here(Ticket ticket);
+
+private:
+    void move_to(cluster::NodeId node, RemoteMove move);
+    void send_move(RemoteNode& peer, RemoteMove move);
+    void keep_move(RemoteNode& peer, RemoteMove move);
+    void settle_move(const RemoteMove& move);
+
+    CoreContext& core_;
+    Peers& peers_;
+    RemotePublishes& remote_publishes_;
+    DeadLetters& dead_letters_;
+    GuestPublishes& guest_publishes_;
+    /// To queues of this node, and not agreed on yet.
+    std::deque<RemoteMove> moved_here_;
+};
+
+}  // namespace lvt::broker

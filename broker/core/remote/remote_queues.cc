@@ -1,0 +1,441 @@
+#include "broker/core/remote/remote_queues.h"
+
+#include "broker/core/context/peers.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/consumers.h"
+#include "broker/core/failover/replication_events.h"
+#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/topology/topology_errors.h"
+
+#include <algorithm>
+#include <limits>
+
+namespace lvt::broker {
+
+using amqp::AmqpError;
+using amqp::ReplyCode;
+
+Shadow& RemoteQueues::open_shadow(SessionState& session, RemoteNode& peer) {
+    if (!session.remote) session.remote = std::make_unique<RemoteSession>();
+    for (const auto& [at, shadow] : session.remote->shadows) {
+        if (at == &peer) return *shadow;
+    }
+    if (peer.free_shadows.empty()) {
+        peer.free_shadows.push_back(static_cast<std::uint32_t>(peer.shadows.size()));
+        peer.shadows.emplace_back();
+    }
+    const std::uint32_t slot = peer.free_shadows.back();
+    peer.free_shadows.pop_back();
+    auto& shadow = peer.shadows[slot] = std::make_unique<Shadow>();
+    shadow->id = {slot, ++peer.last_shadow_epoch};
+    shadow->lane = session.lane;
+    shadow->client = session.id;
+    session.remote->shadows.emplace_back(&peer, shadow.get());
+    tell(
+        peer,
+        OpenShadow{shadow->id, session.user, session.peer, session.local, session.vhost->name()});
+    return *shadow;
+}
+
+/// Null where the home cannot be reached.
+RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntry& queue) {
+    RemoteNode* const peer = peers_.reachable_home(queue);
+    // Another node's client is told so there.
+    if (!peer || sessions_.is_guest(*channel.session)) return nullptr;
+    Shadow& shadow = open_shadow(*channel.session, *peer);
+    shadow.homes.insert(queue.home);
+    if (RemoteChannel::Place* const there = remote_of(channel).place(peer)) return there;
+    // The client's number, as listings show it, or another: one that is about to end may still be spoken of.
+    if (shadow.channels.size() == std::numeric_limits<std::uint16_t>::max()) return nullptr;
+    ChannelId id = channel.id;
+    while (id.value() == 0 || shadow.channels.contains(id)) id = ChannelId(++shadow.last_channel);
+    shadow.channels[id] = {key_of(channel), false, nullptr};
+    tell(*peer, OpenChannel{shadow.id, id, false});
+    channel.remote->places.push_back({peer, &shadow, id});
+    RemoteChannel::Place& place = channel.remote->places.back();
+    const auto window = [&](std::uint64_t limit, bool global) {
+        if (limit) tell_method(place, amqp::BasicQos{0, static_cast<std::uint16_t>(limit), global});
+    };
+    window(channel.prefetch, false);
+    window(channel.credit.limit, true);
+    return &place;
+}
+
+void RemoteQueues::tell_method(const RemoteChannel::Place& place, amqp::Method method) {
+    tell(
+        *place.peer,
+        Perform{
+            place.shadow->id, place.channel, std::make_unique<amqp::Method>(std::move(method))});
+}
+
+/// The channel does nothing else until the answer has come.
+template <class M>
+void RemoteQueues::await_answer(
+    ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent) {
+    RemoteChannel& remote = *channel.remote;
+    remote.asked = &peer;
+    remote.asked_queue = queue;
+    remote.asked_class = M::kClassId;
+    remote.asked_method = M::kMethodId;
+    remote.asked_slot = 0;
+    remote.silent = silent;
+    remote.if_lost.reset();
+    remote.again.reset();
+    remote.when_gone.reset();
+    sessions_.pause(channel);
+}
+
+template <class M>
+Done RemoteQueues::ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
+    const RemoteChannel::Place* const place = reach(channel, queue);
+    std::optional<LaneCommand> again;
+    if (queue.replicated) {
+        M same = method;
+        if constexpr (requires { same.no_wait; }) same.no_wait = silent;
+        again = Perform{
+            channel.session->id, channel.id, std::make_unique<amqp::Method>(std::move(same))};
+    }
+    if (!place) return replication_.awaited.wait(channel, queue, std::move(again));
+    tell_method(*place, std::move(method));
+    await_answer<M>(channel, *place->peer, queue.uid, silent);
+    channel.remote->again = std::move(again);
+    return {};
+}
+
+Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool silent) {
+    amqp::QueueDeclare passive;
+    passive.queue = queue.name;
+    passive.passive = true;
+    Done asked = ask_home(channel, queue, std::move(passive), silent);
+    if (!asked.has_error()) channel.last_queue = queue.name;
+    return asked;
+}
+
+Done RemoteQueues::purge(ChannelState& channel, const QueueEntry& queue, bool silent) {
+    amqp::QueuePurge purge;
+    purge.queue = queue.name;
+    return ask_home(channel, queue, std::move(purge), silent);
+}
+
+Done RemoteQueues::remove(
+    ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method) {
+    amqp::QueueDelete there = method;
+    there.queue = queue.name;
+    there.no_wait = false;
+    return ask_home(channel, queue, std::move(there), method.no_wait);
+}
+
+Done RemoteQueues::get(
+    ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method) {
+    amqp::BasicGet there = method;
+    there.queue = queue.name;
+    return ask_home(channel, queue, std::move(there), false);
+}
+
+Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const Consume& command) {
+    const RemoteChannel::Place* const place = reach(channel, queue);
+    std::optional<LaneCommand> again;
+    if (queue.replicated) {
+        again = Consume{
+            command.session,
+            command.channel,
+            command.slot,
+            std::make_unique<amqp::BasicConsume>(*command.method)};
+    }
+    if (!place) return replication_.awaited.wait(channel, queue, std::move(again));
+    auto method = std::make_unique<amqp::BasicConsume>(*command.method);
+    method->queue = queue.name;
+    method->no_wait = false;
+    std::vector<RemoteConsumer>& consumers = channel.remote->consumers;
+    if (consumers.size() <= command.slot) consumers.resize(command.slot + 1);
+    RemoteConsumer& consumer = consumers[command.slot] = {};
+    consumer.peer = place->peer;
+    // It may come to be replicated.
+    if (queue.persistent) {
+        consumer.again = std::make_unique<amqp::BasicConsume>(*command.method);
+        consumer.queue = queue.uid;
+    }
+    if (command.slot < channel.consumers.size()) channel.consumers[command.slot].reset();
+    tell(*place->peer, Consume{place->shadow->id, place->channel, command.slot, std::move(method)});
+    await_answer<amqp::BasicConsume>(channel, *place->peer, queue.uid, command.method->no_wait);
+    channel.remote->asked_slot = command.slot;
+    channel.remote->again = std::move(again);
+    return {};
+}
+
+bool RemoteQueues::consume_again(
+    ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot) {
+    RemoteConsumer& consumer = *channel.remote->consumer(slot);
+    auto method = std::make_unique<amqp::BasicConsume>(*consumer.again);
+    method->queue = queue.name;
+    method->no_wait = true;
+    ClaimList claims{consumer.next, {}};
+    if (consumer.hand) claims.messages = consumer.hand->claims();
+    Attach command{channel.session->id, channel.id, slot, std::move(method), std::move(claims)};
+    if (queue.here) {
+        for (const ClaimedMessage& one : command.claims->messages) {
+            if (one.state == ClaimState::held)
+                channel.remote->unreceipted.in_hand[{slot, one.index}] = {queue.uid, one.seq};
+        }
+        (void)replication_.claims.reserve(*queue.here, command.claims->messages);
+        // Before what the client has said of these messages while its channel waited.
+        channel.deferred.insert(
+            std::next(channel.deferred.begin(), channel.alarmed ? 1 : 0), std::move(command));
+        sessions_.run_deferred(channel);
+        return true;
+    }
+    const RemoteChannel::Place* const place = reach(channel, queue);
+    if (!place) return false;
+    consumer.peer = place->peer;
+    command.session = place->shadow->id;
+    command.channel = place->channel;
+    // From here on that one counts: as this node does, or from 0.
+    consumer.first = takes_claims(*place->peer) ? 0 : consumer.next;
+    if (takes_claims(*place->peer)) {
+        tell(*place->peer, command);
+    } else {
+        consumer.hand.reset();
+        tell(
+            *place->peer,
+            Consume{command.session, command.channel, slot, std::move(command.method)});
+    }
+    return true;
+}
+
+void RemoteQueues::move_away(Consumer& consumer) {
+    ChannelState& channel = *consumer.channel;
+    const ConsumerSlot slot = consumer.slot;
+    std::vector<RemoteConsumer>& consumers = remote_of(channel).consumers;
+    if (consumers.size() <= slot) consumers.resize(slot + 1);
+    RemoteConsumer& there = consumers[slot] = {};
+    there.again = std::make_unique<amqp::BasicConsume>();
+    there.again->consumer_tag = consumer.tag;
+    there.again->no_ack = consumer.no_ack;
+    there.again->exclusive = consumer.exclusive;
+    there.again->arguments = consumer.arguments;
+    there.queue = consumer.queue->uid;
+    there.next = consumer.unacked.next_index();
+    there.hand = std::make_unique<RemoteHand>();
+    consumer.unacked.for_each([&](const Unacked& one) {
+        if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
+    });
+    consumers_.forget_hand(consumer);
+    (void)consumers_.remove(consumer);
+    channel.consumers[slot].reset();
+    replication_.moving.add(key_of(channel), slot);
+}
+
+/// As the node counts them that the consumer is at: what came from others before is none of its.
+DeliveryIndex RemoteQueues::index_there(
+    const RemoteChannel& remote, ConsumerSlot slot, DeliveryIndex index) {
+    const DeliveryIndex first = slot < remote.consumers.size() ? remote.consumers[slot].first : 0;
+    return std::max(index, first) - first;
+}
+
+bool RemoteQueues::cancel(ChannelState& channel, Cancel& command) {
+    RemoteNode* const peer = channel.remote->consumes_at(command.slot);
+    const RemoteChannel::Place* const place = peer ? channel.remote->place(peer) : nullptr;
+    if (RemoteConsumer* const consumer = channel.remote->consumer(command.slot)) {
+        consumer->cancel();
+        consumer->drops_deliveries = !command.keep;
+    }
+    if (command.slot && !command.keep) release_from(channel, command.slot, command.encoded);
+    if (!place) return false;
+    Bytes tag = *command.consumer_tag;
+    const bool silent = command.no_wait;
+    command.session = place->shadow->id;
+    command.channel = place->channel;
+    command.encoded = index_there(*channel.remote, command.slot, command.encoded);
+    command.no_wait = false;
+    tell(*peer, command);
+    await_answer<amqp::BasicCancel>(channel, *peer, {}, silent);
+    channel.remote->if_lost = std::make_unique<amqp::Method>(amqp::BasicCancelOk{std::move(tag)});
+    return true;
+}
+
+void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
+    if (RemoteConsumer* const consumer = channel.remote->consumer(slot)) *consumer = {};
+}
+
+void RemoteQueues::release_from(ChannelState& channel, ConsumerSlot slot, DeliveryIndex first) {
+    const DeliveryRange rest{first, std::numeric_limits<DeliveryIndex>::max()};
+    replication_.detached.give_back(channel, slot, rest, DetachedAction::release);
+}
+
+/// For the next node to serve a replicated queue.
+void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
+    const DeliveryIndex end = command.first + command.count;
+    if (command.outcome == Outcome::requeue) {
+        return replication_.detached.give_back(
+            channel, command.slot, {command.first, end}, DetachedAction::requeue);
+    }
+    std::vector<storage::TargetRun> of_deleted;
+    const auto runs_of = [&](storage::QueueUid uid) -> std::vector<storage::TargetRun>& {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        if (!queue || !queue->replicated) return of_deleted;
+        return await_receipt(core_, channel, queue->home).runs_of(command.outcome);
+    };
+    channel.remote->unreceipted.take_in_hand(
+        command.slot, command.first, end, [&](storage::Target message) {
+            append_to_runs(runs_of(message.queue), message.queue, message.seq);
+        });
+    const RemoteConsumer* const consumer = channel.remote->consumer(command.slot);
+    if (!consumer || !consumer->hand) return;
+    std::vector<storage::TargetRun>& runs = runs_of(consumer->queue);
+    if (command.outcome == Outcome::ack)
+        consumer->hand->take(command.first, end, consumer->queue, runs);
+    else
+        consumer->hand->discard(command.first, end, consumer->queue, runs, core_.now.monotonic);
+}
+
+void RemoteQueues::forward_settle(
+    ChannelState& channel, const RemoteChannel::Place* place, storage::QueueUid uid,
+    Settle command) {
+    const QueueEntry* const queue = core_.topology.find_entry(uid);
+    if (queue && queue->persistent && !queue->replicated && command.outcome != Outcome::requeue) {
+        if (place)
+            replication_.receipts.note_ack(*place);
+        else
+            sessions_.deny_close(key_of(channel), kAcksInDoubt);
+    }
+    if (!place || command.count == 0) return;
+    command.session = place->shadow->id;
+    command.channel = place->channel;
+    tell(*place->peer, command);
+}
+
+bool RemoteQueues::settle(ChannelState& channel, const Settle& command) {
+    RemoteChannel& remote = *channel.remote;
+    note_settled(channel, command);
+    const DeliveryIndex end = command.first + command.count;
+    Settle there = command;
+    if (command.slot) {
+        const RemoteConsumer* const consumer = remote.consumer(command.slot);
+        if (!consumer) return false;
+        there.first = index_there(remote, command.slot, command.first);
+        there.count = index_there(remote, command.slot, end) - there.first;
+        forward_settle(channel, remote.place(consumer->peer), consumer->queue, there);
+        // If its queue has no leader, the next one is told.
+        return consumer->peer || consumer->again;
+    }
+    for (auto at = remote.gets.lower_bound(command.first);
+         at != remote.gets.end() && at->first < end;
+         at = remote.gets.erase(at)) {
+        there.first = at->second.index;
+        there.count = 1;
+        forward_settle(channel, remote.place(at->second.peer), at->second.queue, there);
+    }
+    return false;
+}
+
+void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
+    RemoteChannel& remote = *channel.remote;
+    if (channel.mode == ChannelMode::transaction) {
+        const auto give_back = [&](ConsumerSlot slot, DeliveryIndex end) {
+            for (const DeliveryRange range : outside_transaction(channel, slot, end)) {
+                (void)settle(
+                    channel,
+                    {channel.session->id,
+                     channel.id,
+                     slot,
+                     Outcome::requeue,
+                     range.first,
+                     range.end - range.first});
+            }
+        };
+        for (const SlotProgress& slot : command.progress) {
+            if (slot.slot) give_back(slot.slot, slot.encoded);
+        }
+        return give_back(0, channel.gets.next_index());
+    }
+    remote.gets.clear();
+    DetachedDeliveries& detached = replication_.detached;
+    detached.give_back(channel, 0, {0, channel.gets.next_index()}, DetachedAction::requeue);
+    for (const SlotProgress& slot : command.progress)
+        detached.give_back(channel, slot.slot, {0, slot.encoded}, DetachedAction::requeue);
+    for (const RemoteChannel::Place& place : remote.places) {
+        tell(
+            *place.peer,
+            Recover{
+                place.shadow->id,
+                place.channel,
+                true,
+                progress_at(remote, place, command.progress)});
+    }
+}
+
+std::vector<SlotProgress> RemoteQueues::progress_at(
+    const RemoteChannel& remote, const RemoteChannel::Place& place,
+    const std::vector<SlotProgress>& all) {
+    std::vector<SlotProgress> out;
+    for (const SlotProgress& slot : all) {
+        if (slot.slot && remote.consumes_at(slot.slot) == place.peer)
+            out.push_back({place.channel, slot.slot, index_there(remote, slot.slot, slot.encoded)});
+    }
+    return out;
+}
+
+void RemoteQueues::qos(ChannelState& channel, const amqp::BasicQos& method) {
+    for (const RemoteChannel::Place& place : channel.remote->places) tell_method(place, method);
+}
+
+void RemoteQueues::grant(SessionState& session, std::uint64_t bytes) {
+    for (const auto& [peer, shadow] : session.remote->shadows) {
+        const std::uint64_t part = std::min(bytes, shadow->outstanding);
+        if (part == 0) continue;
+        shadow->outstanding -= part;
+        bytes -= part;
+        tell(*peer, DeliveriesTaken{shadow->id, part});
+    }
+}
+
+void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>& progress) {
+    RemoteChannel& remote = *channel.remote;
+    remote.gets.clear();
+    remote.asked = nullptr;
+    // Those on their way to another node do not go on there.
+    for (RemoteConsumer& consumer : remote.consumers) consumer.cancel();
+    const std::size_t slots = std::max(remote.consumers.size(), channel.consumers.size());
+    for (ConsumerSlot slot = 0; slot == 0 || slot < slots; ++slot) release_from(channel, slot, 0);
+    if (!remote.end) remote.end = std::make_shared<RemoteWait>();
+    replication_.receipts.ask(channel, core_.options.close_barrier ? remote.end : nullptr);
+    for (const RemoteChannel::Place& place : std::exchange(remote.places, {})) {
+        tell(
+            *place.peer,
+            CloseChannel{place.shadow->id, place.channel, progress_at(remote, place, progress)});
+        ShadowChannel& shadow = place.shadow->channels[place.channel];
+        shadow.closing = true;
+        shadow.wait = remote.end;
+        ++remote.end->awaited;
+    }
+}
+
+bool RemoteQueues::ends_elsewhere(ChannelState& channel, Waiter then) {
+    RemoteChannel& remote = *channel.remote;
+    const RemoteWaitPtr wait = remote.end;
+    RemotePublishes::await_publishes(remote, wait);
+    if (wait->awaited == 0) return false;
+    wait->then = std::move(then);
+    return true;
+}
+
+bool RemoteQueues::ends_elsewhere(SessionState& session, Ticket ticket) {
+    const auto wait = std::make_shared<RemoteWait>();
+    for (const auto& [id, channel] : session.channels) {
+        if (channel->remote) RemotePublishes::await_publishes(*channel->remote, wait);
+        if (core_.options.close_barrier) replication_.receipts.ask(*channel, wait);
+    }
+    if (session.remote) {
+        for (const auto& [peer, shadow] : std::exchange(session.remote->shadows, {})) {
+            shadow->closing = true;
+            shadow->wait = wait;
+            ++wait->awaited;
+            tell(*peer, CloseSession{shadow->id, {}});
+        }
+    }
+    if (wait->awaited == 0) return false;
+    wait->then = Waiter{ticket, {session.lane, session.id, {}}, Waiter::SessionDone{}};
+    return true;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,65 @@
+#include "broker/core/replication/committed_entries.h"
+
+#include <unordered_map>
+#include <utility>
+
+namespace lvt::broker {
+
+using cluster::LogIndex;
+
+void AgreedEntries::add(
+    LogIndex index, cluster::Term term, std::vector<QueueLogEntry> said, bool has_pieces,
+    Milliseconds now) {
+    const bool is_amid = said.empty() && (has_pieces || amid_in_ == term);
+    amid_in_ = is_amid ? std::optional(term) : std::nullopt;
+    entries_.push_back({index, std::move(said), has_pieces, is_amid, now});
+}
+
+std::optional<Milliseconds> AgreedEntries::oldest() const {
+    if (entries_.empty()) return std::nullopt;
+    return entries_.front().came;
+}
+
+std::vector<bool> AgreedEntries::settled() const {
+    std::unordered_map<storage::QueueUid, SeqSet> later;
+    std::vector<bool> out(entries_.size(), true);
+    for (std::size_t i = entries_.size(); i-- > 0;) {
+        for (std::size_t k = entries_[i].said.size(); k-- > 0;) {
+            const QueueLogEntry& one = entries_[i].said[k];
+            if (const auto* const runs = std::get_if<storage::SettledEntry>(&one)) {
+                for (const storage::SeqRun& run : runs->runs) later[runs->queue].insert_run(run);
+            } else if (const auto* const floor = std::get_if<storage::FloorEntry>(&one)) {
+                later[floor->queue].raise_floor(floor->floor);
+            } else if (const auto* const messages = std::get_if<MessagesEntry>(&one)) {
+                SeqSet& settled = later[messages->queue];
+                if (!settled.missing(messages->run).empty()) out[i] = false;
+                settled.erase_run(messages->run);
+            }
+        }
+    }
+    return out;
+}
+
+LogIndex AgreedEntries::write(
+    Milliseconds came_until, const PayloadOf& payload_of, CommitBuilder& commits) {
+    if (entries_.empty() || entries_.front().came > came_until) return {};
+    const std::vector<bool> settled = this->settled();
+    LogIndex last;
+    for (std::size_t i = 0; !entries_.empty() && entries_.front().came <= came_until; ++i) {
+        Entry entry = std::move(entries_.front());
+        entries_.pop_front();
+        if (!entry.is_amid) last = entry.index;
+        if (entry.has_pieces || !settled[i]) {
+            commits.add_agreed(payload_of(entry.index), std::move(entry.said));
+            continue;
+        }
+        for (QueueLogEntry& one : entry.said) {
+            if (const auto* const messages = std::get_if<MessagesEntry>(&one))
+                one = storage::SettledEntry{messages->queue, {messages->run}};
+        }
+        commits.add_agreed(std::move(entry.said));
+    }
+    return last;
+}
+
+}  // namespace lvt::broker

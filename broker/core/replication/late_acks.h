@@ -1,0 +1,46 @@
+// LateAcks: settles messages of replicated queues that a client has acknowledged to the node that served them before, wherever they are by now.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/peer/peer_item.h"
+
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+namespace lvt::broker {
+
+class Sessions;
+class Settlement;
+
+class LateAcks {
+public:
+    LateAcks(CoreContext& core, Sessions& sessions, Settlement& settlement)
+        : core_(core), sessions_(sessions), settlement_(settlement) {}
+
+    /// Most are settled already. False where one stays: it is in a page, or on its way to another queue.
+    bool settle(const std::vector<storage::TargetRun>& acked);
+    /// Dead-letters or drops rejected messages. Returns those that must be read from the store
+    /// first.
+    std::vector<storage::Target> discard(const std::vector<storage::TargetRun>& rejected);
+
+private:
+    using Messages = std::set<std::pair<storage::QueueUid, storage::Seq>>;
+
+    /// Calls visit(Queue&, Seq) for each of the messages that is not settled.
+    template <class Visit>
+    void for_each_live(const std::vector<storage::TargetRun>& runs, Visit&& visit);
+    /// Takes the message out of the queue's memory, if it is ready or held there.
+    std::optional<QueuedMessage> take_resident(Queue& queue, storage::Seq seq);
+    /// False where the queue does not have it.
+    bool settle_in_queue(Queue& queue, storage::Seq seq);
+    /// Those that other clients have got since; they are taken out of `messages`.
+    void settle_in_hand(Messages& messages, Outcome outcome);
+
+    CoreContext& core_;
+    Sessions& sessions_;
+    Settlement& settlement_;
+};
+
+}  // namespace lvt::broker

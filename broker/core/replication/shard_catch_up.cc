@@ -1,0 +1,192 @@
+#include "broker/core/replication/shard_catch_up.h"
+
+#include "broker/core/message/message_record.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using cluster::NodeId;
+using storage::Seq;
+
+namespace {
+
+/// Of one answer, about.
+constexpr std::size_t kAnswerBytes = 1024 * 1024;
+
+/// What a commit would have to say, so that a queue that has the messages comes to this record. Their size is left out: some of them may be settled
+/// before they are copied.
+void write_state(storage::RecordWriter& out, const storage::QueueState& state) {
+    if (state.floor > 1) out.floor(state.queue, state.floor);
+    if (!state.settled.empty()) out.settled(state.queue, state.settled);
+    for (const storage::QueueState::Counts& counts : state.counts)
+        out.counts(state.queue, counts.seq, counts.delivery_count, counts.return_count);
+    if (state.delivering)
+        out.delivering(state.queue);
+    else
+        out.delivered_at_stop(state.queue, state.delivered);
+}
+
+}  // namespace
+
+void ShardCopies::begin(NodeId shard, RemoteNode& server) {
+    Copy& copy = copies_[shard];
+    if (copy.state || !copy.asked.insert(server.id).second) return;
+    if (copy.asked.size() == 1) copy.index = shards_.log_begin(shard);
+    core_.log.log(
+        LogLevel::info,
+        "cluster: this node copies the queues of shard {:016x} from {}",
+        shard.value(),
+        server.name);
+    tell(server, PeerAsksShard{shard, shards_.log_begin(shard)});
+}
+
+bool ShardCopies::awaits(const PeerShardState& item) const {
+    const auto found = copies_.find(item.shard);
+    return found != copies_.end() && !found->second.state && item.index >= found->second.index;
+}
+
+Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
+    Copy& copy = copies_.at(item.shard);
+    copy.asked = {server.id};
+    for (const PeerShardState::End& end : item.ends) {
+        const QueueRecord* const record = core_.topology.find_record(end.queue);
+        if (record && record->next_seq() < end.next)
+            copy.wanted.push_back({end.queue, record->next_seq(), end.next});
+    }
+    copy.state = std::move(item);
+    return ask_next(copy.state->shard, copy, server);
+}
+
+Result<void> ShardCopies::take(RemoteNode& server, const PeerMessages& item) {
+    const auto found = std::ranges::find_if(copies_, [&](const auto& copy) {
+        const auto& wanted = copy.second.wanted;
+        return copy.second.asked.contains(server.id) && !wanted.empty() &&
+               wanted.front().queue == item.queue;
+    });
+    if (found == copies_.end()) return {};
+    auto& [shard, copy] = *found;
+    LVT_TRY(keep(item.messages));
+    copy.wanted.front().from = item.covered;
+    if (item.covered >= copy.wanted.front().to) copy.wanted.pop_front();
+    return ask_next(shard, copy, server);
+}
+
+/// Puts the payload into this node's next commit.
+Result<void> ShardCopies::keep(ByteView payload) {
+    if (payload.empty()) return {};
+    Result<std::vector<QueueLogEntry>> said = reader_.read_all(payload);
+    if (said.has_error()) return std::move(said).error();
+    core_.commits.add_agreed(payload, std::move(*said));
+    core_.commits.make_at(core_.now.monotonic + core_.options.state_interval);
+    return {};
+}
+
+Result<void> ShardCopies::ask_next(NodeId shard, Copy& copy, RemoteNode& server) {
+    if (!copy.wanted.empty()) {
+        tell(server, copy.wanted.front());
+        return {};
+    }
+    const PeerShardState state = std::move(*copy.state);
+    copies_.erase(shard);
+    LVT_TRY(keep(state.said));
+    core_.log.log(
+        LogLevel::info, "cluster: this node has the queues of shard {:016x}", shard.value());
+    shards_.on_copied(shard, state.index);
+    return {};
+}
+
+void ShardCopies::take(RemoteNode& member, const PeerAsksShard& item) {
+    // It begins anew, and would take answers to earlier questions for those to the next ones.
+    std::erase_if(states_, [&](const auto& one) {
+        return one.first.member == &member && one.second.shard == item.shard;
+    });
+    for (Read& read : reads_) {
+        const QueueEntry* const queue = core_.topology.find_entry(read.asked.queue);
+        if (read.asker.member == &member && queue && queue->home == item.shard)
+            read.asker.stream = 0;
+    }
+    core_.commits.request();
+    states_.push_back({{&member, member.stream, core_.commits.ticket()}, item});
+}
+
+void ShardCopies::take(RemoteNode& member, const PeerAsksMessages& item) {
+    reads_.push_back({{&member, member.stream, {}}, item});
+}
+
+void ShardCopies::go_on() {
+    std::erase_if(states_, [this](const auto& one) { return go_on(one.first, one.second); });
+    while (!reads_.empty() && go_on(reads_.front())) reads_.pop_front();
+}
+
+bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
+    if (!asker.is_there()) return true;
+    if (!core_.commits.durable(asker.ticket) || shards_.is_behind(asked.shard)) return false;
+    PeerShardState state;
+    state.shard = asked.shard;
+    state.index = core_.commits.recorded(asked.shard);
+    if (state.index < asked.index) {
+        shards_.hurry_records(asked.shard);
+        return false;
+    }
+    storage::RecordWriter said;
+    core_.topology.for_each_entry([&](const QueueEntry& entry) {
+        if (entry.home != asked.shard) return;
+        const storage::QueueState queue = core_.topology.find_record(entry.uid)->state(entry.uid);
+        state.ends.push_back({entry.uid, queue.next_seq});
+        write_state(said, queue);
+    });
+    if (!said.empty()) state.said = said.take();
+    tell(*asker.member, state);
+    return true;
+}
+
+bool ShardCopies::go_on(Read& read) {
+    if (read.begun) return false;
+    if (!read.asker.is_there()) return true;
+    const PeerAsksMessages& asked = read.asked;
+    // Batches of a queue come in the order in which they were asked for.
+    const Queue* const queue = core_.topology.find_queue(asked.queue);
+    if (queue && queue->reading) return false;
+    read.begun = true;
+    core_.output.store.push_back(FollowJournalRequest{});
+    core_.output.store.push_back(ReadRequest{asked.queue, asked.from, asked.to, kAnswerBytes});
+    return false;
+}
+
+bool ShardCopies::on_read(const LoadedBatch& batch) {
+    if (reads_.empty()) return false;
+    const Read& read = reads_.front();
+    if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
+        return false;
+    core_.stats.disk_reads += batch.messages.size();
+    if (read.asker.is_there()) answer(read, batch);
+    reads_.pop_front();
+    return true;
+}
+
+/// Counts that have changed since are in the state.
+void ShardCopies::answer(const Read& read, const LoadedBatch& batch) {
+    // Null: it was deleted meanwhile.
+    const QueueRecord* const record = core_.topology.find_record(batch.queue);
+    storage::RecordWriter out;
+    for (const LoadedBatch::Stored& stored : batch.messages) {
+        if (!record || !record->lives(stored.seq)) continue;
+        if (stored.message.has_error()) {
+            core_.log.log(
+                LogLevel::critical,
+                "cluster: a stored message cannot be copied: {}",
+                stored.message.error().message);
+            continue;
+        }
+        const storage::Target target{batch.queue, stored.seq};
+        const Message& message = **stored.message;
+        const std::uint64_t body_id = is_in_pieces(message) ? shards_.new_body_id() : 0;
+        write_whole(out, message, {&target, 1}, stored.header, body_id);
+    }
+    PeerMessages item{read.asked.queue, record ? batch.covered : read.asked.to, {}};
+    if (!out.empty()) item.messages = out.take();
+    tell(*read.asker.member, item);
+}
+
+}  // namespace lvt::broker

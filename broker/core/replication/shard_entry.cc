@@ -1,0 +1,61 @@
+#include "broker/core/replication/shard_entry.h"
+
+#include "protocol/base/byte_reader.h"
+#include "protocol/base/byte_writer.h"
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr std::size_t kMarkBytes = 24;
+constexpr std::size_t kTrailerBytes = 12;
+
+}  // namespace
+
+void append_marks(Bytes& to, const PublishMarks& marks) {
+    ByteWriter out(to);
+    for (const auto& [node, mark] : marks)
+        out.u64(node.value()), out.u64(mark.starts), out.u64(mark.number);
+}
+
+void read_marks(ByteView bytes, PublishMarks& marks) {
+    for (ByteReader in(bytes); !in.done();) {
+        const cluster::NodeId node{in.u64()};
+        const std::uint64_t starts = in.u64();
+        marks[node] = {starts, in.u64()};
+    }
+}
+
+Bytes make_shard_entry(Bytes payload, const PublishMarks& marks, std::uint64_t index) {
+    append_marks(payload, marks);
+    ByteWriter trailer(payload);
+    trailer.u32(static_cast<std::uint32_t>(marks.size()));
+    trailer.u64(index);
+    return payload;
+}
+
+ShardEntry::ShardEntry(ByteView data) {
+    ByteReader trailer(data.substr(data.size() - kTrailerBytes));
+    const std::size_t marks_bytes = trailer.u32() * kMarkBytes;
+    index = trailer.u64();
+    payload = data.substr(0, data.size() - kTrailerBytes - marks_bytes);
+    marks = data.substr(payload.size(), marks_bytes);
+}
+
+bool TakenPublishes::take(cluster::NodeId node, AppliedLog::Mark mark, std::uint64_t position) {
+    AppliedLog::Mark& known = taken_[node];
+    if (known.starts == mark.starts && mark.number <= known.number) return false;
+    known = mark;
+    // The one before was transient or refused: no entry will have it.
+    if (!unwritten_.empty() && unwritten_.back().position == position) unwritten_.pop_back();
+    unwritten_.push_back({node, mark, position});
+    return true;
+}
+
+const PublishMarks& TakenPublishes::marks_before(std::uint64_t position) {
+    for (; !unwritten_.empty() && unwritten_.front().position < position; unwritten_.pop_front())
+        written_[unwritten_.front().node] = unwritten_.front().mark;
+    return written_;
+}
+
+}  // namespace lvt::broker

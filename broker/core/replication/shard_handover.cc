@@ -1,0 +1,83 @@
+// How a node has another one serve a shard.
+#include "broker/core/replication/shards.h"
+
+#include <limits>
+
+namespace lvt::broker {
+
+using cluster::NodeId;
+
+namespace {
+
+/// A group gives up a handover after an election timeout.
+constexpr Milliseconds kHandoverTime{600};
+constexpr Milliseconds kHandoverInterval{2000};
+/// Of a queue with more, all messages count as handed out.
+constexpr std::size_t kHandedOutRunsMax = 50'000;
+/// Of one entry, about.
+constexpr std::size_t kHandedOutBytes = 1024 * 1024;
+
+}  // namespace
+
+void Shards::resign() {
+    for (const auto& [id, shard] : shards_)
+        if (shard->serves) hand_over(*shard);
+}
+
+void Shards::tell_handed_out(Shard& shard) {
+    std::vector<Bytes> entries;
+    storage::RecordWriter said;
+    const auto end_one = [&] {
+        if (!said.empty())
+            entries.push_back(make_shard_entry(said.take(), {}, core_.topology.applied().index));
+    };
+    for (const storage::DeliveredAtStopEntry& one : listener_.handed_out(shard.id)) {
+        if (one.runs.size() > kHandedOutRunsMax) continue;
+        said.delivered_at_stop(one.queue, one.runs);
+        if (said.size() >= kHandedOutBytes) end_one();
+    }
+    end_one();
+    if (entries.empty()) return;
+    (void)shard.group.submit(now_ms(shard), std::move(entries));
+    take(shard);
+}
+
+void Shards::stop_serving(Shard& shard) {
+    shard.opens.reset();
+    if (shard.serves) {
+        // Nobody would tell the next node what clients here have published without confirms.
+        submit();
+        submit(shard, std::numeric_limits<std::size_t>::max());
+        tell_handed_out(shard);
+        lose(shard);
+    }
+    // Meanwhile nothing can be added to the log.
+    shard.hands_over_until = core_.now.monotonic + kHandoverTime;
+    shard.next_handover = core_.now.monotonic + kHandoverInterval;
+}
+
+void Shards::hand_over(Shard& shard) {
+    stop_serving(shard);
+    const auto& members = core_.topology.shards().at(shard.id).members;
+    for (std::size_t tries = 0; tries < members.size(); ++tries) {
+        const ShardPlace::Member& next = members[shard.heir++ % members.size()];
+        if (next.id == core_.node.id || next.part != ShardPart::keeps || !next.online) continue;
+        if (shard.group.transfer(now_ms(shard), next.id).has_value()) break;
+    }
+    take(shard);
+}
+
+bool Shards::hand_over(NodeId id, NodeId to) {
+    const auto found = shards_.find(id);
+    if (found == shards_.end() || !found->second->serves || to == core_.node.id) return false;
+    Shard& shard = *found->second;
+    const ShardPlace::Member* const heir = core_.topology.shards().at(id).find(to);
+    if (!heir || heir->part != ShardPart::keeps || !heir->online) return false;
+    if (shard.group.configuration().role_of(to) != cluster::Role::voter) return false;
+    stop_serving(shard);
+    const bool begun = shard.group.transfer(now_ms(shard), to).has_value();
+    take(shard);
+    return begun;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,35 @@
+// ShardLeftovers: the messages that a node still has of shards that it has left. It keeps them, since it may come back, but no log tells it any
+// more when they are done with. So it asks the shard's server from time to time, and lets go of those that are settled there.
+#pragma once
+
+#include "broker/core/context/peers.h"
+#include "broker/core/replication/shards.h"
+
+#include <optional>
+
+namespace lvt::broker {
+
+class ShardLeftovers {
+public:
+    static constexpr Milliseconds kInterval{10'000};
+
+    /// All must outlive it.
+    ShardLeftovers(CoreContext& core, Peers& peers, const Shards& shards)
+        : core_(core), peers_(peers), shards_(shards) {}
+
+    bool has_left(cluster::NodeId shard) const;
+    void on_timer();
+    std::optional<Milliseconds> next_deadline() const {
+        return core_.topology.shards().empty() ? std::nullopt : std::optional(next_look_);
+    }
+    /// Of a shard that this node has left. `corrupt` where the state makes no sense.
+    Result<void> take(const PeerShardState& state);
+
+private:
+    CoreContext& core_;
+    Peers& peers_;
+    const Shards& shards_;
+    Milliseconds next_look_{0};
+};
+
+}  // namespace lvt::broker

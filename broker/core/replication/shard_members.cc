@@ -1,0 +1,78 @@
+#include "broker/core/replication/shard_members.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using cluster::CatchUp;
+using cluster::Configuration;
+using cluster::RaftGroup;
+using cluster::Role;
+
+namespace {
+
+bool others_there(const ShardPlace& place, cluster::NodeId self) {
+    return std::ranges::any_of(place.members, [&](const ShardPlace::Member& member) {
+        return member.id != self && member.part == ShardPart::keeps && member.online;
+    });
+}
+
+/// True: somebody is on the way into the group. What is refused is tried again.
+bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
+    bool comes = false;
+    for (const ShardPlace::Member& member : place.members) {
+        if (member.part != ShardPart::keeps) continue;
+        const std::optional<Role> role = group.configuration().role_of(member.id);
+        if (role == Role::voter) continue;
+        comes = true;
+        if (!role) {
+            (void)group.add(now_ms, member.id);
+            continue;
+        }
+        const CatchUp state = group.catch_up_of(member.id);
+        if (state == CatchUp::finished)
+            (void)group.promote(now_ms, member.id);
+        else if (state != CatchUp::running)
+            (void)group.catch_up(now_ms, member.id);
+        else if (group.commit_index() == group.log().last())
+            // It answers to entries, and there may be none.
+            (void)group.submit_barrier(now_ms);
+    }
+    return comes;
+}
+
+}  // namespace
+
+void log_rolled_back(LogSink& log, cluster::NodeId shard, const cluster::GroupOutput& output) {
+    for (const cluster::NodeId node : output.rolled_back)
+        log.log(
+            LogLevel::warning,
+            "cluster: node {:016x} has lost entries of shard {:016x} that it had stored, as after "
+            "a restore from a snapshot; it receives them again",
+            node.value(),
+            shard.value());
+}
+
+ShardStep step_towards(
+    const ShardPlace& place, cluster::NodeId self, RaftGroup& group, std::uint64_t now_ms) {
+    // Who is gone first: it can only be missed. Who is there helps until the next one has everything.
+    for (const ShardPlace::Member& member : place.members) {
+        // It was to come back, and somebody still told of its leaving.
+        if (member.part == ShardPart::left && group.configuration().role_of(member.id))
+            (void)group.remove(now_ms, member.id);
+        if (member.part != ShardPart::leaves) continue;
+        const Configuration agreed = group.log().configuration_at(group.commit_index()).second;
+        if (!agreed.role_of(member.id) && !group.configuration().role_of(member.id))
+            return {member.id};
+        if (!member.online) (void)group.remove(now_ms, member.id);
+    }
+    if (let_in(place, group, now_ms)) return {};
+    for (const ShardPlace::Member& member : place.members) {
+        if (member.part != ShardPart::leaves) continue;
+        if (member.id == self) return {{}, others_there(place, self)};
+        (void)group.remove(now_ms, member.id);
+    }
+    return {};
+}
+
+}  // namespace lvt::broker

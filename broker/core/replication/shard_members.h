@@ -1,0 +1,24 @@
+// How a shard's group comes to have the nodes that its place names: its leader takes one step after the other.
+#pragma once
+
+#include "broker/core/api/shard_place.h"
+#include "cluster/raft/raft_group.h"
+#include "protocol/base/log_sink.h"
+
+namespace lvt::broker {
+
+struct ShardStep {
+    /// Not 0: this node is out of the group for good.
+    cluster::NodeId left;
+    /// The leader is to leave: another node has to lead first.
+    bool hands_over = false;
+};
+
+/// To be called now and then, at the node that leads.
+ShardStep step_towards(
+    const ShardPlace& place, cluster::NodeId self, cluster::RaftGroup& group, std::uint64_t now_ms);
+
+/// Logs a warning for each follower that the leader has found to be rolled back.
+void log_rolled_back(LogSink& log, cluster::NodeId shard, const cluster::GroupOutput& output);
+
+}  // namespace lvt::broker

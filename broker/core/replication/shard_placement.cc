@@ -1,0 +1,96 @@
+#include "broker/core/replication/shard_placement.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+using cluster::NodeId;
+using Places = std::map<NodeId, ShardPlace>;
+
+namespace {
+
+/// The node that keeps the fewest shards, of those that never were in this one, or that have left it; 0: there is none.
+NodeId newcomer(
+    const ShardPlace& place, const std::vector<NodeId>& nodes,
+    const std::map<NodeId, std::size_t>& kept, bool has_left) {
+    NodeId out;
+    std::size_t fewest = 0;
+    for (const NodeId node : nodes) {
+        if (place.has(node) || (place.find(node) != nullptr) != has_left) continue;
+        const auto found = kept.find(node);
+        const std::size_t count = found == kept.end() ? 0 : found->second;
+        if (out != NodeId{} && count >= fewest) continue;
+        out = node;
+        fewest = count;
+    }
+    return out;
+}
+
+}  // namespace
+
+std::map<NodeId, std::size_t> count_kept(const Places& shards) {
+    std::map<NodeId, std::size_t> kept;
+    for (const auto& [id, place] : shards) {
+        for (const ShardPlace::Member& member : place.members)
+            if (member.part == ShardPart::keeps) ++kept[member.id];
+    }
+    return kept;
+}
+
+std::vector<MetadataCommand> place_shards(
+    const Places& shards, const std::vector<NodeId>& nodes, const std::set<NodeId>& alone,
+    const std::set<NodeId>& bereaved) {
+    std::map<NodeId, std::size_t> kept = count_kept(shards);
+    std::vector<MetadataCommand> out;
+    for (const auto& [id, place] : shards) {
+        if (place.members.size() == 1 && alone.contains(place.members.front().id)) continue;
+        ShardPlace after = place;
+        std::vector<ChangeShard> changes;
+        for (const ShardPlace::Member& member : place.members) {
+            const bool stays = std::ranges::find(nodes, member.id) != nodes.end();
+            if (!stays && after.change(member.id, ShardPart::leaves))
+                changes.push_back({id, member.id, ShardPart::leaves});
+        }
+        const bool takes_back = !changes.empty() || bereaved.contains(id);
+        while (after.keepers() < ShardPlace::kCopies) {
+            NodeId next = newcomer(after, nodes, kept, false);
+            if (next == NodeId{} && takes_back) next = newcomer(after, nodes, kept, true);
+            if (next == NodeId{}) break;
+            after.change(next, ShardPart::keeps);
+            ++kept[next];
+            changes.push_back({id, next, ShardPart::keeps});
+        }
+        // Somebody has to have the messages.
+        if (after.keepers() == 0) continue;
+        out.insert(out.end(), changes.begin(), changes.end());
+    }
+    return out;
+}
+
+std::optional<MetadataCommand> found_shards(
+    const Places& shards, const std::vector<NodeId>& nodes, Random& random,
+    const std::set<NodeId>& alone, bool further) {
+    if (nodes.size() < 2) return std::nullopt;
+    FoundShards found;
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        const bool is_alone = alone.contains(nodes[i]);
+        bool has_one = false;
+        bool has_small = false;
+        for (const auto& [id, place] : shards) {
+            if (place.members.front().id != nodes[i]) continue;
+            has_one = has_one || !is_further_shard(id);
+            has_small = has_small || place.members.size() == 1;
+        }
+        if (has_one && (!is_alone || !further || has_small)) continue;
+        FoundShards::Shard& shard = found.shards.emplace_back();
+        const std::uint64_t number = random.next();
+        shard.id = NodeId(has_one ? (number | 3) - 1 : number | 1);
+        const std::size_t copies = is_alone ? 1 : std::min(nodes.size(), ShardPlace::kCopies);
+        for (std::size_t copy = 0; copy < copies; ++copy)
+            shard.members.push_back(nodes[(i + copy) % nodes.size()]);
+    }
+    if (found.shards.empty()) return std::nullopt;
+    return found;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,485 @@
+#include "broker/core/replication/shards.h"
+
+#include "broker/core/replication/shard_members.h"
+
+#include <algorithm>
+#include <limits>
+
+namespace lvt::broker {
+
+using cluster::GroupState;
+using cluster::LogIndex;
+using cluster::NodeId;
+using storage::Lsn;
+
+namespace {
+
+/// Entries of a large content are made when the log has fewer that are not agreed on. To make all at once would take as long as followers wait.
+constexpr std::size_t kPiecesAhead = 8;
+/// Members that saw the leader go stand for election one after the other: else none would have a majority.
+constexpr Milliseconds kElectionStep{40};
+
+/// A node that takes over has to look through so much of its journal at most, before it finds the messages there.
+constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
+
+cluster::GroupId group_of(NodeId shard) { return cluster::GroupId{shard.value()}; }
+
+}  // namespace
+
+std::uint64_t Shards::now_ms(const Shard& shard) const {
+    return static_cast<std::uint64_t>(core_.now.monotonic.count()) + shard.ahead_ms;
+}
+
+Milliseconds Shards::monotonic_of(const Shard& shard, std::uint64_t group_ms) {
+    if (group_ms == std::numeric_limits<std::uint64_t>::max()) return Milliseconds::max();
+    return Milliseconds(static_cast<std::int64_t>(group_ms - std::min(group_ms, shard.ahead_ms)));
+}
+
+Result<void> Shards::restore(GroupLogs logs, Lsn last) {
+    durable_ = last;
+    for (const auto& [id, place] : core_.topology.shards()) {
+        auto found = logs.extract(group_of(id));
+        if (!found) continue;
+        LVT_TRY(found.mapped().finish_replay());
+        join(id, place, std::move(found.mapped()));
+    }
+    on_definitions();
+    return {};
+}
+
+void Shards::on_definitions() {
+    for (const auto& [id, place] : core_.topology.shards()) {
+        if (!shards_.contains(id)) join(id, place, std::nullopt);
+    }
+    for (const auto& [id, shard] : shards_) {
+        // The topology may know more members than before.
+        shard->noted.reset();
+        // Who is alone has no heartbeat that would look at it.
+        if (shard->group.state() == GroupState::leader) change_members(*shard);
+        serve(*shard);
+    }
+}
+
+void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log) {
+    // Of one that it has left, it goes on keeping what it has: it may come back.
+    if (!place.find(core_.node.id) || (!log && !place.has(core_.node.id))) return;
+    if (!log && place.find(core_.node.id)->founder) {
+        std::vector<cluster::Member> founders;
+        for (const ShardPlace::Member& member : place.members)
+            if (member.founder) founders.push_back({member.id, cluster::Role::voter});
+        log = cluster::LogStore::bootstrapped(cluster::Configuration(std::move(founders)));
+    }
+    // Who comes later is told everything.
+    if (!log) log.emplace();
+    cluster::RaftGroup::Options options;
+    options.group = group_of(id);
+    options.self = core_.node.id;
+    options.log_bytes_max = core_.options.shard_log_bytes_max;
+    options.trailing_bytes = trailing_bytes();
+    options.lease = true;
+    options.tells_commit = false;
+    options.seed = static_cast<std::uint32_t>(core_.random.next());
+    const bool is_new = log->last() == LogIndex{1};
+    auto shard = std::make_unique<Shard>(id, options, std::move(*log));
+    const auto mark = core_.topology.applied().marks.find(id);
+    if (mark != core_.topology.applied().marks.end())
+        shard->applied = LogIndex{mark->second.number};
+    shard->committed = shard->seen = shard->applied;
+    core_.commits.set_recorded(id, shard->applied.value());
+    const cluster::LogStore& kept = shard->group.log();
+    shard->group.start(
+        now_ms(*shard), std::clamp(shard->applied, kept.snapshot_index(), kept.last()));
+    if (is_new && place.members.front().id == core_.node.id) shard->elects_at = core_.now.monotonic;
+    note_voters(*shard);
+    shards_[id] = std::move(shard);
+}
+
+storage::RecordWriter& Shards::writer(NodeId id, std::uint64_t written) {
+    Shard& shard = *shards_.at(id);
+    if (shard.unsubmitted.is_full()) end_entry(shard, written);
+    return shard.unsubmitted.writer();
+}
+
+void Shards::add_pieces(NodeId id, std::uint64_t written, UnsubmittedEntries::Write write) {
+    Shard& shard = *shards_.at(id);
+    end_entry(shard, written);
+    shard.unsubmitted.add_pieces(std::move(write), core_.topology.applied().index);
+}
+
+std::uint64_t Shards::new_body_id() {
+    // Above all that a node makes of the numbers of its own commits.
+    return core_.random.next() | std::uint64_t{1} << 63;
+}
+
+void Shards::end_entry(Shard& shard, std::uint64_t written) {
+    shard.unsubmitted.end_entry(shard.taken.marks_before(written), core_.topology.applied().index);
+}
+
+void Shards::submit() {
+    // Half of what waits may be settled soon.
+    for (const auto& [id, shard] : shards_) {
+        const auto oldest = shard->agreed.oldest();
+        if (oldest && core_.now.monotonic - *oldest >= core_.options.state_interval)
+            write_agreed(*shard, core_.now.monotonic - core_.options.state_interval / 2);
+    }
+    if (served_ == 0) return;
+    core_.commits.take_replicated(core_.topology, *this);
+    for (const auto& [id, shard] : shards_) {
+        end_entry(*shard, core_.commits.messages_added());
+        if (!shard->unsubmitted.end_commit()) continue;
+        awaited_.push_back({Lsn{}, shard.get(), std::nullopt});
+        submit(*shard, kPiecesAhead);
+    }
+}
+
+void Shards::submit(Shard& shard, std::size_t pieces_ahead) {
+    const std::uint64_t before = shard.group.log().last().value();
+    const std::size_t ahead = before - std::min(before, shard.committed.value());
+    auto taken = shard.unsubmitted.take(pieces_ahead - std::min(pieces_ahead, ahead));
+    if (taken.entries.empty()) return;
+    const auto submitted = shard.group.submit(now_ms(shard), std::move(taken.entries));
+    ASSERT(submitted.has_value());
+    auto awaited = awaited_.begin();
+    for (const std::size_t count : taken.commit_ends) {
+        while (awaited->shard != &shard || awaited->index) ++awaited;
+        awaited->index = LogIndex{before + count};
+    }
+    if (!shard.measured) shard.measured.emplace(shard.group.log().last(), core_.now.monotonic);
+    take(shard);
+}
+
+void Shards::on_built(Lsn last) {
+    const auto note = [last](auto& list) {
+        for (auto one = list.rbegin(); one != list.rend() && one->lsn == Lsn{}; ++one)
+            one->lsn = last;
+    };
+    note(unstored_);
+    note(awaited_);
+    for (const auto& [id, shard] : shards_) await_agreed(*shard);
+}
+
+void Shards::await_agreed(const Shard& shard) {
+    if (const auto oldest = shard.agreed.oldest())
+        core_.commits.make_at(*oldest + core_.options.state_interval);
+}
+
+void Shards::on_durable(Lsn lsn) {
+    durable_ = lsn;
+    while (!unstored_.empty() && unstored_.front().lsn != Lsn{} && unstored_.front().lsn <= lsn) {
+        const Unstored stored = unstored_.front();
+        unstored_.pop_front();
+        stored.shard->group.persisted(now_ms(*stored.shard), stored.ticket);
+        // Who is alone has no heartbeat that would tell of the last one's leaving.
+        if (stored.shard->group.state() == GroupState::leader &&
+            stored.shard->group.configuration().members().size() == 1)
+            change_members(*stored.shard);
+        serve(*stored.shard);
+    }
+}
+
+Lsn Shards::agreed() {
+    while (!awaited_.empty() && awaited_.front().lsn != Lsn{}) {
+        const Awaited& next = awaited_.front();
+        if (!next.index || next.shard->committed < *next.index)
+            return std::min(durable_, Lsn{next.lsn.value() - 1});
+        awaited_.pop_front();
+    }
+    return durable_;
+}
+
+void Shards::receive(cluster::Message message) {
+    const auto found = shards_.find(NodeId{message.group.value()});
+    if (found == shards_.end() || is_out(found->first)) return;
+    if (found->second->is_behind() && !admits_while_behind(*found->second, message)) return;
+    // It takes the place of the log, where that may be.
+    if (std::holds_alternative<cluster::InstallSnapshot>(message.body))
+        write_all_agreed(*found->second);
+    found->second->group.receive(now_ms(*found->second), std::move(message));
+    serve(*found->second);
+}
+
+void Shards::on_timer() {
+    for (const auto& [id, shard] : shards_) {
+        if (is_out(id)) continue;
+        if (shard->hands_out_from && *shard->hands_out_from <= core_.now.monotonic) {
+            shard->hands_out_from.reset();
+            note_lease(*shard);
+        }
+        if (shard->elects_at && *shard->elects_at <= core_.now.monotonic) {
+            shard->elects_at.reset();
+            const std::uint64_t deadline = shard->group.deadline_ms();
+            if (shard->group.state() != GroupState::leader && deadline > now_ms(*shard))
+                shard->ahead_ms += deadline - now_ms(*shard);
+        }
+        if (next_tick_ms(*shard) > now_ms(*shard)) continue;
+        shard->group.tick(now_ms(*shard));
+        if (shard->group.state() == GroupState::leader) change_members(*shard);
+        serve(*shard);
+    }
+}
+
+std::optional<Milliseconds> Shards::next_deadline() const {
+    std::optional<Milliseconds> out;
+    const auto take_in = [&](Milliseconds one) { out = std::min(out.value_or(one), one); };
+    for (const auto& [id, shard] : shards_) {
+        if (is_out(id)) continue;
+        if (shard->elects_at) take_in(*shard->elects_at);
+        if (shard->hands_out_from) take_in(*shard->hands_out_from);
+        const Milliseconds deadline = monotonic_of(*shard, next_tick_ms(*shard));
+        if (deadline != Milliseconds::max()) take_in(deadline);
+    }
+    return out;
+}
+
+void Shards::on_node_gone(NodeId node) {
+    for (const auto& [id, shard] : shards_) {
+        if (shard->group.leader() != node) continue;
+        int rank = 0;
+        for (const cluster::Member& member : shard->group.configuration().members()) {
+            if (member.id == core_.node.id) break;
+            rank += member.id != node;
+        }
+        shard->elects_at = core_.now.monotonic + rank * kElectionStep;
+    }
+}
+
+void Shards::serve(Shard& shard) {
+    take(shard);
+    apply(shard);
+    look_at_role(shard);
+    if (shard.serves) submit(shard, kPiecesAhead);
+    note_lease(shard);
+}
+
+void Shards::take(Shard& shard) {
+    cluster::GroupOutput out = shard.group.take();
+    log_rolled_back(core_.log, shard.id, out);
+    if (!out.record.empty()) {
+        unfollowed_bytes_ += out.record.size();
+        if (unfollowed_bytes_ > kUnfollowedBytesMax) {
+            unfollowed_bytes_ = 0;
+            core_.output.store.push_back(FollowJournalRequest{});
+        }
+        core_.commits.add_group(group_of(shard.id), std::move(out.record));
+        core_.commits.hurry();
+        unstored_.push_back({Lsn{}, &shard, out.ticket});
+    }
+    // A newcomer that has a snapshot, and lacks its messages, would be given a vote. It would hear of that in the log alone, which it does not take
+    // before it has copied them; and without its word nobody could serve it a copy.
+    const bool is_silent = shard.is_behind() && shard.is_standby(core_.node.id);
+    for (cluster::Outgoing& message : out.messages)
+        if (!is_silent || !cluster::tells_what_is_stored(message.bytes))
+            core_.output.group_messages.push_back({message.to, std::move(message.bytes)});
+    if (!out.committed.empty()) shard.committed = out.committed.back().index;
+    if (shard.measured && shard.measured->first <= shard.committed) {
+        shard.commit_time = core_.now.monotonic - shard.measured->second;
+        shard.measured.reset();
+    }
+    note_marks(shard);
+}
+
+void Shards::note_marks(Shard& shard) {
+    const cluster::LogStore& log = shard.group.log();
+    if (shard.marked < log.snapshot_index()) {
+        shard.marked = log.snapshot_index();
+        read_marks(log.snapshot()->state, shard.marks);
+    }
+    while (shard.marked < std::min(shard.committed, log.last())) {
+        shard.marked = next(shard.marked);
+        const cluster::Entry& entry = log.at(shard.marked);
+        if (entry.type == cluster::EntryType::command)
+            read_marks(ShardEntry(entry.data).marks, shard.marks);
+    }
+}
+
+bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark) {
+    const auto found = shards_.find(id);
+    if (found == shards_.end() || !found->second->serves) return true;
+    return found->second->taken.take(from.id, {from.starts, mark}, core_.commits.messages_added());
+}
+
+void Shards::apply(Shard& shard) {
+    const cluster::LogStore& log = shard.group.log();
+    if (shard.is_behind()) return;
+    const LogIndex seen_before = shard.seen;
+    while (shard.seen < shard.committed) {
+        const LogIndex index = next(shard.seen);
+        const std::uint64_t pieces = reader_.pieces();
+        std::vector<QueueLogEntry> said;
+        if (log.at(index).type == cluster::EntryType::command) {
+            const ShardEntry entry(log.at(index).data);
+            // A queue that is not known yet would lose its messages here.
+            if (entry.index > core_.topology.applied().index) break;
+            auto read = reader_.read_all(entry.payload);
+            ASSERT(read.has_value());
+            said = std::move(*read);
+            for (const QueueLogEntry& one : said) note_agreed(one);
+        }
+        shard.seen = index;
+        const bool has_pieces = reader_.pieces() != pieces;
+        shard.agreed.add(
+            index, log.at(index).term, std::move(said), has_pieces, core_.now.monotonic);
+    }
+    if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
+    await_agreed(shard);
+    if (!shard.group.wants_snapshot()) return;
+    // What has come last may be settled soon: it waits for that in the log.
+    const Milliseconds now = core_.now.monotonic;
+    write_agreed(shard, now - (now - shard.agreed.oldest().value_or(now)) / 2);
+    cut_log(shard, trailing_bytes());
+    take(shard);
+}
+
+void Shards::note_voters(Shard& shard) {
+    if (shard.noted == shard.group.configuration()) return;
+    shard.noted = shard.group.configuration();
+    std::vector<NodeId> voters;
+    for (const cluster::Member& member : shard.group.configuration().members())
+        if (member.role == cluster::Role::voter) voters.push_back(member.id);
+    core_.topology.note_voters(shard.id, voters);
+}
+
+void Shards::write_agreed(Shard& shard, Milliseconds came_until) {
+    const cluster::LogStore& log = shard.group.log();
+    const auto payload_of = [&](LogIndex index) { return ShardEntry(log.at(index).data).payload; };
+    const LogIndex last = shard.agreed.write(came_until, payload_of, core_.commits);
+    if (last != LogIndex{}) note_applied(shard, last);
+}
+
+void Shards::hurry_records(NodeId id) {
+    if (const auto found = shards_.find(id); found != shards_.end())
+        write_all_agreed(*found->second);
+    core_.commits.request();
+}
+
+void Shards::shorten_log(Shard& shard, std::size_t trailing_bytes) {
+    write_all_agreed(shard);
+    cut_log(shard, trailing_bytes);
+}
+
+/// What this node's commits have need not stand in the log.
+void Shards::cut_log(Shard& shard, std::size_t trailing_bytes) {
+    // After a copy this node may have more than its log.
+    const LogIndex index = std::min(shard.applied, shard.group.applied());
+    if (index <= shard.group.log().snapshot_index()) return;
+    Bytes marks;
+    append_marks(marks, shard.marks);
+    shard.group.take_snapshot(now_ms(shard), index, std::move(marks), trailing_bytes);
+}
+
+void Shards::note_agreed(const QueueLogEntry& said) {
+    const auto* const messages = std::get_if<MessagesEntry>(&said);
+    Queue* const queue = messages ? core_.topology.find_queue(messages->queue) : nullptr;
+    if (!queue) return;
+    queue->agreed_end = std::max(queue->agreed_end, messages->run.end());
+    core_.list_to_run(*queue);
+}
+
+void Shards::note_applied(Shard& shard, LogIndex index) {
+    shard.applied = index;
+    core_.topology.note_shard(shard.id, index.value());
+    core_.commits.mark_agreed(shard.id, index.value());
+}
+
+bool Shards::is_behind(NodeId id) const {
+    const auto found = shards_.find(id);
+    return found != shards_.end() && found->second->is_behind();
+}
+
+void Shards::on_copied(NodeId id, std::uint64_t index) {
+    Shard& shard = *shards_.at(id);
+    shard.agreed.clear();
+    shard.seen = LogIndex{index};
+    note_applied(shard, LogIndex{index});
+    serve(shard);
+}
+
+void Shards::look_at_role(Shard& shard) {
+    const bool leads = shard.group.state() == GroupState::leader && !is_out(shard.id);
+    const cluster::Term term = shard.group.term();
+    if (shard.serves && (!leads || *shard.serves != term)) lose(shard);
+    if (!leads) shard.opens.reset();
+    if (!leads || shard.serves || shard.opens == term) return;
+    if (core_.now.monotonic < shard.hands_over_until || shard.group.can_submit().has_error())
+        return;
+    // Not before its own first word is agreed on, and with it all that came before. Nor while there is something left to agree on, which it said
+    // when it served them before.
+    const LogIndex last = shard.group.commit_index();
+    if (shard.group.log().last() != last) return;
+    if (shard.group.log().term_of(last) != term || shard.group.wants_barrier()) {
+        // Who is alone needs not say one.
+        (void)shard.group.submit_barrier(now_ms(shard));
+        return take(shard);
+    }
+    if (shard.seen != last) return;
+    write_all_agreed(shard);
+    shard.opens = term;
+    core_.commits.request();
+    core_.wait({core_.commits.ticket(), {}, Waiter::ShardOpened{shard.id, term}});
+}
+
+void Shards::open(NodeId id, cluster::Term term) {
+    Shard& shard = *shards_.at(id);
+    if (shard.opens != term || shard.group.term() != term) return;
+    shard.opens.reset();
+    shard.serves = term;
+    shard.taken = TakenPublishes(shard.marks);
+    ++served_;
+    // Nobody has led before where the log has its founding and one barrier alone.
+    if (shard.group.log().last() > LogIndex{2} && shard.group.configuration().voters() > 1)
+        shard.hands_out_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
+    listener_.on_shard_gained(id, term);
+    note_lease(shard);
+}
+
+void Shards::note_lease(const Shard& shard) {
+    if (!shard.serves) return;
+    const bool waits = shard.hands_out_from > core_.now.monotonic;
+    const Milliseconds until = monotonic_of(shard, waits ? 0 : shard.group.leads_surely_until_ms());
+    if (core_.topology.note_surely_served(shard.id, until, core_.now.monotonic))
+        listener_.on_shard_sure(shard.id);
+}
+
+void Shards::lose(Shard& shard) {
+    shard.serves.reset();
+    shard.measured.reset();
+    shard.unsubmitted = {};
+    --served_;
+    listener_.on_shard_lost(shard.id);
+    std::erase_if(awaited_, [&](const Awaited& one) { return one.shard == &shard; });
+}
+
+bool Shards::is_out(NodeId id) const { return !core_.topology.shards().at(id).has(core_.node.id); }
+
+bool Shards::may_grow(Shard& shard) {
+    const cluster::LogStore& log = shard.group.log();
+    if (shard.group.configuration().members().size() > 1 || log.first() > LogIndex{1}) return true;
+    shorten_log(shard, 0);
+    if (log.first() > LogIndex{1}) return true;
+    // There has to be something behind the last snapshot.
+    (void)shard.group.submit_barrier(now_ms(shard));
+    return false;
+}
+
+void Shards::change_members(Shard& shard) {
+    if (shard.is_behind()) {
+        if (core_.now.monotonic >= shard.next_handover) hand_over(shard);
+        return;
+    }
+    const ShardPlace& place = core_.topology.shards().at(shard.id);
+    if (place.members.size() == 1 || !may_grow(shard)) return;
+    const ShardStep step = step_towards(place, core_.node.id, shard.group, now_ms(shard));
+    if (step.hands_over && core_.now.monotonic >= shard.next_handover) hand_over(shard);
+    if (std::exchange(shard.left, step.left) == step.left || step.left == NodeId{}) return;
+    listener_.on_member_left(shard.id, step.left);
+}
+
+void Shards::checkpoint() {
+    for (const auto& [id, shard] : shards_) {
+        shorten_log(*shard, trailing_bytes());
+        shard->group.checkpoint();
+        take(*shard);
+    }
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,163 @@
+#include "broker/core/topology/policy.h"
+
+#include "broker/core/topology/queue_arguments.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+namespace {
+
+/// As Erlang prints it.
+Bytes term(const amqp::FieldValue& value) {
+    if (const auto text = value.string()) return fmt::format("<<\"{}\">>", *text);
+    if (const auto number = value.integer()) return std::to_string(*number);
+    if (const auto boolean = value.boolean()) return *boolean ? "true" : "false";
+    return value.type_name();
+}
+
+Bytes unknown_entries(const std::vector<amqp::TableView::Entry>& entries) {
+    Bytes out = "[";
+    for (const auto& [name, value] : entries) {
+        if (out.size() > 1) out += ',';
+        out += fmt::format("{{<<\"{}\">>,{}}}", name, term(value));
+    }
+    return out + "]";
+}
+
+bool applies_to(const Policy& policy, PolicySubject subject) {
+    const ByteView scope = policy.apply_to;
+    if (subject == PolicySubject::exchange) return scope == "all" || scope == "exchanges";
+    const bool classic = subject == PolicySubject::classic_queue;
+    if (scope != "all" && scope != "queues" &&
+        scope != (classic ? "classic_queues" : "quorum_queues")) {
+        return false;
+    }
+    const QueueType type = classic ? QueueType::classic : QueueType::quorum;
+    for (const auto& [name, value] : policy.definition.view()) {
+        const QueueArgument* const key = find_policy_key(name);
+        if (key && !contains(key->policy.types, type)) return false;
+    }
+    return true;
+}
+
+}  // namespace
+
+const Policies::value_type* find_policy(
+    const Policies& policies, PolicySubject subject, ByteView name) {
+    const Policies::value_type* best = nullptr;
+    for (const auto& entry : policies) {
+        const Policy& policy = entry.second;
+        if (best && best->second.priority >= policy.priority) continue;
+        if (applies_to(policy, subject) && policy.regex.matches(name)) best = &entry;
+    }
+    return best;
+}
+
+amqp::Table merge_definitions(
+    const Policies::value_type* policy, const Policies::value_type* operator_policy) {
+    std::map<ByteView, amqp::FieldValue> merged;
+    if (policy) {
+        for (const auto& [name, value] : policy->second.definition.view()) merged[name] = value;
+    }
+    if (operator_policy) {
+        for (const auto& [name, value] : operator_policy->second.definition.view()) {
+            const auto mine = merged.find(name);
+            if (mine != merged.end() && mine->second.integer() && value.integer() &&
+                *mine->second.integer() <= *value.integer()) {
+                continue;
+            }
+            merged[name] = value;
+        }
+    }
+    amqp::Table out;
+    for (const auto& [name, value] : merged) out.add_value(name, value);
+    return out;
+}
+
+bool asks_for_copies(const amqp::Table& definition) {
+    if (definition.empty()) return false;
+    const auto mode = definition.find("ha-mode");
+    if (!mode) return false;
+    const auto params = definition.find("ha-params");
+    if (mode->string() == "exactly") return !params || params->integer().value_or(2) > 1;
+    const auto names = params ? params->array() : std::nullopt;
+    if (mode->string() != "nodes" || !names) return true;
+    std::size_t nodes = 0;
+    amqp::ArrayView(*names).for_each([&](const amqp::FieldValue&) { ++nodes; });
+    return nodes > 1;
+}
+
+Result<Policy> make_policy(const PutPolicy& command) {
+    auto regex = PermissionPattern::parse(command.pattern.empty() ? ".*" : command.pattern);
+    if (regex.has_error()) return std::move(regex).error();
+    // A map in RabbitMQ, listed and exported in the order of its keys.
+    amqp::Table definition = amqp::sorted_by_name(command.definition.view());
+    return Policy{
+        command.pattern, command.apply_to, command.priority, std::move(definition), *regex};
+}
+
+bool is_policy_key(ByteView name, bool of_operator) {
+    const QueueArgument* const key = find_policy_key(name);
+    return key && (key->policy.for_operators || !of_operator);
+}
+
+bool is_policy_scope(ByteView apply_to) {
+    for (const ByteView word :
+         {"all", "queues", "exchanges", "classic_queues", "quorum_queues", "streams"}) {
+        if (apply_to == word) return true;
+    }
+    return false;
+}
+
+Bytes fault_in_policy(const PutPolicy& command) {
+    if (!is_policy_scope(command.apply_to)) {
+        return fmt::format(
+            "apply-to '{}' unrecognised; should be 'queues', 'exchanges' or 'all'",
+            command.apply_to);
+    }
+    const auto regex = PermissionPattern::parse_new(command.pattern);
+    if (regex.has_error()) {
+        return fmt::format(
+            "pattern should be regular expression but is invalid: {}", regex.error().message);
+    }
+    if (command.definition.empty()) return "no policy provided";
+    std::vector<amqp::TableView::Entry> unknown;
+    Bytes fault;
+    for (const auto& entry : command.definition.view()) {
+        if (!is_policy_key(entry.first, command.of_operator)) {
+            unknown.push_back(entry);
+            continue;
+        }
+        const PolicyRule& rule = find_policy_key(entry.first)->policy;
+        if (fault.empty() && !rule.value.allows(entry.second))
+            fault = fmt::format("{} is not a valid {}", term(entry.second), rule.what);
+    }
+    if (!fault.empty() || unknown.empty()) return fault;
+    return unknown_entries(unknown) + " are not recognised policy settings";
+}
+
+std::optional<std::uint64_t> find_limit(const amqp::Table& limits, ByteView key) {
+    if (limits.empty()) return std::nullopt;
+    const auto value = limits.find(key);
+    if (!value || value->integer().value_or(-1) < 0) return std::nullopt;
+    return static_cast<std::uint64_t>(*value->integer());
+}
+
+Bytes fault_in_limits(const PutLimits& command) {
+    std::vector<amqp::TableView::Entry> unknown;
+    for (const auto& entry : command.limits.view()) {
+        const ByteView second = command.of_user ? "max-channels" : "max-queues";
+        if (entry.first != "max-connections" && entry.first != second)
+            unknown.push_back(entry);
+        else if (!entry.second.integer())
+            return fmt::format(
+                "{} should be a number, actually was {}", entry.first, term(entry.second));
+    }
+    if (unknown.empty()) return {};
+    return fmt::format(
+        "Unrecognised terms {} in {}",
+        unknown_entries(unknown),
+        command.of_user ? "user-limits" : "limits");
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,243 @@
+#include "broker/core/topology/queue_arguments.h"
+
+#include "broker/core/topology/exchange.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+namespace {
+
+/// Ten years, the longest time that RabbitMQ takes as an argument. It sets policies no such limit.
+constexpr std::int64_t kTimeMaxMs = 315'360'000'000;
+
+/// RabbitMQ does not look at the value. One of a wrong type has no effect.
+constexpr ValueRule kAnything = {ValueType::anything};
+constexpr ValueRule kText = {ValueType::text};
+constexpr ValueRule kBoolean = {ValueType::boolean};
+constexpr ValueRule kCount = {ValueType::integer};
+constexpr ValueRule kPositive = {ValueType::integer, 1};
+
+constexpr ValueRule in_range(std::int64_t min, std::int64_t max) {
+    return {ValueType::integer, min, max};
+}
+
+constexpr ValueRule one_of(std::array<ByteView, 4> words) {
+    return {.type = ValueType::text, .words = words};
+}
+
+constexpr ValueRule kStrategy = one_of({"at-most-once", "at-least-once"});
+constexpr ValueRule kOverflow = one_of({"drop-head", "reject-publish", "reject-publish-dlx"});
+constexpr ValueRule kMode = one_of({"default", "lazy"});
+constexpr ValueRule kPromotion = one_of({"always", "when-synced"});
+
+QueueType type_named(ByteView text) {
+    return text == "quorum" ? QueueType::quorum : QueueType::classic;
+}
+
+void read_type(QueueSettings& out, ByteView text) { out.type = type_named(text); }
+
+void read_strategy(QueueSettings& out, ByteView text) {
+    out.sends_deaths_again = text == "at-least-once";
+}
+void read_overflow(QueueSettings& out, ByteView text) {
+    out.overflow = text == "reject-publish"       ? Overflow::reject_publish
+                   : text == "reject-publish-dlx" ? Overflow::reject_publish_dlx
+                                                  : Overflow::drop_head;
+}
+
+constexpr QueueArgument kQueueArguments[] = {
+    {.name = "x-queue-type",
+     .argument =
+         {.value = one_of({"classic", "quorum"}),
+          .refusal = "\"unsupported queue type '{}'\"",
+          .fallback = "classic"},
+     .effect = read_type},
+    {.name = "x-expires",
+     .argument = {.value = in_range(1, kTimeMaxMs)},
+     .policy = {.value = kPositive, .what = "queue expiry", .for_operators = true},
+     .effect = &QueueSettings::expires_ms},
+    {.name = "x-message-ttl",
+     .argument = {.value = in_range(0, kTimeMaxMs)},
+     .policy = {.value = kCount, .what = "message TTL", .for_operators = true},
+     .effect = &QueueSettings::message_ttl_ms},
+    {.name = "x-dead-letter-exchange",
+     .argument = {.value = kText},
+     .policy = {.value = kText, .what = "dead letter exchange name"},
+     .effect = &QueueSettings::dead_letter_exchange},
+    {.name = "x-dead-letter-routing-key",
+     .argument =
+         {.value = kText,
+          .refusal = "routing_key_but_no_dlx_defined",
+          .needs = "x-dead-letter-exchange"},
+     .policy = {.value = kText, .what = "dead letter routing key"},
+     .effect = &QueueSettings::dead_letter_routing_key},
+    {.name = "x-dead-letter-strategy",
+     .argument =
+         {.value = kStrategy, .types = QueueTypes::quorum, .refusal = "invalid_dlx_strategy"},
+     .policy = {.value = kStrategy, .what = "dead letter strategy", .types = QueueTypes::quorum},
+     .effect = read_strategy},
+    {.name = "x-max-length",
+     .argument = {.value = kCount},
+     .policy = {.value = kCount, .what = "maximum length", .for_operators = true},
+     .effect = &QueueSettings::max_length},
+    {.name = "x-max-length-bytes",
+     .argument = {.value = kCount},
+     .policy = {.value = kCount, .what = "maximum length in bytes", .for_operators = true},
+     .effect = &QueueSettings::max_length_bytes},
+    {.name = "x-max-in-memory-length",
+     .argument = {.value = kCount, .types = QueueTypes::quorum},
+     .policy = {.value = kCount, .what = "maximum memory in bytes", .for_operators = true},
+     .effect = kNoEffect},
+    {.name = "x-max-in-memory-bytes",
+     .argument = {.value = kCount, .types = QueueTypes::quorum},
+     .policy = {.value = kCount, .what = "maximum memory in bytes", .for_operators = true},
+     .effect = kNoEffect},
+    {.name = "x-max-priority",
+     .argument =
+         {.value = in_range(0, 255),
+          .types = QueueTypes::classic,
+          .refusal = "{max_value_exceeded,{}}"},
+     .effect = &QueueSettings::max_priority},
+    {.name = "x-overflow",
+     .argument = {.value = kOverflow, .refusal = "invalid_overflow"},
+     .policy = {.value = kOverflow, .what = "overflow value"},
+     .effect = read_overflow},
+    {.name = "x-queue-mode",
+     .argument =
+         {.value = kMode,
+          .types = QueueTypes::classic,
+          .refusal = "\"unsupported queue mode '{}'\""},
+     .policy = {.value = kMode, .what = "queue-mode value", .types = QueueTypes::classic},
+     .effect = kNoEffect},
+    {.name = "x-queue-version",
+     .argument =
+         {.value = in_range(1, 2),
+          .types = QueueTypes::classic,
+          .refusal = "\"unsupported queue version '{}'\""},
+     .policy = {.value = kCount, .what = "queue-version value"},
+     .effect = kNoEffect},
+    {.name = "x-single-active-consumer",
+     .argument = {.value = kBoolean},
+     .effect = &QueueSettings::single_active_consumer},
+    {.name = "x-quorum-initial-group-size",
+     .argument = {.value = kPositive, .types = QueueTypes::quorum},
+     .effect = kNoEffect},
+    {.name = "x-max-age",
+     .argument = {.value = kAnything, .types = QueueTypes::none},
+     .policy = {.value = kText, .what = "max age", .types = QueueTypes::none},
+     .effect = kNoEffect},
+    {.name = "x-stream-max-segment-size-bytes",
+     .argument = {.value = kAnything, .types = QueueTypes::none},
+     .policy = {.value = kCount, .what = "segment size", .types = QueueTypes::none},
+     .effect = kNoEffect},
+    {.name = "x-initial-cluster-size",
+     .argument = {.value = kAnything, .types = QueueTypes::none},
+     .policy = {.value = kCount, .what = "initial cluster size", .types = QueueTypes::none},
+     .effect = kNoEffect},
+    {.name = "x-queue-master-locator",
+     .argument = {.value = kAnything, .types = QueueTypes::classic},
+     .policy = {.value = kText, .what = "queue-master-locator value", .types = QueueTypes::classic},
+     .effect = kNoEffect},
+    {.name = "x-queue-leader-locator",
+     .argument =
+         {.value = one_of({"client-local", "balanced", "random", "least-leaders"}),
+          .types = QueueTypes::quorum,
+          .refusal = "invalid_queue_locator_arg"},
+     .policy =
+         {.value = one_of({"client-local", "balanced"}),
+          .what = "queue leader locator value",
+          .types = QueueTypes::quorum},
+     .effect = kNoEffect},
+    {.name = "x-delivery-limit",
+     .argument = {.value = kAnything, .types = QueueTypes::quorum},
+     .policy =
+         {.value = kCount,
+          .what = "delivery limit",
+          .for_operators = true,
+          .types = QueueTypes::quorum},
+     .effect = &QueueSettings::delivery_limit},
+
+    // Of later RabbitMQs, and Leveret's own. 3.10 takes such arguments as it takes all that it does not know.
+    {.name = "x-consumer-timeout",
+     .policy = {.value = kCount, .what = "consumer timeout"},
+     .effect = &QueueSettings::consumer_timeout_ms},
+    {.name = "x-poison-returns",
+     .policy = {.value = kCount, .what = "number of returns"},
+     .effect = &QueueSettings::poison_returns_max},
+
+    // Of policies alone.
+    {.name = "alternate-exchange",
+     .policy = {.value = kText, .what = "alternate exchange name"},
+     .effect = &Exchange::alternate},
+    {.name = "ha-mode",
+     .policy =
+         {.value = one_of({"all", "exactly", "nodes"}),
+          .what = "ha-mode value",
+          .types = QueueTypes::classic},
+     .effect = kNoEffect},
+    {.name = "ha-params",
+     .policy = {.value = kAnything, .what = "ha-params value", .types = QueueTypes::classic},
+     .effect = kNoEffect},
+    {.name = "ha-promote-on-failure",
+     .policy =
+         {.value = kPromotion, .what = "ha-promote-on-failure value", .types = QueueTypes::classic},
+     .effect = kNoEffect},
+    {.name = "ha-promote-on-shutdown",
+     .policy =
+         {.value = kPromotion,
+          .what = "ha-promote-on-shutdown value",
+          .types = QueueTypes::classic},
+     .effect = kNoEffect},
+    {.name = "ha-sync-batch-size",
+     .policy = {.value = kPositive, .what = "ha-sync-batch-size value"},
+     .effect = kNoEffect},
+    {.name = "ha-sync-mode",
+     .policy =
+         {.value = one_of({"manual", "automatic"}),
+          .what = "ha-sync-mode value",
+          .types = QueueTypes::classic},
+     .effect = kNoEffect},
+};
+
+}  // namespace
+
+bool ValueRule::has_type(const amqp::FieldValue& value) const {
+    switch (type) {
+        case ValueType::none:
+            return false;
+        case ValueType::anything:
+            return true;
+        case ValueType::integer:
+            return value.integer().has_value();
+        case ValueType::text:
+            return value.tag == 'S';
+        case ValueType::boolean:
+            return value.boolean().has_value();
+    }
+    return false;
+}
+
+bool ValueRule::allows(const amqp::FieldValue& value) const {
+    if (!has_type(value)) return false;
+    if (type == ValueType::integer) return *value.integer() >= min && *value.integer() <= max;
+    if (type != ValueType::text || words.front().empty()) return true;
+    const ByteView text = *value.string();
+    return !text.empty() && std::find(words.begin(), words.end(), text) != words.end();
+}
+
+std::span<const QueueArgument> queue_arguments() { return kQueueArguments; }
+
+const QueueArgument* find_policy_key(ByteView key) {
+    const auto* const found = std::find_if(
+        std::begin(kQueueArguments), std::end(kQueueArguments), [&](const QueueArgument& one) {
+            return one.policy.value.exists() && one.policy_key() == key;
+        });
+    return found == std::end(kQueueArguments) ? nullptr : found;
+}
+
+QueueType declared_type(const amqp::Table& arguments) {
+    const auto type = arguments.find("x-queue-type");
+    return type ? type_named(type->string().value_or("")) : QueueType::classic;
+}
+
+}  // namespace lvt::broker

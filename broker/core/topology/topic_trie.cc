@@ -1,0 +1,209 @@
+#include "broker/core/topology/topic_trie.h"
+
+#include "protocol/base/assert.h"
+#include "protocol/base/string_hash.h"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <span>
+
+namespace lvt::broker {
+
+std::size_t DestinationSet::find(Destination destination) const {
+    if (places_) {
+        const auto found = places_->find(destination);
+        return found == places_->end() ? entries_.size() : found->second;
+    }
+    const auto found = std::find_if(entries_.begin(), entries_.end(), [&](const Entry& entry) {
+        return entry.destination == destination;
+    });
+    return static_cast<std::size_t>(found - entries_.begin());
+}
+
+void DestinationSet::insert(Destination destination) {
+    constexpr std::size_t kMany = 32;
+    const std::size_t place = find(destination);
+    if (place < entries_.size()) {
+        ++entries_[place].count;
+        return;
+    }
+    entries_.push_back({destination, 1});
+    if (places_) {
+        places_->emplace(destination, place);
+    } else if (entries_.size() > kMany) {
+        places_ = std::make_unique<Places>();
+        for (std::size_t i = 0; i < entries_.size(); ++i)
+            places_->emplace(entries_[i].destination, i);
+    }
+}
+
+void DestinationSet::erase(Destination destination) {
+    const std::size_t place = find(destination);
+    ASSERT(place < entries_.size());
+    if (--entries_[place].count > 0) return;
+    if (places_) {
+        places_->erase(destination);
+        if (place + 1 < entries_.size()) (*places_)[entries_.back().destination] = place;
+        entries_[place] = entries_.back();
+        entries_.pop_back();
+    } else {
+        entries_.erase(entries_.begin() + static_cast<std::ptrdiff_t>(place));
+    }
+}
+
+namespace {
+
+/// Takes the next word off; nothing where `rest` is at its end.
+std::optional<ByteView> next_word(std::optional<ByteView>& rest) {
+    if (!rest) return std::nullopt;
+    const std::size_t dot = rest->find('.');
+    const ByteView word = rest->substr(0, dot);
+    if (dot == ByteView::npos)
+        rest.reset();
+    else
+        rest->remove_prefix(dot + 1);
+    return word;
+}
+
+std::optional<ByteView> all_words(ByteView key) {
+    if (key.empty()) return std::nullopt;
+    return key;
+}
+
+/// What keys have led to lately: of a few hundred hot keys none is taken apart again. One place a key; who comes later takes it over.
+class KnownKeys {
+public:
+    /// Null where the key is not known; then `remember` it.
+    const std::vector<Destination>* find(ByteView key) {
+        if (entries_.empty()) entries_.resize(kPlacesMin);
+        Entry& entry = place_of(key);
+        if (entry.known && entry.key == key) return &entry.found;
+        if (++misses_ > 2 * entries_.size() && entries_.size() < kPlacesMax) {
+            const std::size_t more = 4 * entries_.size();
+            entries_.clear();
+            entries_.resize(more);
+            misses_ = 0;
+        }
+        return nullptr;
+    }
+    void remember(ByteView key, std::span<const Destination> found) {
+        if (key.size() > kKeyBytesMax || found.size() > kFoundMax) return;
+        Entry& entry = place_of(key);
+        entry.known = true;
+        entry.key = key;
+        entry.found.assign(found.begin(), found.end());
+    }
+
+private:
+    static constexpr std::size_t kPlacesMin = 16;
+    static constexpr std::size_t kPlacesMax = 4096;
+    static constexpr std::size_t kKeyBytesMax = 64;
+    static constexpr std::size_t kFoundMax = 16;
+    struct Entry {
+        bool known = false;
+        Bytes key;
+        std::vector<Destination> found;
+    };
+
+    Entry& place_of(ByteView key) {
+        return entries_[std::hash<ByteView>{}(key) & (entries_.size() - 1)];
+    }
+
+    std::vector<Entry> entries_;
+    std::size_t misses_ = 0;
+};
+
+}  // namespace
+
+struct TopicTrie::Node {
+    std::unordered_map<Bytes, std::unique_ptr<Node>, StringHash, std::equal_to<>> words;
+    std::unique_ptr<Node> star;
+    std::unique_ptr<Node> hash;
+    DestinationSet destinations;
+    bool is_hash = false;
+    /// The last step of a walk that came here: each node counts once a word, however many ways lead to it.
+    mutable std::uint64_t reached = 0;
+    /// The root's: null where there is none, as after each change.
+    std::unique_ptr<KnownKeys> known;
+
+    bool empty() const { return words.empty() && !star && !hash && destinations.empty(); }
+
+    std::unique_ptr<Node>& child(ByteView word) {
+        if (word == "*") return star;
+        if (word == "#") return hash;
+        return words[Bytes(word)];
+    }
+    void insert(std::optional<ByteView> rest, Destination destination) {
+        const auto word = next_word(rest);
+        if (!word) return destinations.insert(destination);
+        auto& next = child(*word);
+        if (!next) next = std::make_unique<Node>();
+        next->is_hash = *word == "#";
+        next->insert(rest, destination);
+    }
+    void erase(std::optional<ByteView> rest, Destination destination) {
+        const auto word = next_word(rest);
+        if (!word) return destinations.erase(destination);
+        auto& next = child(*word);
+        ASSERT(next);
+        next->erase(rest, destination);
+        if (!next->empty()) return;
+        next.reset();
+        if (*word != "*" && *word != "#") words.erase(words.find(*word));
+    }
+    /// The child `#` matches no word here, and its own as well.
+    void reach(std::uint64_t step, std::vector<const Node*>& out) const {
+        for (const Node* node = this; node && node->reached != step; node = node->hash.get()) {
+            node->reached = step;
+            out.push_back(node);
+        }
+    }
+    /// What one more word leads to. `#` takes that, too, and stays where it is.
+    void take(ByteView word, std::uint64_t step, std::vector<const Node*>& out) const {
+        if (is_hash) reach(step, out);
+        if (star) star->reach(step, out);
+        if (const auto found = words.find(word); found != words.end())
+            found->second->reach(step, out);
+    }
+};
+
+TopicTrie::TopicTrie() : root_(std::make_unique<Node>()) {}
+TopicTrie::~TopicTrie() = default;
+
+void TopicTrie::insert(ByteView pattern, Destination destination) {
+    root_->known.reset();
+    root_->insert(all_words(pattern), destination);
+}
+
+void TopicTrie::erase(ByteView pattern, Destination destination) {
+    root_->known.reset();
+    root_->erase(all_words(pattern), destination);
+}
+
+/// To all nodes whose patterns match the key. A word costs no more than there are nodes.
+void TopicTrie::walk(ByteView routing_key) const {
+    walk_.here.clear();
+    root_->reach(++walk_.step, walk_.here);
+    std::optional<ByteView> rest = all_words(routing_key);
+    while (const auto word = next_word(rest)) {
+        walk_.before.swap(walk_.here);
+        walk_.here.clear();
+        ++walk_.step;
+        for (const Node* const node : walk_.before) node->take(*word, walk_.step, walk_.here);
+    }
+}
+
+void TopicTrie::match(ByteView routing_key, std::vector<Destination>& out) const {
+    if (!root_->known) root_->known = std::make_unique<KnownKeys>();
+    if (const auto* const found = root_->known->find(routing_key)) {
+        out.insert(out.end(), found->begin(), found->end());
+        return;
+    }
+    const std::size_t before = out.size();
+    walk(routing_key);
+    for (const Node* const node : walk_.here) node->destinations.append_to(out);
+    root_->known->remember(routing_key, std::span(out).subspan(before));
+}
+
+}  // namespace lvt::broker

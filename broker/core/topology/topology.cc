@@ -1,0 +1,480 @@
+#include "broker/core/topology/topology.h"
+
+#include "broker/core/topology/definition_size.h"
+
+#include <algorithm>
+#include <array>
+
+namespace lvt::broker {
+
+namespace {
+
+struct Predeclared {
+    const char* name;
+    ExchangeType type;
+    bool internal;
+};
+/// Every virtual host has these.
+constexpr std::array<Predeclared, 6> kPredeclared = {{
+    {"amq.direct", ExchangeType::direct, false},
+    {"amq.fanout", ExchangeType::fanout, false},
+    {"amq.headers", ExchangeType::headers, false},
+    {"amq.match", ExchangeType::headers, false},
+    {"amq.rabbitmq.trace", ExchangeType::topic, true},
+    {"amq.topic", ExchangeType::topic, false},
+}};
+
+}  // namespace
+
+bool binding_is_durable(const Exchange& source, const Destination& destination) {
+    return source.durable &&
+           (destination.queue ? destination.queue->persistent : destination.exchange->durable);
+}
+
+PutQueue definition_of(const QueueEntry& queue) {
+    return {
+        queue.vhost->name(),
+        queue.name,
+        queue.uid,
+        queue.durable,
+        queue.auto_delete,
+        queue.exclusive,
+        queue.arguments,
+        queue.home};
+}
+
+Result<void> Topology::apply(const MetadataCommand& command, std::vector<Bytes>* orphaned) {
+    orphaned_ = orphaned;
+    ++epoch_;
+    return std::visit(
+        [&](const auto& c) -> Result<void> {
+            if constexpr (requires { users_.apply(c); }) {
+                if constexpr (requires { c.vhost; }) {
+                    if (!find_vhost(c.vhost)) return {};
+                }
+                return users_.apply(c);
+            } else {
+                return apply_one(c);
+            }
+        },
+        command);
+}
+
+VirtualHost* Topology::find_vhost(ByteView name) const {
+    const auto found = vhosts_.find(name);
+    return found == vhosts_.end() ? nullptr : found->second.get();
+}
+
+QueueEntry* Topology::find_entry(storage::QueueUid uid) const {
+    const auto found = queues_by_uid_.find(uid);
+    return found == queues_by_uid_.end() ? nullptr : found->second;
+}
+
+void Topology::reserve_queue_uids(storage::QueueUid up_to) {
+    if (up_to.value() < kPrivateQueueUid) queue_uid_max_ = std::max(queue_uid_max_, up_to.value());
+}
+
+Result<void> Topology::apply_one(const PutVhost& command) {
+    auto& vhost = vhosts_[command.name];
+    if (vhost) return {};
+    vhost = std::make_unique<VirtualHost>(command.name);
+    for (const Predeclared& predeclared : kPredeclared) {
+        auto exchange = std::make_unique<Exchange>(predeclared.name, predeclared.type);
+        exchange->durable = true;
+        exchange->internal = predeclared.internal;
+        exchange->predeclared = true;
+        vhost->exchanges_.emplace(predeclared.name, std::move(exchange));
+    }
+    return {};
+}
+
+Result<void> Topology::apply_one(const DeleteVhost& command) {
+    const auto found = vhosts_.find(command.name);
+    if (found == vhosts_.end()) return {};
+    for (const auto& [name, queue] : found->second->queues_) queues_by_uid_.erase(queue->uid);
+    for (const auto& [name, exchange] : found->second->exchanges_) {
+        if (exchange->delay_queue) queues_by_uid_.erase(exchange->delay_queue->uid);
+    }
+    vhosts_.erase(found);
+    ++placement_epoch_;
+    vhost_definitions_.erase(command.name);
+    users_.forget_vhost(command.name);
+    return {};
+}
+
+Result<void> Topology::apply_one(const PutExchange& command) {
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    const auto type = routing_type(command.type, command.arguments);
+    if (!vhost || !type || vhost->find_exchange(command.name)) return {};
+    auto exchange = std::make_unique<Exchange>(command.name, *type);
+    exchange->durable = command.durable;
+    exchange->auto_delete = command.auto_delete;
+    exchange->internal = command.internal;
+    exchange->delays = command.type == kDelayedMessageType;
+    exchange->arguments = command.arguments;
+    exchange->memory.add(definition_bytes_, exchange_size(command.name, command.arguments));
+    refresh_policy(*exchange, command.vhost);
+    vhost->exchanges_.emplace(command.name, std::move(exchange));
+    return {};
+}
+
+Result<void> Topology::apply_one(const DeleteExchange& command) {
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    Exchange* const exchange = vhost ? vhost->find_exchange(command.name) : nullptr;
+    if (!exchange) return {};
+    drop_bindings_to(exchange->bound_from, Destination{nullptr, exchange});
+    for (const auto& [key, destination] : exchange->bindings()) {
+        auto& from =
+            destination.queue ? destination.queue->bound_from : destination.exchange->bound_from;
+        from.erase(std::find(from.begin(), from.end(), exchange));
+    }
+    if (exchange->delay_queue) queues_by_uid_.erase(exchange->delay_queue->uid);
+    vhost->exchanges_.erase(vhost->exchanges_.find(command.name));
+    return {};
+}
+
+QueueRecord* Topology::find_record(storage::QueueUid uid) const {
+    QueueEntry* const entry = find_entry(uid);
+    if (!entry) return nullptr;
+    if (entry->here) return &entry->here->record;
+    if (entry->replicated && !entry->replica) entry->replica = std::make_unique<QueueRecord>();
+    return entry->replica.get();
+}
+
+void Topology::note_member(cluster::NodeId node, const Bytes& name, bool online) {
+    for (auto& [id, shard] : shards_) {
+        for (ShardPlace::Member& member : shard.members)
+            if (member.id == node) member.name = name, member.online = online;
+    }
+}
+
+void Topology::note_voters(cluster::NodeId shard, const std::vector<cluster::NodeId>& voters) {
+    for (ShardPlace::Member& member : shards_.at(shard).members)
+        member.votes = std::ranges::find(voters, member.id) != voters.end();
+}
+
+bool Topology::note_surely_served(cluster::NodeId shard, Milliseconds until, Milliseconds now) {
+    ShardPlace& place = shards_.at(shard);
+    return std::exchange(place.surely_until, until) <= now && until > now;
+}
+
+void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {
+    const auto place = shards_.find(shard);
+    if (place == shards_.end() || place->second.server == node) return;
+    place->second.server = node;
+    ++epoch_;
+    ++placement_epoch_;
+    for_each_entry([&](QueueEntry& entry) {
+        if (entry.home != shard) return;
+        entry.server = node;
+        if (entry.here) {
+            entry.replica = std::make_unique<QueueRecord>(std::move(entry.here->record));
+            entry.here.reset();
+        } else if (Queue* const here = make_here(entry, entry.vhost->totals)) {
+            if (entry.replica) here->record = std::move(*entry.replica);
+            entry.replica.reset();
+        }
+    });
+}
+
+Queue* Topology::make_here(QueueEntry& entry, QueueTotals& totals) {
+    const bool alone = entry.home.value() == 0;
+    if (alone || entry.server == node_)
+        entry.here = std::make_unique<Queue>(entry, resident_bytes_, totals);
+    return entry.here.get();
+}
+
+Result<void> Topology::apply_one(const PutDelayQueue& command) {
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    Exchange* const exchange = vhost ? vhost->find_exchange(command.exchange) : nullptr;
+    if (!exchange || !exchange->delays || exchange->delay_queue) return {};
+    auto queue = std::make_unique<QueueEntry>();
+    queue->uid = command.uid;
+    queue->vhost = vhost;
+    queue->name = command.exchange;
+    queue->durable = queue->persistent = exchange->durable;
+    Queue& here = *make_here(*queue, vhost->delayed_totals);
+    here.needs_upkeep = true;
+    here.delayed = std::make_unique<DelayedMessages>(*exchange, resident_bytes_);
+    reserve_queue_uids(command.uid);
+    queues_by_uid_[command.uid] = queue.get();
+    exchange->delay_queue = std::move(queue);
+    return {};
+}
+
+/// The node that had the queue alone serves the shard alone, so nothing changes but where its changes are written.
+void Topology::move_in(QueueEntry& queue, cluster::NodeId home) {
+    const auto shard = shards_.find(home);
+    if (shard == shards_.end()) return;
+    ++placement_epoch_;
+    queue.home = home;
+    queue.replicated = true;
+    queue.shard = &shard->second;
+    queue.server = shard->second.server;
+    if (!queue.here) return;
+    queue.here->agreed_end = queue.here->order.next_seq();
+    if (queue.server == node_) return;
+    // After a restart: the shard has no leader yet.
+    queue.replica = std::make_unique<QueueRecord>(std::move(queue.here->record));
+    queue.here.reset();
+}
+
+Result<void> Topology::apply_one(const PutQueue& command) {
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    if (!vhost) return {};
+    if (QueueEntry* const found = vhost->find_queue(command.name)) {
+        // It was there before its node founded the cluster.
+        if (found->home.value() == 0) {
+            found->home = found->server = command.home;
+            note_placement(*found);
+        }
+        if (found->uid == command.uid && !found->replicated) move_in(*found, command.home);
+        return {};
+    }
+    auto queue = std::make_unique<QueueEntry>();
+    queue->uid = command.uid;
+    queue->home = queue->server = command.home;
+    if (const auto shard = shards_.find(command.home); shard != shards_.end()) {
+        queue->replicated = true;
+        queue->shard = &shard->second;
+        queue->server = shard->second.server;
+    }
+    queue->vhost = vhost;
+    queue->name = command.name;
+    queue->durable = command.durable;
+    queue->persistent = command.durable && !command.exclusive;
+    queue->auto_delete = command.auto_delete;
+    queue->exclusive = command.exclusive;
+    queue->arguments = command.arguments;
+    queue->memory.add(definition_bytes_, queue_size(command.name, command.arguments));
+    queue->settings = make_queue_settings(queue->arguments, queue->policy);
+    if (refresh_policy(*queue))
+        queue->settings = make_queue_settings(queue->arguments, queue->policy);
+    make_here(*queue, vhost->totals);
+    note_placement(*queue);
+    reserve_queue_uids(command.uid);
+    queues_by_uid_[command.uid] = queue.get();
+    vhost->queues_.emplace(command.name, std::move(queue));
+    return {};
+}
+
+Result<void> Topology::apply_one(const DeleteQueue& command) {
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    QueueEntry* const queue = vhost ? vhost->find_queue(command.name) : nullptr;
+    if (!queue || (command.uid.value() != 0 && queue->uid != command.uid)) return {};
+    drop_bindings_to(queue->bound_from, Destination{queue, nullptr});
+    note_placement(*queue);
+    queues_by_uid_.erase(queue->uid);
+    vhost->queues_.erase(vhost->queues_.find(command.name));
+    return {};
+}
+
+namespace {
+
+/// The two ends of a binding; either may be missing.
+struct Ends {
+    Exchange* source = nullptr;
+    Destination destination;
+
+    bool found() const { return source && (destination.queue || destination.exchange); }
+    std::vector<Exchange*>& bound_from() const {
+        return destination.queue ? destination.queue->bound_from : destination.exchange->bound_from;
+    }
+};
+
+template <class Command>
+Ends find_ends(const VirtualHost* vhost, const Command& command) {
+    if (!vhost) return {};
+    Ends ends;
+    ends.source = vhost->find_exchange(command.source);
+    if (command.to_queue)
+        ends.destination.queue = vhost->find_queue(command.destination);
+    else
+        ends.destination.exchange = vhost->find_exchange(command.destination);
+    return ends;
+}
+
+template <class Command>
+BindingKey key_of(const Command& command) {
+    return BindingKey{
+        command.to_queue,
+        command.destination,
+        command.routing_key,
+        Bytes(command.arguments.bytes())};
+}
+
+}  // namespace
+
+Result<void> Topology::apply_one(const PutBinding& command) {
+    const Ends ends = find_ends(find_vhost(command.vhost), command);
+    if (!ends.found()) return {};
+    const BindingKey key = key_of(command);
+    if (!ends.source->bind(key, ends.destination)) return {};
+    ends.source->memory.add(definition_bytes_, binding_size(key));
+    ends.bound_from().push_back(ends.source);
+    return {};
+}
+
+Result<void> Topology::apply_one(const DeleteBinding& command) {
+    const Ends ends = find_ends(find_vhost(command.vhost), command);
+    if (!ends.found() || !ends.source->unbind(key_of(command))) return {};
+    auto& from = ends.bound_from();
+    from.erase(std::find(from.begin(), from.end(), ends.source));
+    note_orphan(*ends.source);
+    return {};
+}
+
+void Topology::drop_bindings_to(const std::vector<Exchange*>& sources, Destination destination) {
+    std::vector<Exchange*> distinct;
+    for (Exchange* const source : sources) {
+        if (std::find(distinct.begin(), distinct.end(), source) == distinct.end()) {
+            distinct.push_back(source);
+        }
+    }
+    const Bytes& name = destination.queue ? destination.queue->name : destination.exchange->name();
+    for (Exchange* const source : distinct) {
+        // Bindings are ordered by destination first.
+        const BindingKey from{destination.queue != nullptr, name, {}, {}};
+        std::vector<BindingKey> keys;
+        for (auto at = source->bindings().lower_bound(from);
+             at != source->bindings().end() && at->second == destination;
+             ++at) {
+            keys.push_back(at->first);
+        }
+        for (const BindingKey& key : keys) source->unbind(key);
+        note_orphan(*source);
+    }
+}
+
+bool Topology::unbind_most(QueueEntry& queue, std::size_t count) {
+    if (queue.bound_from.size() < 2 * count) return false;
+    ++epoch_;
+    const BindingKey first{true, queue.name, {}, {}};
+    for (; count > 0; --count) {
+        Exchange& source = *queue.bound_from.back();
+        // An exchange that is deleted with its last binding must see it go.
+        if (source.bindings().size() == 1) return false;
+        source.unbind(BindingKey(source.bindings().lower_bound(first)->first));
+        queue.bound_from.pop_back();
+    }
+    return true;
+}
+
+void Topology::note_orphan(const Exchange& exchange) {
+    if (orphaned_ && exchange.auto_delete && exchange.bindings().empty()) {
+        orphaned_->push_back(exchange.name());
+    }
+}
+
+Result<void> Topology::apply_one(const NoteApplied& command) {
+    applied_.index = std::max(applied_.index, command.index);
+    reserve_queue_uids(command.uid_max);
+    if (command.origin.value() != 0)
+        applied_.marks[command.origin] = {command.starts, command.number};
+    return {};
+}
+
+Result<void> Topology::apply_one(const BeginSeed&) {
+    applied_.seeded = true;
+    return {};
+}
+
+Result<void> Topology::apply_one(const ForgetNode& command) {
+    applied_.marks.erase(command.node);
+    return {};
+}
+
+/// Its mark is the proposal's own; what goes with it are commands.
+Result<void> Topology::apply_one(const BeginRun&) { return {}; }
+
+Result<void> Topology::apply_one(const FoundShards& command) {
+    for (const FoundShards::Shard& shard : command.shards) {
+        if (shard.members.empty()) continue;
+        const bool is_known = std::ranges::any_of(shards_, [&](const auto& one) {
+            if (one.first == shard.id) return true;
+            return !is_further_shard(one.first) && !is_further_shard(shard.id) &&
+                   one.second.members.front().id == shard.members.front();
+        });
+        if (is_known) continue;
+        ++placement_epoch_;
+        for (const cluster::NodeId member : shard.members)
+            shards_[shard.id].members.push_back(
+                {.id = member, .founder = true, .online = member == node_});
+    }
+    return {};
+}
+
+Result<void> Topology::apply_one(const ChangeShard& command) {
+    const auto shard = shards_.find(command.shard);
+    if (shard == shards_.end() || !shard->second.change(command.node, command.part)) return {};
+    ++placement_epoch_;
+    if (command.part == ShardPart::keeps && command.node == node_)
+        std::ranges::find(shard->second.members, node_, &ShardPlace::Member::id)->online = true;
+    return {};
+}
+
+std::vector<MetadataCommand> Topology::cluster_commands() const {
+    std::vector<MetadataCommand> out = commands(true);
+    if (applied_.seeded) out.push_back(BeginSeed{});
+    out.push_back(NoteApplied{applied_.index, {}, 0, 0, storage::QueueUid(queue_uid_max_)});
+    for (const auto& [node, mark] : applied_.marks)
+        out.push_back(NoteApplied{applied_.index, node, mark.starts, mark.number, {}});
+    return out;
+}
+
+std::vector<MetadataCommand> Topology::commands(bool all) const {
+    std::vector<MetadataCommand> out;
+    if (all && !shards_.empty()) {
+        FoundShards found;
+        std::vector<ChangeShard> changes;
+        for (const auto& [id, shard] : shards_) {
+            std::vector<cluster::NodeId>& founders = found.shards.emplace_back(id).members;
+            for (const ShardPlace::Member& member : shard.members) {
+                if (member.founder) founders.push_back(member.id);
+                if (!member.founder || member.part != ShardPart::keeps)
+                    changes.push_back({id, member.id, member.part});
+            }
+        }
+        out.emplace_back(std::move(found));
+        for (ChangeShard& change : changes) out.emplace_back(change);
+    }
+    for (const auto& [vhost_name, vhost] : vhosts_) {
+        out.push_back(PutVhost{vhost_name});
+        append_definitions(vhost_name, out);
+        for (const auto& [name, exchange] : vhost->exchanges()) {
+            if (exchange->predeclared || !(exchange->durable || all)) continue;
+            out.push_back(PutExchange{
+                vhost_name,
+                name,
+                exchange->type_name(),
+                exchange->durable,
+                exchange->auto_delete,
+                exchange->internal,
+                exchange->arguments});
+            if (!exchange->delay_queue) continue;
+            out.push_back(PutDelayQueue{vhost_name, name, exchange->delay_queue->uid});
+        }
+        for (const auto& [name, queue] : vhost->queues()) {
+            if (!queue->persistent && !all) continue;
+            out.push_back(definition_of(*queue));
+        }
+        for (const auto& [name, exchange] : vhost->exchanges()) {
+            for (const auto& [key, destination] : exchange->bindings()) {
+                if (!all && !binding_is_durable(*exchange, destination)) continue;
+                out.push_back(PutBinding{
+                    vhost_name,
+                    name,
+                    key.to_queue,
+                    key.destination,
+                    key.routing_key,
+                    *amqp::Table::decode(key.arguments)});
+            }
+        }
+    }
+    users_.append_commands(out);
+    for (const auto& [name, value] : global_parameters_)
+        out.push_back(PutGlobalParameter{name, value});
+    return out;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,116 @@
+#include "broker/management/api/counted_json.h"
+
+#include "protocol/amqp/table.h"
+
+#include <boost/json/array.hpp>
+#include <boost/json/memory_resource.hpp>
+#include <boost/json/parser.hpp>
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+namespace json = boost::json;
+
+namespace {
+
+/// What the allocator adds to a piece.
+constexpr std::size_t kPieceOverhead = 16;
+/// For definitions, where nobody knows how much there is.
+constexpr std::uint64_t kWhereUnknown = std::uint64_t{1} << 30;
+/// Shorter strings are in their value.
+constexpr std::size_t kShortString = 14;
+
+class CountedMemory final : public json::memory_resource {
+public:
+    explicit CountedMemory(std::shared_ptr<http::MemoryShare> share) : share_(std::move(share)) {}
+
+private:
+    // No piece needs more than new's own alignment.
+    void* do_allocate(std::size_t bytes, std::size_t /*alignment*/) override {
+        if (!share_->add(bytes + kPieceOverhead)) throw NoRoom(own_bytes_ + bytes + kPieceOverhead);
+        own_bytes_ += bytes + kPieceOverhead;
+        return ::operator new(bytes);
+    }
+    void do_deallocate(void* piece, std::size_t bytes, std::size_t /*alignment*/) override {
+        ::operator delete(piece);
+        share_->remove(bytes + kPieceOverhead);
+        own_bytes_ -= bytes + kPieceOverhead;
+    }
+    bool do_is_equal(const json::memory_resource& other) const noexcept override {
+        return this == &other;
+    }
+
+    const std::shared_ptr<http::MemoryShare> share_;
+    /// Of values that one thread at a time works with.
+    std::uint64_t own_bytes_ = 0;
+};
+
+}  // namespace
+
+json::storage_ptr counted_storage(std::shared_ptr<http::MemoryShare> memory) {
+    if (!memory) return {};
+    return json::make_shared_resource<CountedMemory>(std::move(memory));
+}
+
+std::uint64_t memory_of(const json::value& value) {
+    if (const json::object* const object = value.if_object()) return memory_of(*object);
+    if (const json::string* const text = value.if_string())
+        return text->size() > kShortString ? text->size() + kPieceOverhead : 0;
+    const json::array* const array = value.if_array();
+    if (!array) return 0;
+    std::uint64_t bytes = kPieceOverhead + array->capacity() * sizeof(json::value);
+    for (const json::value& element : *array) bytes += memory_of(element);
+    return bytes;
+}
+
+std::uint64_t memory_of(const json::object& object) {
+    std::uint64_t bytes = kPieceOverhead + object.capacity() * sizeof(json::key_value_pair);
+    for (const auto& [key, value] : object)
+        bytes += key.size() + 1 + kPieceOverhead + memory_of(value);
+    return bytes;
+}
+
+std::uint64_t definitions_memory_max(std::uint64_t total_bytes) {
+    return total_bytes == 0 ? kWhereUnknown : total_bytes / 2;
+}
+
+Result<ReadDefinitions> read_definitions_within(
+    std::uint64_t memory_max, std::string_view text, std::string_view vhost, Random& random,
+    const PasswordRule& passwords) {
+    http::MemoryBudget budget(memory_max, {});
+    const auto memory = std::make_shared<http::MemoryShare>(&budget);
+    memory->add_anyway(text.size());
+    try {
+        return read_definitions(
+            text, vhost, random, passwords, ImportScope::broker, counted_storage(memory));
+    } catch (const NoRoom&) {
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "takes more than {} bytes of memory, a share of what the broker may use "
+                "(total_memory_available_override_value); import it in parts",
+                memory_max)};
+    }
+}
+
+RequestJson read_request_json(std::string_view text, std::shared_ptr<http::MemoryShare> memory) {
+    if (text.empty() || text == "null" || text == "undefined") return {};
+    json::parse_options options;
+    options.max_depth = 2 * amqp::kNestingMax;
+    const json::storage_ptr storage = counted_storage(std::move(memory));
+    try {
+        // What is parsed lies on a pile first; that counts too.
+        json::parser parser(storage, options);
+        parser.reset(storage);
+        boost::system::error_code error;
+        parser.write(text, error);
+        if (error) return {.fault = "not_json"};
+        json::value value = parser.release();
+        if (!value.is_object()) return {.fault = "not_json"};
+        return {.object = std::move(value.get_object())};
+    } catch (const NoRoom& none) {
+        return {.missing_bytes = none.bytes};
+    }
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,41 @@
+// What the nodes of a cluster tell each other of themselves: JSON, with what is unknown left out.
+#pragma once
+
+#include "broker/management/api/api.h"
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace lvt::broker {
+
+/// What a node tells of itself.
+struct ToldFacts : NodeFacts {
+    std::string product;
+    std::string version;
+    /// It can keep replicated queues.
+    bool knows_shards = false;
+    /// It knows Replicate::policy, and that a node may found further shards.
+    bool replicates_by_policy = false;
+    /// Its system clock, in milliseconds since 1970; 0 if its version does not report it.
+    std::uint64_t clock_ms = 0;
+};
+
+/// A member of the cluster, as this node knows it.
+struct MemberFacts {
+    std::string name;
+    bool itself = false;
+    bool running = false;
+    bool voter = false;
+    /// What it said last; nothing: it has not yet.
+    std::optional<ToldFacts> facts;
+};
+
+/// Without this node no majority would be left of those who vote on the cluster's definitions.
+[[nodiscard]] bool needs_this_node(const std::vector<MemberFacts>& members);
+
+[[nodiscard]] std::string encode_node_facts(const ToldFacts& facts);
+/// Nothing where it is no such text. What a node of another version says besides is passed over.
+[[nodiscard]] std::optional<ToldFacts> decode_node_facts(std::string_view text);
+
+}  // namespace lvt::broker

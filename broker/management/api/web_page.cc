@@ -1,0 +1,58 @@
+#include "broker/management/api/web_page.h"
+
+#include "broker/management/api/gzip.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// The page talks to its own broker alone, runs nothing but its own files, and stands in no frame.
+constexpr const char* kPolicy =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// "/rabbit" -> "rabbit/": relative, for a proxy may have put more before it.
+http::Response to_folder(std::string_view target) {
+    const std::string_view path = target.substr(0, target.find('?'));
+    return {301, {{"location", std::string(path.substr(path.rfind('/') + 1)) + "/"}}, {}, {}};
+}
+
+/// All files stand below the first one's digest.
+std::string page_tag() {
+    const std::string_view path = web_files().back().path;
+    return '"' + std::string(path.substr(0, path.rfind('/'))) + '"';
+}
+
+}  // namespace
+
+std::optional<http::Response> answer_web_page(const http::Request& request, std::string_view path) {
+    if (path.empty()) return to_folder(request.target);
+    const auto file = std::ranges::find(web_files(), path.substr(1), &WebFile::path);
+    if (path.front() != '/' || file == web_files().end()) return std::nullopt;
+
+    const bool is_page = file->path.empty();
+    http::Response response{
+        200,
+        {{"cache-control", is_page ? "no-cache" : "public, max-age=31536000, immutable"},
+         {"content-security-policy", kPolicy},
+         {"referrer-policy", "no-referrer"},
+         {"vary", "accept-encoding"}},
+        std::string(file->type),
+        {}};
+    if (is_page) {
+        response.headers.emplace_back("etag", page_tag());
+        if (request.header("if-none-match").find(page_tag()) != std::string_view::npos) {
+            response.status = 304;
+            response.content_type.clear();
+            return response;
+        }
+    }
+    const bool packs = accepts_gzip(request);
+    if (packs) response.headers.emplace_back("content-encoding", "gzip");
+    response.body = packs ? file->packed : file->body;
+    return response;
+}
+
+}  // namespace lvt::broker

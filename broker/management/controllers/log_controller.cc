@@ -1,0 +1,66 @@
+// /nodes/{node}/log: the last lines of a node's log, for administrators.
+#include "broker/management/api/management_api.h"
+#include "broker/management/api/node_facts.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace lvt::broker {
+
+namespace json = boost::json;
+using http::Verb;
+
+namespace {
+
+/// Nothing: it is none.
+std::optional<std::uint64_t> log_position(std::string_view text) {
+    std::uint64_t position = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), position);
+    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+    return position;
+}
+
+http::Response log_response(const RecentLog::Excerpt& excerpt) {
+    json::array lines;
+    lines.reserve(excerpt.lines.size());
+    for (const RecentLog::Line& one : excerpt.lines)
+        lines.push_back(json::object{
+            {"time", one.position / 1000}, {"level", name_of(one.level)}, {"text", one.text}});
+    json::object out{
+        {"lines", std::move(lines)}, {"position", excerpt.end}, {"gap", excerpt.has_gap}};
+    return json_response(200, std::move(out));
+}
+
+void get_log_of_member(const CallPtr& call) {
+    const auto members = call->api.member_facts();
+    const auto is_named = [&](const MemberFacts& one) { return one.name == call->names[0]; };
+    if (!call->is_of_all() || std::ranges::none_of(members, is_named)) return call->not_found();
+    call->ask_members(std::nullopt, [call](std::vector<MemberSaid> said) {
+        for (MemberSaid& one : said)
+            if (one.told && one.told->code != 404) return call->pass_on(std::move(*one.told));
+        call->fail(503, "service_unavailable", "the node does not answer");
+    });
+}
+
+/// Nobody waits for lines to come: whoever follows the log asks again, for those behind the position that was told last.
+void get_log(const CallPtr& call) {
+    if (call->names[0] != call->api.options.node_name) return get_log_of_member(call);
+    const std::optional<std::uint64_t> after = log_position(call->query.text("after", "0"));
+    if (!after) return call->bad_request("after must be a position of the log");
+    const auto excerpt = std::make_shared<RecentLog::Excerpt>(call->api.log.lines_after(*after));
+    std::uint64_t bytes = 0;
+    for (const RecentLog::Line& one : excerpt->lines) bytes += sizeof one + one.text.size();
+    // They become values, and these the answer.
+    if (!call->make_room(4 * bytes)) return;
+    call->respond([excerpt] { return log_response(*excerpt); });
+}
+
+constexpr Endpoint kLogEndpoints[] = {
+    {Verb::get, "/nodes/{node}/log", Access::administrator, get_log},
+};
+
+}  // namespace
+
+std::span<const Endpoint> log_endpoints() { return kLogEndpoints; }
+
+}  // namespace lvt::broker

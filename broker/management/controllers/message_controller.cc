@@ -1,0 +1,217 @@
+// What people do with the messages of a queue: peek, move, pause, tail. The node that has them does it, whoever is asked.
+#include "broker/core/context/permission_check.h"
+#include "broker/core/message/message_copy.h"
+#include "broker/core/message/message_preview.h"
+#include "broker/core/topology/topology.h"
+#include "broker/management/api/management_api.h"
+#include "broker/management/json/message_json.h"
+
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace lvt::broker {
+
+namespace json = boost::json;
+using http::Verb;
+
+namespace {
+
+constexpr std::uint64_t kPeekedByDefault = 50;
+constexpr std::uint64_t kPeekedMax = 1000;
+constexpr std::size_t kPositionsMax = 10'000;
+
+/// False: the client has been told why not, or the queue's node answers it.
+bool is_for_here(const CallPtr& call, Right right) {
+    const QueueEntry* const queue = call->find_vhost()->find_queue(call->names[1]);
+    if (!queue) return call->not_found(), false;
+    if (!call->may(*call->find_vhost(), right, queue->name)) {
+        call->refuse(fmt::format(
+            "access to queue '{}' in vhost '{}' refused for user '{}'",
+            queue->name,
+            call->vhost,
+            call->visitor.name));
+        return false;
+    }
+    if (call->api.members.is_here(*queue) || !call->is_of_all()) return true;
+    call->ask_members(queue->server, [call](std::vector<MemberSaid> said) {
+        if (said.empty() || !said.front().told)
+            return call->fail(503, "service_unavailable", "the node that has the queue is away");
+        call->pass_on(std::move(*said.front().told));
+    });
+    return false;
+}
+
+/// {"next":..., "messages":[...]}, part by part.
+class SeenText {
+public:
+    SeenText(const std::shared_ptr<const SeenMessages>& seen, std::uint64_t payload_max)
+        : list_(
+              as_got(*seen), GetForm{false, payload_max},
+              [seen](std::size_t at, json::object& out) {
+                  const SeenMessage& one = seen->messages[at];
+                  out["position"] = one.position;
+                  out["payload_bytes"] = one.body_bytes;
+                  out["delivery_count"] = one.delivery_count;
+                  out["published_at"] = one.message->published_at_ms();
+              }) {
+        json::object head{{"scanned", seen->scanned}};
+        head["next"] = seen->next ? json::value(*seen->next) : json::value(nullptr);
+        head_ = json::serialize(head);
+        head_.back() = ',';
+        head_ += R"("messages":)";
+    }
+
+    std::string next_part() {
+        if (ended_) return {};
+        std::string out = std::exchange(head_, {}) + list_.next_part();
+        if (!out.empty()) return out;
+        ended_ = true;
+        return "}";
+    }
+
+private:
+    static std::vector<GotMessage> as_got(const SeenMessages& seen) {
+        MessagePool pool;
+        std::vector<GotMessage> out;
+        for (const SeenMessage& one : seen.messages) {
+            GotMessage& got = out.emplace_back();
+            got.redelivered = one.redelivered;
+            got.message = as_seen(pool, one.message);
+        }
+        return out;
+    }
+
+    std::string head_;
+    MessageListText list_;
+    bool ended_ = false;
+};
+
+void tell_seen(const CallPtr& call, const AdminReply& reply, std::uint64_t payload_max) {
+    const auto text = std::make_shared<SeenText>(reply.seen, payload_max);
+    call->respond([text] {
+        http::Response response{200, {}, "application/json", text->next_part()};
+        for (int part = 0; part < 2; ++part) {
+            const std::string more = text->next_part();
+            response.body += more;
+            if (more.empty()) return response;
+        }
+        response.more = [text](const http::GivePart& give) { give(text->next_part()); };
+        return response;
+    });
+}
+
+/// Nothing: it is no such number, and the client has been told.
+std::optional<std::uint64_t> number_or(
+    const CallPtr& call, std::string_view key, std::uint64_t otherwise) {
+    if (const json::value* const value = call->body.if_contains(key); !value || value->is_null())
+        return otherwise;
+    const auto number = call->number_field(key);
+    if (number && *number >= 0) return static_cast<std::uint64_t>(*number);
+    call->bad_request(fmt::format("{} is not a number from 0 on", key));
+    return std::nullopt;
+}
+
+void peek(const CallPtr& call) {
+    if (!is_for_here(call, Right::read)) return;
+    const auto count = number_or(call, "count", kPeekedByDefault);
+    const auto from = count ? number_or(call, "from", 0) : std::nullopt;
+    const auto truncate = from ? number_or(call, "truncate", ~std::uint64_t{0}) : std::nullopt;
+    if (!truncate) return;
+    PeekMessages request{
+        call->vhost,
+        call->names[1],
+        std::min(*count, kPeekedMax),
+        *from,
+        call->text_field("search").value_or("")};
+    call->administer(std::move(request), [call, most = *truncate](const AdminReply& reply) {
+        tell_seen(call, reply, most);
+    });
+}
+
+/// False: they make no sense, and the client has been told.
+bool read_positions(const CallPtr& call, MoveMessages& out) {
+    const json::value* const positions = call->body.if_contains("positions");
+    if (!positions) return true;
+    const json::array* const array = positions->if_array();
+    if (array && !array->empty() && array->size() <= kPositionsMax) {
+        for (const json::value& one : *array) {
+            boost::system::error_code error;
+            out.positions.push_back(one.to_number<std::uint64_t>(error));
+            if (error) return call->bad_request("positions are numbers"), false;
+        }
+        return true;
+    }
+    call->bad_request(fmt::format("positions is an array of 1 to {} numbers", kPositionsMax));
+    return false;
+}
+
+void move(const CallPtr& call) {
+    if (!is_for_here(call, Right::read)) return;
+    MoveMessages request;
+    request.vhost = call->vhost;
+    request.queue = call->names[1];
+    if (!call->visitor.owner) request.user = call->visitor.name;
+    const bool all = call->flag_field("all").value_or(false);
+    const bool counted = call->body.contains("count");
+    if (all + counted + call->body.contains("positions") != 1)
+        return call->bad_request("one of positions, count and all says which messages go");
+    if (!read_positions(call, request)) return;
+    const auto count = number_or(call, "count", ~std::uint64_t{0});
+    if (!count) return;
+    request.count = *count;
+    const auto to = call->text_field("to");
+    const bool back = call->flag_field("where_it_died").value_or(false);
+    const bool drop = call->flag_field("drop").value_or(false);
+    if (to.has_value() + back + drop != 1)
+        return call->bad_request("one of to, where_it_died and drop says where they go");
+    request.target = to.value_or("");
+    request.to = back   ? MoveMessages::To::where_it_died
+                 : drop ? MoveMessages::To::nowhere
+                        : MoveMessages::To::queue;
+    call->administer(std::move(request), [call](const AdminReply& reply) {
+        json::object out{{"moved", reply.count}, {"left", reply.left}};
+        out["reason"] = reply.text.empty() ? json::value(nullptr) : json::value(reply.text);
+        call->object(std::move(out));
+    });
+}
+
+void set_paused(const CallPtr& call, bool paused) {
+    if (!is_for_here(call, Right::configure)) return;
+    call->administer(PauseQueue{call->vhost, call->names[1], paused}, [call](const AdminReply&) {
+        call->done(204);
+    });
+}
+
+void pause(const CallPtr& call) { set_paused(call, true); }
+
+void resume(const CallPtr& call) { set_paused(call, false); }
+
+void tail(const CallPtr& call) {
+    if (!is_for_here(call, Right::read)) return;
+    std::uint64_t after = 0;
+    if (const auto text = call->query.find("after")) {
+        const char* const end = text->data() + text->size();
+        const auto [read, error] = std::from_chars(text->data(), end, after);
+        if (error != std::errc{} || read != end) return call->bad_request("after is a position");
+    }
+    call->administer(
+        TailQueue{call->vhost, call->names[1], after},
+        [call](const AdminReply& reply) { tell_seen(call, reply, ~std::uint64_t{0}); });
+}
+
+constexpr Endpoint kMessageEndpoints[] = {
+    {Verb::post, "/queues/{vhost}/{queue}/peek", Access::vhost, peek},
+    {Verb::post, "/queues/{vhost}/{queue}/move", Access::vhost, move},
+    {Verb::put, "/queues/{vhost}/{queue}/pause", Access::vhost, pause},
+    {Verb::del, "/queues/{vhost}/{queue}/pause", Access::vhost, resume},
+    {Verb::get, "/queues/{vhost}/{queue}/tail", Access::vhost, tail},
+};
+
+}  // namespace
+
+std::span<const Endpoint> message_endpoints() { return kMessageEndpoints; }
+
+}  // namespace lvt::broker

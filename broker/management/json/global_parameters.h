@@ -1,0 +1,25 @@
+// Global parameters that mean something to the broker.
+#pragma once
+
+#include "broker/core/topology/topology.h"
+
+#include <string_view>
+
+namespace lvt::broker {
+
+/// Of the broker's own parameters, which nobody is shown; they begin with a zero, and stand before all others.
+inline bool is_of_broker(ByteView parameter) { return parameter.starts_with('\0'); }
+/// Calls visit(name, value) for those that users have set.
+template <class Visit>
+void for_each_parameter_of_users(const Topology& topology, Visit&& visit) {
+    const auto& all = topology.global_parameters();
+    for (auto at = all.lower_bound(ByteView("\1")); at != all.end(); ++at)
+        visit(at->first, at->second);
+}
+
+inline constexpr std::string_view kClusterNameParameter = "cluster_name";
+
+/// What administrators have set, or what the configuration says.
+[[nodiscard]] Bytes cluster_name(const Topology& topology, std::string_view configured);
+
+}  // namespace lvt::broker

@@ -1,0 +1,228 @@
+#include "broker/net/amqp/connection_driver.h"
+
+#include "broker/net/amqp/lane.h"
+
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Rounds of encoding and sending in one turn; each is one gathered write (at most 256 KB).
+constexpr int kFlushRounds = 4;
+
+/// Of an output that does not lie together, sent at once.
+constexpr std::size_t kPiecesMax = 64;
+constexpr std::size_t kTlsRecordBytes = 16 * 1024;
+static_assert(kTlsRecordBytes <= Lane::kReadBytes);
+
+/// Retransmissions or probes without an answer before silence counts as death.
+constexpr unsigned kUnansweredMin = 3;
+
+}  // namespace
+
+ConnectionDriver::ConnectionDriver(Lane& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls)
+    : lane_(lane), id_(id), socket_(lane.loop(), fd), tls_(std::move(tls)) {
+    arm_linger(fd, lane.socket_options());
+}
+
+ConnectionDriver::~ConnectionDriver() = default;
+
+void ConnectionDriver::attach(std::unique_ptr<Connection> session) {
+    session_ = std::move(session);
+}
+
+void ConnectionDriver::on_readable() {
+    waiting_readable_ = false;
+    read();
+}
+
+[[gnu::flatten]] void ConnectionDriver::read() {
+    if (socket_.fd() < 0) return;
+    lane_.touch(*this);
+    if (gone_ || !session_->wants_read() || !lane_.reading_allowed()) return;
+    const Time now = lane_.now();
+    const BodySpace body = tls_ ? BodySpace{} : session_->body_space();
+    const ssize_t size = receive(body);
+    if (size > 0) {
+        const auto all = static_cast<std::size_t>(size);
+        const std::size_t in_place = std::min(all, body.octets.size());
+        lane_.count_read(all);
+        if (in_place > 0) session_->on_bytes({body.octets.data(), in_place}, now);
+        if (all > in_place) session_->on_bytes({lane_.read_buffer(), all - in_place}, now);
+    } else if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)) {
+        peer_has_ended_ = true;
+        socket_gone(now);
+    }
+    lane_.end_of_turn(now);
+}
+
+ssize_t ConnectionDriver::receive(const BodySpace& body) {
+    const std::size_t most = lane_.read_bytes_max();
+    if (tls_) return tls_->receive(lane_.read_buffer(), most);
+    if (body.octets.empty()) return ::recv(socket_.fd(), lane_.read_buffer(), most, 0);
+    // Up to where the next frame's part of the body begins, so that this is received in its place too.
+    const std::size_t behind = body.more_follows ? amqp::kFrameOverheadBytes : most;
+    const std::array<iovec, 2> parts{
+        {{body.octets.data(), body.octets.size()}, {lane_.read_buffer(), behind}}};
+    return ::readv(socket_.fd(), parts.data(), parts.size());
+}
+
+void ConnectionDriver::on_writable() {
+    waiting_writable_ = false;
+    if (tls_ && tls_->wants_write()) return read();
+    if (socket_.fd() < 0) return;
+    lane_.touch(*this);
+    lane_.end_of_turn(lane_.now());
+}
+
+bool ConnectionDriver::flush(Time now) {
+    for (int round = 0; round < kFlushRounds; ++round) {
+        if (gone_ || waiting_writable_) {
+            // Without a socket that takes bytes only what the session owes the core is made.
+            session_->end_of_turn(now);
+            return false;
+        }
+        session_->end_of_turn(now);
+        if (session_->output_buffer().empty()) return false;
+        const ssize_t sent = send_output();
+        if (sent < 0) {
+            if (errno == EINTR) continue;
+            if (errno == EAGAIN || errno == EWOULDBLOCK) {
+                socket_.wait_writable(shared_from_this());
+                waiting_writable_ = true;
+                return false;
+            }
+            socket_gone(now);
+            return true;
+        }
+        session_->consume_output(static_cast<std::size_t>(sent), now);
+        lane_.count_sent(static_cast<std::size_t>(sent));
+        if (!check_peer_at_ && lane_.socket_options().user_timeout > Milliseconds(0))
+            check_peer_at_ = now.monotonic + lane_.socket_options().user_timeout;
+        if (session_->output_buffer().empty() && !session_->has_more_output()) return false;
+    }
+    return true;
+}
+
+ssize_t ConnectionDriver::send_output() {
+    const OutputBuffer& output = session_->output_buffer();
+    if (output.in_one_piece()) {
+        const ByteView all = output.view();
+        return tls_ ? tls_->send(all)
+                    : ::send(socket_.fd(), all.data(), all.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+    }
+    std::array<ByteView, kPiecesMax> pieces;
+    const std::size_t count = output.gather(pieces);
+    if (tls_) {
+        // A record each, of so many octets: what must be sent again begins with the same ones.
+        if (pieces[0].size() >= kTlsRecordBytes) return tls_->send(pieces[0]);
+        std::size_t filled = 0;
+        for (std::size_t i = 0; i < count && filled < kTlsRecordBytes; ++i) {
+            const ByteView part = pieces[i].substr(0, kTlsRecordBytes - filled);
+            std::memcpy(lane_.read_buffer() + filled, part.data(), part.size());
+            filled += part.size();
+        }
+        return tls_->send({lane_.read_buffer(), filled});
+    }
+    std::array<iovec, kPiecesMax> vectors;
+    for (std::size_t i = 0; i < count; ++i)
+        vectors[i] = {const_cast<char*>(pieces[i].data()), pieces[i].size()};
+    msghdr message{};
+    message.msg_iov = vectors.data();
+    message.msg_iovlen = count;
+    return ::sendmsg(socket_.fd(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+void ConnectionDriver::wait() {
+    if (gone_ || waiting_readable_ || !session_->wants_read() || !lane_.reading_allowed()) return;
+    waiting_readable_ = true;
+    if (tls_ && tls_->holds_input())
+        return lane_.loop().post([self = shared_from_this()] { self->on_readable(); });
+    socket_.wait_readable(shared_from_this());
+    if (!tls_ || !tls_->wants_write() || waiting_writable_) return;
+    socket_.wait_writable(shared_from_this());
+    waiting_writable_ = true;
+}
+
+void ConnectionDriver::drop(Time now) {
+    if (!gone_) socket_gone(now);
+    lane_.touch(*this);
+}
+
+[[gnu::noinline]] void ConnectionDriver::socket_gone(Time now) {
+    gone_ = true;
+    check_peer_at_.reset();
+    close_socket();
+    session_->on_socket_closed(now);
+}
+
+[[gnu::noinline]] void ConnectionDriver::close_socket() {
+    if (socket_.fd() < 0) return;
+    prepare_close(socket_.fd(), lane_.socket_options(), peer_has_ended_);
+    if (tls_) tls_->say_goodbye();
+    if (peer_has_ended_) return socket_.close();
+    // The FIN precedes any reset, so a client that reads sees a normal end of the stream. Unread
+    // input would make close() reset at once and discard the last frames.
+    ::shutdown(socket_.fd(), SHUT_WR);
+    for (int i = 0; i < 8; ++i)
+        if (::recv(socket_.fd(), lane_.read_buffer(), Lane::kReadBytes, MSG_DONTWAIT) <= 0) break;
+    socket_.close();
+}
+
+bool ConnectionDriver::is_lingering() const {
+    return session_->is_lingering() && session_->output().empty();
+}
+
+bool ConnectionDriver::finished() const {
+    return session_->done() && (gone_ || session_->output().empty());
+}
+
+std::optional<Milliseconds> ConnectionDriver::next_deadline() const {
+    const std::optional<Milliseconds> session = session_->next_deadline();
+    if (!session || !check_peer_at_) return session ? session : check_peer_at_;
+    return std::min(*session, *check_peer_at_);
+}
+
+void ConnectionDriver::on_timer(Time now) {
+    lane_.touch(*this);
+    if (check_peer_at_ && *check_peer_at_ <= now.monotonic) {
+        int unsent = 0;
+        const bool pending =
+            ::ioctl(socket_.fd(), SIOCOUTQ, &unsent) == 0 && (unsent > 0 || waiting_writable_);
+        check_peer_at_.reset();
+        if (pending && peer_is_silent()) {
+            socket_gone(now);
+            return;
+        }
+        // Looked at again while something is on its way; else with the next send.
+        if (pending) check_peer_at_ = now.monotonic + lane_.socket_options().user_timeout / 2;
+    }
+    if (const auto deadline = session_->next_deadline(); deadline && *deadline <= now.monotonic)
+        session_->on_timer(now);
+}
+
+bool ConnectionDriver::peer_is_silent() const {
+    // Not TCP_USER_TIMEOUT: that also ends the connection of a consumer that lives, whose window is full because it takes its time.
+    // Such a peer answers probes.
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    // The other end of a Unix socket cannot vanish without a word.
+    if (::getsockopt(socket_.fd(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+        return errno != EOPNOTSUPP;
+    const Milliseconds silence(info.tcpi_last_ack_recv);
+    return silence >= lane_.socket_options().user_timeout &&
+           (info.tcpi_retransmits >= kUnansweredMin || info.tcpi_probes >= kUnansweredMin);
+}
+
+}  // namespace lvt::broker

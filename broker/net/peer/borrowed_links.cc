@@ -1,0 +1,106 @@
+#include "broker/net/peer/borrowed_links.h"
+
+namespace lvt::broker {
+
+class BorrowedLinks::Driver final : public LinkDriver {
+public:
+    Driver(BorrowedLinks& owner, std::uint64_t number, LooseLink loose)
+        : LinkDriver(owner.loop_, std::move(loose)), owner_(owner), number_(number) {}
+
+private:
+    void on_frame(cluster::LinkFrame frame) override {
+        owner_.hooks_.on_frame(number_, std::move(frame));
+    }
+    void on_drained() override { owner_.hooks_.on_drained(number_); }
+    void on_lost(const std::string& reason) override { owner_.drop(number_, reason); }
+
+    BorrowedLinks& owner_;
+    const std::uint64_t number_;
+};
+
+BorrowedLinks::BorrowedLinks(EventLoop& loop, PeerTransport& lender, Hooks hooks)
+    : loop_(loop), lender_(lender), hooks_(std::move(hooks)) {}
+
+BorrowedLinks::~BorrowedLinks() {
+    for (const auto& [link, driver] : drivers_) driver->close();
+}
+
+std::uint64_t BorrowedLinks::open(const std::string& host, std::uint16_t port) {
+    const std::uint64_t link = next_link_++;
+    lender_.loop().post([this, host, port, link] { dialling_[lender_.open(host, port)] = link; });
+    return link;
+}
+
+bool BorrowedLinks::take_opened(std::uint64_t lenders_link) {
+    const auto dialled = dialling_.extract(lenders_link);
+    if (!dialled) return false;
+    // What a loop takes must be copyable.
+    auto loose = std::make_shared<LooseLink>(lender_.release(lenders_link));
+    loop_.post([this, loose, link = dialled.mapped()] {
+        const std::shared_ptr<Driver> driver = add(link, std::move(*loose));
+        hooks_.on_open(link);
+        driver->run();
+    });
+    return true;
+}
+
+bool BorrowedLinks::take_closed(std::uint64_t lenders_link) {
+    const auto dialled = dialling_.extract(lenders_link);
+    if (dialled) loop_.post([this, link = dialled.mapped()] { hooks_.on_closed(link); });
+    return !dialled.empty();
+}
+
+void BorrowedLinks::take_accepted(std::uint64_t lenders_link, cluster::LinkFrame first) {
+    auto loose = std::make_shared<LooseLink>(lender_.release(lenders_link));
+    loose->frames.push_front(std::move(first));
+    loop_.post([this, loose] { add(next_link_++, std::move(*loose))->run(); });
+}
+
+void BorrowedLinks::give_back(std::uint64_t link, cluster::LinkFrame frame) {
+    auto loose = std::make_shared<LooseLink>(drivers_.at(link)->release());
+    loose->frames.push_front(std::move(frame));
+    lender_.loop().post([this, loose] { lender_.take_back(std::move(*loose)); });
+    forget(link);
+}
+
+void BorrowedLinks::write(
+    std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest) {
+    if (const auto driver = find(link)) driver->write(type, payload, rest);
+}
+
+void BorrowedLinks::send(
+    std::uint64_t link, cluster::FrameType type, const storage::Spread& payload) {
+    if (const auto driver = find(link)) driver->send(type, payload);
+}
+
+void BorrowedLinks::set_patient(std::uint64_t link) {
+    if (const auto driver = find(link)) driver->set_patient();
+}
+
+bool BorrowedLinks::is_backed_up(std::uint64_t link) const {
+    const auto driver = find(link);
+    return driver && driver->is_backed_up();
+}
+
+void BorrowedLinks::drop(std::uint64_t link, const std::string& /*reason*/) {
+    const auto driver = find(link);
+    if (!driver) return;
+    driver->close();
+    forget(link);
+}
+
+std::shared_ptr<BorrowedLinks::Driver> BorrowedLinks::find(std::uint64_t link) const {
+    const auto found = drivers_.find(link);
+    return found == drivers_.end() ? nullptr : found->second;
+}
+
+std::shared_ptr<BorrowedLinks::Driver> BorrowedLinks::add(std::uint64_t link, LooseLink loose) {
+    return drivers_[link] = std::make_shared<Driver>(*this, link, std::move(loose));
+}
+
+void BorrowedLinks::forget(std::uint64_t link) {
+    drivers_.erase(link);
+    hooks_.on_closed(link);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,97 @@
+#include "broker/net/peer/link_stream.h"
+
+#include <fmt/format.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+namespace lvt::broker {
+namespace {
+
+/// The type of a TLS record that begins a connection.
+constexpr char kFirstOctetOfTls = 0x16;
+/// Thrown away at once, at a close, and how often.
+constexpr std::size_t kUnreadLinkBytes = 4096;
+constexpr int kUnreadLinkLooks = 8;
+/// Sent at once.
+constexpr std::size_t kLinkPartsMax = 64;
+
+}  // namespace
+
+LinkStream::LinkStream(int fd, Side side, std::shared_ptr<TlsContext> context)
+    : fd_(fd), side_(side), context_(std::move(context)) {}
+
+LinkStream::Opening LinkStream::open() {
+    if (context_ && side_ == Side::accepts) {
+        char first = 0;
+        const ssize_t got = ::recv(fd_, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+        if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
+            return Opening::wants_read;
+        // An end or an error is found again by who reads.
+        if (got != 1 || first != kFirstOctetOfTls) context_.reset();
+    }
+    if (const std::shared_ptr<TlsContext> context = std::exchange(context_, nullptr)) {
+        SslPtr session = context->new_session(side_);
+        out_of_memory_ = !session;
+        if (out_of_memory_) return Opening::failed;
+        tls_ = std::make_unique<TlsStream>(std::move(session), fd_);
+    }
+    const Opening opening = tls_ ? tls_->handshake() : Opening::done;
+    is_open_ = opening == Opening::done;
+    return opening;
+}
+
+std::string LinkStream::failure() const {
+    if (out_of_memory_) return "no memory is left for TLS";
+    if (!tls_ || tls_->failure().empty()) return {};
+    // A dialer is through before the other side has looked at its certificate; all else that ends
+    // an open stream is no fault of TLS.
+    if (is_open_ && !tls_->refused_by_peer()) return {};
+    if (!tls_->received_anything())
+        return "it has closed the connection without a word of TLS (cluster.tls.mode there must be "
+               "optional or required)";
+    if (tls_->refused_by_peer())
+        return fmt::format(
+            "it does not accept this node's certificate: {} (look at cluster.tls.certfile here and "
+            "cluster.tls.cacertfile there)",
+            tls_->failure());
+    if (tls_->distrusts_peer())
+        return fmt::format(
+            "its certificate is not accepted: {} (look at cluster.tls.certfile there and "
+            "cluster.tls.cacertfile here)",
+            tls_->failure());
+    return "TLS: " + tls_->failure();
+}
+
+ssize_t LinkStream::receive(char* buffer, std::size_t size) {
+    return tls_ ? tls_->receive(buffer, size) : ::recv(fd_, buffer, size, 0);
+}
+
+ssize_t LinkStream::send(ByteView bytes) {
+    return tls_ ? tls_->send(bytes) : ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+}
+
+std::size_t LinkStream::send_parts(std::span<const ByteView> parts) {
+    std::array<iovec, kLinkPartsMax> vectors;
+    msghdr message{};
+    message.msg_iov = vectors.data();
+    for (const ByteView part : parts.first(std::min(parts.size(), vectors.size())))
+        vectors[message.msg_iovlen++] = {const_cast<char*>(part.data()), part.size()};
+    const ssize_t sent = ::sendmsg(fd_, &message, MSG_NOSIGNAL);
+    return sent < 0 ? 0 : static_cast<std::size_t>(sent);
+}
+
+void LinkStream::say_goodbye() {
+    if (!tls_) return;
+    tls_->say_goodbye();
+    // Unread input would make close() answer with a reset, which can overtake an alert.
+    ::shutdown(fd_, SHUT_WR);
+    std::array<char, kUnreadLinkBytes> unread;
+    for (int i = 0; i < kUnreadLinkLooks; ++i)
+        if (::recv(fd_, unread.data(), unread.size(), MSG_DONTWAIT) <= 0) break;
+}
+
+}  // namespace lvt::broker

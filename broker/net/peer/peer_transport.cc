@@ -1,0 +1,481 @@
+#include "broker/net/peer/peer_transport.h"
+
+#include "broker/net/io/socket_address.h"
+#include "broker/net/peer/peer_socket.h"
+#include "protocol/base/assert.h"
+
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <cstring>
+#include <deque>
+
+namespace lvt::broker {
+namespace {
+
+using cluster::FrameType;
+using cluster::LinkFault;
+using cluster::PeerLink;
+
+/// What waits for a connection that is being made.
+constexpr std::size_t kWaitingMax = 64;
+constexpr Milliseconds kPeerLookInterval{500};
+constexpr std::size_t kComplaintsMax = 200;
+constexpr Milliseconds kComplaintInterval{60'000};
+
+}  // namespace
+
+/// To one address: what waits, and when it may be dialled again.
+struct PeerTransport::Route {
+    std::shared_ptr<Connection> connection;
+    /// Being resolved.
+    bool resolving = false;
+    std::deque<std::string> numeric;
+    std::deque<std::pair<FrameType, storage::Spread>> waiting;
+    Milliseconds not_before{0};
+    Milliseconds wait{0};
+    std::string complaint;
+};
+
+/// A link from its dial on, or from when it was accepted.
+struct PeerTransport::Connection final : LinkDriver {
+    Connection(
+        PeerTransport& owner, std::uint64_t number, LooseLink loose, bool dialer, std::string peer)
+        : LinkDriver(owner.loop_, std::move(loose)),
+          transport(owner),
+          number(number),
+          dialer(dialer),
+          peer(std::move(peer)),
+          opened(link().ready()) {}
+
+    using LinkDriver::link;
+    std::shared_ptr<Connection> self() {
+        return std::static_pointer_cast<Connection>(shared_from_this());
+    }
+
+    void start() {
+        if (opened) return run();
+        connecting ? socket().wait_writable(self()) : open();
+    }
+    /// Whether there is TLS, and its handshake.
+    void open() {
+        switch (stream().open()) {
+            case LinkStream::Opening::wants_read:
+                return socket().wait_readable(self());
+            case LinkStream::Opening::wants_write:
+                return socket().wait_writable(self());
+            case LinkStream::Opening::failed:
+                return on_lost({});
+            case LinkStream::Opening::done:
+                break;
+        }
+        opened = true;
+        if (stream().encrypted())
+            link().bind(stream().binding());
+        else if (!dialer && transport.options_.tls.mode == LinkTlsMode::required)
+            link().demand_encryption();
+        run();
+    }
+    void on_writable() override {
+        if (opened) return LinkDriver::on_writable();
+        if (is_closed()) return;
+        if (connecting) {
+            int error = 0;
+            socklen_t size = sizeof error;
+            ::getsockopt(socket().fd(), SOL_SOCKET, SO_ERROR, &error, &size);
+            if (error != 0) {
+                end(std::strerror(error));
+                return transport.note_failure(address, error);
+            }
+            connecting = false;
+        }
+        open();
+    }
+    void on_readable() override {
+        if (opened) return LinkDriver::on_readable();
+        if (!is_closed()) open();
+    }
+    void on_ready() override { transport.on_ready(self()); }
+    void on_drained() override {
+        if (transport.hooks_.on_drained) transport.hooks_.on_drained(number);
+    }
+    void on_frame(cluster::LinkFrame frame) override {
+        ++frames;
+        transport.hooks_.on_frame(number, std::move(frame));
+    }
+    void on_lost(const std::string& reason) override {
+        if (is_closed()) return;
+        if (link().fault()) return end(link().fault_text());
+        const std::string failure = link().ready() ? std::string() : stream().failure();
+        const std::string& cause = failure.empty() ? reason : failure;
+        if (may_fall_back()) return transport.fall_back(self(), cause);
+        if (!failure.empty()) link().fail(LinkFault::encryption, failure);
+        end(cause);
+    }
+    /// Where TLS is optional and this link was to have it.
+    bool may_fall_back() {
+        return dialer && !connecting && stream().encrypted() && !link().ready() &&
+               transport.options_.tls.mode == LinkTlsMode::optional;
+    }
+    void end(const std::string& reason) {
+        close();
+        transport.on_closed(self(), reason);
+    }
+
+    PeerTransport& transport;
+    const std::uint64_t number;
+    const bool dialer;
+    /// "127.0.0.1:25672"
+    const std::string peer;
+    bool connecting = false;
+    /// open() is done.
+    bool opened;
+    /// Made by open().
+    bool alone = false;
+    /// Those that were told.
+    std::uint64_t frames = 0;
+    Address address;
+    /// Numeric: what was dialled for `address`.
+    std::string host;
+    /// Of a link that was to be encrypted and is not.
+    std::string plain_because;
+    Milliseconds due{0};
+};
+
+PeerTransport::PeerTransport(
+    Options options, Hooks hooks, EventLoop& loop, const Clock& clock, Random& random, LogSink& log)
+    : options_(std::move(options)),
+      hooks_(std::move(hooks)),
+      loop_(loop),
+      clock_(clock),
+      random_(random),
+      log_(log),
+      timer_(loop, [this] { look_at_time(); }) {}
+
+PeerTransport::~PeerTransport() = default;
+
+void PeerTransport::close() {
+    closed_ = true;
+    for (const auto& [number, connection] : links_) connection->close();
+    links_.clear();
+    routes_.clear();
+}
+
+LooseLink PeerTransport::new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls) {
+    return {
+        OwnedFd(fd),
+        LinkStream(fd, side, std::move(tls)),
+        PeerLink(
+            {side == LinkStream::Side::dials,
+             options_.cluster_name,
+             options_.secret,
+             random_.bytes(PeerLink::kNonceBytes)})};
+}
+
+bool PeerTransport::is_new(std::uint64_t link) const {
+    const Connection& connection = *links_.at(link);
+    return !connection.dialer && connection.frames == 1;
+}
+
+LooseLink PeerTransport::release(std::uint64_t link) {
+    const auto connection = links_.extract(link);
+    ASSERT(connection && (connection.mapped()->alone || !connection.mapped()->dialer));
+    return connection.mapped()->release();
+}
+
+void PeerTransport::take_back(LooseLink loose) {
+    if (closed_) return;
+    const SocketEnd remote = remote_end(loose.socket.get());
+    const auto connection = std::make_shared<Connection>(
+        *this, next_link_++, std::move(loose), false, host_and_port(remote.address, remote.port));
+    links_[connection->number] = connection;
+    connection->start();
+}
+
+void PeerTransport::adopt(int fd) {
+    const SocketEnd remote = remote_end(fd);
+    if (closed_) {
+        ::close(fd);
+        return;
+    }
+    watch_over_peer(fd);
+    auto connection = std::make_shared<Connection>(
+        *this,
+        next_link_++,
+        new_link(fd, LinkStream::Side::accepts, options_.tls.context),
+        false,
+        host_and_port(remote.address, remote.port));
+    const Milliseconds now = clock_.now().monotonic;
+    connection->due = now + options_.handshake_timeout;
+    links_[connection->number] = connection;
+    strangers_.add(connection->number, remote.address);
+    make_room(now);
+    timer_.arm_at_latest(now + kPeerLookInterval, now);
+    connection->start();
+}
+
+/// Who has not proved to be a peer keeps none of them out.
+void PeerTransport::make_room(Milliseconds now) {
+    const std::optional<std::uint64_t> one = strangers_.one_too_many();
+    if (!one) return;
+    const std::string peer = links_.at(*one)->peer;
+    drop(*one, "there are too many");
+    ++crowded_out_;
+    if (crowd_told_at_ && now - *crowd_told_at_ < kComplaintInterval) return;
+    crowd_told_at_ = now;
+    log_.log(
+        LogLevel::warning,
+        "cluster: more than {} connections have not proved to be peers: {} closed to make room, "
+        "the "
+        "last of {}",
+        kStrangersMax,
+        std::exchange(crowded_out_, 0),
+        peer);
+}
+
+void PeerTransport::send(
+    const std::string& host, std::uint16_t port, FrameType type, storage::Spread payload) {
+    if (closed_) return;
+    const Address address{host, port};
+    Route& route = routes_[address];
+    if (route.connection && route.connection->link().ready())
+        return route.connection->send(type, payload);
+    if (route.waiting.size() >= kWaitingMax) route.waiting.pop_front();
+    route.waiting.emplace_back(type, std::move(payload));
+    if (!route.connection && !route.resolving) dial(address, route);
+}
+
+void PeerTransport::reply(std::uint64_t link, FrameType type, Bytes payload) {
+    const auto found = links_.find(link);
+    if (found != links_.end()) found->second->send(type, std::move(payload));
+}
+
+PeerTransport::Address PeerTransport::dialled(std::uint64_t link) const {
+    const auto found = links_.find(link);
+    return found == links_.end() ? Address() : found->second->address;
+}
+
+void PeerTransport::write(std::uint64_t link, FrameType type, ByteView payload, ByteView rest) {
+    const auto found = links_.find(link);
+    if (found == links_.end()) return;
+    const auto connection = found->second;
+    connection->write(type, payload, rest);
+}
+
+bool PeerTransport::is_backed_up(std::uint64_t link) const {
+    const auto found = links_.find(link);
+    return found != links_.end() && found->second->is_backed_up();
+}
+
+void PeerTransport::drop(std::uint64_t link, const std::string& reason) {
+    const auto found = links_.find(link);
+    if (found == links_.end()) return;
+    const auto connection = found->second;
+    connection->end(reason);
+}
+
+std::uint64_t PeerTransport::open(const std::string& host, std::uint16_t port) {
+    const std::uint64_t number = next_link_++;
+    const Address address{host, port};
+    // Not before the caller knows the number.
+    loop_.post([this, address, number] {
+        if (closed_) return;
+        if (is_numeric_host(address.first)) return open_to(address, number, address.first);
+        hooks_.resolve(address.first, [this, address, number](std::vector<std::string> found) {
+            if (closed_) return;
+            if (!found.empty()) return open_to(address, number, found.front());
+            if (hooks_.on_closed) hooks_.on_closed(number);
+        });
+    });
+    return number;
+}
+
+void PeerTransport::open_to(const Address& address, std::uint64_t number, const std::string& host) {
+    const auto connection = begin(address, host, number, true);
+    if (!connection) {
+        const int reason = errno;
+        if (hooks_.on_closed) hooks_.on_closed(number);
+        return note_failure(address, reason);
+    }
+    connection->alone = true;
+    connection->start();
+}
+
+std::shared_ptr<PeerTransport::Connection> PeerTransport::begin(
+    const Address& address, const std::string& host, std::uint64_t number, bool encrypted) {
+    const int fd = dial_peer(host, address.second);
+    if (fd < 0) return nullptr;
+    auto connection = std::make_shared<Connection>(
+        *this,
+        number,
+        new_link(fd, LinkStream::Side::dials, encrypted ? options_.tls.context : nullptr),
+        true,
+        host_and_port(address.first, address.second));
+    connection->connecting = true;
+    connection->address = address;
+    connection->host = host;
+    const Milliseconds now = clock_.now().monotonic;
+    connection->due = now + options_.dial_timeout;
+    links_[number] = connection;
+    timer_.arm_at_latest(now + kPeerLookInterval, now);
+    return connection;
+}
+
+void PeerTransport::fall_back(
+    const std::shared_ptr<Connection>& failed, const std::string& reason) {
+    failed->close();
+    const auto connection = begin(failed->address, failed->host, failed->number, false);
+    if (!connection) {
+        const int error = errno;
+        on_closed(failed, std::strerror(error));
+        return note_failure(failed->address, error);
+    }
+    connection->alone = failed->alone;
+    connection->plain_because = reason;
+    const auto route = routes_.find(failed->address);
+    if (route != routes_.end() && route->second.connection == failed)
+        route->second.connection = connection;
+    connection->start();
+}
+
+void PeerTransport::dial(const Address& address, Route& route) {
+    const Milliseconds now = clock_.now().monotonic;
+    if (now < route.not_before) {
+        // Old news by then.
+        route.waiting.clear();
+        return;
+    }
+    if (!route.numeric.empty()) return connect_to(address, route);
+    if (is_numeric_host(address.first)) {
+        route.numeric = {address.first};
+        return connect_to(address, route);
+    }
+    route.resolving = true;
+    hooks_.resolve(address.first, [this, address](std::vector<std::string> found) {
+        if (closed_) return;
+        Route& waiting = routes_[address];
+        waiting.resolving = false;
+        waiting.numeric.assign(found.begin(), found.end());
+        if (found.empty())
+            complain(address, waiting, "its name has no address");
+        else
+            connect_to(address, waiting);
+    });
+}
+
+void PeerTransport::connect_to(const Address& address, Route& route) {
+    const std::string host = route.numeric.front();
+    route.numeric.pop_front();
+    const auto connection = begin(address, host, next_link_++, true);
+    if (!connection) {
+        const int reason = errno;
+        complain(address, route, std::strerror(reason));
+        return note_failure(address, reason);
+    }
+    route.connection = connection;
+    connection->start();
+}
+
+void PeerTransport::note_failure(const Address& address, int error) {
+    // It is there under another of its addresses, or that is being tried.
+    const auto route = routes_.find(address);
+    if (route != routes_.end() && route->second.connection) return;
+    if (error == ECONNREFUSED && hooks_.on_refused && !closed_)
+        hooks_.on_refused(address.first, address.second);
+}
+
+/// It cannot be reached now; said once for each reason.
+void PeerTransport::complain(const Address& address, Route& route, std::string reason) {
+    const Milliseconds now = clock_.now().monotonic;
+    route.connection = nullptr;
+    // Its other addresses, if it has any, without waiting.
+    if (!route.numeric.empty()) return connect_to(address, route);
+    route.waiting.clear();
+    route.wait = std::clamp(route.wait * 2, options_.redial_min, options_.redial_max);
+    route.not_before = now + route.wait;
+    if (route.complaint == reason) return;
+    route.complaint = std::move(reason);
+    log_.log(
+        LogLevel::info,
+        "cluster: {} cannot be reached: {}",
+        host_and_port(address.first, address.second),
+        route.complaint);
+}
+
+void PeerTransport::on_ready(const std::shared_ptr<Connection>& connection) {
+    connection->due = Milliseconds{0};
+    strangers_.remove(connection->number);
+    if (!connection->dialer) return;
+    if (!connection->plain_because.empty()) tell_plain(*connection);
+    if (connection->alone) {
+        if (hooks_.on_open) hooks_.on_open(connection->number);
+        return;
+    }
+    Route& route = routes_[connection->address];
+    route.wait = Milliseconds{0};
+    route.complaint.clear();
+    log_.log(LogLevel::debug, "cluster: connected to {}", connection->peer);
+    for (auto& [type, payload] : std::exchange(route.waiting, {})) connection->send(type, payload);
+}
+
+void PeerTransport::on_closed(
+    const std::shared_ptr<Connection>& connection, const std::string& reason) {
+    if (links_.erase(connection->number) == 0) return;
+    strangers_.remove(connection->number);
+    if (hooks_.on_closed && !closed_) hooks_.on_closed(connection->number);
+    const auto fault = connection->link().fault();
+    if (fault && !connection->dialer) complain_of_dialer(*connection, *fault);
+    if (!connection->dialer || connection->alone) return;
+    const auto route = routes_.find(connection->address);
+    if (route == routes_.end() || route->second.connection != connection) return;
+    if (fault && route->second.complaint != reason)
+        log_.log(
+            LogLevel::warning, "cluster: {} is no peer of this node: {}", connection->peer, reason);
+    if (fault) route->second.complaint = reason;
+    complain(connection->address, route->second, reason);
+}
+
+bool PeerTransport::may_complain(const std::string& peer, cluster::LinkFault fault) {
+    const Milliseconds now = clock_.now().monotonic;
+    std::erase_if(
+        complaints_, [now](const auto& one) { return now - one.second >= kComplaintInterval; });
+    return complaints_.size() < kComplaintsMax &&
+           complaints_.try_emplace({peer, fault}, now).second;
+}
+
+void PeerTransport::tell_plain(const Connection& connection) {
+    if (may_complain(connection.peer, LinkFault::encryption))
+        log_.log(
+            LogLevel::warning,
+            "cluster: links to {} are not encrypted: {}",
+            connection.peer,
+            connection.plain_because);
+}
+
+void PeerTransport::complain_of_dialer(Connection& connection, cluster::LinkFault fault) {
+    // The port changes with each try.
+    if (!may_complain(connection.peer.substr(0, connection.peer.rfind(':')), fault)) return;
+    log_.log(
+        LogLevel::warning,
+        "cluster: refused a connection from {}: {}",
+        connection.peer,
+        connection.link().fault_text());
+}
+
+/// Handshakes and dials that take too long.
+void PeerTransport::look_at_time() {
+    const Milliseconds now = clock_.now().monotonic;
+    std::vector<std::shared_ptr<Connection>> late;
+    bool pending = false;
+    for (const auto& [number, connection] : links_) {
+        if (connection->due == Milliseconds{0}) continue;
+        if (now >= connection->due)
+            late.push_back(connection);
+        else
+            pending = true;
+    }
+    for (const auto& connection : late) connection->on_lost("it does not answer in time");
+    if (pending || !late.empty()) timer_.arm_at_latest(now + kPeerLookInterval, now);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,127 @@
+// PeerTransport: the connections between this node and its peers, on one loop. A message is sent to an address, which is dialled where need be, or
+// back on the link where a question came from. Whatever is sent may get lost: with a connection, or because too much waits for a slow peer.
+#pragma once
+
+#include "broker/net/accept/listener.h"
+#include "broker/net/io/event_loop.h"
+#include "broker/net/peer/link_driver.h"
+#include "broker/net/peer/links.h"
+#include "broker/net/peer/unauthenticated_links.h"
+#include "cluster/transport/peer_link.h"
+#include "protocol/base/random.h"
+#include "storage/spread.h"
+
+#include <map>
+#include <optional>
+
+namespace lvt::broker {
+
+/// All calls on the loop's thread, but for what Listener allows. The loop must have stopped before it goes.
+class PeerTransport final : public Links {
+public:
+    /// Connections that others have opened and that have not proved to be peers; for one more another one goes.
+    static constexpr std::size_t kStrangersMax = 256;
+
+    struct Options {
+        std::string cluster_name;
+        std::string secret;
+        Milliseconds handshake_timeout{5000};
+        Milliseconds dial_timeout{5000};
+        /// Between two dials of an address that fails.
+        Milliseconds redial_min{200};
+        Milliseconds redial_max{2000};
+        LinkTls tls = {};
+    };
+    struct Hooks {
+        std::function<void(std::uint64_t link, cluster::LinkFrame frame)> on_frame;
+        /// Numeric addresses of a name, later, on the loop's thread; empty: it has none. Not asked for numeric ones.
+        std::function<void(const std::string& host, std::function<void(std::vector<std::string>)>)>
+            resolve;
+        /// What open() has asked for is there. May be empty.
+        std::function<void(std::uint64_t link)> on_open;
+        /// The link is no more, whoever made it; one that open() has asked for may never have been. May be empty.
+        std::function<void(std::uint64_t link)> on_closed;
+        /// Nobody listens where it was dialled, at none of its addresses: the process that did is gone. May be empty.
+        std::function<void(const std::string& host, std::uint16_t port)> on_refused;
+        /// See is_backed_up(). May be empty.
+        std::function<void(std::uint64_t link)> on_drained = {};
+    };
+
+    using Address = std::pair<std::string, std::uint16_t>;
+
+    PeerTransport(
+        Options options, Hooks hooks, EventLoop& loop, const Clock& clock, Random& random,
+        LogSink& log);
+    PeerTransport(const PeerTransport&) = delete;
+    PeerTransport& operator=(const PeerTransport&) = delete;
+    ~PeerTransport();
+
+    /// A connected socket of the listener.
+    void adopt(int fd);
+    void send(
+        const std::string& host, std::uint16_t port, cluster::FrameType type,
+        storage::Spread payload);
+    void reply(std::uint64_t link, cluster::FrameType type, Bytes payload);
+    /// What was dialled for this link; an empty host: nothing.
+    Address dialled(std::uint64_t link) const;
+    std::uint64_t open(const std::string& host, std::uint16_t port) override;
+    void write(
+        std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest) override;
+    bool is_backed_up(std::uint64_t link) const override;
+    void drop(std::uint64_t link, const std::string& reason) override;
+    void close();
+
+    // Links that go on on another loop (BorrowedLinks).
+
+    EventLoop& loop() { return loop_; }
+    /// Within on_frame(): another node has dialled it, and this is its first frame.
+    bool is_new(std::uint64_t link) const;
+    /// Within on_open(), or on_frame() of one that was accepted. Nothing more is told of it, not even on_closed().
+    [[nodiscard]] LooseLink release(std::uint64_t link);
+    /// It counts as accepted, and has a new number.
+    void take_back(LooseLink loose);
+
+private:
+    struct Connection;
+    struct Route;
+
+    LooseLink new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls);
+    void dial(const Address& address, Route& route);
+    void connect_to(const Address& address, Route& route);
+    void open_to(const Address& address, std::uint64_t number, const std::string& host);
+    /// Null where it cannot even begin, with errno.
+    std::shared_ptr<Connection> begin(
+        const Address& address, const std::string& host, std::uint64_t number, bool encrypted);
+    /// Dials once more without TLS, under the same number. `reason`: why there can be none.
+    void fall_back(const std::shared_ptr<Connection>& failed, const std::string& reason);
+    void complain(const Address& address, Route& route, std::string reason);
+    void note_failure(const Address& address, int error);
+    void make_room(Milliseconds now);
+    /// Once in a while for each peer and fault, whatever else it says.
+    bool may_complain(const std::string& peer, cluster::LinkFault fault);
+    void complain_of_dialer(Connection& connection, cluster::LinkFault fault);
+    void tell_plain(const Connection& connection);
+    void on_ready(const std::shared_ptr<Connection>& connection);
+    void on_closed(const std::shared_ptr<Connection>& connection, const std::string& reason);
+    void look_at_time();
+
+    Options options_;
+    Hooks hooks_;
+    EventLoop& loop_;
+    const Clock& clock_;
+    Random& random_;
+    LogSink& log_;
+    LoopTimer timer_;
+    std::uint64_t next_link_ = 1;
+    std::map<std::uint64_t, std::shared_ptr<Connection>> links_;
+    std::map<Address, Route> routes_;
+    Strangers strangers_{kStrangersMax};
+    /// Closed to make room, and when that was last told.
+    std::uint64_t crowded_out_ = 0;
+    std::optional<Milliseconds> crowd_told_at_;
+    /// By peer (of those who dial the host alone) and fault: when it was last told.
+    std::map<std::pair<std::string, cluster::LinkFault>, Milliseconds> complaints_;
+    bool closed_ = false;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,73 @@
+#include "broker/sqs/auth/access.h"
+
+#include "broker/core/topology/vhost_parameter.h"
+
+#include <boost/json/object.hpp>
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
+namespace lvt::sqs {
+
+namespace json = boost::json;
+
+namespace {
+
+Bytes key_parameter(ByteView vhost, ByteView id) {
+    return broker::global_name({Bytes(vhost), Bytes(broker::kAccessKeyComponent), Bytes(id)})
+        .value_or(Bytes());
+}
+
+Bytes text_in(const json::object& object, const char* name) {
+    const json::value* const value = object.if_contains(name);
+    return value && value->is_string() ? Bytes(value->get_string()) : Bytes();
+}
+
+}  // namespace
+
+std::optional<AccessKey> find_access_key(
+    const broker::Topology& topology, ByteView vhost, ByteView id) {
+    const auto found = topology.global_parameters().find(key_parameter(vhost, id));
+    if (found == topology.global_parameters().end()) return std::nullopt;
+    boost::system::error_code error;
+    const json::value value = json::parse(found->second, error);
+    if (error || !value.is_object()) return std::nullopt;
+    AccessKey key{Bytes(id), text_in(value.get_object(), "secret")};
+    key.user = text_in(value.get_object(), "user");
+    return key.secret.empty() || key.user.empty() ? std::nullopt : std::optional(std::move(key));
+}
+
+broker::MetadataCommand put_access_key(ByteView vhost, const AccessKey& key) {
+    return broker::PutGlobalParameter{
+        key_parameter(vhost, key.id),
+        json::serialize(json::object{{"user", key.user}, {"secret", key.secret}})};
+}
+
+broker::MetadataCommand delete_access_key(ByteView vhost, ByteView id) {
+    return broker::DeleteGlobalParameter{key_parameter(vhost, id)};
+}
+
+ApiResult<Bytes> user_of(
+    const broker::Topology& topology, const AccessRules& rules,
+    const std::optional<Signature>& signature, bool loopback, Milliseconds wall, bool from_page) {
+    const auto key =
+        signature ? find_access_key(topology, rules.vhost, signature->access_key) : std::nullopt;
+    if (loopback && !rules.keys_only) return key ? key->user : rules.default_user;
+    if (rules.accepts_any_key && signature && !key && !from_page) return rules.default_user;
+    if (!signature)
+        return ApiError{
+            ErrorCode::missing_authentication_token, "Request is missing Authentication Token"};
+    if (!key)
+        return ApiError{
+            ErrorCode::invalid_client_token_id,
+            "The security token included in the request is invalid."};
+    if (!is_signed_with(*signature, key->secret, wall))
+        return ApiError{
+            ErrorCode::signature_does_not_match,
+            "The request signature we calculated does not match the signature you provided. Check "
+            "your AWS Secret Access Key, signing method and clock."};
+    if (!loopback && rules.loopback_users.contains(key->user))
+        return ApiError{ErrorCode::access_denied, "User can only log in via localhost"};
+    return key->user;
+}
+
+}  // namespace lvt::sqs

@@ -1,0 +1,96 @@
+#include "broker/sqs/queues/lease_book.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <utility>
+
+namespace lvt::sqs {
+
+namespace {
+
+constexpr std::size_t kPartDigits = 16;
+/// The endpoint and the core keep about this much for a lease, beside its message.
+constexpr std::uint64_t kLeaseBytes = 512;
+
+std::optional<std::uint64_t> part_of(ByteView text, std::size_t place) {
+    const ByteView digits = text.substr(place * kPartDigits, kPartDigits);
+    std::uint64_t number = 0;
+    const auto [end, error] =
+        std::from_chars(digits.data(), digits.data() + digits.size(), number, 16);
+    if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
+    return number;
+}
+
+}  // namespace
+
+std::optional<Receipt> Receipt::parse(ByteView text) {
+    constexpr std::size_t parts_wanted = 3;
+    if (text.size() != parts_wanted * kPartDigits) return std::nullopt;
+    const auto book = part_of(text, 0);
+    const auto lease = part_of(text, 1);
+    const auto secret = part_of(text, 2);
+    if (!book || !lease || !secret) return std::nullopt;
+    return Receipt{*book, *lease, *secret};
+}
+
+Bytes Receipt::text() const { return fmt::format("{:016x}{:016x}{:016x}", book, lease, secret); }
+
+Receipt LeaseBook::add(const Lease& lease) {
+    const Receipt receipt{id_, ++last_, random_.next()};
+    add(receipt, lease);
+    return receipt;
+}
+
+void LeaseBook::add(const Receipt& receipt, const Lease& lease) {
+    leases_[receipt.lease] = {lease, receipt.book, receipt.secret};
+    ends_.emplace(lease.until, receipt.lease);
+    gauge_ += lease.bytes + kLeaseBytes;
+}
+
+std::optional<Lease> LeaseBook::find(const Receipt& receipt) const {
+    const auto found = leases_.find(receipt.lease);
+    if (found == leases_.end()) return std::nullopt;
+    const Entry& entry = found->second;
+    if (entry.book != receipt.book || entry.secret != receipt.secret) return std::nullopt;
+    return entry.lease;
+}
+
+std::optional<Lease> LeaseBook::take(const Receipt& receipt) {
+    return find(receipt) ? take(receipt.lease) : std::nullopt;
+}
+
+std::optional<Lease> LeaseBook::take(std::uint64_t number) {
+    const auto entry = leases_.extract(number);
+    if (!entry) return std::nullopt;
+    const Lease& lease = entry.mapped().lease;
+    ends_.erase({lease.until, number});
+    gauge_ -= lease.bytes + kLeaseBytes;
+    return lease;
+}
+
+void LeaseBook::set_until(const Receipt& receipt, Milliseconds until) {
+    if (!find(receipt)) return;
+    Lease& lease = leases_[receipt.lease].lease;
+    ends_.erase({lease.until, receipt.lease});
+    lease.until = until;
+    ends_.emplace(until, receipt.lease);
+}
+
+std::optional<Lease> LeaseBook::take_expired(Milliseconds now) {
+    if (ends_.empty() || ends_.begin()->first > now) return std::nullopt;
+    return take(ends_.begin()->second);
+}
+
+std::vector<Lease> LeaseBook::take_all() {
+    std::vector<Lease> out;
+    out.reserve(leases_.size());
+    for (const auto& [id, entry] : std::exchange(leases_, {})) {
+        gauge_ -= entry.lease.bytes + kLeaseBytes;
+        out.push_back(entry.lease);
+    }
+    ends_.clear();
+    return out;
+}
+
+}  // namespace lvt::sqs

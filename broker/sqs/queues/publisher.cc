@@ -1,0 +1,44 @@
+#include "broker/sqs/queues/publisher.h"
+
+#include <utility>
+
+namespace lvt::sqs {
+
+std::uint64_t Publisher::publish(broker::MessagePtr message, Done done) {
+    if (!std::exchange(open_, true)) {
+        channel_ = session_.open(*this);
+        session_.perform(channel_, amqp::ConfirmSelect{});
+        numbers_before_ = last_number_;
+    }
+    const std::uint64_t number = ++last_number_;
+    waiting_.push_back({number, false, {}});
+    waiting_.back().done.push_back(std::move(done));
+    session_.publish(channel_, number - numbers_before_, std::move(message));
+    return number;
+}
+
+void Publisher::after(std::uint64_t number, Done done) {
+    const std::uint64_t first = waiting_.empty() ? last_number_ + 1 : waiting_.front().number;
+    if (number < first || waiting_[number - first].over) return done(PublishEnd::durable);
+    waiting_[number - first].done.push_back(std::move(done));
+}
+
+void Publisher::on_confirm(const broker::Confirm& confirm) {
+    const PublishEnd end = confirm.nack ? PublishEnd::refused : PublishEnd::durable;
+    for (std::uint64_t seqno = confirm.first; seqno <= confirm.last; ++seqno) {
+        const std::uint64_t number = seqno + numbers_before_;
+        if (waiting_.empty() || number < waiting_.front().number) continue;
+        Waiting& one = waiting_[number - waiting_.front().number];
+        one.over = true;
+        for (Done& done : std::exchange(one.done, {})) done(end);
+    }
+    while (!waiting_.empty() && waiting_.front().over) waiting_.pop_front();
+}
+
+void Publisher::on_failed(const amqp::AmqpError& /*error*/) {
+    open_ = false;
+    for (Waiting& one : std::exchange(waiting_, {}))
+        for (Done& done : one.done) done(PublishEnd::lost);
+}
+
+}  // namespace lvt::sqs

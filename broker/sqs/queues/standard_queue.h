@@ -1,0 +1,87 @@
+// StandardQueue: each ReceiveMessage is a consumer that lives until it has something. A client that waits is parked at the core, and costs nothing
+// until a message comes.
+#pragma once
+
+#include "broker/sqs/queues/leased_queue.h"
+
+#include <deque>
+#include <map>
+#include <utility>
+
+namespace lvt::sqs {
+
+class StandardQueue final : public LeasedQueue {
+public:
+    using LeasedQueue::LeasedQueue;
+
+    void receive(Receive call) override;
+    bool is_idle() const override { return slots_.empty() && LeasedQueue::is_idle(); }
+
+    void on_deliver(broker::Deliver& deliver) override;
+    void on_reply(amqp::Method& method) override;
+    void on_cancelled(broker::ConsumerSlot slot) override;
+    void on_turn_end() override;
+
+private:
+    enum class Phase : std::uint8_t {
+        asking,    // takes what there is; its cancel is on its way behind it
+        parked,    // takes what comes first
+        taking,    // gets what clients held before
+        claiming,  // fetches the message of an expired handle
+        ending,    // its cancel is on its way
+        ended,     // its messages are with clients
+    };
+    struct Slot {
+        Receive call;
+        Phase phase = Phase::asking;
+        Milliseconds deadline{0};
+        std::vector<broker::Deliver> got;
+        /// The position is the index of the delivery.
+        std::vector<LastReceive> given;
+        /// A claiming slot has the expired handle, and its task.
+        Receipt claimed;
+        std::uint64_t task = 0;
+        std::size_t leases = 0;
+        std::optional<Timetable::Entry> timer;
+    };
+
+    broker::ConsumerSlot free_slot();
+    void consume(broker::ConsumerSlot number, const Slot& slot);
+    void cancel(broker::ConsumerSlot number, std::optional<broker::DeliveryIndex> encoded);
+    void on_cancel_ok(broker::ConsumerSlot number);
+    void park(broker::ConsumerSlot number, Slot& slot);
+    void hand_over(broker::ConsumerSlot number, Slot& slot);
+    std::vector<Handout> lease_out(
+        broker::ConsumerSlot number, Slot& slot, const Receive& call,
+        const std::vector<broker::Deliver>& got);
+    LastReceive describe(
+        const broker::Message& message, const std::optional<HeldMessage>& known) const;
+    LastReceive last_receive_of(
+        const broker::Deliver& deliver, const std::optional<HeldMessage>& known);
+    bool apply_late(broker::ConsumerSlot number, Slot& slot, Lease lease, LastReceive last);
+    LastReceive* find_lapsed(const broker::QueueEntry& queue, const Receipt& receipt);
+    void end_claim(broker::ConsumerSlot number, Slot& slot);
+    void take_back(broker::ConsumerSlot number, const broker::Deliver& deliver);
+    void take_over(Slot& slot, const broker::Deliver& deliver);
+    void give_up(broker::ConsumerSlot number);
+    void release_lease(const Lease& lease, broker::Outcome outcome);
+    void free_if_over(broker::ConsumerSlot number);
+    void on_removed(const Lease& lease) override;
+    void on_expired(const Lease& lease) override;
+    std::optional<ApiError> settle_late(
+        const Receipt& receipt, std::optional<Milliseconds> visibility) override;
+    broker::ConsumerSlot begin_taking() override;
+    void end_taking(broker::ConsumerSlot number) override;
+    void lose_all(const std::optional<amqp::AmqpError>& error) override;
+
+    /// By the number of the consumer's slot at the core.
+    std::map<broker::ConsumerSlot, Slot> slots_;
+    std::vector<broker::ConsumerSlot> free_slots_;
+    broker::ConsumerSlot last_slot_ = 0;
+    /// Answers come in this order.
+    std::deque<broker::ConsumerSlot> cancelling_;
+    /// Parked, and have got something in this turn.
+    std::vector<broker::ConsumerSlot> served_;
+};
+
+}  // namespace lvt::sqs

@@ -1,0 +1,56 @@
+#include "broker/sqs/wire/api_error.h"
+
+#include "protocol/base/assert.h"
+
+#include <fmt/format.h>
+
+#include <iterator>
+
+namespace lvt::sqs {
+
+namespace {
+
+/// By ErrorCode.
+constexpr ErrorName kErrorNames[] = {
+    {"QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue"},
+    {"QueueNameExists", "QueueAlreadyExists"},
+    {"ReceiptHandleIsInvalid", "ReceiptHandleIsInvalid"},
+    {"MessageNotInflight", "AWS.SimpleQueueService.MessageNotInflight"},
+    {"OverLimit", "OverLimit", 403},
+    {"TooManyEntriesInBatchRequest", "AWS.SimpleQueueService.TooManyEntriesInBatchRequest"},
+    {"EmptyBatchRequest", "AWS.SimpleQueueService.EmptyBatchRequest"},
+    {"BatchEntryIdsNotDistinct", "AWS.SimpleQueueService.BatchEntryIdsNotDistinct"},
+    {"BatchRequestTooLong", "AWS.SimpleQueueService.BatchRequestTooLong"},
+    {"InvalidBatchEntryId", "AWS.SimpleQueueService.InvalidBatchEntryId"},
+    {"InvalidAttributeName", "InvalidAttributeName"},
+    {"InvalidAttributeValue", "InvalidAttributeValue"},
+    {"InvalidMessageContents", "InvalidMessageContents"},
+    {"UnsupportedOperation", "AWS.SimpleQueueService.UnsupportedOperation"},
+    {"ResourceNotFoundException", "ResourceNotFoundException", 404},
+    {"MissingRequiredParameterException", "MissingParameter"},
+    {"InvalidParameterValueException", "InvalidParameterValue"},
+    {"InvalidAction", "InvalidAction"},
+    {"MalformedRequest", "MalformedQueryString"},
+    {"InvalidClientTokenId", "InvalidClientTokenId", 403},
+    {"MissingAuthenticationToken", "MissingAuthenticationToken", 403},
+    {"SignatureDoesNotMatch", "SignatureDoesNotMatch", 403},
+    {"AccessDenied", "AccessDenied", 403},
+    {"ServiceUnavailable", "ServiceUnavailable", 503},
+    {"InternalFailure", "InternalFailure", 500},
+};
+static_assert(std::size(kErrorNames) == static_cast<std::size_t>(ErrorCode::internal_failure) + 1);
+
+}  // namespace
+
+void throw_exception_from_error(const ApiError& error, const boost::source_location& location) {
+    throw AssertionFailure(fmt::format(
+        "{}:{}: no value but {}: {}",
+        location.file_name(),
+        location.line(),
+        name_of(error.code).type,
+        error.message));
+}
+
+const ErrorName& name_of(ErrorCode code) { return kErrorNames[static_cast<std::size_t>(code)]; }
+
+}  // namespace lvt::sqs

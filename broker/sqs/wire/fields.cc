@@ -1,0 +1,119 @@
+#include "broker/sqs/wire/fields.h"
+
+#include <boost/json/array.hpp>
+#include <boost/json/value.hpp>
+#include <fmt/format.h>
+
+#include <charconv>
+
+namespace lvt::sqs {
+
+namespace json = boost::json;
+
+namespace {
+
+std::optional<std::int64_t> number_of(const json::value& value) {
+    if (const auto* const number = value.if_int64()) return *number;
+    const auto* const text = value.if_string();
+    if (!text || text->empty()) return std::nullopt;
+    std::int64_t number = 0;
+    const char* const end = text->data() + text->size();
+    const auto [stop, error] = std::from_chars(text->data(), end, number);
+    if (error != std::errc() || stop != end) return std::nullopt;
+    return number;
+}
+
+}  // namespace
+
+const json::value* Fields::find(const char* name) const {
+    const json::value* const value = object_.if_contains(name);
+    return value && !value->is_null() ? value : nullptr;
+}
+
+void Fields::note(ErrorCode code, std::string message) {
+    if (!fault_) fault_ = ApiError{code, std::move(message)};
+}
+
+void Fields::note_type(const char* name) {
+    note(ErrorCode::malformed_request, fmt::format("{} is of a wrong type.", name));
+}
+
+Bytes Fields::text(const char* name) {
+    const json::value* const value = find(name);
+    if (!value) return {};
+    if (const auto* const text = value->if_string()) return Bytes(*text);
+    note_type(name);
+    return {};
+}
+
+Bytes Fields::required_text(const char* name) {
+    Bytes out = text(name);
+    if (out.empty())
+        note(
+            ErrorCode::missing_parameter,
+            fmt::format("The request must contain the parameter {}.", name));
+    return out;
+}
+
+std::optional<std::int64_t> Fields::number(const char* name) {
+    const json::value* const value = find(name);
+    if (!value) return std::nullopt;
+    const auto number = number_of(*value);
+    if (!number) note_type(name);
+    return number;
+}
+
+std::optional<std::int64_t> Fields::number(const char* name, std::int64_t from, std::int64_t to) {
+    const auto found = number(name);
+    if (found && (*found < from || *found > to))
+        note(
+            ErrorCode::invalid_parameter_value,
+            fmt::format(
+                "Value {} for parameter {} is invalid. Reason: Must be between {} and {}, if "
+                "provided.",
+                *found,
+                name,
+                from,
+                to));
+    return found;
+}
+
+std::vector<Bytes> Fields::texts(const char* name) {
+    std::vector<Bytes> out;
+    const json::array* const values = array(name);
+    if (!values) return out;
+    for (const json::value& value : *values) {
+        if (const auto* const text = value.if_string())
+            out.emplace_back(*text);
+        else
+            note_type(name);
+    }
+    return out;
+}
+
+Texts Fields::text_map(const char* name) {
+    Texts out;
+    const json::object* const values = object(name);
+    if (!values) return out;
+    for (const auto& [key, value] : *values) {
+        if (const auto* const text = value.if_string())
+            out[Bytes(key)] = Bytes(*text);
+        else
+            note_type(name);
+    }
+    return out;
+}
+
+const json::array* Fields::array(const char* name) {
+    const json::value* const value = find(name);
+    if (value && !value->is_array()) note_type(name);
+    return value ? value->if_array() : nullptr;
+}
+
+const json::object* Fields::object(const char* name) {
+    const json::value* const value = find(name);
+    if (value && !value->is_object()) note_type(name);
+    return value ? value->if_object() : nullptr;
+}
+
+}  // namespace lvt::sqs

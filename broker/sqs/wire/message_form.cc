@@ -1,0 +1,392 @@
+#include "broker/sqs/wire/message_form.h"
+
+#include "broker/core/message/death_headers.h"
+#include "broker/sqs/wire/digest.h"
+#include "broker/sqs/wire/read_message.h"
+#include "protocol/amqp/properties.h"
+#include "protocol/base/base64.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <cctype>
+#include <charconv>
+#include <functional>
+
+namespace lvt::sqs {
+
+namespace json = boost::json;
+namespace property = amqp::property;
+using amqp::FieldValue;
+
+namespace {
+
+constexpr ByteView kTypes = "x-sqs-types";
+constexpr ByteView kGroupId = "x-sqs-group-id";
+constexpr ByteView kDeduplicationId = "x-sqs-deduplication-id";
+constexpr ByteView kSequenceNumber = "x-sqs-sequence-number";
+constexpr ByteView kTraceHeader = "x-sqs-trace-header";
+/// A dead letter has these headers: its earlier receives, and its MessageId if that was derived.
+constexpr ByteView kEarlierReceives = "x-sqs-receive-count";
+constexpr ByteView kDerivedId = "x-sqs-message-id";
+constexpr ByteView kDelay = "x-delay";
+constexpr ByteView kDeliveryCount = "x-delivery-count";
+/// As RabbitMQ's message_timestamp interceptor has it.
+constexpr ByteView kSentMs = "timestamp_in_ms";
+/// In front of an attribute whose name means something in AMQP.
+constexpr ByteView kEscape = "sqs.";
+constexpr std::size_t kShortTextMax = 255;
+constexpr std::int64_t kSecondMs = 1000;
+
+struct TextProperty {
+    ByteView attribute;
+    std::uint16_t flag;
+    std::optional<ByteView> (amqp::Properties::*get)() const;
+};
+constexpr TextProperty kTextProperties[] = {
+    {"amqp.content_type", property::kContentType, &amqp::Properties::content_type},
+    {"amqp.content_encoding", property::kContentEncoding, &amqp::Properties::content_encoding},
+    {"amqp.correlation_id", property::kCorrelationId, &amqp::Properties::correlation_id},
+    {"amqp.reply_to", property::kReplyTo, &amqp::Properties::reply_to},
+    {"amqp.type", property::kType, &amqp::Properties::type},
+    {"amqp.app_id", property::kAppId, &amqp::Properties::app_id},
+};
+
+const TextProperty* text_property(const MessageAttribute& attribute) {
+    if (attribute.type != "String" || attribute.value.size() > kShortTextMax) return nullptr;
+    const auto* const found = std::find_if(
+        std::begin(kTextProperties), std::end(kTextProperties), [&](const TextProperty& one) {
+            return one.attribute == attribute.name;
+        });
+    return found == std::end(kTextProperties) ? nullptr : found;
+}
+
+/// Headers that AMQP's side gives a meaning, or that are ours.
+bool has_meaning(ByteView name) {
+    return name.starts_with("x-") || name.starts_with(kEscape) || name == "CC" || name == "BCC" ||
+           name == kSentMs;
+}
+
+/// Where the number's digits are the ones that it would be written with again.
+std::optional<std::int64_t> plain_number(const Bytes& text) {
+    std::int64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+    return std::to_string(number) == text ? std::optional(number) : std::nullopt;
+}
+
+/// Answers the type that the header tells by itself.
+ByteView add_header(amqp::Table& headers, ByteView name, const MessageAttribute& attribute) {
+    if (attribute.is_binary()) {
+        headers.add_value(name, FieldValue{'x', attribute.value});
+        return "Binary";
+    }
+    if (attribute.type == "Number") {
+        if (const auto number = plain_number(attribute.value)) {
+            headers.add_long(name, *number);
+            return "Number";
+        }
+    }
+    headers.add_string(name, attribute.value);
+    return "String";
+}
+
+void add_attributes(
+    const SendEntry& entry, amqp::Table& headers, amqp::PropertiesBuilder& properties) {
+    amqp::Table types;
+    for (const MessageAttribute& attribute : entry.attributes) {
+        if (const TextProperty* const own = text_property(attribute)) {
+            properties.set_text(own->flag, attribute.value);
+            continue;
+        }
+        const Bytes name =
+            has_meaning(attribute.name) ? Bytes(kEscape) + attribute.name : attribute.name;
+        if (add_header(headers, name, attribute) != attribute.type)
+            types.add_string(name, attribute.type);
+    }
+    if (!types.empty()) headers.add_table(kTypes, types);
+}
+
+std::optional<FieldValue> header_of(const broker::Message& message, ByteView name) {
+    const auto headers = amqp::Properties(message.properties()).headers();
+    return headers ? amqp::TableView(*headers).find(name) : std::nullopt;
+}
+
+Bytes header_text(const broker::Message& message, ByteView name) {
+    const auto value = header_of(message, name);
+    return Bytes(value ? value->string().value_or("") : "");
+}
+
+double floating(const FieldValue& value) {
+    if (value.tag == 'd') {
+        const auto bits = load_big_endian<std::uint64_t>(value.raw.data());
+        return std::bit_cast<double>(bits);
+    }
+    return std::bit_cast<float>(load_big_endian<std::uint32_t>(value.raw.data()));
+}
+
+/// Nothing for values that SQS has no type for: tables, arrays, and what is empty.
+std::optional<MessageAttribute> attribute_of(ByteView name, const FieldValue& value) {
+    MessageAttribute out{Bytes(name), "String", {}};
+    if (const auto text = value.string()) {
+        out.value = Bytes(*text);
+        if (value.tag == 'x' || !is_message_text(*text)) out.type = "Binary";
+    } else if (const auto truth = value.boolean()) {
+        out.value = *truth ? "true" : "false";
+    } else if (const auto number = value.integer()) {
+        out.type = "Number";
+        out.value = std::to_string(*number);
+    } else if (value.tag == 'T') {
+        out.type = "Number";
+        out.value = std::to_string(load_big_endian<std::uint64_t>(value.raw.data()));
+    } else if (value.tag == 'd' || value.tag == 'f') {
+        out.type = "Number";
+        out.value = fmt::format("{}", floating(value));
+    }
+    return out.value.empty() ? std::nullopt : std::optional(std::move(out));
+}
+
+bool is_uuid(ByteView text) {
+    constexpr ByteView form = "00000000-0000-0000-0000-000000000000";
+    return std::equal(form.begin(), form.end(), text.begin(), text.end(), [](char wanted, char c) {
+        return wanted == '-' ? c == '-' : std::isxdigit(static_cast<unsigned char>(c)) != 0;
+    });
+}
+
+ByteView amqp_id_of(const broker::Message& message) {
+    return amqp::Properties(message.properties()).message_id().value_or("");
+}
+
+std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
+    const amqp::Properties properties(message.properties());
+    std::vector<MessageAttribute> out;
+    if (const ByteView id = amqp_id_of(message); !id.empty() && !is_uuid(id) && is_message_text(id))
+        out.push_back({"amqp.message_id", "String", Bytes(id)});
+    for (const TextProperty& one : kTextProperties) {
+        const auto text = (properties.*one.get)();
+        if (text && !text->empty() && is_message_text(*text))
+            out.push_back({Bytes(one.attribute), "String", Bytes(*text)});
+    }
+    if (const auto headers = properties.headers()) {
+        const amqp::TableView view(*headers);
+        const auto known = view.find(kTypes);
+        const amqp::TableView types(known ? known->table().value_or("") : "");
+        for (const auto& [name, value] : view) {
+            const bool escaped = name.starts_with(kEscape);
+            if (has_meaning(name) && !escaped) continue;
+            auto attribute = attribute_of(escaped ? name.substr(kEscape.size()) : name, value);
+            if (!attribute) continue;
+            if (const auto type = types.find(name); type && type->string())
+                attribute->type = Bytes(*type->string());
+            out.push_back(std::move(*attribute));
+        }
+    }
+    return out;
+}
+
+bool is_wanted(const std::vector<Bytes>& wanted, ByteView name) {
+    return std::any_of(wanted.begin(), wanted.end(), [&](const Bytes& one) {
+        if (one == "All" || one == "ALL" || one == "*" || one == name) return true;
+        return one.ends_with(".*") && name.starts_with(ByteView(one).substr(0, one.size() - 2));
+    });
+}
+
+/// Clients parse a MessageId as a UUID, and name the entries of batches by it.
+Bytes message_id(const Handout& handout) {
+    const broker::Message& message = *handout.message;
+    if (const ByteView id = amqp_id_of(message); is_uuid(id)) return Bytes(id);
+    if (Bytes id = header_text(message, kDerivedId); is_uuid(id)) return id;
+    const Bytes hash = md5_of(fmt::format("{} {}", handout.id_seed, md5_of(message.body())));
+    // The result is a name-based UUID (RFC 4122, 4.3).
+    return fmt::format(
+        "{}-{}-3{}-8{}-{}",
+        hash.substr(0, 8),
+        hash.substr(8, 4),
+        hash.substr(13, 3),
+        hash.substr(17, 3),
+        hash.substr(20));
+}
+
+/// Includes the receives from the queues that the message was in before it became a dead letter.
+std::int64_t all_receives(const Handout& handout) {
+    const auto header = header_of(*handout.message, kEarlierReceives);
+    const std::int64_t earlier = header ? header->integer().value_or(0) : 0;
+    return static_cast<std::int64_t>(handout.receive_count) +
+           std::clamp<std::int64_t>(earlier, 0, INT32_MAX);
+}
+
+std::int64_t sent_ms(const Handout& handout) {
+    const broker::Message& message = *handout.message;
+    if (const auto ms = header_of(message, kSentMs); ms && ms->integer()) return *ms->integer();
+    if (message.published_at_ms() > 0) return static_cast<std::int64_t>(message.published_at_ms());
+    const auto seconds = amqp::Properties(message.properties()).timestamp();
+    return seconds ? static_cast<std::int64_t>(*seconds) * kSecondMs : handout.received_ms;
+}
+
+json::object system_attributes(
+    const Handout& handout, const std::vector<Bytes>& wanted, ByteView region) {
+    const broker::Message& message = *handout.message;
+    json::object out;
+    const auto add = [&](const char* name, const Bytes& value) {
+        if (!value.empty() && is_wanted(wanted, name) && is_message_text(value)) out[name] = value;
+    };
+    const auto user = amqp::Properties(message.properties()).user_id();
+    add("SenderId", Bytes(user.value_or("anonymous")));
+    add("SentTimestamp", std::to_string(sent_ms(handout)));
+    add("ApproximateReceiveCount", std::to_string(all_receives(handout)));
+    add("ApproximateFirstReceiveTimestamp", std::to_string(handout.first_received_ms));
+    add("MessageGroupId", header_text(message, kGroupId));
+    const Bytes dead_in = first_death_queue(message);
+    // A FIFO queue that takes dead letters has its own, which do not keep its clients from sending theirs.
+    const Bytes deduplication_id = header_text(message, kDeduplicationId);
+    add("MessageDeduplicationId",
+        dead_in.empty() || deduplication_id.empty() ? deduplication_id : message_id(handout));
+    add("SequenceNumber", header_text(message, kSequenceNumber));
+    add("AWSTraceHeader", header_text(message, kTraceHeader));
+    if (!dead_in.empty()) add("DeadLetterQueueSourceArn", arn_of(dead_in, region));
+    return out;
+}
+
+/// Returns whether a header describes one delivery or route, and so must not be copied.
+bool is_of_delivery(ByteView name) {
+    return name == kDelay || name == kDeliveryCount || name == kEarlierReceives || name == "CC" ||
+           name == "BCC";
+}
+
+broker::MessagePtr copy_for(
+    broker::MessagePool& pool, const broker::Message& message, const amqp::Table& headers,
+    ByteView queue, std::int64_t retention_ms) {
+    amqp::PropertiesBuilder properties{amqp::Properties(message.properties())};
+    std::optional<std::uint64_t> expiration;
+    if (message.expiration_ms()) {
+        expiration = static_cast<std::uint64_t>(std::max<std::int64_t>(retention_ms, 1));
+        properties.set_text(property::kExpiration, std::to_string(*expiration));
+    }
+    const Bytes built =
+        properties.set_headers(headers).set_delivery_mode(amqp::kPersistent).build();
+    return broker::MessageBuilder::build(
+        pool,
+        {"", queue, built, message.body().size(), message.priority(), true, expiration},
+        message.body());
+}
+
+}  // namespace
+
+broker::MessagePtr make_message(
+    broker::MessagePool& pool, const SendEntry& entry, const Envelope& envelope) {
+    amqp::PropertiesBuilder properties;
+    amqp::Table headers;
+    headers.add_long(kSentMs, envelope.sent_ms);
+    add_attributes(entry, headers, properties);
+    const auto add = [&](ByteView name, const Bytes& value) {
+        if (!value.empty()) headers.add_string(name, value);
+    };
+    add(kGroupId, entry.group_id);
+    add(kDeduplicationId, envelope.deduplication_id);
+    add(kSequenceNumber, envelope.sequence_number);
+    add(kTraceHeader, entry.trace_header);
+    if (envelope.delay_ms > 0) headers.add_long(kDelay, envelope.delay_ms);
+    properties.set_headers(headers)
+        .set_delivery_mode(amqp::kPersistent)
+        .set_text(property::kMessageId, envelope.message_id)
+        .set_timestamp(static_cast<std::uint64_t>(envelope.sent_ms / kSecondMs));
+    if (!envelope.user.empty()) properties.set_text(property::kUserId, envelope.user);
+    std::optional<std::uint64_t> expiration;
+    if (envelope.retention_ms > 0) {
+        expiration = envelope.retention_ms;
+        properties.set_text(property::kExpiration, std::to_string(envelope.retention_ms));
+    }
+    const Bytes built = properties.build();
+    return broker::MessageBuilder::build(
+        pool,
+        {envelope.exchange, envelope.routing_key, built, entry.body.size(), 0, true, expiration},
+        entry.body);
+}
+
+json::object received_message(
+    const Handout& handout, const ReceiveMessage& wanted, ByteView region) {
+    const broker::Message& message = *handout.message;
+    std::vector<MessageAttribute> attributes = attributes_of(message);
+    Bytes body(message.body());
+    if (!is_message_text(body)) {
+        body = base64_encoded(body);
+        attributes.push_back({"amqp.body_encoding", "String", "base64"});
+    }
+    std::ranges::sort(attributes, {}, &MessageAttribute::name);
+    std::erase_if(attributes, [&](const MessageAttribute& one) {
+        return !is_wanted(wanted.attribute_names, one.name);
+    });
+    json::object out{
+        {"MessageId", message_id(handout)},
+        {"ReceiptHandle", handout.receipt_handle},
+        {"MD5OfBody", md5_of(body)},
+        {"Body", body}};
+    json::object system = system_attributes(handout, wanted.system_attribute_names, region);
+    if (!system.empty()) out["Attributes"] = std::move(system);
+    if (attributes.empty()) return out;
+    out["MD5OfMessageAttributes"] = md5_of(attributes);
+    json::object& values = out["MessageAttributes"].emplace_object();
+    for (const MessageAttribute& one : attributes) {
+        json::object value{{"DataType", one.type}};
+        if (one.is_binary())
+            value["BinaryValue"] = base64_encoded(one.value);
+        else
+            value["StringValue"] = one.value;
+        values[one.name] = std::move(value);
+    }
+    return out;
+}
+
+Bytes group_of(const broker::Message& message) { return header_text(message, kGroupId); }
+
+Bytes first_death_queue(const broker::Message& message) {
+    return header_text(message, "x-first-death-queue");
+}
+
+std::optional<std::uint64_t> delivery_count(const broker::Message& message) {
+    const auto value = header_of(message, kDeliveryCount);
+    const auto count = value ? value->integer() : std::nullopt;
+    return count && *count >= 0 ? std::optional(static_cast<std::uint64_t>(*count)) : std::nullopt;
+}
+
+std::uint64_t fingerprint_of(const broker::Message& message) {
+    const std::hash<ByteView> hash;
+    const ByteView id = amqp_id_of(message);
+    return is_uuid(id) ? hash(id) : std::rotl<std::uint64_t>(hash(id), 1) ^ hash(message.body());
+}
+
+broker::MessagePtr moved_message(
+    broker::MessagePool& pool, const broker::Message& message, const MoveTarget& target) {
+    amqp::Table headers;
+    if (const auto all = amqp::Properties(message.properties()).headers()) {
+        for (const auto& [name, value] : amqp::TableView(*all)) {
+            const bool is_death = name.starts_with("x-death") || name.starts_with("x-first-death");
+            if (!is_death && !is_of_delivery(name)) headers.add_value(name, value);
+        }
+    }
+    return copy_for(pool, message, headers, target.queue, target.retention_ms);
+}
+
+broker::MessagePtr dead_letter_of(
+    broker::MessagePool& pool, const Handout& handout, ByteView source, const MoveTarget& target) {
+    const broker::Message& message = *handout.message;
+    const amqp::Table with_deaths =
+        broker::DeathHeaders(message, source, "rejected", Milliseconds(handout.received_ms))
+            .build(true);
+    amqp::Table headers;
+    for (const auto& [name, value] : with_deaths.view())
+        if (!is_of_delivery(name) && name != kDerivedId) headers.add_value(name, value);
+    headers.add_long(kEarlierReceives, all_receives(handout));
+    if (!is_uuid(amqp_id_of(message))) headers.add_string(kDerivedId, message_id(handout));
+    // In a standard queue the retention period counts from the first send, as at Amazon.
+    const std::int64_t sent = std::clamp<std::int64_t>(sent_ms(handout), 0, handout.received_ms);
+    const std::int64_t age_ms = is_fifo(source) ? 0 : handout.received_ms - sent;
+    return copy_for(pool, message, headers, target.queue, target.retention_ms - age_ms);
+}
+
+Bytes arn_of(ByteView queue, ByteView region) {
+    return fmt::format("arn:aws:sqs:{}:{}:{}", region, kAccount, queue);
+}
+
+}  // namespace lvt::sqs

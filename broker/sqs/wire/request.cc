@@ -1,0 +1,141 @@
+#include "broker/sqs/wire/request.h"
+
+#include "broker/sqs/wire/query_form.h"
+#include "broker/sqs/wire/read_action.h"
+#include "broker/sqs/wire/read_message.h"
+#include "broker/sqs/wire/xml_answer.h"
+#include "protocol/base/log_text.h"
+
+#include <boost/json/memory_resource.hpp>
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <boost/json/storage_ptr.hpp>
+#include <fmt/format.h>
+
+#include <new>
+
+namespace lvt::sqs {
+
+namespace json = boost::json;
+
+namespace {
+
+constexpr std::size_t kErrorTextMax = 1024;
+constexpr const char* kJsonType = "application/x-amz-json-1.0";
+/// A few letters of JSON can become a hundred times as much. One request is read at a time.
+constexpr std::size_t kTreeBytesMax = 32 * kMessageBytesMax;
+
+/// No piece needs more than new's own alignment.
+class CappedMemory final : public json::memory_resource {
+    void* do_allocate(std::size_t bytes, std::size_t /*alignment*/) override {
+        if (bytes > left_) throw std::bad_alloc();
+        left_ -= bytes;
+        return ::operator new(bytes);
+    }
+    void do_deallocate(void* piece, std::size_t bytes, std::size_t /*alignment*/) override {
+        ::operator delete(piece);
+        left_ += bytes;
+    }
+    bool do_is_equal(const json::memory_resource& other) const noexcept override {
+        return this == &other;
+    }
+
+    std::size_t left_ = kTreeBytesMax;
+};
+
+ApiError malformed(std::string message) {
+    return {ErrorCode::malformed_request, std::move(message)};
+}
+
+ApiResult<Action> read_json(ByteView name, ByteView body) {
+    CappedMemory memory;
+    try {
+        boost::system::error_code error;
+        const json::value fields =
+            body.empty() ? json::value(json::object()) : json::parse(body, error, &memory);
+        if (error || !fields.is_object()) return malformed("The request's body is no JSON object.");
+        return read_action(name, fields.get_object());
+    } catch (const std::bad_alloc&) {
+        return malformed("The request's JSON takes too much memory.");
+    }
+}
+
+/// The queue's URL may be where the form was sent to.
+void add_queue_of_path(json::object& fields, ByteView target) {
+    const ByteView path = target.substr(0, target.find('?'));
+    if (!fields.contains("QueueUrl") && path.size() > 1) fields["QueueUrl"] = path;
+}
+
+/// Of the whole request, for messages that have none of their own.
+void add_trace_header(const http::Request& request, ApiResult<Action>& action) {
+    const Bytes trace(request.header("x-amzn-trace-id"));
+    auto* const sending = action.has_value() ? std::get_if<SendMessages>(&*action) : nullptr;
+    if (!sending || !is_message_text(trace)) return;
+    for (SendEntry& entry : sending->entries)
+        if (entry.trace_header.empty()) entry.trace_header = trace;
+}
+
+std::string json_error(const ApiError& error) {
+    return json::serialize(json::object{
+        {"__type", fmt::format("com.amazonaws.sqs#{}", name_of(error.code).type)},
+        {"message", error.message}});
+}
+
+}  // namespace
+
+ApiRequest read_request(const http::Request& request) {
+    const std::string_view target = request.header("x-amz-target");
+    if (!target.empty()) {
+        const Bytes name(target.substr(target.rfind('.') + 1));
+        ApiRequest out{Protocol::json, name, read_json(name, request.body)};
+        add_trace_header(request, out.action);
+        return out;
+    }
+    const std::size_t question = request.target.find('?');
+    // A presigned POST has its parameters in the URL too.
+    const bool in_target =
+        (request.verb == http::Verb::get || request.body.empty()) && question != std::string::npos;
+    auto fields =
+        object_of_form(in_target ? ByteView(request.target).substr(question + 1) : request.body);
+    if (fields.has_error()) return {Protocol::query, {}, std::move(fields).error()};
+    const json::value* const name = fields->if_contains("Action");
+    if (!name || !name->is_string())
+        return {
+            Protocol::query,
+            {},
+            ApiError{
+                ErrorCode::missing_parameter, "The request must contain the parameter Action."}};
+    const Bytes action(name->get_string());
+    add_queue_of_path(*fields, request.target);
+    ApiRequest out{Protocol::query, action, read_action(action, *fields)};
+    add_trace_header(request, out.action);
+    return out;
+}
+
+http::Response write_answer(
+    Protocol protocol, ByteView name, const Answer& answer, ByteView request_id) {
+    http::Response response;
+    response.headers.emplace_back("x-amzn-RequestId", request_id);
+    // It may repeat what the client said, which need not be a text.
+    ApiError told;
+    if (answer.has_error())
+        told = {answer.error().code, log_text(answer.error().message, kErrorTextMax)};
+    if (protocol == Protocol::query) {
+        response.content_type = "text/xml";
+        response.body = answer.has_error() ? xml_error(told, request_id)
+                                           : xml_answer(name, *answer, request_id);
+    } else {
+        response.content_type = kJsonType;
+        response.body = answer.has_error() ? json_error(told) : json::serialize(*answer);
+    }
+    if (answer.has_value()) return response;
+    const ErrorName& error = name_of(answer.error().code);
+    response.status = error.status;
+    if (protocol == Protocol::json)
+        response.headers.emplace_back(
+            "x-amzn-query-error",
+            fmt::format("{};{}", error.old_code, error.is_senders() ? "Sender" : "Receiver"));
+    return response;
+}
+
+}  // namespace lvt::sqs

@@ -1,0 +1,81 @@
+#include "broker/core/context/sessions.h"
+
+#include <gtest/gtest.h>
+
+namespace lvt::broker {
+namespace {
+
+class SessionsTest : public testing::Test, public SessionListener {
+protected:
+    using Indexes = std::vector<DeliveryIndex>;
+
+    void perform(LaneIndex, LaneCommand& command) override {
+        performed.push_back(std::get<Settle>(command).first);
+    }
+    void on_channel_ended(ChannelState&) override { ++ended; }
+    Settle command(DeliveryIndex index) const {
+        return {session.id, channel.id, 0, Outcome::ack, index, 1};
+    }
+    bool defer(DeliveryIndex index) {
+        Settle one = command(index);
+        return sessions.deferred(channel, one);
+    }
+
+    NullLogSink log;
+    SeededRandom random{1};
+    CoreContext core{{.durable = true}, random, log};
+    Sessions sessions{core, 1, *this};
+    SessionState& session = sessions.add(0, {3, 1});
+    ChannelState& channel = sessions.add_channel(session, ChannelId(1));
+    Indexes performed;
+    int ended = 0;
+};
+
+TEST_F(SessionsTest, WhatIsLateFindsNobody) {
+    const ChannelKey key = key_of(channel);
+    sessions.finish_channel(key);
+    sessions.add_channel(session, key.channel);
+    EXPECT_EQ(sessions.find_channel(key), nullptr);
+    sessions.forget_session(key);
+    sessions.add(0, {3, 2});
+    EXPECT_EQ(sessions.find(0, key.session), nullptr);
+}
+
+TEST_F(SessionsTest, CommandsWaitInOrderBehindAnAnswer) {
+    EXPECT_FALSE(defer(1));
+    sessions.reply_when_durable(channel, amqp::TxCommitOk{});
+    EXPECT_TRUE(defer(2) && defer(3));
+    EXPECT_TRUE(core.effects(0).empty());
+    sessions.resume(channel);
+    EXPECT_EQ(performed, (Indexes{2, 3}));
+}
+
+TEST_F(SessionsTest, AConnectionIsNotReadWhileACommandIsPutOff) {
+    Settle large = command(1);
+    ASSERT_TRUE(sessions.put_off(channel, large) && defer(2));
+    EXPECT_TRUE(std::get<Throttle>(core.effects(0).back()).on);
+    core.client_work.begin_turn();
+    sessions.run_put_off();
+    EXPECT_EQ(performed, (Indexes{1, 2}));
+    EXPECT_FALSE(std::get<Throttle>(core.effects(0).back()).on);
+}
+
+TEST_F(SessionsTest, AFailedChannelAnswersTheCloseThatWaited) {
+    CloseChannel close{session.id, channel.id, {}};
+    sessions.pause(channel);
+    ASSERT_TRUE(sessions.deferred(channel, close));
+    sessions.fail(channel, {amqp::ReplyCode::not_found, "no queue"});
+    EXPECT_EQ(ended, 1);
+    EXPECT_TRUE(std::holds_alternative<ChannelFailed>(core.effects(0).at(0)));
+    EXPECT_TRUE(std::holds_alternative<ChannelClosed>(core.effects(0).at(1)));
+}
+
+TEST_F(SessionsTest, AConnectionThatIsClosedTakesNoCommands) {
+    sessions.force_close(session, "by an operator");
+    sessions.force_close(session, "once more");
+    EXPECT_EQ(core.effects(0).size(), 1u);
+    EXPECT_EQ(sessions.addressed(0, session.id, channel.id), nullptr);
+}
+
+}  // namespace
+}  // namespace lvt::broker

@@ -1,0 +1,326 @@
+// Where messages go that their queue gives up: round in circles or not, and many at once. Every case inline and with three lanes.
+#include "broker/core/topology/topology.h"
+#include "protocol/amqp/properties.h"
+#include "tests/broker/core/support/sim_broker.h"
+
+#include <gtest/gtest.h>
+
+namespace lvt::broker {
+namespace {
+
+using Bodies = std::vector<Bytes>;
+
+class DeadLettersTest : public testing::TestWithParam<std::size_t> {
+protected:
+    static SimOptions options() {
+        SimOptions options;
+        options.lanes = GetParam();
+        return options;
+    }
+    SimClient& client() {
+        SimClient& client = broker.connect();
+        client.open_channel(1);
+        return client;
+    }
+    static amqp::Table dead_letters(ByteView exchange, ByteView key = {}) {
+        amqp::Table table;
+        table.add_string("x-dead-letter-exchange", exchange);
+        if (!key.empty()) table.add_string("x-dead-letter-routing-key", key);
+        return table;
+    }
+    static void declare(SimClient& client, ByteView name, const amqp::Table& arguments = {}) {
+        amqp::QueueDeclare method;
+        method.queue = Bytes(name);
+        method.durable = true;
+        method.arguments = arguments;
+        client.call<amqp::QueueDeclareOk>(1, method);
+    }
+    static Bytes with_headers(const amqp::Table& headers) {
+        return amqp::PropertiesBuilder().set_headers(headers).build();
+    }
+    static Bodies drain(SimClient& client, ByteView queue) {
+        Bodies out;
+        while (auto got = client.get(1, queue)) out.push_back(got->body);
+        return out;
+    }
+    std::uint64_t ready(ByteView queue) { return broker.queue(queue).messages_ready; }
+
+    SimBroker broker{options()};
+};
+
+INSTANTIATE_TEST_SUITE_P(Lanes, DeadLettersTest, testing::Values(0, 3), [](const auto& info) {
+    return info.param ? "ThreeLanes" : "Inline";
+});
+
+TEST_P(DeadLettersTest, ReachADelayedExchangeThatIsNamedLikeTheirQueue) {
+    SimClient& c = client();
+    amqp::ExchangeDeclare exchange;
+    exchange.exchange = "jobs";
+    exchange.type = "x-delayed-message";
+    exchange.durable = true;
+    exchange.arguments.add_string("x-delayed-type", "fanout");
+    c.call<amqp::ExchangeDeclareOk>(1, exchange);
+    declare(c, "jobs", dead_letters("jobs").add_int("x-message-ttl", 100));
+    declare(c, "late");
+    c.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, "late", "jobs", "", false, {}});
+    c.publish_with(1, "", "jobs", with_headers(amqp::Table().add_int("x-delay", 200)), "m");
+    broker.run();
+    broker.advance(Milliseconds(400));
+    EXPECT_EQ(drain(c, "late"), Bodies{"m"});
+}
+
+/// Two delay queues, one after the other, and a client that publishes what it got once more, with all of its headers.
+TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
+    SimClient& c = client();
+    declare(c, "long", dead_letters("", "short").add_int("x-message-ttl", 100));
+    declare(c, "short", dead_letters("", "work").add_int("x-message-ttl", 100));
+    declare(c, "work");
+    Bytes properties = with_headers({});
+    for (int round = 1; round <= 4; ++round) {
+        c.publish_with(1, "", "long", properties, "m");
+        broker.run();
+        broker.advance(Milliseconds(300));
+        const auto got = c.get(1, "work");
+        ASSERT_TRUE(got) << "round " << round;
+        properties = got->properties;
+        const amqp::TableView headers(*amqp::Properties(properties).headers());
+        std::vector<std::int64_t> counts;
+        std::vector<Bytes> names;
+        for (const auto& [name, value] : headers) names.emplace_back(name);
+        amqp::ArrayView(*headers.find("x-death")->array())
+            .for_each([&](const amqp::FieldValue& death) {
+                counts.push_back(*amqp::TableView(*death.table()).find("count")->integer());
+            });
+        EXPECT_EQ(counts, std::vector<std::int64_t>(2, round));
+        EXPECT_EQ(
+            names,
+            (std::vector<Bytes>{
+                "x-death",
+                "x-first-death-exchange",
+                "x-first-death-queue",
+                "x-first-death-reason"}));
+    }
+}
+
+TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo) {
+    SimClient& c = client();
+    declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 100));
+    declare(c, "b", dead_letters("", "a").add_int("x-message-ttl", 100));
+    c.publish(1, "", "a", "new");
+    Bytes deaths;
+    for (const char* const queue : {"a", "b"}) {
+        const amqp::Table death =
+            amqp::Table().add_string("queue", queue).add_string("reason", "expired");
+        amqp::append_value(deaths, {'F', death.bytes()});
+    }
+    amqp::Table headers;
+    headers.add_value("x-death", {'A', deaths});
+    c.publish_with(1, "", "a", with_headers(headers), "old");
+    broker.run();
+    broker.advance(Milliseconds(150));
+    EXPECT_EQ(ready("b"), 2u);
+    broker.advance(Milliseconds(100));
+    EXPECT_EQ(ready("a") + ready("b"), 0u);
+}
+
+/// As RabbitMQ's, it circulates for good. Whoever has nothing to do with it notices nothing.
+TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
+    SimClient& c = client();
+    declare(c, "work", dead_letters("", "a"));
+    declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 0));
+    declare(c, "b", dead_letters("", "a").add_int("x-max-length", 0));
+    declare(c, "other");
+    c.publish(1, "", "work", "m");
+    ASSERT_TRUE(c.get(1, "work", false));
+    SimClient& other = client();
+    other.consume(1, "other", true);
+    c.nack(1, 1, false, false);
+    constexpr int kSteps = 300;
+    broker.run(kSteps);
+    for (const char* const body : {"1", "2", "3"}) {
+        other.publish(1, "", "other", body);
+        broker.run(kSteps);
+        const std::vector<Received> received = other.poll();
+        ASSERT_EQ(received.size(), 1u);
+        EXPECT_EQ(received.front().body, body);
+    }
+    EXPECT_TRUE(broker.core().has_work_left());
+    c.send(1, amqp::QueuePurge{0, "a", false});
+    c.send(1, amqp::QueuePurge{0, "b", false});
+    broker.run(kSteps);
+    EXPECT_EQ(c.poll().size(), 2u);
+}
+
+/// More than a turn has room for.
+constexpr int kMany = 5000;
+
+TEST_P(DeadLettersTest, ManyAtOnceTakeSeveralTurnsAndKeepTheirOrder) {
+    SimClient& c = client();
+    declare(c, "dead");
+    declare(c, "q", dead_letters("", "dead").add_int("x-message-ttl", 1000));
+    declare(c, "other");
+    Bodies bodies;
+    for (int i = 0; i < kMany; ++i) c.publish(1, "", "q", bodies.emplace_back(std::to_string(i)));
+    broker.run();
+    broker.clock().advance(Milliseconds(1100));
+    broker.core().on_timer(broker.clock().now());
+    broker.end_turn();
+    EXPECT_TRUE(broker.core().has_work_left());
+    EXPECT_GT(ready("dead"), 0u);
+    EXPECT_GT(ready("q"), 0u);
+    broker.run();
+    EXPECT_FALSE(broker.core().has_work_left());
+    EXPECT_EQ(ready("q"), 0u);
+    EXPECT_EQ(drain(c, "dead"), bodies);
+}
+
+TEST_P(DeadLettersTest, AGetWaitsUntilAllThatExpiredBeforeItIsGone) {
+    SimClient& c = client();
+    declare(c, "dead");
+    declare(c, "q", dead_letters("", "dead"));
+    const Bytes expiring =
+        amqp::PropertiesBuilder().set_text(amqp::property::kExpiration, "1000").build();
+    for (int i = 0; i < kMany; ++i) c.publish_with(1, "", "q", expiring, "old");
+    c.publish(1, "", "q", "fresh");
+    broker.run();
+    broker.clock().advance(Milliseconds(1100));
+    EXPECT_EQ(drain(c, "q"), Bodies{"fresh"});
+    EXPECT_EQ(ready("dead"), static_cast<std::uint64_t>(kMany));
+}
+
+/// A publisher that is faster than its queue can give others up is not read meanwhile; nothing is lost by that.
+TEST_P(DeadLettersTest, APublisherWaitsForAQueueThatIsBehind) {
+    SimClient& c = client();
+    declare(c, "dead");
+    declare(c, "q", dead_letters("", "dead").add_int("x-max-length", 1));
+    SimClient& other = client();
+    std::uint64_t longest = 0;
+    for (int batch = 0; batch < 10; ++batch) {
+        for (int i = 0; i < kMany / 10; ++i) {
+            c.publish(1, "", "q", Bytes(20, 'x'));
+            c.publish(1, "", "q", Bytes(20, 'x'));
+        }
+        broker.run(3);
+        longest = std::max(longest, ready("q"));
+    }
+    broker.run();
+    EXPECT_EQ(ready("q"), 1u);
+    EXPECT_EQ(ready("dead"), 2u * kMany - 1);
+    EXPECT_LT(longest, static_cast<std::uint64_t>(kMany));
+    other.publish(1, "", "q", "last");
+    broker.run();
+    EXPECT_EQ(drain(c, "q"), Bodies{"last"});
+}
+
+/// Quorum queues with x-dead-letter-strategy: at-least-once.
+class KeptDeadLetters : public DeadLettersTest {
+protected:
+    static constexpr Milliseconds kUntilTheNextTry = HeldDeaths::kPauseMin;
+
+    KeptDeadLetters() {
+        amqp::ExchangeDeclare exchange;
+        exchange.exchange = "dlx";
+        exchange.type = "fanout";
+        exchange.durable = true;
+        c.call<amqp::ExchangeDeclareOk>(1, exchange);
+        declare(c, "q", arguments().add_int("x-message-ttl", 100));
+    }
+    static amqp::Table arguments() {
+        return dead_letters("dlx")
+            .add_string("x-queue-type", "quorum")
+            .add_string("x-dead-letter-strategy", "at-least-once")
+            .add_string("x-overflow", "reject-publish");
+    }
+    void bind(ByteView queue) {
+        c.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, Bytes(queue), "dlx", "", false, {}});
+    }
+    void expire(ByteView body) {
+        c.publish(1, "", "q", body);
+        broker.run();
+        broker.advance(Milliseconds{200});
+    }
+    std::size_t held() {
+        const QueueEntry* const queue = broker.core().topology().find_vhost("/")->find_queue("q");
+        return queue->here->held_deaths ? queue->here->held_deaths->size() : 0;
+    }
+
+    SimClient& c = client();
+};
+
+INSTANTIATE_TEST_SUITE_P(Lanes, KeptDeadLetters, testing::Values(0, 3), [](const auto& info) {
+    return info.param ? "ThreeLanes" : "Inline";
+});
+
+TEST_P(KeptDeadLetters, WaitForARoute) {
+    expire("m");
+    EXPECT_EQ(ready("q"), 0u);
+    EXPECT_EQ(held(), 1u);
+    declare(c, "late");
+    bind("late");
+    broker.advance(kUntilTheNextTry / 2);
+    EXPECT_EQ(ready("late"), 0u);
+    broker.advance(kUntilTheNextTry / 2);
+    EXPECT_EQ(drain(c, "late"), Bodies{"m"});
+    EXPECT_EQ(held(), 0u);
+    EXPECT_EQ(broker.core().counters().deaths_arrived, 1u);
+}
+
+TEST_P(KeptDeadLetters, AreThereAfterARestart) {
+    expire("m");
+    broker.restart();
+    SimClient& next = client();
+    declare(next, "late");
+    next.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, "late", "dlx", "", false, {}});
+    broker.advance(kUntilTheNextTry + Milliseconds{200});
+    EXPECT_EQ(drain(next, "late"), Bodies{"m"});
+}
+
+TEST_P(KeptDeadLetters, ComeOnceToEachTarget) {
+    declare(
+        c,
+        "small",
+        amqp::Table().add_int("x-max-length", 1).add_string("x-overflow", "reject-publish"));
+    declare(c, "large");
+    bind("small"), bind("large");
+    expire("1"), expire("2");
+    EXPECT_EQ(held(), 1u);
+    EXPECT_EQ(drain(c, "small"), Bodies{"1"});
+    broker.advance(kUntilTheNextTry);
+    EXPECT_EQ(drain(c, "small"), Bodies{"2"});
+    EXPECT_EQ(drain(c, "large"), (Bodies{"1", "2"}));
+}
+
+TEST_P(KeptDeadLetters, TakeRoomInTheirQueue) {
+    declare(c, "two", arguments().add_int("x-max-length", 2));
+    c.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
+    for (const char* const body : {"1", "2"}) c.publish(1, "", "two", body);
+    broker.run();
+    (void)c.take_all();
+    for (int i = 0; i < 2; ++i) {
+        const auto got = c.get(1, "two", false);
+        ASSERT_TRUE(got);
+        c.send(1, amqp::BasicReject{std::get<amqp::BasicGetOk>(got->method).delivery_tag, false});
+    }
+    broker.run();
+    EXPECT_EQ(ready("two"), 0u);
+    (void)c.take_all();
+    c.publish(1, "", "two", "3");
+    broker.run();
+    const std::vector<Received> told = c.take_all();
+    ASSERT_EQ(told.size(), 1u);
+    EXPECT_TRUE(std::holds_alternative<amqp::BasicNack>(told.front().method));
+}
+
+TEST_P(KeptDeadLetters, AreLostWithoutTheStrategy) {
+    declare(c, "plain", dead_letters("dlx").add_int("x-message-ttl", 100));
+    c.publish(1, "", "plain", "m");
+    broker.run();
+    broker.advance(Milliseconds{200});
+    declare(c, "late");
+    bind("late");
+    broker.advance(kUntilTheNextTry);
+    EXPECT_EQ(drain(c, "late"), Bodies{});
+}
+
+}  // namespace
+}  // namespace lvt::broker

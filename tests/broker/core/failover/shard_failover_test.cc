@@ -1,0 +1,471 @@
+// What a client is told while the node that serves its queue is lost, or the majority is.
+#include "broker/core/topology/topology.h"
+#include "protocol/amqp/properties.h"
+#include "tests/broker/core/support/remote_queue_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+/// Node 0 serves the queue "q", and node 1 has the client.
+class FailoverTest : public RemoteQueueTest {
+protected:
+    FailoverTest() {
+        home.declare_queue(1, "q");
+        publish_numbers(home, "q", 0, 3);
+        pass(300);
+    }
+    static SimClusterOptions replicated() {
+        SimClusterOptions out = options(3);
+        out.shards = out.exact_timers = true;
+        out.core.replicate = Replicate::durable;
+        return out;
+    }
+    void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
+    /// Node 0 takes what clients say, and no other member hears of it.
+    void mute_server() {
+        nodes.mute(0, 1);
+        nodes.mute(0, 2);
+    }
+    void kill_server() {
+        nodes.run();
+        nodes.crash(0);
+        pass(2000);
+    }
+    void lose_majority() {
+        nodes.crash(0);
+        nodes.crash(2);
+    }
+    void regain_majority() {
+        nodes.join(1, 2);
+        pass(3000);
+    }
+    void hand_over(ByteView queue, std::size_t from, std::size_t to) {
+        const QueueEntry& entry =
+            *nodes.node(from).core().topology().find_vhost("/")->find_queue(queue);
+        nodes.node(from).begin(HandOverShard{entry.home, cluster::NodeId(to + 1)});
+        pass(1000);
+    }
+    const QueueEntry& entry(std::size_t node, ByteView queue) {
+        return *nodes.node(node).core().topology().find_vhost("/")->find_queue(queue);
+    }
+    /// The others elect a new leader while node 0 has clients' commands that only it knows.
+    void depose_server() {
+        nodes.run();
+        pass(2000);
+        nodes.unmute_all();
+        pass(1000);
+    }
+    /// Declares "work" at node 0 with so many messages. Its dead letters go to "dead".
+    void declare_work(int messages, amqp::Table arguments = {}) {
+        home.declare_queue(1, "dead");
+        arguments.add_string("x-dead-letter-exchange", "");
+        arguments.add_string("x-dead-letter-routing-key", "dead");
+        declare(home, "work", arguments);
+        publish_numbers(home, "work", 0, messages);
+        pass(300);
+    }
+    static std::int64_t delivery_count(const Received& delivery) {
+        const amqp::TableView headers(
+            amqp::Properties(delivery.properties).headers().value_or(ByteView()));
+        const auto count = headers.find("x-delivery-count");
+        return count ? count->integer().value_or(0) : 0;
+    }
+    std::vector<Bytes> rest(ByteView queue = "q") {
+        SimClient& reader = nodes.client(2);
+        reader.consume(1, queue, true);
+        pass(100);
+        return reader.take_bodies();
+    }
+
+    SimCluster nodes{replicated()};
+    SimClient& home = nodes.client(0);
+    SimClient& client = nodes.client(1);
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, FailoverTest, remote_modes(), name_of_mode);
+
+TEST_P(FailoverTest, CloseOkWaitsUntilTheAcksOfACancelledConsumerAreAgreed) {
+    client.consume(1, "q");
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    mute_server();
+    client.ack(1, 2, true);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    client.send(1, amqp::ChannelClose{});
+    EXPECT_TRUE(client.take_all().empty());
+    kill_server();
+    client.expect<amqp::ChannelCloseOk>();
+    EXPECT_EQ(rest(), numbers(2, 1));
+}
+
+TEST_P(FailoverTest, ATransactionIsCommittedByTheNextServer) {
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(client.get(1, "q", false));
+    mute_server();
+    client.ack(1, 1);
+    publish_numbers(client, "q", 3, 1);
+    client.send(1, amqp::TxCommit{});
+    EXPECT_TRUE(client.take_all().empty());
+    kill_server();
+    client.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(rest(), numbers(1, 3));
+}
+
+TEST_P(FailoverTest, TheTagOfAGetStaysValid) {
+    ASSERT_TRUE(client.get(1, "q", false));
+    kill_server();
+    client.ack(1, 1);
+    pass(300);
+    EXPECT_EQ(
+        nodes.node(1).queue("q").messages_ready + nodes.node(2).queue("q").messages_ready, 2u);
+    EXPECT_EQ(rest(), numbers(1, 2));
+}
+
+TEST_P(FailoverTest, APublishToSeveralShardsIsConfirmed) {
+    client.declare_queue(1, "other");
+    for (const ByteView queue : {"q", "other"}) bind(client, queue, "amq.fanout");
+    confirm_mode(client);
+    mute_server();
+    client.publish(1, "amq.fanout", "", "3");
+    kill_server();
+    client.expect<amqp::BasicAck>();
+    EXPECT_EQ(rest(), numbers(0, 4));
+}
+
+TEST_P(FailoverTest, AConnectionThatClosesLosesNoPublish) {
+    nodes.crash(0);
+    publish_numbers(client, "q", 3, 2);
+    client.send(0, amqp::ConnectionClose{});
+    pass(2000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest(), numbers(0, 5));
+}
+
+TEST_P(FailoverTest, AHandoverLosesNoPublishOfTheServersOwnClients) {
+    publish_numbers(home, "q", 3, 2);
+    nodes.run();
+    hand_over("q", 0, 1);
+    EXPECT_EQ(rest(), numbers(0, 5));
+}
+
+TEST_P(FailoverTest, AServerThatStopsCancelsNoConsumer) {
+    client.consume(1, "q");
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    nodes.node(0).core().begin_stop(nodes.node(0).clock().now());
+    nodes.node(0).end_turn();
+    // It serves the queue until its own clients have gone.
+    pass(300);
+    home.drop();
+    pass(300);
+    ASSERT_TRUE(nodes.node(0).core().stopped());
+    kill_server();
+    EXPECT_TRUE(client.take_all().empty());
+    client.ack(1, 2, true);
+    publish_numbers(client, "q", 3, 1);
+    pass(300);
+    EXPECT_EQ(client.take_bodies(), numbers(3, 1));
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    EXPECT_EQ(rest(), numbers(2, 2));
+}
+
+TEST_P(FailoverTest, AMethodDoesNotWaitForAServerThatHangs) {
+    nodes.freeze(0);
+    amqp::BasicGet get;
+    get.queue = "q";
+    client.send(1, get);
+    pass(2500);
+    client.expect<amqp::BasicGetOk>();
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+}
+
+TEST_P(FailoverTest, ALateDeliveryOfTheOldServerIsNotForTheNextConsumerInTheSlot) {
+    home.declare_queue(1, "at-home", false);
+    EXPECT_FALSE(client.get(1, "at-home"));
+    client.consume(1, "q", true);
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    nodes.stall(0, 1);
+    publish_numbers(home, "q", 3, 1);
+    pass(100);
+    hand_over("q", 0, 2);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    amqp::BasicConsume consume;
+    consume.queue = "at-home";
+    consume.no_ack = true;
+    client.send(1, consume);
+    nodes.run();
+    nodes.unstall_all();
+    client.expect<amqp::BasicConsumeOk>();
+    EXPECT_TRUE(client.take_all().empty());
+}
+
+TEST_P(FailoverTest, ADeadLetterGoesToAnotherShardOfTheSameNode) {
+    amqp::Table arguments;
+    arguments.add_string("x-dead-letter-exchange", "").add_string("x-dead-letter-routing-key", "q");
+    declare(client, "work", arguments);
+    publish_numbers(client, "work", 3, 1);
+    pass(100);
+    hand_over("work", 1, 0);
+    ASSERT_TRUE(client.get(1, "work", false));
+    client.nack(1, 1, false, false);
+    pass(500);
+    kill_server();
+    EXPECT_EQ(rest(), numbers(0, 4));
+    EXPECT_TRUE(rest("work").empty());
+}
+
+TEST_P(FailoverTest, WithoutAMajorityPublishesAreNackedAndTheChannelStays) {
+    confirm_mode(client);
+    lose_majority();
+    client.publish(1, "", "q", "refused");
+    pass(9500);
+    EXPECT_TRUE(client.take_all().empty());
+    pass(1000);
+    client.expect<amqp::BasicNack>();
+    regain_majority();
+    publish_numbers(client, "q", 3, 1);
+    client.expect<amqp::BasicAck>();
+    EXPECT_EQ(rest(), numbers(0, 4));
+}
+
+TEST_P(FailoverTest, WithoutAMajorityMethodsFailTheirChannelAndDeleteNothing) {
+    client.open_channel(2);
+    client.open_channel(3);
+    lose_majority();
+    client.send(1, amqp::BasicGet{.queue = "q"});
+    client.send(2, amqp::BasicConsume{.queue = "q"});
+    client.send(3, amqp::QueueDelete{.queue = "q"});
+    pass(10'500);
+    for (int count = 0; count < 3; ++count)
+        EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
+    regain_majority();
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
+TEST_P(FailoverTest, WithoutAMajorityAnAckIsNotAnsweredButKept) {
+    ASSERT_TRUE(client.get(1, "q", false));
+    lose_majority();
+    client.ack(1, 1);
+    client.send(1, amqp::ChannelClose{});
+    pass(10'500);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    regain_majority();
+    EXPECT_EQ(rest(), numbers(1, 2));
+}
+
+TEST_P(FailoverTest, ADeposedLeaderRetriesUnconfirmedPublishesBeforeCloseOk) {
+    mute_server();
+    publish_numbers(home, "q", 3, 4);
+    home.send(0, amqp::ConnectionClose{});
+    depose_server();
+    home.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest(), numbers(0, 7));
+}
+
+TEST_P(FailoverTest, ADeposedLeaderEnqueuesNoPublishTwiceAndNacksNone) {
+    confirm_mode(home);
+    // The followers get the entries, but the leader never learns that.
+    nodes.mute(1, 0);
+    nodes.mute(2, 0);
+    publish_numbers(home, "q", 3, 4);
+    depose_server();
+    EXPECT_EQ(confirms(home), std::pair(4ul, 0ul));
+    EXPECT_EQ(rest(), numbers(0, 7));
+}
+
+TEST_P(FailoverTest, ADeposedLeaderRetriesATransaction) {
+    declare_work(2);
+    home.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(home.get(1, "work", false) && home.get(1, "work", false));
+    mute_server();
+    home.ack(1, 1);
+    home.nack(1, 2, false, false);
+    publish_numbers(home, "q", 3, 1);
+    home.send(1, amqp::TxCommit{});
+    depose_server();
+    home.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(rest(), numbers(0, 4));
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_EQ(rest("dead"), numbers(1, 1));
+}
+
+TEST_P(FailoverTest, WithoutAMajorityUnconfirmedPublishesEndTheConnection) {
+    SimClient& closing = nodes.client(0);
+    nodes.crash(1);
+    nodes.crash(2);
+    publish_numbers(home, "q", 3, 1);
+    publish_numbers(closing, "q", 4, 1);
+    closing.send(0, amqp::ConnectionClose{});
+    pass(12'000);
+    EXPECT_EQ(home.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(closing.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(FailoverTest, APublishThatFindsNoLeaderDeniesCloseOk) {
+    lose_majority();
+    publish_numbers(client, "q", 3, 1);
+    client.send(0, amqp::ConnectionClose{});
+    pass(11'000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(FailoverTest, TransientMessagesSurviveAChangeOfLeader) {
+    home.publish(1, "", "q", "3", false);
+    nodes.run();
+    client.publish(1, "", "q", "4", false);
+    pass(100);
+    hand_over("q", 0, 1);
+    EXPECT_EQ(rest(), numbers(0, 5));
+}
+
+TEST_P(FailoverTest, AnOrderlyStopIsNoRequeue) {
+    declare_work(
+        1, amqp::Table().add_string("x-queue-type", "quorum").add_long("x-delivery-limit", 1));
+    client.consume(1, "work");
+    client.nack(1, tag_of(deliveries(client).at(0)), false, true);
+    const Received last_try = deliveries(client).at(0);
+    nodes.stop(0);
+    pass(2000);
+    client.ack(1, tag_of(last_try));
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_TRUE(rest("dead").empty());
+}
+
+TEST_P(FailoverTest, TheDeliveryCountIsExactAfterAFailover) {
+    declare_work(1, amqp::Table().add_string("x-queue-type", "quorum"));
+    client.consume(1, "work");
+    for (int count = 0; count < 5; ++count) {
+        const Received delivery = deliveries(client).at(0);
+        EXPECT_EQ(delivery_count(delivery), count);
+        if (count == 2) kill_server();
+        client.nack(1, tag_of(delivery), false, true);
+        pass(100);
+    }
+}
+
+TEST_P(FailoverTest, ACancelledConsumerKeepsItsMessagesAndSettlesThem) {
+    declare_work(4);
+    client.consume(1, "work");
+    ASSERT_EQ(deliveries(client).size(), 4u);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    SimClient& other = nodes.client(2);
+    other.consume(1, "work", true);
+    kill_server();
+    pass(6000);
+    EXPECT_TRUE(other.take_bodies().empty());
+    client.ack(1, 1);
+    client.nack(1, 2, false, false);
+    client.nack(1, 3, false, true);
+    pass(100);
+    EXPECT_EQ(other.take_bodies(), numbers(2, 1));
+    client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    pass(100);
+    EXPECT_EQ(other.take_bodies(), numbers(3, 1));
+    EXPECT_EQ(rest("dead"), numbers(1, 1));
+}
+
+TEST_P(FailoverTest, AMessageOfAGetIsHeldUntilItsClientsNodeIsLost) {
+    ASSERT_TRUE(client.get(1, "q", false));
+    hand_over("q", 0, 2);
+    home.consume(1, "q", true);
+    pass(100);
+    EXPECT_EQ(home.take_bodies(), numbers(1, 2));
+    nodes.crash(1);
+    pass(100);
+    EXPECT_EQ(home.take_bodies(), numbers(0, 1));
+}
+
+TEST_P(FailoverTest, CloseOkWaitsUntilRejectsReachTheNextLeader) {
+    declare_work(2);
+    client.consume(1, "work");
+    ASSERT_EQ(deliveries(client).size(), 2u);
+    nodes.crash(0);
+    client.nack(1, 2, true, false);
+    client.send(1, amqp::ChannelClose{});
+    pass(2000);
+    client.expect<amqp::ChannelCloseOk>();
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_EQ(rest("dead"), numbers(0, 2));
+}
+
+TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
+    client.consume(1, "q");
+    ASSERT_EQ(deliveries(client).size(), 3u);
+    lose_majority();
+    pass(15'000);
+    regain_majority();
+    EXPECT_TRUE(client.take_all().empty());
+    publish_numbers(client, "q", 3, 1);
+    pass(100);
+    EXPECT_EQ(client.take_bodies(), numbers(3, 1));
+}
+
+TEST_P(FailoverTest, NewQueuesOfARestartedNodeShareTheLogOfItsOldOnes) {
+    kill_server();
+    nodes.join(0, 1);
+    nodes.join(0, 2);
+    pass(500);
+    SimClient& again = nodes.client(0);
+    for (const Bytes& name : numbers(0, 8)) {
+        again.declare_queue(1, name);
+        EXPECT_EQ(entry(0, name).home, entry(0, "q").home);
+    }
+}
+
+TEST_P(FailoverTest, NewQueuesAvoidAShardWithoutAMajority) {
+    SimClusterOptions options = replicated();
+    options.nodes = 5;
+    options.shards = false;
+    SimCluster five(options);
+    const auto node = [](std::uint64_t id) { return cluster::NodeId{id}; };
+    ChangeDefinitions change;
+    change.commands.emplace_back(FoundShards{
+        {{node(1001), {node(1), node(4), node(5)}}, {node(1003), {node(2), node(3), node(4)}}}});
+    five.node(0).begin(std::move(change));
+    five.advance(Milliseconds{300});
+    five.crash(3);
+    five.crash(4);
+    five.advance(Milliseconds{2000});
+    SimClient& declarer = five.client(0);
+    for (const Bytes& name : numbers(0, 8)) {
+        declarer.declare_queue(1, name);
+        EXPECT_EQ(
+            five.node(0).core().topology().find_vhost("/")->find_queue(name)->home, node(1003));
+    }
+}
+
+TEST_P(FailoverTest, AMajorityServesIfItsLongestLogBelongsToAMemberThatIsCopying) {
+    SimClusterOptions options = replicated();
+    options.core.shard_log_bytes_max = 2000;
+    SimCluster three(options);
+    SimClient& publisher = three.client(0);
+    publisher.declare_queue(1, "q");
+    confirm_mode(publisher);
+    three.crash(2);
+    for (const int first : {0, 100}) {
+        publish_numbers(publisher, "q", first, 100);
+        three.run();
+    }
+    // Node 1 has all entries, and does not know that the last ones are committed.
+    three.crash(1);
+    const Topology& topology = three.node(0).core().topology();
+    three.node(0).begin(ShortenShardLog{topology.find_vhost("/")->find_queue("q")->home});
+    // Node 2 gets the log's snapshot and the next entry, but none of the older messages.
+    three.stall(2, 0);
+    three.join(0, 2);
+    three.advance(Milliseconds{200});
+    publish_numbers(publisher, "q", 200, 1);
+    three.advance(Milliseconds{200});
+    ASSERT_EQ(confirms(publisher), std::pair(201ul, 0ul));
+    ASSERT_TRUE(std::ranges::any_of(three.node(2).core().shard_status(), &ShardStatus::is_behind));
+    three.crash(0);
+    three.unstall_all();
+    three.join(1, 2);
+    three.advance(Milliseconds{5000});
+    SimClient& reader = three.client(2);
+    reader.consume(1, "q", true);
+    three.advance(Milliseconds{100});
+    EXPECT_EQ(reader.take_bodies(), numbers(0, 201));
+}
+
+}  // namespace
+}  // namespace lvt::broker

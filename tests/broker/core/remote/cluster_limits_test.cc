@@ -1,0 +1,79 @@
+// Limits of users and virtual hosts count the clients of all nodes.
+#include "broker/core/peer/limit_counts.h"
+#include "tests/broker/core/support/remote_queue_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+class ClusterLimits : public RemoteQueueTest {
+protected:
+    void limit(bool of_user, const Bytes& name, const Bytes& limit, std::int64_t value) {
+        const AdminReply reply = cluster.node(0).administer(ChangeDefinitions{
+            {PutLimits{of_user, name, amqp::Table().add_long(limit, value)}}, {}});
+        ASSERT_EQ(reply.outcome, AdminOutcome::done);
+        cluster.run();
+    }
+    /// Why a connection to a node is closed; empty: it is open.
+    Bytes refusal(std::size_t node) {
+        const std::vector<Received> all = cluster.node(node).connect().take_all();
+        for (const Received& one : all)
+            if (const auto* const close = std::get_if<amqp::ConnectionClose>(&one.method))
+                return close->reply_text;
+        return {};
+    }
+};
+
+TEST_P(ClusterLimits, OfConnectionsHoldWhereverTheyAre) {
+    limit(false, "/", "max-connections", 2);
+    cluster.client(0);
+    SimClient& last = cluster.client(1);
+    for (const std::size_t node : {0u, 1u})
+        EXPECT_EQ(
+            refusal(node),
+            "NOT_ALLOWED - access to vhost '/' refused for user 'guest': connection limit (2) is "
+            "reached");
+    last.drop();
+    cluster.run();
+    EXPECT_EQ(refusal(0), "");
+    limit(true, "guest", "max-connections", 1);
+    EXPECT_NE(refusal(1), "");
+}
+
+TEST_P(ClusterLimits, OfChannelsCountThoseOfOtherNodes) {
+    // Open before there is a limit.
+    cluster.client(0).open_channel(2);
+    limit(true, "guest", "max-channels", 3);
+    SimClient& client = cluster.client(1);
+    cluster.run();
+    client.send(2, amqp::ChannelOpen{});
+    EXPECT_TRUE(std::holds_alternative<amqp::ConnectionClose>(client.next().method));
+}
+
+TEST_P(ClusterLimits, WhatANodeHadIsFreeWhenItIsGone) {
+    limit(false, "/", "max-connections", 1);
+    cluster.client(0);
+    EXPECT_NE(refusal(1), "");
+    cluster.cut(0, 1);
+    cluster.run();
+    EXPECT_EQ(refusal(1), "");
+    // They see each other again, and what is there.
+    cluster.join(0, 1);
+    cluster.run();
+    EXPECT_NE(refusal(0), "");
+}
+
+TEST(LimitCounts, ComeBackAsTheyWere) {
+    LimitCounts counts;
+    counts.vhosts["/"] = 3;
+    counts.users["guest"] = {2, 70'000};
+    const Bytes bytes = counts.encode();
+    EXPECT_EQ(LimitCounts::decode(bytes), counts);
+    for (std::size_t size = 0; size < bytes.size(); ++size)
+        EXPECT_EQ(LimitCounts::decode(ByteView(bytes).substr(0, size)), std::nullopt) << size;
+    EXPECT_EQ(LimitCounts::decode(bytes + "x"), std::nullopt);
+}
+
+INSTANTIATE_TEST_SUITE_P(Modes, ClusterLimits, remote_modes(), name_of_mode);
+
+}  // namespace
+}  // namespace lvt::broker

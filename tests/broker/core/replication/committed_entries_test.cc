@@ -1,0 +1,141 @@
+// What of a shard's log goes into a node's commits.
+#include "broker/core/replication/committed_entries.h"
+
+#include "broker/core/commit/queue_log.h"
+#include "broker/core/topology/topology.h"
+
+#include <gtest/gtest.h>
+
+namespace lvt::broker {
+namespace {
+
+using cluster::LogIndex;
+
+const storage::QueueUid kReplicatedQueue{7};
+constexpr Milliseconds kLong{1000};
+
+class AgreedEntriesTest : public testing::Test {
+protected:
+    /// Persistent messages with these places in the queue.
+    void publish(storage::SeqRun run, bool has_pieces = false) {
+        storage::RecordWriter record;
+        for (storage::Seq seq = run.first; seq < run.end(); ++seq)
+            record.message(std::vector{storage::Target{kReplicatedQueue, seq}}, {}, "content", {});
+        add(record, {MessagesEntry{kReplicatedQueue, run, 0, false}}, has_pieces);
+    }
+    void settle(storage::SeqRun run) {
+        storage::RecordWriter record;
+        record.settled(kReplicatedQueue, std::vector{run});
+        add(record, {storage::SettledEntry{kReplicatedQueue, {run}}}, false);
+    }
+    /// An entry that has nothing else; without them, it is a barrier or a change of members.
+    void add_bare(bool has_pieces) {
+        storage::RecordWriter record;
+        record.piece(std::vector{storage::Target{kReplicatedQueue, 1}}, 1, 0, "", "piece");
+        add(record, {}, has_pieces);
+    }
+    LogIndex write(Milliseconds came_until = kLong) {
+        return entries.write(
+            came_until, [this](LogIndex index) -> ByteView { return log_.at(index); }, commits);
+    }
+    /// How many messages are in the next commit, and how many are settled there.
+    std::pair<std::uint64_t, std::uint64_t> written() {
+        std::vector<StoreRequest> requests;
+        commits.build(requests, topology);
+        std::uint64_t messages = 0;
+        std::uint64_t settled = 0;
+        for (StoreRequest& request : requests) {
+            const Bytes payload = std::move(std::get<AppendRequest>(request).record).take().join();
+            const auto counted =
+                storage::for_each_entry(payload, [&](const storage::RecordEntry& entry) {
+                    messages += std::holds_alternative<storage::MessageEntry>(entry);
+                    if (const auto* const one = std::get_if<storage::SettledEntry>(&entry))
+                        for (const storage::SeqRun& run : one->runs) settled += run.count;
+                    return Result<void>();
+                });
+            EXPECT_TRUE(counted.has_value());
+        }
+        return {messages, settled};
+    }
+
+    Milliseconds now{0};
+    cluster::Term term{1};
+    Topology topology;
+    CommitBuilder commits{true};
+    AgreedEntries entries;
+
+private:
+    void add(storage::RecordWriter& record, std::vector<QueueLogEntry> said, bool has_pieces) {
+        const LogIndex index{log_.size() + 1};
+        log_[index] = record.take();
+        entries.add(index, term, std::move(said), has_pieces, now);
+    }
+
+    std::map<LogIndex, Bytes> log_;
+};
+
+using Counts = std::pair<std::uint64_t, std::uint64_t>;
+
+TEST_F(AgreedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
+    publish({1, 3});
+    publish({4, 2});
+    settle({1, 3});
+    EXPECT_EQ(write(), LogIndex{3});
+    // Said once for the messages that never come, and once as it was agreed on.
+    EXPECT_EQ(written(), (Counts{2, 6}));
+    EXPECT_EQ(entries.oldest(), std::nullopt);
+}
+
+TEST_F(AgreedEntriesTest, OneThatIsLeftKeepsItsEntry) {
+    publish({1, 3});
+    settle({1, 2});
+    write();
+    EXPECT_EQ(written(), (Counts{3, 2}));
+}
+
+TEST_F(AgreedEntriesTest, ASettledPlaceMayBeGivenAgain) {
+    // The node that served before gave it to a message which was not agreed on.
+    settle({1, 3});
+    publish({1, 3});
+    write();
+    EXPECT_EQ(written(), (Counts{3, 3}));
+}
+
+TEST_F(AgreedEntriesTest, PiecesAreAlwaysWritten) {
+    publish({1, 1}, true);
+    settle({1, 1});
+    write();
+    EXPECT_EQ(written(), (Counts{1, 1}));
+}
+
+TEST_F(AgreedEntriesTest, NamesNoPlaceAmidThePiecesOfAMessage) {
+    settle({7, 1});
+    add_bare(true);
+    EXPECT_EQ(write(), LogIndex{1});
+    add_bare(false);
+    add_bare(true);
+    EXPECT_EQ(write(), LogIndex{});
+    EXPECT_EQ(entries.oldest(), std::nullopt);
+    publish({1, 1});
+    EXPECT_EQ(write(), LogIndex{5});
+}
+
+TEST_F(AgreedEntriesTest, ALaterTermEndsPiecesWithoutAMessage) {
+    add_bare(true);
+    term = cluster::Term{2};
+    add_bare(false);
+    EXPECT_EQ(write(), LogIndex{2});
+}
+
+TEST_F(AgreedEntriesTest, WhatCameLaterWaitsAndStillTellsWhatIsSettled) {
+    publish({1, 2});
+    now = Milliseconds(100);
+    settle({1, 2});
+    EXPECT_EQ(write(Milliseconds(50)), LogIndex{1});
+    EXPECT_EQ(written(), (Counts{0, 2}));
+    EXPECT_EQ(entries.oldest(), Milliseconds(100));
+    EXPECT_EQ(write(Milliseconds(50)), LogIndex{});
+}
+
+}  // namespace
+}  // namespace lvt::broker

@@ -1,0 +1,149 @@
+// A replicated message that needs many entries, and what may happen between two of them.
+#include "broker/core/topology/topology.h"
+#include "tests/broker/core/support/remote_queue_fixture.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <functional>
+
+namespace lvt::broker {
+namespace {
+
+constexpr std::size_t kBytes = 9'000'000;
+/// Of a message with so many.
+constexpr std::uint64_t kEntriesOfPieces = 12;
+constexpr int kStepsMax = 10'000;
+
+/// No two of its pieces are the same.
+Bytes large_body() {
+    Bytes body;
+    for (std::size_t i = 0; body.size() < kBytes; ++i) body += std::to_string(i) + Bytes(999, '.');
+    return body;
+}
+
+/// By how many entries node 0, which serves "q", has agreed on when something happens. The client is
+/// at node 1.
+class LargeReplicatedMessageTest : public testing::TestWithParam<std::uint64_t> {
+protected:
+    LargeReplicatedMessageTest() {
+        home.declare_queue(1, "q");
+        client.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
+        pass(300);
+    }
+    static SimClusterOptions replicated() {
+        SimClusterOptions out;
+        out.nodes = 3;
+        out.seed = GetParam();
+        out.shards = true;
+        out.core.replicate = Replicate::durable;
+        out.core.shard_log_bytes_max = 10'000;
+        return out;
+    }
+    void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
+    const QueueEntry& queue() {
+        return *nodes.node(0).core().topology().find_vhost("/")->find_queue("q");
+    }
+    ShardStatus status(std::size_t node = 0) {
+        const std::vector<ShardStatus> all = nodes.node(node).core().shard_status();
+        return *std::ranges::find(all, queue().home, &ShardStatus::shard);
+    }
+    /// A small one follows it.
+    void begin_to_publish() {
+        const std::uint64_t enough = status().committed.value() + GetParam();
+        client.publish(1, "", "q", body);
+        client.publish(1, "", "q", "behind");
+        run_until([&] { return status().committed.value() >= enough; });
+    }
+    void run_until(const std::function<bool()>& done) {
+        for (int i = 0; i < kStepsMax && !done(); ++i) nodes.run(1);
+    }
+    void join_others(std::size_t node) {
+        for (std::size_t other = 0; other < 3; ++other)
+            if (other != node) nodes.join(node, other);
+    }
+    /// A node that is copying the queue does not take it.
+    void hand_over(std::size_t to) {
+        const cluster::NodeId heir(to + 1);
+        for (int tries = 0; tries < 2 && queue().server != heir; ++tries) {
+            nodes.node(queue().server.value() - 1).begin(HandOverShard{queue().home, heir});
+            pass(3000);
+        }
+        ASSERT_EQ(queue().server, heir);
+    }
+    /// Each node can serve both messages, once.
+    void expect_them_everywhere() {
+        pass(3000);
+        const std::vector<Received> answers = client.take_all();
+        ASSERT_FALSE(answers.empty());
+        for (const Received& one : answers)
+            EXPECT_TRUE(std::holds_alternative<amqp::BasicAck>(one.method));
+        for (const std::size_t node : {2U, 1U, 0U}) {
+            hand_over(node);
+            SimClient& reader = nodes.client(node);
+            reader.consume(1, "q");
+            pass(1000);
+            EXPECT_TRUE(reader.take_bodies() == (std::vector<Bytes>{body, "behind"})) << node;
+            reader.send(1, amqp::ChannelClose{});
+            pass(300);
+        }
+    }
+
+    const Bytes body = large_body();
+    SimCluster nodes{replicated()};
+    SimClient& home = nodes.client(0);
+    SimClient& client = nodes.client(1);
+};
+
+INSTANTIATE_TEST_SUITE_P(Entries, LargeReplicatedMessageTest, testing::Values(1, 4, 9));
+
+TEST_P(LargeReplicatedMessageTest, AMemberCopiesTheQueueMeanwhile) {
+    nodes.cut(2, 0);
+    nodes.cut(2, 1);
+    // The log is cut before this message begins.
+    home.declare_queue(1, "other");
+    for (int i = 0; i < 3; ++i) {
+        home.publish(1, "", "other", Bytes(20'000, 'x'));
+        pass(100);
+    }
+    const std::uint64_t before = status().last.value();
+    begin_to_publish();
+    // The server hears no answers but those that node 2 needs to get a snapshot.
+    nodes.mute(1, 0);
+    join_others(2);
+    for (int tick = 0; tick < 20 && !status(2).is_behind; ++tick) {
+        nodes.node(0).clock().advance(Milliseconds{10});
+        nodes.node(0).core().on_timer(nodes.node(0).clock().now());
+        nodes.node(0).end_turn();
+        run_until([&] { return status(2).is_behind; });
+    }
+    ASSERT_TRUE(status(2).is_behind);
+    const std::uint64_t cut_at = status(2).snapshot.value();
+    EXPECT_TRUE(cut_at <= before || cut_at > before + kEntriesOfPieces) << cut_at;
+    nodes.unmute_all();
+    expect_them_everywhere();
+}
+
+TEST_P(LargeReplicatedMessageTest, AMemberStartsAnewMeanwhile) {
+    begin_to_publish();
+    nodes.crash(2);
+    join_others(2);
+    expect_them_everywhere();
+}
+
+TEST_P(LargeReplicatedMessageTest, TheServerIsKilledMeanwhile) {
+    begin_to_publish();
+    nodes.crash(0);
+    pass(2000);
+    join_others(0);
+    expect_them_everywhere();
+}
+
+TEST_P(LargeReplicatedMessageTest, TheServerHandsOverMeanwhile) {
+    begin_to_publish();
+    hand_over(2);
+    expect_them_everywhere();
+}
+
+}  // namespace
+}  // namespace lvt::broker

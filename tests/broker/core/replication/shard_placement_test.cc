@@ -1,0 +1,246 @@
+// Which nodes are given which shards.
+#include "broker/core/replication/shard_placement.h"
+
+#include "broker/core/replication/shard_sharing.h"
+#include "broker/core/topology/topology.h"
+
+#include <gtest/gtest.h>
+
+namespace lvt::broker {
+namespace {
+
+std::vector<cluster::NodeId> nodes(std::initializer_list<std::uint64_t> ids) {
+    std::vector<cluster::NodeId> out;
+    for (const std::uint64_t id : ids) out.emplace_back(id);
+    return out;
+}
+
+class ShardPlacement : public testing::Test {
+protected:
+    void found(const std::vector<cluster::NodeId>& members) {
+        if (const auto command = found_shards(topology.shards(), members, random)) {
+            ASSERT_TRUE(topology.apply(*command).has_value());
+        }
+    }
+    void place(const std::vector<cluster::NodeId>& members) {
+        for (const MetadataCommand& command : place_shards(topology.shards(), members))
+            ASSERT_TRUE(topology.apply(command).has_value());
+    }
+    /// Of the shard that the node founded.
+    const ShardPlace& shard_of(std::uint64_t founder) {
+        for (const auto& [id, place] : topology.shards())
+            if (place.members.front().id == cluster::NodeId{founder}) return place;
+        throw std::out_of_range("no such shard");
+    }
+    std::vector<std::uint64_t> keepers(std::uint64_t founder) {
+        std::vector<std::uint64_t> out;
+        for (const ShardPlace::Member& member : shard_of(founder).members)
+            if (member.part == ShardPart::keeps) out.push_back(member.id.value());
+        return out;
+    }
+
+    Topology topology;
+    SeededRandom random{1};
+};
+
+using Ids = std::vector<std::uint64_t>;
+
+TEST_F(ShardPlacement, OneNodeHasNone) {
+    found(nodes({1}));
+    EXPECT_TRUE(topology.shards().empty());
+}
+
+TEST_F(ShardPlacement, TwoNodesHaveShardsOfTwoUntilAThirdOneComes) {
+    found(nodes({1, 2}));
+    EXPECT_EQ(keepers(1), (Ids{1, 2}));
+    EXPECT_EQ(keepers(2), (Ids{2, 1}));
+    place(nodes({1, 2, 3}));
+    EXPECT_EQ(keepers(1), (Ids{1, 2, 3}));
+    EXPECT_EQ(keepers(2), (Ids{2, 1, 3}));
+}
+
+TEST_F(ShardPlacement, EachNodeFoundsOneOnce) {
+    found(nodes({1, 2, 3}));
+    found(nodes({1, 2, 3}));
+    EXPECT_EQ(topology.shards().size(), 3u);
+    EXPECT_EQ(keepers(2), (Ids{2, 3, 1}));
+    found(nodes({1, 2, 3, 4}));
+    EXPECT_EQ(topology.shards().size(), 4u);
+    EXPECT_EQ(keepers(4), (Ids{4, 1, 2}));
+    EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3, 4})).empty());
+}
+
+TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForQueuesThatMoveInLater) {
+    found(nodes({1, 2, 3}));
+    const std::set<cluster::NodeId> alone = {cluster::NodeId{2}};
+    const auto further = [&](bool may) {
+        return found_shards(topology.shards(), nodes({1, 2, 3}), random, alone, may);
+    };
+    EXPECT_FALSE(further(false));
+    const auto command = further(true);
+    ASSERT_TRUE(command);
+    ASSERT_TRUE(topology.apply(*command).has_value());
+    ASSERT_EQ(topology.shards().size(), 4u);
+    const auto small = std::ranges::find_if(
+        topology.shards(), [](const auto& one) { return is_further_shard(one.first); });
+    ASSERT_NE(small, topology.shards().end());
+    EXPECT_EQ(small->second.members.front().id, cluster::NodeId{2});
+    // One is enough until it grows.
+    EXPECT_FALSE(further(true));
+    EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3}), alone).empty());
+    place(nodes({1, 2, 3}));
+    EXPECT_EQ(small->second.keepers(), 3u);
+    EXPECT_TRUE(further(true));
+    // A snapshot has both, in whatever order.
+    Topology copy;
+    for (const MetadataCommand& one : topology.cluster_commands())
+        ASSERT_TRUE(copy.apply(one).has_value());
+    EXPECT_EQ(copy.shards().size(), 4u);
+}
+
+TEST_F(ShardPlacement, WhoGoesIsReplacedByWhoKeepsLeast) {
+    found(nodes({1, 2, 3}));
+    found(nodes({1, 2, 3, 4, 5}));
+    // 5 keeps its own and that of 4.
+    place(nodes({1, 2, 4, 5}));
+    EXPECT_EQ(keepers(1), (Ids{1, 2, 4}));
+    EXPECT_EQ(shard_of(1).find(cluster::NodeId{3})->part, ShardPart::leaves);
+    EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 4, 5})).empty());
+}
+
+TEST_F(ShardPlacement, TheLastOneThatHasTheMessagesStays) {
+    found(nodes({1, 2, 3}));
+    place(nodes({3}));
+    EXPECT_EQ(keepers(1), Ids{3});
+    place({});
+    EXPECT_EQ(keepers(1), Ids{3});
+}
+
+TEST_F(ShardPlacement, ASnapshotSaysTheSame) {
+    found(nodes({1, 2, 3, 4}));
+    place(nodes({1, 2, 4}));
+    const cluster::NodeId shard = topology.shards().begin()->first;
+    ASSERT_TRUE(
+        topology.apply(ChangeShard{shard, cluster::NodeId{3}, ShardPart::left}).has_value());
+    Topology copy;
+    for (const MetadataCommand& command : topology.cluster_commands())
+        ASSERT_TRUE(copy.apply(*decode_metadata(encode_metadata(command))).has_value());
+    ASSERT_EQ(copy.shards().size(), 4u);
+    for (const auto& [id, place] : topology.shards()) {
+        const std::vector<ShardPlace::Member>& members = copy.shards().at(id).members;
+        ASSERT_EQ(members.size(), place.members.size());
+        for (std::size_t i = 0; i < members.size(); ++i) {
+            EXPECT_EQ(members[i].id, place.members[i].id);
+            EXPECT_EQ(members[i].part, place.members[i].part);
+            EXPECT_EQ(members[i].founder, place.members[i].founder);
+        }
+    }
+}
+
+class SharedShards : public ShardPlacement {
+protected:
+    SharedShards() { join({1, 2, 3}); }
+
+    void join(std::initializer_list<std::uint64_t> ids) {
+        members = nodes(ids);
+        found(members);
+        for (const auto& [id, place] : topology.shards())
+            topology.set_server(id, place.members.front().id);
+        watch(Milliseconds(0));
+    }
+    void watch(Milliseconds later, bool all_run = true) {
+        sharing.watch(topology.shards(), members, all_run, now += later);
+    }
+    bool apply(const std::vector<MetadataCommand>& commands) {
+        for (const MetadataCommand& command : commands)
+            EXPECT_TRUE(topology.apply(command).has_value());
+        return !commands.empty();
+    }
+    bool move() { return apply(sharing.next_move(topology.shards(), members, now)); }
+    /// As the shards' leaders say when their new members have all.
+    void finish_moves() {
+        for (const auto& [id, place] : topology.shards()) {
+            for (const ShardPlace::Member& member : place.members)
+                if (member.part == ShardPart::leaves)
+                    apply({ChangeShard{id, member.id, ShardPart::left}});
+        }
+    }
+    void share() {
+        watch(ShardSharing::kCalm);
+        while (move()) finish_moves();
+    }
+    void place_with_bereaved() {
+        watch(Milliseconds(0));
+        apply(place_shards(topology.shards(), members, {}, sharing.bereaved()));
+    }
+    Ids kept() {
+        Ids out;
+        for (const auto& [node, count] : count_kept(topology.shards())) out.push_back(count);
+        return out;
+    }
+
+    ShardSharing sharing;
+    std::vector<cluster::NodeId> members;
+    Milliseconds now{0};
+};
+
+TEST_F(SharedShards, NodesThatJoinGetTheirShareAndServersStay) {
+    join({1, 2, 3, 4});
+    EXPECT_EQ(kept(), (Ids{4, 4, 3, 1}));
+    share();
+    EXPECT_EQ(kept(), (Ids{3, 3, 3, 3}));
+    join({1, 2, 3, 4, 5, 6, 7});
+    share();
+    EXPECT_EQ(kept(), Ids(7, 3));
+    for (const auto& [id, place] : topology.shards()) {
+        EXPECT_EQ(place.keepers(), 3u);
+        EXPECT_TRUE(place.has(place.server));
+    }
+}
+
+TEST_F(SharedShards, OneShardMovesAtATimeAndOnlyInACalmCluster) {
+    join({1, 2, 3, 4});
+    EXPECT_FALSE(move());
+    watch(ShardSharing::kCalm, false);
+    EXPECT_FALSE(move());
+    watch(ShardSharing::kCalm);
+    EXPECT_TRUE(move());
+    EXPECT_FALSE(move());
+    finish_moves();
+    EXPECT_TRUE(move());
+}
+
+TEST_F(SharedShards, ANodeThatAnOperatorEmptiesGetsNothing) {
+    join({1, 2, 3, 4});
+    for (const auto& [id, place] : topology.shards())
+        if (place.has(cluster::NodeId{3}))
+            apply({ChangeShard{id, cluster::NodeId{3}, ShardPart::left}});
+    place_with_bereaved();
+    share();
+    EXPECT_FALSE(count_kept(topology.shards()).contains(cluster::NodeId{3}));
+}
+
+TEST_F(SharedShards, ANodeComesBackForOneThatGoesFromTheCluster) {
+    join({1, 2, 3, 4});
+    share();
+    members = nodes({2, 3, 4});
+    place_with_bereaved();
+    EXPECT_EQ(kept(), (Ids{4, 4, 4}));
+}
+
+TEST_F(SharedShards, SoDoesOneThatWasStillLeavingThen) {
+    join({1, 2, 3, 4});
+    watch(ShardSharing::kCalm);
+    ASSERT_TRUE(move());
+    members = nodes({1, 2, 3});
+    place_with_bereaved();
+    EXPECT_NE(kept(), (Ids{4, 4, 4}));
+    finish_moves();
+    place_with_bereaved();
+    EXPECT_EQ(kept(), (Ids{4, 4, 4}));
+    watch(Milliseconds(0));
+    EXPECT_TRUE(sharing.bereaved().empty());
+}
+
+}  // namespace
+}  // namespace lvt::broker

@@ -1,0 +1,52 @@
+// QueueRooms: the classes in which queues live, without sessions, peers and whatever else a Core has. What they tell those above them is noted.
+#pragma once
+
+#include "broker/core/delivery/dispatcher.h"
+#include "broker/core/delivery/settlement.h"
+#include "protocol/base/log_sink.h"
+#include "protocol/base/random.h"
+
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace lvt::broker {
+
+class QueueRooms : private QueueListener, private MessageMover {
+public:
+    explicit QueueRooms(CoreOptions options = {});
+
+    /// `arguments`: x-...
+    Queue& declare(ByteView name, const amqp::Table& arguments = {}, bool durable = false);
+    Consumer& consume(Queue& queue, std::uint64_t prefetch = 0, bool no_ack = false);
+    void publish(Queue& queue, ByteView body, bool persistent = false, ByteView expiration = {});
+    /// Gives all queues their turn, and makes what became of it durable. Answers the bodies that were handed out.
+    std::vector<Bytes> turn();
+    void pass(Milliseconds time);
+    /// What is ready, in its order.
+    static std::vector<Bytes> ready(const Queue& queue);
+
+    NullLogSink log;
+    SeededRandom random{1};
+    CoreContext core;
+    Paging paging{core};
+    Consumers consumers{core};
+    DeadLetters dead_letters{core, runner, *this};
+    MessageReturns returns{core, consumers, dead_letters};
+    QueueUpkeep upkeep{core, paging, returns, dead_letters};
+    QueueRunner runner{core, paging, consumers, dead_letters, upkeep, *this};
+    Settlement settlement{core, consumers, dead_letters, returns};
+    Turnover turnover;
+    std::uint64_t got_bytes = 0;
+    SessionState session;
+    ChannelState channel{turnover, got_bytes};
+    std::vector<Bytes> emptied;
+
+private:
+    void on_readable(Queue&) override {}
+    void on_delivered(ChannelState&, const Queue&, const Message&, bool) override {}
+    void on_empty(Queue& queue) override { emptied.push_back(queue.entry.name); }
+    bool move(RemoteMoves, const Queue&, storage::Seq, const MessagePtr&) override { return false; }
+};
+
+}  // namespace lvt::broker

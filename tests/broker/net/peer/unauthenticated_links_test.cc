@@ -1,0 +1,30 @@
+#include "broker/net/peer/unauthenticated_links.h"
+
+#include <gtest/gtest.h>
+
+namespace lvt::broker {
+namespace {
+
+TEST(Strangers, AreThereUntilTheyAreTooMany) {
+    Strangers strangers(2);
+    strangers.add(1, "192.0.2.1");
+    strangers.add(2, "192.0.2.1");
+    EXPECT_EQ(strangers.one_too_many(), std::nullopt);
+    strangers.add(3, "192.0.2.1");
+    EXPECT_EQ(strangers.one_too_many(), 1u);
+    strangers.remove(2);
+    EXPECT_EQ(strangers.one_too_many(), std::nullopt);
+}
+
+TEST(Strangers, TheSourceWithTheMostMakesRoom) {
+    Strangers strangers(3);
+    strangers.add(1, "192.0.2.1");
+    // One source: the first half is the same.
+    strangers.add(2, "2001:db8::1");
+    strangers.add(3, "2001:db8::2");
+    strangers.add(4, "192.0.2.2");
+    EXPECT_EQ(strangers.one_too_many(), 2u);
+}
+
+}  // namespace
+}  // namespace lvt::broker
