@@ -8,7 +8,7 @@ endif()
 find_package(CLI11 REQUIRED)
 set(command_lines ctl/ctl_options.cc)
 if(LEVERET_PROGRAM)
-    list(APPEND command_lines app/command_line.cc load/load_options.cc)
+    list(APPEND command_lines app/process/command_line.cc load/load_options.cc)
 endif()
 leveret_library(leveret_command_lines COLD
     SOURCES ${command_lines}

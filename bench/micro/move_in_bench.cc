@@ -21,7 +21,7 @@ void BM_LookForOldQueues(benchmark::State& state) {
     };
     for (std::int64_t i = 0; i < state.range(0); ++i) put(i);
     const bool changes = state.range(1) != 0;
-    MoveInWatch watch;
+    MigrationWatch watch;
     for (auto _ : state) {
         if (changes) {
             (void)topology.apply(DeleteQueue{"/", "queue-0", {}});

@@ -179,7 +179,7 @@ void CoreState::settle_up_to(storage::Lsn lsn) {
 void CoreState::on_timer(Time now) {
     core_.now = now;
     consumers_.run_slow_starts();
-    for (const storage::QueueUid uid : upkeep_.run_timers()) {
+    for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
     }
     held_.nack_overdue();
@@ -197,21 +197,21 @@ TurnOutput& CoreState::end_turn(Time now) {
         changes_.answer_applied();
         answers_.answer_gone();
     }
-    for (const auto& [id, peer] : peers_.all()) guest_publishes_.answer_consumed(*peer);
+    for (const auto& [id, peer] : peers_.all()) forwarded_publishes_.answer_consumed(*peer);
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.go_on();
     operations_.go_on();
     if (core_.clustered()) replication_.copies.go_on();
     if (may_go_on()) sessions_.run_put_off();
     do {
-        if (!core_.to_run.empty()) runner_.run_all();
+        if (!core_.to_run.empty()) dispatcher_.run_all();
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
             build_commit();
     } while (core_.waiters.run_due(core_.commits, *this) ||
-             (!core_.to_run.empty() && runner_.turn_has_room()));
-    if (runner_.take_caught_up()) held_.release_if_any();
-    runner_.begin_turn();
+             (!core_.to_run.empty() && dispatcher_.turn_has_room()));
+    if (dispatcher_.take_caught_up()) held_.release_if_any();
+    dispatcher_.begin_turn();
     pacing_.end_turn();
     if (core_.commits.enabled()) paging_.page_out_if_needed();
     if (!core_.all_unacked.parked.empty()) consumers_.warn_of_unacked();
@@ -251,7 +251,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     };
     consider(core_.commits.deadline());
     consider(consumers_.next_slow_start());
-    consider(upkeep_.next_timer());
+    consider(queue_limits_.next_timer());
     consider(paging_.next_page_out());
     consider(held_.next_nacks());
     consider(pacing_.next_deadline());

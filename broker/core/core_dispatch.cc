@@ -139,7 +139,7 @@ void CoreState::on_due(Waiter& waiter) {
     } else if (auto* const done = std::get_if<Waiter::Administered>(&waiter.action)) {
         core_.output.answers.push_back(std::move(done->answer));
     } else if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
-        GuestPublishes::tell_answer(peers_.of(published->peer), *published);
+        ForwardedPublishes::tell_answer(peers_.of(published->peer), *published);
     } else if (const auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
         if (sessions_.find_channel(key)) core_.effects(key.lane).push_back(leased->answer);
     } else if (const auto* const stored = std::get_if<Waiter::GroupStored>(&waiter.action)) {
@@ -168,8 +168,8 @@ Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
             return remote_publishes_.take(peer, one);
         } else if constexpr (requires { replication_.take(peer, one); }) {
             return replication_.take(peer, one);
-        } else if constexpr (requires { guest_publishes_.take(peer, one); }) {
-            guest_publishes_.take(peer, one);
+        } else if constexpr (requires { forwarded_publishes_.take(peer, one); }) {
+            forwarded_publishes_.take(peer, one);
         } else if constexpr (std::is_same_v<Item, PeerAlarm>) {
             peer.alarm = {one.memory, one.disk};
             held_.refresh();

@@ -168,7 +168,7 @@ private:
     }
     // PeerListener
     Result<void> take(RemoteNode& peer, PeerItem& item) override;
-    void on_batch_taken(RemoteNode& peer) override { guest_publishes_.answer(peer); }
+    void on_batch_taken(RemoteNode& peer) override { forwarded_publishes_.answer(peer); }
     void on_stream_ended(RemoteNode& peer) override;
     // WaiterListener
     void on_due(Waiter& waiter) override;
@@ -186,20 +186,20 @@ private:
     Recovery recovery_{core_.topology, core_.commits, core_.log};
     Paging paging_{core_};
     Consumers consumers_{core_};
-    RemoteMover mover_{core_, peers_, remote_publishes_, dead_letters_, guest_publishes_};
-    DeadLetters dead_letters_{core_, runner_, mover_};
-    MessageReturns returns_{core_, consumers_, dead_letters_};
-    QueueUpkeep upkeep_{core_, paging_, returns_, dead_letters_};
-    QueueRunner runner_{core_, paging_, consumers_, dead_letters_, upkeep_, *this};
-    Settlement settlement_{core_, consumers_, dead_letters_, returns_};
+    RemoteMover mover_{core_, peers_, remote_publishes_, dead_letters_, forwarded_publishes_};
+    DeadLetters dead_letters_{core_, dispatcher_, mover_};
+    Requeue requeue_{core_, consumers_, dead_letters_};
+    QueueLimits queue_limits_{core_, paging_, requeue_, dead_letters_};
+    Dispatcher dispatcher_{core_, paging_, consumers_, dead_letters_, queue_limits_, *this};
+    Settlement settlement_{core_, consumers_, dead_letters_, requeue_};
     Tracer tracer_{core_, peers_, remote_publishes_};
     DirectReplies replies_{core_, sessions_, peers_};
-    HeldPublishers held_{core_, sessions_, peers_, remote_publishes_};
+    FlowControl held_{core_, sessions_, peers_, remote_publishes_};
     ClientLimits client_limits_{core_, sessions_, peers_};
     Publishing publishing_{
         core_,
         paging_,
-        runner_,
+        dispatcher_,
         dead_letters_,
         held_,
         replies_,
@@ -210,23 +210,31 @@ private:
         replication_};
     Transactions transactions_{core_, publishing_, sessions_, replication_, basic_};
     Definitions definitions_{
-        core_, consumers_, upkeep_, runner_, sessions_, remote_, client_limits_, changes_};
+        core_,
+        consumers_,
+        queue_limits_,
+        dispatcher_,
+        sessions_,
+        remote_,
+        client_limits_,
+        changes_};
     ClusterChanges changes_{core_, definitions_, sessions_, peers_};
-    Administration administration_{core_, definitions_, changes_, runner_, sessions_, replication_};
+    Administration administration_{
+        core_, definitions_, changes_, dispatcher_, sessions_, replication_};
     QueueOperations operations_{
-        core_, paging_, dead_letters_, upkeep_, runner_, definitions_, administration_};
+        core_, paging_, dead_letters_, queue_limits_, dispatcher_, definitions_, administration_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};
     QueueMethods queue_methods_{
         core_,
-        upkeep_,
-        runner_,
+        queue_limits_,
+        dispatcher_,
         definitions_,
         changes_,
         replies_,
         sessions_,
         remote_,
         replication_};
-    Replication replication_{
+    ReplicationEvents replication_{
         core_,
         paging_,
         recovery_.queue_log(),
@@ -234,7 +242,7 @@ private:
         definitions_,
         transactions_,
         changes_,
-        upkeep_,
+        queue_limits_,
         settlement_,
         sessions_,
         peers_,
@@ -244,8 +252,9 @@ private:
         remote_,
         answers_,
         remote_publishes_,
-        guest_publishes_};
-    GuestPublishes guest_publishes_{core_, runner_, dead_letters_, replication_.shards, pacing_};
+        forwarded_publishes_};
+    ForwardedPublishes forwarded_publishes_{
+        core_, dispatcher_, dead_letters_, replication_.shards, pacing_};
     SessionMethods session_methods_{
         core_,
         sessions_,
@@ -253,7 +262,7 @@ private:
         basic_,
         remote_,
         consumers_,
-        returns_,
+        requeue_,
         replies_,
         client_limits_,
         transactions_,
@@ -264,16 +273,16 @@ private:
         remote_,
         paging_,
         consumers_,
-        returns_,
-        upkeep_,
-        runner_,
+        requeue_,
+        queue_limits_,
+        dispatcher_,
         settlement_,
         tracer_,
         replies_,
         transactions_,
         changes_,
         queue_methods_};
-    Guests guests_{core_, sessions_, replies_};
+    ForwardedSessions guests_{core_, sessions_, replies_};
     RemoteQueues remote_{core_, sessions_, peers_, consumers_, replication_};
     RemoteAnswers answers_{core_, sessions_, peers_, remote_publishes_, replication_};
     RemotePublishes remote_publishes_{
@@ -282,7 +291,7 @@ private:
         peers_,
         mover_,
         dead_letters_,
-        runner_,
+        dispatcher_,
         held_,
         publishing_,
         transactions_,

@@ -184,7 +184,7 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
     return *(leased_[queue] = std::move(made));
 }
 
-std::optional<HeldMessage> Endpoint::look(
+std::optional<ReservedMessage> Endpoint::look(
     broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const {
     const broker::Unacked* const held =
         find_unacked(parts_.core, parts_.lane, session_.id(), channel, slot, index);
@@ -192,7 +192,7 @@ std::optional<HeldMessage> Endpoint::look(
         held ? parts_.core.topology().find_entry(held->queue) : nullptr;
     if (!queue || !queue->here) return std::nullopt;
     const broker::MessageLease* const lease = queue->here->record.leases().find(held->entry.seq);
-    return HeldMessage{
+    return ReservedMessage{
         held->queue,
         held->entry.seq,
         held->entry.delivery_count,

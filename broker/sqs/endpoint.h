@@ -85,7 +85,7 @@ private:
     template <class Settles, class Settle>
     void settle(const Caller& caller, const Settles& action, const Done& done, Settle settle_one);
     /// What the core knows of a message that the endpoint has in hand.
-    std::optional<HeldMessage> look(
+    std::optional<ReservedMessage> look(
         broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const;
     LeasedQueue& leased(const Bytes& queue);
     std::uint64_t next_sequence_number();

@@ -45,7 +45,7 @@ void ShardFounding::note_versions() {
 void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     if (!core_.topology().applied().seeded) return;
     const auto& shards = core_.topology().shards();
-    const MoveIn& old_queues = move_in_.look(core_.topology(), wanted());
+    const QueueMigration& old_queues = move_in_.look(core_.topology(), wanted());
     ChangeDefinitions change{old_queues.moves, {}};
     std::ranges::move(
         place_shards(shards, members, old_queues.alone, sharing_.bereaved()),

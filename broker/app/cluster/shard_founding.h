@@ -56,7 +56,7 @@ private:
     const Clock& clock_;
     LogSink& log_;
     bool proposed_ = false;
-    MoveInWatch move_in_;
+    MigrationWatch move_in_;
     ShardSharing sharing_;
     /// See ToldFacts::replicates_by_policy.
     bool all_know_policy_ = false;

@@ -69,7 +69,7 @@ void MessageControl::peek(const json::object& args, const ControlHandler::Done& 
         std::move(request), [done, queue = text_arg(args, "queue")](const AdminReply& reply) {
             if (reply.outcome != AdminOutcome::done) return done(refused(reply, queue));
             json::array rows;
-            for (const SeenMessage& one : reply.seen->messages) {
+            for (const MessagePreview& one : reply.seen->messages) {
                 rows.push_back(json::object{
                     {"position", one.position},
                     {"exchange", json_text(one.message->exchange())},

@@ -23,7 +23,7 @@ ControlAnswer answer_of(const MemberSaid::Told& told) {
 }
 
 bool ask_home(
-    const Topology& topology, const Members& members, const HomeQuestion& question,
+    const Topology& topology, const Members& members, const OwnerRequest& question,
     const ControlHandler::Done& done, std::function<void()> otherwise) {
     const json::value* const local = question.args.if_contains("local");
     if (!members.ask || (local && local->is_bool() && local->get_bool())) return false;

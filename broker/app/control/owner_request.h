@@ -13,7 +13,7 @@
 namespace lvt::broker {
 
 /// A verb of the control socket. `args` names the queue and its virtual host.
-struct HomeQuestion {
+struct OwnerRequest {
     std::string verb;
     const boost::json::object& args;
 };
@@ -21,7 +21,7 @@ struct HomeQuestion {
 /// False: the queue is here, or unknown, or another member asks already ("local"). Else the node that serves it answers `done`. `otherwise` is done where that node is
 /// down; null: that is refused.
 bool ask_home(
-    const Topology& topology, const Members& members, const HomeQuestion& question,
+    const Topology& topology, const Members& members, const OwnerRequest& question,
     const ControlHandler::Done& done, std::function<void()> otherwise);
 
 /// As the other node would have answered ctl.

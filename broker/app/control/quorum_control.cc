@@ -189,7 +189,7 @@ void QuorumControl::peek_from(
     const PeekMessages request{peek.vhost, peek.queue, peek.before + 1, from, {}};
     thread_.administer(request, [this, peek, done](const AdminReply& reply) {
         if (reply.outcome != AdminOutcome::done) return done(refused_with(reply.text));
-        const SeenMessages& seen = *reply.seen;
+        const MessagePreviews& seen = *reply.seen;
         if (seen.messages.size() > peek.before)
             return done({peeked_fields(seen.messages[peek.before]), {}, 0});
         if (!seen.next) return done(refused_with("no_message_at_pos"));

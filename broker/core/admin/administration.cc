@@ -150,7 +150,7 @@ bool Administration::go_on(Import& import) {
 QueueEntry* Administration::queue_to_operate(ByteView vhost_name, ByteView name) {
     const VirtualHost* const vhost = core_.topology.find_vhost(vhost_name);
     QueueEntry* const entry = vhost ? vhost->find_queue(name) : nullptr;
-    if (entry && entry->here && entry->here->listed_to_run) runner_.run(*entry->here);
+    if (entry && entry->here && entry->here->listed_to_run) dispatcher_.run(*entry->here);
     return entry;
 }
 
@@ -167,7 +167,7 @@ void Administration::administer(AdminId id, PurgeQueue& request) {
     Queue* const queue = queue_here(id, request.vhost, request.queue);
     if (!queue) return;
     const bool persistent = queue->persistent;
-    AdminReply reply{AdminOutcome::done, {}, runner_.purge(*queue)};
+    AdminReply reply{AdminOutcome::done, {}, dispatcher_.purge(*queue)};
     if (persistent) return answer_when_durable(id, std::move(reply));
     answer(id, std::move(reply));
 }

@@ -10,18 +10,18 @@
 
 namespace lvt::broker {
 
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
 class Administration {
 public:
     Administration(
-        CoreContext& core, Definitions& definitions, ClusterChanges& changes, QueueRunner& runner,
-        Sessions& sessions, Replication& replication)
+        CoreContext& core, Definitions& definitions, ClusterChanges& changes,
+        Dispatcher& dispatcher, Sessions& sessions, ReplicationEvents& replication)
         : core_(core),
           definitions_(definitions),
           changes_(changes),
-          runner_(runner),
+          dispatcher_(dispatcher),
           sessions_(sessions),
           replication_(replication) {}
 
@@ -52,9 +52,9 @@ private:
     CoreContext& core_;
     Definitions& definitions_;
     ClusterChanges& changes_;
-    QueueRunner& runner_;
+    Dispatcher& dispatcher_;
     Sessions& sessions_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
     /// The first one is under way.
     std::deque<std::unique_ptr<Import>> imports_;
 };

@@ -75,7 +75,7 @@ bool PeekJob::go_on(Queue& queue) {
 AdminReply PeekJob::reply() {
     AdminReply out;
     out.count = seen_.messages.size();
-    out.seen = std::make_shared<const SeenMessages>(std::move(seen_));
+    out.seen = std::make_shared<const MessagePreviews>(std::move(seen_));
     return out;
 }
 

@@ -22,7 +22,7 @@ private:
 
     Paging& paging_;
     const PeekMessages request_;
-    SeenMessages seen_;
+    MessagePreviews seen_;
     /// All in front of it has been looked at.
     storage::Seq at_;
     std::uint64_t bytes_ = 0;

@@ -18,7 +18,7 @@ void QueueOperations::administer(AdminId id, MoveMessages& request) {
     if (auto refused = refuse(*queue, request))
         return administration_.answer(id, std::move(*refused));
     jobs_.add(std::make_unique<MoveJob>(
-        id, *queue, core_, paging_, dead_letters_, runner_, std::move(request)));
+        id, *queue, core_, paging_, dead_letters_, dispatcher_, std::move(request)));
 }
 
 std::optional<AdminReply> QueueOperations::refuse(
@@ -55,9 +55,9 @@ void QueueOperations::administer(AdminId id, const TailQueue& request) {
     if (!queue) return;
     if (!queue->tail) queue->tail = std::make_unique<MessageTail>();
     queue->tail->asked(core_.now.monotonic);
-    upkeep_.arm(*queue, queue->tail->end());
+    queue_limits_.arm(*queue, queue->tail->end());
     AdminReply reply;
-    reply.seen = std::make_shared<const SeenMessages>(
+    reply.seen = std::make_shared<const MessagePreviews>(
         queue->tail->messages(request.after, queue->order.next_seq()));
     administration_.answer(id, std::move(reply));
 }

@@ -10,13 +10,13 @@ namespace lvt::broker {
 class QueueOperations {
 public:
     QueueOperations(
-        CoreContext& core, Paging& paging, DeadLetters& dead_letters, QueueUpkeep& upkeep,
-        QueueRunner& runner, Definitions& definitions, Administration& administration)
+        CoreContext& core, Paging& paging, DeadLetters& dead_letters, QueueLimits& queue_limits,
+        Dispatcher& dispatcher, Definitions& definitions, Administration& administration)
         : core_(core),
           paging_(paging),
           dead_letters_(dead_letters),
-          upkeep_(upkeep),
-          runner_(runner),
+          queue_limits_(queue_limits),
+          dispatcher_(dispatcher),
           definitions_(definitions),
           administration_(administration),
           jobs_(core.topology) {}
@@ -40,8 +40,8 @@ private:
     CoreContext& core_;
     Paging& paging_;
     DeadLetters& dead_letters_;
-    QueueUpkeep& upkeep_;
-    QueueRunner& runner_;
+    QueueLimits& queue_limits_;
+    Dispatcher& dispatcher_;
     Definitions& definitions_;
     Administration& administration_;
     QueueJobs jobs_;

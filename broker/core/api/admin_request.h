@@ -116,7 +116,7 @@ using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
     MoveMessages, PauseQueue, TailQueue, HandOverShard, ShortenShardLog>;
 
-struct SeenMessages;
+struct MessagePreviews;
 
 enum class AdminOutcome : std::uint8_t {
     done,
@@ -141,7 +141,7 @@ struct AdminReply {
     /// How many were not, though they were asked for.
     std::uint64_t left = 0;
     /// Of requests that look at messages; else null.
-    std::shared_ptr<const SeenMessages> seen = {};
+    std::shared_ptr<const MessagePreviews> seen = {};
 };
 
 struct AdminAnswer {

@@ -195,7 +195,7 @@ struct Lease {
     Boxed<std::vector<LeasedMessage>> messages;
 };
 
-/// The slot, which is to be free, gets what clients have held of the queue since before this process (HeldMessages). Answer: a Deliver for each, then Confirm of
+/// The slot, which is to be free, gets what clients have held of the queue since before this process (ReservedMessages). Answer: a Deliver for each, then Confirm of
 /// `number`. There may be more of them.
 struct TakeHeld {
     SessionId session;

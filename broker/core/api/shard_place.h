@@ -14,7 +14,7 @@ namespace lvt::broker {
 enum class ShardPart : std::uint8_t { keeps, leaves, left };
 
 /// How long clients wait for somebody to serve a shard: what waits longer has no majority of its nodes.
-inline constexpr Milliseconds kServerPatience{10'000};
+inline constexpr Milliseconds kLeaderTimeout{10'000};
 
 /// A node founds one shard, and further ones for queues that come to be replicated when that one has grown (queue_move_in.h). Their ids are even, all others
 /// odd: frozen.

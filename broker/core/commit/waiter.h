@@ -60,7 +60,7 @@ struct Waiter {
         cluster::NodeId shard;
         cluster::Term term;
     };
-    /// That node, which may be this one, gets a PeerReceipt, if this one has served the shard since that term.
+    /// That node, which may be this one, gets a PeerAckBarrierDone, if this one has served the shard since that term.
     struct Receipt {
         cluster::NodeId peer;
         std::uint64_t stream = 0;

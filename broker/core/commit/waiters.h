@@ -41,7 +41,7 @@ public:
 
     /// Refuses the waiters that depend on commits which a shard may never agree on. Returns the
     /// channels that wait for tx.commit-ok. Confirms stay: those of replicated queues wait in
-    /// RepeatedPublishes.
+    /// PublishRetries.
     std::vector<ChannelKey> refuse_all();
 
 private:

@@ -4,12 +4,12 @@
 
 namespace lvt::broker {
 
-Unreceipted::OfShard& await_receipt(
+PendingAcks::OfShard& await_ack_barrier(
     CoreContext& core, ChannelState& channel, cluster::NodeId shard) {
-    Unreceipted::OfShard& open = remote_of(channel).unreceipted.shards[shard];
+    PendingAcks::OfShard& open = remote_of(channel).pending_acks.shards[shard];
     if (std::exchange(open.changed, true)) return open;
-    if (core.unreceipted.empty()) core.unreceipted_since = core.now.monotonic;
-    core.unreceipted.push_back(key_of(channel));
+    if (core.pending_acks.empty()) core.pending_acks_since = core.now.monotonic;
+    core.pending_acks.push_back(key_of(channel));
     return open;
 }
 

@@ -81,8 +81,8 @@ struct CoreContext {
     /// Queues with something to hand out or to give up; some may be gone or done by now.
     Ring<storage::QueueUid> to_run;
     /// Channels for which shards are to be asked for a receipt, and since when the first one waits. Some may be gone or done by now.
-    std::vector<ChannelKey> unreceipted;
-    Milliseconds unreceipted_since{0};
+    std::vector<ChannelKey> pending_acks;
+    Milliseconds pending_acks_since{0};
     /// What the core does by itself in this turn ...
     TurnWork work;
     /// ... and what clients ask for.

@@ -26,7 +26,7 @@ const char* reason_of(AlarmState alarm) {
 
 }  // namespace
 
-void HeldPublishers::on_alarm(AlarmState alarm) {
+void FlowControl::on_alarm(AlarmState alarm) {
     if (alarm == own_alarm_) return;
     own_alarm_ = alarm;
     for (const auto& [id, peer] : peers_.all()) tell(*peer, PeerAlarm{alarm.memory, alarm.disk});
@@ -34,7 +34,7 @@ void HeldPublishers::on_alarm(AlarmState alarm) {
 }
 
 /// Publishers wait for every node of the cluster, as RabbitMQ's do.
-void HeldPublishers::refresh() {
+void FlowControl::refresh() {
     AlarmState alarm = own_alarm_;
     for (const auto& [id, peer] : peers_.all()) {
         alarm.memory |= peer->alarm.memory;
@@ -63,25 +63,25 @@ void HeldPublishers::refresh() {
 }
 
 /// Who takes out about as much as it puts in may go on: it is not what memory is short of.
-bool HeldPublishers::is_spared(SessionState& session, const Message& message) const {
+bool FlowControl::is_spared(SessionState& session, const Message& message) const {
     if (!core_.alarm.spares_small || core_.alarm.disk) return false;
     session.spared_bytes += message.charge();
     return session.spared_bytes <= kSparedBytes;
 }
 
-void HeldPublishers::hold_back(SessionState& session, const Message& message) {
+void FlowControl::hold_back(SessionState& session, const Message& message) {
     if (core_.alarm.any() && !session.blocked && !is_spared(session, message)) block(session);
     if (message.persistent() && core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max)
         throttle(session);
 }
 
-void HeldPublishers::throttle(SessionState& session) {
+void FlowControl::throttle(SessionState& session) {
     if (session.throttled) return;
     session.throttled = any_ = true;
     if (!session.blocked) core_.effects(session.lane).push_back(Throttle{session.id, true});
 }
 
-void HeldPublishers::hold_back_if_behind(SessionState& session, const Route& route) {
+void FlowControl::hold_back_if_behind(SessionState& session, const Route& route) {
     if (session.throttled) return;
     for (const Queue* const queue : route.queues) {
         if (!queue->behind) continue;
@@ -90,7 +90,7 @@ void HeldPublishers::hold_back_if_behind(SessionState& session, const Route& rou
     }
 }
 
-void HeldPublishers::block(SessionState& session) {
+void FlowControl::block(SessionState& session) {
     session.blocked = any_ = true;
     session.blocked_since = core_.now.monotonic;
     session.let_in = false;
@@ -108,7 +108,7 @@ void HeldPublishers::block(SessionState& session) {
         reason_of(core_.alarm));
 }
 
-void HeldPublishers::hold_back(ChannelState& channel, Publish& command) {
+void FlowControl::hold_back(ChannelState& channel, Publish& command) {
     SessionState& session = *channel.session;
     if (session.internal && command.publish_seqno && session.client_properties.find(kNackOnAlarm)) {
         core_.effects(session.lane).push_back(nack(channel, command.publish_seqno));
@@ -122,7 +122,7 @@ void HeldPublishers::hold_back(ChannelState& channel, Publish& command) {
         core_.effects(session.lane).push_back(Throttle{session.id, true});
 }
 
-void HeldPublishers::nack_overdue() {
+void FlowControl::nack_overdue() {
     if (!next_nacks_ || *next_nacks_ > core_.now.monotonic) return;
     next_nacks_.reset();
     std::vector<ChannelKey> overdue;
@@ -142,7 +142,7 @@ void HeldPublishers::nack_overdue() {
 }
 
 /// Its publishes that wait for their confirm, up to one that does not. What stands between them is carried out.
-void HeldPublishers::nack_overdue(const ChannelKey& key) {
+void FlowControl::nack_overdue(const ChannelKey& key) {
     for (;;) {
         ChannelState* const channel = sessions_.find_channel(key);
         if (!channel) return;
@@ -167,7 +167,7 @@ void HeldPublishers::nack_overdue(const ChannelKey& key) {
     }
 }
 
-void HeldPublishers::release() {
+void FlowControl::release() {
     const bool alarm = core_.alarm.any();
     const bool disk_behind =
         core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2 ||

@@ -1,4 +1,4 @@
-// HeldPublishers: publishers that wait for the end of a resource alarm, for the disk, another node, or a queue that is behind. They are told,
+// FlowControl: publishers that wait for the end of a resource alarm, for the disk, another node, or a queue that is behind. They are told,
 // named in the log, and nacked after a time where they wait for confirms.
 #pragma once
 
@@ -13,9 +13,9 @@ class Peers;
 class RemotePublishes;
 class Sessions;
 
-class HeldPublishers {
+class FlowControl {
 public:
-    HeldPublishers(
+    FlowControl(
         CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes)
         : core_(core), sessions_(sessions), peers_(peers), remote_publishes_(remote_publishes) {}
 

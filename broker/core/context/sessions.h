@@ -58,8 +58,8 @@ public:
         return session && !session->closing ? session->channel(channel) : nullptr;
     }
     /// The lane of other nodes' clients, behind all others.
-    LaneIndex guest_lane() const { return static_cast<LaneIndex>(sessions_.size() - 1); }
-    bool is_guest(const SessionState& session) const { return session.lane == guest_lane(); }
+    LaneIndex forwarded_lane() const { return static_cast<LaneIndex>(sessions_.size() - 1); }
+    bool is_guest(const SessionState& session) const { return session.lane == forwarded_lane(); }
     /// What clients hold by basic.get without an ack, in octets.
     std::uint64_t got_bytes() const { return got_bytes_; }
 

@@ -127,7 +127,7 @@ void Definitions::carry_out(PutQueue& command) {
     made_ = command.uid;
     change(command, command.durable && !command.exclusive);
     QueueEntry& queue = *core_.topology.find_entry(command.uid);
-    upkeep_.apply_settings(queue);
+    queue_limits_.apply_settings(queue);
     if (!queue.here) return;
     ++core_.stats.queues_created;
     if (!client_) ++core_.stats.queues_declared;
@@ -226,7 +226,7 @@ void Definitions::drop_queue(QueueEntry& entry) {
 }
 
 std::vector<ChannelKey> Definitions::forget(Queue& queue) {
-    runner_.forget(queue);
+    dispatcher_.forget(queue);
     return std::exchange(queue.waiting_gets, {});
 }
 
@@ -240,9 +240,9 @@ void Definitions::take_over(cluster::NodeId shard) {
     core_.topology.set_server(shard, core_.node.id);
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard) return;
-        upkeep_.restore(*entry.here);
+        queue_limits_.restore(*entry.here);
         entry.here->served_since = core_.commits.ticket().value();
-        upkeep_.apply_settings(entry);
+        queue_limits_.apply_settings(entry);
     });
     restore_queue_parameters();
 }
@@ -291,7 +291,7 @@ void Definitions::apply_changed_policies() {
         QueueEntry* const queue = core_.topology.find_entry(uid);
         if (!queue) continue;
         const MessageTtl before = queue->settings.message_ttl_ms;
-        upkeep_.apply_settings(*queue, last);
+        queue_limits_.apply_settings(*queue, last);
         last = queue;
         if (queue->here && queue->settings.message_ttl_ms != before) keep_ttl(*queue->here, before);
     }
@@ -315,7 +315,7 @@ void Definitions::forget_ttls(Queue& queue) {
 }
 
 void Definitions::restore() {
-    core_.topology.for_each_entry([&](QueueEntry& entry) { upkeep_.apply_settings(entry); });
+    core_.topology.for_each_entry([&](QueueEntry& entry) { queue_limits_.apply_settings(entry); });
     restore_queue_parameters();
     // A crash may have come between an exchange and its delay queue.
     for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {
@@ -411,7 +411,7 @@ void Definitions::make_delay_queue(const Exchange& exchange, const Bytes& vhost)
 }
 
 void Definitions::forget_delay_queue(const Exchange& exchange) {
-    if (exchange.delay_queue) runner_.forget(*exchange.delay_queue->here);
+    if (exchange.delay_queue) dispatcher_.forget(*exchange.delay_queue->here);
 }
 
 std::vector<MetadataCommand> Definitions::defaults() {

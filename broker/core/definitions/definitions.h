@@ -15,13 +15,13 @@ class Sessions;
 class Definitions {
 public:
     Definitions(
-        CoreContext& core, Consumers& consumers, QueueUpkeep& upkeep, QueueRunner& runner,
+        CoreContext& core, Consumers& consumers, QueueLimits& queue_limits, Dispatcher& dispatcher,
         Sessions& sessions, RemoteQueues& remote, ClientLimits& client_limits,
         ClusterChanges& changes)
         : core_(core),
           consumers_(consumers),
-          upkeep_(upkeep),
-          runner_(runner),
+          queue_limits_(queue_limits),
+          dispatcher_(dispatcher),
           sessions_(sessions),
           remote_(remote),
           client_limits_(client_limits),
@@ -91,8 +91,8 @@ private:
 
     CoreContext& core_;
     Consumers& consumers_;
-    QueueUpkeep& upkeep_;
-    QueueRunner& runner_;
+    QueueLimits& queue_limits_;
+    Dispatcher& dispatcher_;
     Sessions& sessions_;
     RemoteQueues& remote_;
     ClientLimits& client_limits_;

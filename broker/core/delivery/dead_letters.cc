@@ -47,7 +47,7 @@ void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason)
     give_up(queue, {std::move(entry), reason});
 }
 
-void DeadLetters::give_up(Queue& queue, HeldDeath death) {
+void DeadLetters::give_up(Queue& queue, PendingDeadLetter death) {
     core_.work.add_discard();
     const QueueSettings& settings = queue.entry.settings;
     if (settings.keeps_deaths()) return send_or_hold(queue, std::move(death));
@@ -59,7 +59,7 @@ void DeadLetters::give_up(Queue& queue, HeldDeath death) {
         core_.settle(queue, entry.seq, *entry.message);
 }
 
-void DeadLetters::send_or_hold(Queue& queue, HeldDeath death) {
+void DeadLetters::send_or_hold(Queue& queue, PendingDeadLetter death) {
     Arrivals arrivals{death.arrived};
     RemoteMoves moves = dead_letter(queue, *death.entry.message, death.reason, &arrivals);
     if (moves.empty()) {
@@ -69,7 +69,7 @@ void DeadLetters::send_or_hold(Queue& queue, HeldDeath death) {
     }
     RemoteMove::Original original{queue.uid, death.entry.seq, death.entry.message, moves.size()};
     original.misses = arrivals.misses;
-    original.death = std::make_unique<HeldDeath>(std::move(death));
+    original.death = std::make_unique<PendingDeadLetter>(std::move(death));
     send_elsewhere(std::move(moves), queue, std::move(original));
 }
 
@@ -80,12 +80,13 @@ void DeadLetters::send_elsewhere(
     (void)mover_.move(std::move(moves), from, 0, {});
 }
 
-void DeadLetters::hold(Queue& queue, HeldDeath death) {
-    if (!queue.held_deaths) queue.held_deaths = std::make_unique<HeldDeaths>();
+void DeadLetters::hold(Queue& queue, PendingDeadLetter death) {
+    if (!queue.pending_dead_letters)
+        queue.pending_dead_letters = std::make_unique<PendingDeadLetters>();
     // It looks when the next try is due.
     queue.needs_upkeep = true;
-    if (queue.held_deaths->is_full()) return give_back(queue, std::move(death.entry));
-    queue.held_deaths->hold(std::move(death), core_.now.monotonic);
+    if (queue.pending_dead_letters->is_full()) return give_back(queue, std::move(death.entry));
+    queue.pending_dead_letters->hold(std::move(death), core_.now.monotonic);
     core_.list_to_run(queue);
 }
 
@@ -98,7 +99,8 @@ void DeadLetters::give_back(Queue& queue, QueuedMessage entry) {
 
 void DeadLetters::try_again(Queue& queue) {
     while (!core_.work.is_over()) {
-        std::optional<HeldDeath> death = queue.held_deaths->take_due(core_.now.monotonic);
+        std::optional<PendingDeadLetter> death =
+            queue.pending_dead_letters->take_due(core_.now.monotonic);
         if (!death) return;
         give_up(queue, std::move(*death));
     }

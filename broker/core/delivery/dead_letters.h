@@ -28,7 +28,7 @@ public:
     /// The queue, which has taken it out, gives it up: dead-letters it where it is to, and settles it.
     void discard(Queue& queue, QueuedMessage entry, DeathReason reason);
     /// Not all of its targets have it: it is kept for another try.
-    void hold(Queue& queue, HeldDeath death);
+    void hold(Queue& queue, PendingDeadLetter death);
     /// What is due of that.
     void try_again(Queue& queue);
     /// These queues had no room for it, and never had it.
@@ -50,8 +50,8 @@ private:
         bool misses = false;
     };
 
-    void give_up(Queue& queue, HeldDeath death);
-    void send_or_hold(Queue& queue, HeldDeath death);
+    void give_up(Queue& queue, PendingDeadLetter death);
+    void send_or_hold(Queue& queue, PendingDeadLetter death);
     /// Null `arrivals`: what does not arrive is lost.
     RemoteMoves dead_letter(
         Queue& queue, const Message& message, DeathReason reason, Arrivals* arrivals);

@@ -14,12 +14,12 @@ constexpr int kRunsMax = 16;
 
 }  // namespace
 
-void QueueRunner::begin_turn() {
+void Dispatcher::begin_turn() {
     core_.work.begin_turn();
     hand_outs_end_ = hand_outs_ + kHandOutsMax;
 }
 
-void QueueRunner::run_all() {
+void Dispatcher::run_all() {
     while (!core_.to_run.empty() && turn_has_room()) {
         Queue* const queue = core_.topology.find_queue(core_.to_run.pop_front());
         if (!queue || !queue->listed_to_run) continue;
@@ -29,7 +29,7 @@ void QueueRunner::run_all() {
     }
 }
 
-void QueueRunner::run(Queue& queue) {
+void Dispatcher::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
         queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
     if (!queue.needs_upkeep) return hand_out(queue);
@@ -37,41 +37,41 @@ void QueueRunner::run(Queue& queue) {
     if (queue.delayed) {
         run_delayed(queue);
     } else {
-        upkeep_.begin_turn(queue);
+        queue_limits_.begin_turn(queue);
         if (!core_.work.is_over()) hand_out(queue);
-        const bool done = !core_.work.is_over() && upkeep_.end_turn(queue);
+        const bool done = !core_.work.is_over() && queue_limits_.end_turn(queue);
         if (done && queue.order.ready() == 0 && queue.unacked == 0) listener_.on_empty(queue);
     }
     --runs_;
     note_behind(queue, core_.work.is_over());
 }
 
-void QueueRunner::note_behind(Queue& queue, bool behind) {
+void Dispatcher::note_behind(Queue& queue, bool behind) {
     if (behind) core_.list_to_run(queue);
     if (std::exchange(queue.behind, behind) == behind) return;
     behind_ += behind ? 1 : -1;
     caught_up_ |= !behind;
 }
 
-bool QueueRunner::may_hand_out(const Queue& queue) const {
+bool Dispatcher::may_hand_out(const Queue& queue) const {
     return !core_.commits.keeps(queue) || queue.record.delivering();
 }
 
-[[gnu::noinline]] void QueueRunner::log_redelivery(Queue& queue, const QueuedMessage& entry) {
+[[gnu::noinline]] void Dispatcher::log_redelivery(Queue& queue, const QueuedMessage& entry) {
     if (!queue.entry.replicated || queue.entry.settings.type != QueueType::quorum) return;
     if (entry.delivery_count < 2 || !entry.message->persistent()) return;
     core_.commits.add_counts(queue, entry, core_.now.monotonic + core_.options.state_interval);
     core_.commits.request();
 }
 
-void QueueRunner::open(Queue& queue) {
+void Dispatcher::open(Queue& queue) {
     if (may_hand_out(queue) || std::exchange(queue.opening, true)) return;
     core_.commits.add_delivering(queue, core_.now.monotonic);
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue.uid}});
 }
 
-[[gnu::flatten]] void QueueRunner::hand_out(Queue& queue) {
+[[gnu::flatten]] void Dispatcher::hand_out(Queue& queue) {
     if (queue.paused || !may_hand_out(queue) || is_held_back(queue)) return;
     while (queue.order.has_first()) {
         if (!queue.is_first_agreed()) [[unlikely]] {
@@ -87,16 +87,16 @@ void QueueRunner::open(Queue& queue) {
         }
         // It may have stood in front of others that had less time.
         if (!queue.needs_upkeep) continue;
-        upkeep_.begin_turn(queue);
+        queue_limits_.begin_turn(queue);
         if (core_.work.is_over()) break;
     }
     for (Consumer* const consumer : queue.consumers.take_filled())
         consumers_.watch_slow_start(*consumer);
-    if (queue.needs_upkeep && queue.unacked > 0) upkeep_.arm_ack_timeout(queue);
+    if (queue.needs_upkeep && queue.unacked > 0) queue_limits_.arm_ack_timeout(queue);
     if (!queue.order.all_in_memory() && !queue.consumers.empty()) paging_.read_ahead(queue);
 }
 
-[[gnu::always_inline]] inline void QueueRunner::hand_out(Queue& queue, Consumer& consumer) {
+[[gnu::always_inline]] inline void Dispatcher::hand_out(Queue& queue, Consumer& consumer) {
     QueuedMessage entry = queue.order.take_next();
     ConsumerRound::charge(consumer, *entry.message);
     ChannelState& channel = *consumer.channel;
@@ -142,7 +142,7 @@ void QueueRunner::open(Queue& queue) {
 }
 
 /// The queue of an x-delayed-message exchange: the messages are taken out, held back, and routed when their time has come.
-void QueueRunner::run_delayed(Queue& queue) {
+void Dispatcher::run_delayed(Queue& queue) {
     DelayedMessages& delayed = *queue.delayed;
     TurnWork& work = core_.work;
     const std::uint64_t now = core_.wall_ms();
@@ -162,19 +162,19 @@ void QueueRunner::run_delayed(Queue& queue) {
     }
     if (work.is_over()) return;
     if (const auto at = delayed.next_look(now))
-        upkeep_.arm(
+        queue_limits_.arm(
             queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*at - now)));
 }
 
-bool QueueRunner::refuses(Queue& queue, const Message& message) {
+bool Dispatcher::refuses(Queue& queue, const Message& message) {
     if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
     // Some of what it holds may be about to go.
-    if (queue.listed_to_run || upkeep_.has_room_for(queue, message)) return false;
+    if (queue.listed_to_run || queue_limits_.has_room_for(queue, message)) return false;
     return !may_hand_out(queue) || queue.paused || queue.order.ready() > 0 ||
            !queue.consumers.has_taker();
 }
 
-std::uint64_t QueueRunner::purge(Queue& queue) {
+std::uint64_t Dispatcher::purge(Queue& queue) {
     CommitBuilder& commits = core_.commits;
     if (commits.keeps(queue)) {
         const Milliseconds deadline = core_.now.monotonic + core_.options.state_interval;
@@ -190,10 +190,10 @@ std::uint64_t QueueRunner::purge(Queue& queue) {
     return queue.order.purge();
 }
 
-void QueueRunner::forget(Queue& queue) {
+void Dispatcher::forget(Queue& queue) {
     paging_.drop_pages(queue);
     core_.commits.forget(queue);
-    upkeep_.disarm(queue);
+    queue_limits_.disarm(queue);
     note_behind(queue, false);
 }
 

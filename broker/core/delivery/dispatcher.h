@@ -1,4 +1,4 @@
-// QueueRunner: gives queues their turn. They hand out what their consumers can take, and do what they do by themselves around it.
+// Dispatcher: gives queues their turn. They hand out what their consumers can take, and do what they do by themselves around it.
 #pragma once
 
 #include "broker/core/delivery/queue_limits.h"
@@ -20,16 +20,16 @@ protected:
     ~QueueListener() = default;
 };
 
-class QueueRunner final : public RefusingQueues {
+class Dispatcher final : public RefusingQueues {
 public:
-    QueueRunner(
+    Dispatcher(
         CoreContext& core, Paging& paging, Consumers& consumers, DeadLetters& dead_letters,
-        QueueUpkeep& upkeep, QueueListener& listener)
+        QueueLimits& queue_limits, QueueListener& listener)
         : core_(core),
           paging_(paging),
           consumers_(consumers),
           dead_letters_(dead_letters),
-          upkeep_(upkeep),
+          queue_limits_(queue_limits),
           listener_(listener) {}
 
     /// Those that are listed. What there is no room for stays listed, for the next turn.
@@ -75,7 +75,7 @@ private:
     Paging& paging_;
     Consumers& consumers_;
     DeadLetters& dead_letters_;
-    QueueUpkeep& upkeep_;
+    QueueLimits& queue_limits_;
     QueueListener& listener_;
     std::size_t behind_ = 0;
     /// Since the last look at publishers that wait for such a queue.

@@ -1,5 +1,5 @@
 // Messages that clients of SQS hold until a time. The endpoint that speaks to the clients has them in hand as any consumer has, and the
-// disk knows until when: after a start, or at another node, they are held back (HeldMessages) until the endpoint there takes them over.
+// disk knows until when: after a start, or at another node, they are held back (ReservedMessages) until the endpoint there takes them over.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -116,7 +116,7 @@ Queue* Paging::on_read(LoadedBatch batch) {
     return queue;
 }
 
-void Paging::keep_held(Queue& queue, HeldMessages& held, std::vector<QueuedMessage>& entries) {
+void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedMessage>& entries) {
     std::vector<QueuedMessage> others;
     others.reserve(entries.size());
     const ColdRange cold = queue.order.cold();

@@ -70,7 +70,8 @@ private:
     std::vector<QueuedMessage> entries_of(const Queue& queue, LoadedBatch& batch);
     void settle_missing(Queue& queue, const LoadedBatch& batch);
     /// Takes out what clients have held since before the start.
-    static void keep_held(Queue& queue, HeldMessages& held, std::vector<QueuedMessage>& entries);
+    static void keep_held(
+        Queue& queue, ReservedMessages& held, std::vector<QueuedMessage>& entries);
     template <class Visit>
     void for_each_large_queue(std::uint64_t limit, std::uint64_t large, Visit&& visit);
     void put_page(storage::PageId id, storage::Draft page);

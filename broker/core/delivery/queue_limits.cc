@@ -22,9 +22,9 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
 bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t bytes = 0) {
     const QueueSettings& settings = queue.entry.settings;
     const QueueOrder& order = queue.order;
-    if (queue.held_deaths) {
-        messages += queue.held_deaths->size();
-        bytes += queue.held_deaths->body_bytes();
+    if (queue.pending_dead_letters) {
+        messages += queue.pending_dead_letters->size();
+        bytes += queue.pending_dead_letters->body_bytes();
     }
     return (settings.max_length && order.surely_ready() + messages > *settings.max_length) ||
            (settings.max_length_bytes &&
@@ -33,12 +33,12 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
 
 /// What dies stays in the queue then.
 bool keeps_too_many(const Queue& queue) {
-    return queue.held_deaths && queue.held_deaths->is_full();
+    return queue.pending_dead_letters && queue.pending_dead_letters->is_full();
 }
 
 }  // namespace
 
-void QueueUpkeep::apply_settings(QueueEntry& entry, const QueueEntry* like) {
+void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     const bool is_like = like && like->arguments == entry.arguments && like->policy == entry.policy;
     entry.settings = is_like ? like->settings : make_queue_settings(entry.arguments, entry.policy);
     if (!entry.here) return;
@@ -52,20 +52,20 @@ void QueueUpkeep::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     core_.list_to_run(queue);
 }
 
-void QueueUpkeep::restore(Queue& queue) {
+void QueueLimits::restore(Queue& queue) {
     queue.restore();
-    queue.held = HeldMessages::find(
+    queue.held = ReservedMessages::find(
         queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
     if (!queue.held) return;
     arm(queue, core_.now.monotonic);
     paging_.request_page_in(queue, true);
 }
 
-std::optional<Milliseconds> QueueUpkeep::release_held(
-    Queue& queue, std::unique_ptr<HeldMessages>& held) {
+std::optional<Milliseconds> QueueLimits::release_held(
+    Queue& queue, std::unique_ptr<ReservedMessages>& held) {
     std::vector<QueuedMessage> due = held->take_due(core_.wall_ms());
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
-    if (!due.empty()) returns_.give_back(queue, std::move(due), ReturnedBy::loss);
+    if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::loss);
     if (const auto end = held->next_end())
         return core_.now.monotonic +
                Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
@@ -73,20 +73,20 @@ std::optional<Milliseconds> QueueUpkeep::release_held(
     return std::nullopt;
 }
 
-std::optional<Milliseconds> QueueUpkeep::ack_timeout(const Queue& queue) const {
+std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
     const std::uint64_t ms = queue.entry.settings.consumer_timeout_ms.value_or(
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count()));
     if (ms == 0) return std::nullopt;
     return Milliseconds(static_cast<std::int64_t>(ms));
 }
 
-void QueueUpkeep::touch(Queue& queue) {
+void QueueLimits::touch(Queue& queue) {
     if (!queue.entry.settings.expires_ms) return;
     queue.last_used = core_.now.monotonic;
     arm(queue, core_.now.monotonic + Milliseconds(*queue.entry.settings.expires_ms));
 }
 
-void QueueUpkeep::arm(Queue& queue, Milliseconds when) {
+void QueueLimits::arm(Queue& queue, Milliseconds when) {
     // A timer that fires too early looks again.
     if (queue.timer_at && *queue.timer_at <= when) return;
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
@@ -94,7 +94,7 @@ void QueueUpkeep::arm(Queue& queue, Milliseconds when) {
     timers_.emplace(when, queue.uid);
 }
 
-void QueueUpkeep::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
+void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
     const auto expired = [&](const QueuedMessage& entry) {
         const auto end = expiry_of(*entry.message, queue);
         return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
@@ -107,7 +107,7 @@ void QueueUpkeep::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t
 }
 
 /// After hand-outs: what a consumer could take at once neither expires nor overflows.
-bool QueueUpkeep::end_turn(Queue& queue) {
+bool QueueLimits::end_turn(Queue& queue) {
     drop_expired(queue, core_.wall_ms());
     if (!queue.refuses_when_full && over_length(queue)) {
         while (over_length(queue) && !core_.work.is_over()) {
@@ -124,8 +124,8 @@ bool QueueUpkeep::end_turn(Queue& queue) {
         const auto end = expiry_of(message, queue);
         if (end && (!next || *end < *next)) next = end;
     });
-    if (queue.held_deaths && queue.held_deaths->next_try())
-        arm(queue, *queue.held_deaths->next_try());
+    if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
+        arm(queue, *queue.pending_dead_letters->next_try());
     if (next && !keeps_too_many(queue)) {
         const std::uint64_t now = core_.wall_ms();
         arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*next - now)));
@@ -137,19 +137,19 @@ bool QueueUpkeep::end_turn(Queue& queue) {
     return true;
 }
 
-bool QueueUpkeep::has_room_for(const Queue& queue, const Message& message) const {
+bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const {
     return !over_length(queue, 1, message.body().size());
 }
 
-void QueueUpkeep::arm_ack_timeout(Queue& queue) {
+void QueueLimits::arm_ack_timeout(Queue& queue) {
     if (const auto timeout = ack_timeout(queue)) arm(queue, core_.now.monotonic + *timeout);
 }
 
-void QueueUpkeep::disarm(Queue& queue) {
+void QueueLimits::disarm(Queue& queue) {
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
 }
 
-std::vector<storage::QueueUid> QueueUpkeep::run_timers() {
+std::vector<storage::QueueUid> QueueLimits::run_timers() {
     std::vector<storage::QueueUid> unused;
     while (!timers_.empty() && timers_.begin()->first <= core_.now.monotonic) {
         Queue* const queue = core_.topology.find_queue(timers_.begin()->second);
@@ -165,19 +165,19 @@ std::vector<storage::QueueUid> QueueUpkeep::run_timers() {
             }
             arm(*queue, end);
         }
-        if (queue->held_deaths) dead_letters_.try_again(*queue);
+        if (queue->pending_dead_letters) dead_letters_.try_again(*queue);
         if (queue->tail) {
             if (queue->tail->end() <= core_.now.monotonic)
                 queue->tail.reset();
             else
                 arm(*queue, queue->tail->end());
         }
-        for (std::unique_ptr<HeldMessages>* const held : {&queue->held, &queue->claimed}) {
+        for (std::unique_ptr<ReservedMessages>* const held : {&queue->held, &queue->claimed}) {
             const auto next = *held ? release_held(*queue, *held) : std::nullopt;
             if (next) arm(*queue, *next);
         }
         if (const auto timeout = ack_timeout(*queue)) {
-            if (const auto next = returns_.take_back_overdue(*queue, *timeout)) arm(*queue, *next);
+            if (const auto next = requeue_.take_back_overdue(*queue, *timeout)) arm(*queue, *next);
         }
         core_.list_to_run(*queue);
     }

@@ -1,4 +1,4 @@
-// QueueUpkeep: what a queue does by itself. It drops what has expired or has no room, takes back what is held too long, and ends when nobody
+// QueueLimits: what a queue does by itself. It drops what has expired or has no room, takes back what is held too long, and ends when nobody
 // uses it.
 #pragma once
 
@@ -11,11 +11,10 @@
 
 namespace lvt::broker {
 
-class QueueUpkeep {
+class QueueLimits {
 public:
-    QueueUpkeep(
-        CoreContext& core, Paging& paging, MessageReturns& returns, DeadLetters& dead_letters)
-        : core_(core), paging_(paging), returns_(returns), dead_letters_(dead_letters) {}
+    QueueLimits(CoreContext& core, Paging& paging, Requeue& returns, DeadLetters& dead_letters)
+        : core_(core), paging_(paging), requeue_(returns), dead_letters_(dead_letters) {}
 
     /// Makes QueueEntry::settings anew: it was declared, recovered, or its policy has changed. `like`: it may have the same settings.
     void apply_settings(QueueEntry& entry, const QueueEntry* like = nullptr);
@@ -50,11 +49,11 @@ public:
 private:
     std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
     /// Those whose time is up. Answers when the next ones are due.
-    std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<HeldMessages>& held);
+    std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held);
 
     CoreContext& core_;
     Paging& paging_;
-    MessageReturns& returns_;
+    Requeue& requeue_;
     DeadLetters& dead_letters_;
     /// (monotonic deadline, queue); at most one a queue.
     std::set<std::pair<Milliseconds, storage::QueueUid>> timers_;

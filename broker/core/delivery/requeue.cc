@@ -31,7 +31,7 @@ bool counts_as_failed(const ChannelState& channel, const Unacked& unacked) {
 
 }  // namespace
 
-void MessageReturns::give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
+void Requeue::give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
     std::vector<QueuedMessage> in_place;
     std::vector<QueuedMessage> to_tail;
     const auto& limit = queue.entry.settings.delivery_limit;
@@ -73,7 +73,7 @@ void MessageReturns::give_back(Queue& queue, std::vector<QueuedMessage> entries,
     core_.list_to_run(queue);
 }
 
-void MessageReturns::return_all(
+void Requeue::return_all(
     ChannelState& channel, UnackedList& list, DeliveryIndex encoded, std::size_t most) {
     const DeliveryRange range{0, list.end_of_first(most)};
     take_back(list, range, ReturnedBy::loss, [&](Queue& queue, Unacked& unacked) {
@@ -87,7 +87,7 @@ void MessageReturns::return_all(
     });
 }
 
-bool MessageReturns::return_most(ChannelState& channel, const std::vector<SlotProgress>& progress) {
+bool Requeue::return_most(ChannelState& channel, const std::vector<SlotProgress>& progress) {
     const auto return_some = [&](ConsumerSlot slot, UnackedList& list) {
         if (list.count() <= kReturnedAtOnce) return false;
         return_all(channel, list, encoded_of(progress, channel.id, slot, list), kReturnedAtOnce);
@@ -103,13 +103,12 @@ bool MessageReturns::return_most(ChannelState& channel, const std::vector<SlotPr
     return !return_some(0, channel.gets);
 }
 
-void MessageReturns::return_range(UnackedList& list, DeliveryRange range) {
+void Requeue::return_range(UnackedList& list, DeliveryRange range) {
     take_back(list, range, ReturnedBy::client, [](Queue&, Unacked&) {});
 }
 
 template <class Adjust>
-void MessageReturns::take_back(
-    UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust) {
+void Requeue::take_back(UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust) {
     std::map<storage::QueueUid, std::vector<QueuedMessage>> returned;
     list.take_range(range.first, range.end, [&](Unacked&& unacked) {
         Queue* const queue = core_.topology.find_queue(unacked.queue);
@@ -123,7 +122,7 @@ void MessageReturns::take_back(
     consumers_.release(core_.all_unacked, 0);
 }
 
-std::optional<Milliseconds> MessageReturns::take_back_overdue(Queue& queue, Milliseconds timeout) {
+std::optional<Milliseconds> Requeue::take_back_overdue(Queue& queue, Milliseconds timeout) {
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {

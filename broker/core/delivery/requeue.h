@@ -1,4 +1,4 @@
-// MessageReturns: messages that come back to their queue from clients that had them in hand.
+// Requeue: messages that come back to their queue from clients that had them in hand.
 #pragma once
 
 #include "broker/core/context/session_state.h"
@@ -22,9 +22,9 @@ enum class ReturnedBy : std::uint8_t {
     loss,    // of its client, or it was held too long
 };
 
-class MessageReturns {
+class Requeue {
 public:
-    MessageReturns(CoreContext& core, Consumers& consumers, DeadLetters& dead_letters)
+    Requeue(CoreContext& core, Consumers& consumers, DeadLetters& dead_letters)
         : core_(core), consumers_(consumers), dead_letters_(dead_letters) {}
 
     /// Each to its place. What failed too often goes to the tail, so that it cannot stand in the way of the others, or is given up. So does what clients

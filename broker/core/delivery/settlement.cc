@@ -21,7 +21,7 @@ constexpr Milliseconds kBehindFor{20};
     CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry,
     Outcome outcome) {
     if (channel.session->internal || !entry.message->persistent()) return;
-    Unreceipted::OfShard& open = await_receipt(core, channel, queue.entry.home);
+    PendingAcks::OfShard& open = await_ack_barrier(core, channel, queue.entry.home);
     append_to_runs(open.runs_of(outcome), queue.uid, entry.seq);
 }
 
@@ -40,7 +40,7 @@ constexpr Milliseconds kBehindFor{20};
     };
     const auto flush_returned = [&] {
         if (queue && !returned.empty())
-            returns_.give_back(*queue, std::exchange(returned, {}), ReturnedBy::client);
+            requeue_.give_back(*queue, std::exchange(returned, {}), ReturnedBy::client);
     };
     list.take_range(command.first, command.first + command.count, [&](Unacked&& unacked) {
         ++count;

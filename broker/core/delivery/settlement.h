@@ -9,9 +9,8 @@ namespace lvt::broker {
 
 class Settlement {
 public:
-    Settlement(
-        CoreContext& core, Consumers& consumers, DeadLetters& dead_letters, MessageReturns& returns)
-        : core_(core), consumers_(consumers), dead_letters_(dead_letters), returns_(returns) {}
+    Settlement(CoreContext& core, Consumers& consumers, DeadLetters& dead_letters, Requeue& returns)
+        : core_(core), consumers_(consumers), dead_letters_(dead_letters), requeue_(returns) {}
 
     void settle(ChannelState& channel, const Settle& command);
     /// These settle messages that no channel of this node has among its unacknowledged ones.
@@ -19,7 +18,7 @@ public:
         dead_letters_.discard(queue, std::move(entry), DeathReason::rejected);
     }
     void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
-        returns_.give_back(queue, std::move(entries), by);
+        requeue_.give_back(queue, std::move(entries), by);
     }
     /// Where a backlog waits, less is read from a publisher's socket at once: else a window of deliveries would stand against thousands of
     /// publishes in each turn.
@@ -34,7 +33,7 @@ private:
     CoreContext& core_;
     Consumers& consumers_;
     DeadLetters& dead_letters_;
-    MessageReturns& returns_;
+    Requeue& requeue_;
     // A consumer that acks is behind: what may be read at once, and until when.
     std::size_t read_bytes_behind_ = 0;
     Milliseconds behind_until_{0};

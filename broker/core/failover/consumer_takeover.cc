@@ -18,7 +18,7 @@ constexpr Milliseconds kClaimPatience{5000};
 
 }  // namespace
 
-void Claims::attach(ChannelState& channel, Attach& command) {
+void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     if (command.method && !begin(channel, command)) return;
     Consumer* const consumer = channel.consumer(command.slot);
     Queue* const queue = consumer ? consumer->queue : nullptr;
@@ -38,7 +38,7 @@ void Claims::attach(ChannelState& channel, Attach& command) {
     core_.list_to_run(*queue);
 }
 
-bool Claims::begin(ChannelState& channel, Attach& command) {
+bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     const std::unique_ptr<amqp::BasicConsume> method = std::move(command.method);
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
     if (!entry || !entry->here) {
@@ -67,12 +67,12 @@ bool Claims::begin(ChannelState& channel, Attach& command) {
     return true;
 }
 
-bool Claims::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
+bool ConsumerTakeover::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
     if (messages.empty()) return true;
     if (!queue.claimed) {
-        queue.claimed = std::make_unique<HeldMessages>();
+        queue.claimed = std::make_unique<ReservedMessages>();
         queue.claims_until = core_.now.monotonic + kClaimReading;
-        upkeep_.arm(queue, core_.now.monotonic + kClaimPatience);
+        queue_limits_.arm(queue, core_.now.monotonic + kClaimPatience);
     }
     const std::uint64_t until_ms =
         core_.wall_ms() + static_cast<std::uint64_t>(kClaimPatience.count());
@@ -95,7 +95,8 @@ bool Claims::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) 
     return false;
 }
 
-void Claims::hand_back(ChannelState& channel, Consumer& consumer, const ClaimList& claims) {
+void ConsumerTakeover::hand_back(
+    ChannelState& channel, Consumer& consumer, const ClaimList& claims) {
     Queue& queue = *consumer.queue;
     UnackedList& list = consumer.unacked;
     // It has got something newer, since they took too long: they come back to the queue.
@@ -115,7 +116,7 @@ void Claims::hand_back(ChannelState& channel, Consumer& consumer, const ClaimLis
     list.begin_at(claims.next);
 }
 
-void Claims::release(Queue& queue, const std::vector<ClaimedMessage>& messages) {
+void ConsumerTakeover::release(Queue& queue, const std::vector<ClaimedMessage>& messages) {
     if (!queue.claimed) return;
     std::vector<QueuedMessage> back;
     for (const ClaimedMessage& one : messages) {
@@ -130,7 +131,7 @@ void Claims::release(Queue& queue, const std::vector<ClaimedMessage>& messages) 
 }
 
 /// The node before may not have been able to tell what became of them.
-void Claims::settle_again(ChannelState& channel, const Attach& command) {
+void ConsumerTakeover::settle_again(ChannelState& channel, const Attach& command) {
     for (const ClaimedMessage& one : command.claims->messages) {
         if (one.state == ClaimState::discarded)
             basic_.settle(

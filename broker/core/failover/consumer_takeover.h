@@ -11,17 +11,17 @@
 namespace lvt::broker {
 
 class BasicMethods;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
-class Claims {
+class ConsumerTakeover {
 public:
-    Claims(
-        CoreContext& core, Paging& paging, QueueUpkeep& upkeep, Sessions& sessions,
-        BasicMethods& basic, Replication& replication)
+    ConsumerTakeover(
+        CoreContext& core, Paging& paging, QueueLimits& queue_limits, Sessions& sessions,
+        BasicMethods& basic, ReplicationEvents& replication)
         : core_(core),
           paging_(paging),
-          upkeep_(upkeep),
+          queue_limits_(queue_limits),
           sessions_(sessions),
           basic_(basic),
           replication_(replication) {}
@@ -41,10 +41,10 @@ private:
 
     CoreContext& core_;
     Paging& paging_;
-    QueueUpkeep& upkeep_;
+    QueueLimits& queue_limits_;
     Sessions& sessions_;
     BasicMethods& basic_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
 };
 
 }  // namespace lvt::broker

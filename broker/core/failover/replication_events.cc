@@ -4,7 +4,7 @@
 
 namespace lvt::broker {
 
-void Replication::on_timer() {
+void ReplicationEvents::on_timer() {
     awaited.on_timer();
     repeated.go_on();
     moving.go_on();
@@ -15,7 +15,7 @@ void Replication::on_timer() {
     leftovers.on_timer();
 }
 
-std::optional<Milliseconds> Replication::next_deadline() const {
+std::optional<Milliseconds> ReplicationEvents::next_deadline() const {
     std::optional<Milliseconds> out;
     for (const auto& one :
          {awaited.next_deadline(),

@@ -17,17 +17,18 @@
 
 namespace lvt::broker {
 
-struct Replication {
-    Replication(
-        CoreContext& core, Paging& paging, QueueLogReader& reader, HeldPublishers& held,
+struct ReplicationEvents {
+    ReplicationEvents(
+        CoreContext& core, Paging& paging, QueueLogReader& reader, FlowControl& held,
         Definitions& definitions, Transactions& transactions, ClusterChanges& changes,
-        QueueUpkeep& upkeep, Settlement& settlement, Sessions& sessions, Peers& peers,
-        Guests& guests, BasicMethods& basic, RemoteMover& mover, RemoteQueues& remote,
-        RemoteAnswers& answers, RemotePublishes& remote_publishes, GuestPublishes& guest_publishes)
+        QueueLimits& queue_limits, Settlement& settlement, Sessions& sessions, Peers& peers,
+        ForwardedSessions& guests, BasicMethods& basic, RemoteMover& mover, RemoteQueues& remote,
+        RemoteAnswers& answers, RemotePublishes& remote_publishes,
+        ForwardedPublishes& forwarded_publishes)
         : awaited(core, held, sessions, peers, guests, *this),
-          repeated(core, peers, remote_publishes, guest_publishes, sessions, shards),
+          repeated(core, peers, remote_publishes, forwarded_publishes, sessions, shards),
           moving(core, sessions, remote),
-          claims(core, paging, upkeep, sessions, basic, *this),
+          claims(core, paging, queue_limits, sessions, basic, *this),
           servers(
               core, shards, copies, definitions, transactions, changes, *this, sessions, peers,
               guests, basic, mover, answers),
@@ -35,7 +36,7 @@ struct Replication {
           copies(core, shards, reader),
           leftovers(core, peers, shards),
           late_acks(core, sessions, settlement),
-          detached(core, paging, upkeep, settlement, sessions, peers, late_acks),
+          detached(core, paging, queue_limits, settlement, sessions, peers, late_acks),
           receipts(core, sessions, peers, remote_publishes, shards, late_acks, detached) {}
 
     /// The metadata group's log has come further.
@@ -50,7 +51,7 @@ struct Replication {
     }
 
     // What other nodes say of shards.
-    Result<void> take(RemoteNode& peer, const PeerServes& item) { return servers.take(peer, item); }
+    Result<void> take(RemoteNode& peer, const PeerLeads& item) { return servers.take(peer, item); }
     Result<void> take(RemoteNode& peer, const PeerAttached& item) {
         return servers.take(peer, item), Result<void>();
     }
@@ -58,10 +59,10 @@ struct Replication {
         if (shards.serves_in(item.shard)) peer.follows.insert(item.shard);
         return {};
     }
-    Result<void> take(RemoteNode& peer, const PeerAsksReceipt& item) {
+    Result<void> take(RemoteNode& peer, const PeerAckBarrier& item) {
         return receipts.take(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode& peer, const PeerReceipt& item) {
+    Result<void> take(RemoteNode& peer, const PeerAckBarrierDone& item) {
         return receipts.take(peer, item), Result<void>();
     }
     Result<void> take(RemoteNode& peer, const PeerDetached& item) {
@@ -85,17 +86,17 @@ struct Replication {
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
-    AwaitedServers awaited;
-    RepeatedPublishes repeated;
-    MovingConsumers moving;
-    Claims claims;
-    ShardServers servers;
+    LeaderWait awaited;
+    PublishRetries repeated;
+    ConsumerFailover moving;
+    ConsumerTakeover claims;
+    ShardLeaders servers;
     Shards shards;
-    ShardCopies copies;
+    ShardCatchUp copies;
     ShardLeftovers leftovers;
     LateAcks late_acks;
     DetachedDeliveries detached;
-    ShardReceipts receipts;
+    AckBarriers receipts;
 };
 
 }  // namespace lvt::broker

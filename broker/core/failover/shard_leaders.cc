@@ -25,7 +25,7 @@ constexpr Milliseconds kAttachPatience{200};
 
 }  // namespace
 
-NodeId ShardServers::home_for(const PutQueue& queue) {
+NodeId ShardLeaders::home_for(const PutQueue& queue) {
     const auto& shards = core_.topology.shards();
     if (shards.empty()) return core_.node.id;
     const Replicate which = replicate_in_force(core_.topology, core_.options.replicate);
@@ -42,7 +42,7 @@ NodeId ShardServers::home_for(const PutQueue& queue) {
     return std::ranges::max_element(shards, {}, rank)->first;
 }
 
-bool ShardServers::is_available(NodeId shard, const ShardPlace& place) {
+bool ShardLeaders::is_available(NodeId shard, const ShardPlace& place) {
     if (place.server != NodeId{}) return true;
     std::size_t voters = 0;
     std::size_t online = 0;
@@ -53,10 +53,10 @@ bool ShardServers::is_available(NodeId shard, const ShardPlace& place) {
     }
     if (2 * online <= voters) return false;
     const Milliseconds now = core_.now.monotonic;
-    return now < leaderless_since_.try_emplace(shard, now).first->second + kServerPatience;
+    return now < leaderless_since_.try_emplace(shard, now).first->second + kLeaderTimeout;
 }
 
-void ShardServers::look() {
+void ShardLeaders::look() {
     for (const auto& [shard, server] : servers_) {
         const auto place = core_.topology.shards().find(shard);
         // What is told of one may come before its definition.
@@ -69,12 +69,12 @@ void ShardServers::look() {
     begin_copies();
 }
 
-void ShardServers::note_members() {
+void ShardLeaders::note_members() {
     for (const auto& [id, peer] : peers_.all())
         core_.topology.note_member(id, peer->name, peer->up);
 }
 
-void ShardServers::begin_copies() {
+void ShardLeaders::begin_copies() {
     for (const auto& [shard, place] : core_.topology.shards()) {
         if (!shards_.is_behind(shard)) continue;
         for (const ShardPlace::Member& member : place.members) {
@@ -86,8 +86,8 @@ void ShardServers::begin_copies() {
     }
 }
 
-void ShardServers::set_server(NodeId shard, NodeId node) {
-    RemoteNode* const before = server_of(shard);
+void ShardLeaders::set_server(NodeId shard, NodeId node) {
+    RemoteNode* const before = leader_of(shard);
     // What has no answer from it until now is told to the next one.
     if (before) replication_.repeated.take_back(*before, shard);
     if (node == core_.node.id)
@@ -98,7 +98,7 @@ void ShardServers::set_server(NodeId shard, NodeId node) {
     mover_.forward_moves(shard);
     if (node == NodeId{}) return;
     leaderless_since_.erase(shard);
-    RemoteNode* const server = server_of(shard);
+    RemoteNode* const server = leader_of(shard);
     const bool is_told = server && takes_claims(*server);
     if (is_told) broker::tell(*server, PeerFollows{shard});
     replication_.repeated.go_on();
@@ -112,7 +112,7 @@ void ShardServers::set_server(NodeId shard, NodeId node) {
     replication_.awaited.wake();
 }
 
-void ShardServers::await_consumers(NodeId shard, cluster::Term term) {
+void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
     Attaching attaching{term, {}, core_.now.monotonic + kAttachPatience};
     for (const auto& [id, peer] : peers_.all())
         if (peer->up && takes_claims(*peer)) attaching.awaited.insert(id);
@@ -120,40 +120,40 @@ void ShardServers::await_consumers(NodeId shard, cluster::Term term) {
     if (!attaching.awaited.empty()) attaching_[shard] = std::move(attaching);
 }
 
-void ShardServers::take(const RemoteNode& peer, const PeerAttached& item) {
+void ShardLeaders::take(const RemoteNode& peer, const PeerAttached& item) {
     const auto found = attaching_.find(item.shard);
     if (found == attaching_.end() || found->second.term.value() != item.term) return;
     found->second.awaited.erase(peer.id);
     if (found->second.awaited.empty()) end_attaching(found);
 }
 
-void ShardServers::on_timer() {
+void ShardLeaders::on_timer() {
     for (auto at = attaching_.begin(); at != attaching_.end();) {
         const auto one = at++;
         if (one->second.until <= core_.now.monotonic) end_attaching(one);
     }
 }
 
-std::optional<Milliseconds> ShardServers::next_deadline() const {
+std::optional<Milliseconds> ShardLeaders::next_deadline() const {
     std::optional<Milliseconds> out;
     for (const auto& [shard, attaching] : attaching_)
         out = std::min(out.value_or(attaching.until), attaching.until);
     return out;
 }
 
-void ShardServers::end_attaching(std::map<NodeId, Attaching>::iterator which) {
+void ShardLeaders::end_attaching(std::map<NodeId, Attaching>::iterator which) {
     const NodeId shard = which->first;
     attaching_.erase(which);
     core_.topology.note_attaching(shard, false);
     let_run(shard);
 }
 
-RemoteNode* ShardServers::server_of(NodeId shard) const {
+RemoteNode* ShardLeaders::leader_of(NodeId shard) const {
     const auto found = peers_.all().find(core_.topology.shards().at(shard).server);
     return found == peers_.all().end() ? nullptr : found->second.get();
 }
 
-Result<void> ShardServers::take(RemoteNode& peer, const PeerServes& item) {
+Result<void> ShardLeaders::take(RemoteNode& peer, const PeerLeads& item) {
     Server& known = servers_[item.shard];
     const cluster::Term term{item.term};
     if (item.serves && term >= known.term)
@@ -164,15 +164,15 @@ Result<void> ShardServers::take(RemoteNode& peer, const PeerServes& item) {
     return {};
 }
 
-void ShardServers::tell(RemoteNode& peer) {
+void ShardLeaders::tell(RemoteNode& peer) {
     note_members();
     for (const auto& [shard, place] : core_.topology.shards()) {
         if (place.server == core_.node.id)
-            broker::tell(peer, PeerServes{shard, shards_.term_of(shard).value(), true});
+            broker::tell(peer, PeerLeads{shard, shards_.term_of(shard).value(), true});
     }
 }
 
-void ShardServers::lose(const RemoteNode& peer) {
+void ShardLeaders::lose(const RemoteNode& peer) {
     copies_.lose(peer);
     replication_.detached.release_all(peer.id);
     note_members();
@@ -186,7 +186,7 @@ void ShardServers::lose(const RemoteNode& peer) {
     look();
 }
 
-void ShardServers::on_shard_gained(NodeId shard, cluster::Term term) {
+void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     // This node has slept, and another one leads by now. Its own group will tell it so soon.
     if (servers_[shard].term > term) return;
     core_.log.log(
@@ -195,12 +195,12 @@ void ShardServers::on_shard_gained(NodeId shard, cluster::Term term) {
     // Its messages are in the journal, where so far nobody had to look for them.
     core_.output.store.push_back(FollowJournalRequest{});
     for (const auto& [id, peer] : peers_.all())
-        broker::tell(*peer, PeerServes{shard, term.value(), true});
+        broker::tell(*peer, PeerLeads{shard, term.value(), true});
     await_consumers(shard, term);
     set_server(shard, core_.node.id);
 }
 
-void ShardServers::on_shard_lost(NodeId shard) {
+void ShardLeaders::on_shard_lost(NodeId shard) {
     core_.log.log(
         LogLevel::info,
         "cluster: this node serves the queues of shard {:016x} no more",
@@ -215,14 +215,14 @@ void ShardServers::on_shard_lost(NodeId shard) {
     disown(shard);
     for (const auto& [id, peer] : peers_.all()) {
         peer->follows.erase(shard);
-        broker::tell(*peer, PeerServes{shard, 0, false});
+        broker::tell(*peer, PeerLeads{shard, 0, false});
     }
     definitions_.let_go(shard);
     replication_.repeated.take_back_own(shard);
     look();
 }
 
-void ShardServers::let_run(NodeId shard) {
+void ShardLeaders::let_run(NodeId shard) {
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard || !entry.here) return;
         core_.list_to_run(*entry.here);
@@ -230,13 +230,13 @@ void ShardServers::let_run(NodeId shard) {
     });
 }
 
-void ShardServers::on_member_left(NodeId shard, NodeId node) {
+void ShardLeaders::on_member_left(NodeId shard, NodeId node) {
     ChangeDefinitions change;
     change.commands.emplace_back(ChangeShard{shard, node, ShardPart::left});
     (void)changes_.propose(change, Proposal::Nothing{});
 }
 
-void ShardServers::refuse_waiting() {
+void ShardLeaders::refuse_waiting() {
     core_.commits.give_up();
     for (const ChannelKey& key : core_.waiters.refuse_all()) {
         // The transactions of clients are retried at the next leader.
@@ -245,13 +245,13 @@ void ShardServers::refuse_waiting() {
     }
 }
 
-void ShardServers::disown(NodeId shard) {
+void ShardLeaders::disown(NodeId shard) {
     const auto forget = [&](ChannelState& channel, ConsumerSlot slot, UnackedList& list) {
         list.for_each([&](Unacked& one) {
             const QueueEntry* const queue = core_.topology.find_entry(one.queue);
             if (!queue || queue->home != shard) return;
             if (!channel.session->internal && one.entry.message->persistent())
-                remote_of(channel).unreceipted.in_hand[{slot, one.index}] = {
+                remote_of(channel).pending_acks.in_hand[{slot, one.index}] = {
                     one.queue, one.entry.seq};
             one.queue = {};
         });
@@ -263,7 +263,7 @@ void ShardServers::disown(NodeId shard) {
     });
 }
 
-std::vector<storage::DeliveredAtStopEntry> ShardServers::handed_out(NodeId shard) {
+std::vector<storage::DeliveredAtStopEntry> ShardLeaders::handed_out(NodeId shard) {
     std::vector<storage::DeliveredAtStopEntry> out;
     core_.topology.for_each_entry([&](const QueueEntry& entry) {
         if (entry.home == shard && entry.here) out.push_back({entry.uid, entry.here->handed_out()});

@@ -1,4 +1,4 @@
-// ShardServers: which node serves the queues of each shard, and what changes with it. Nodes tell each other; Shards says what this one serves.
+// ShardLeaders: which node serves the queues of each shard, and what changes with it. Nodes tell each other; Shards says what this one serves.
 #pragma once
 
 #include "broker/core/definitions/definitions.h"
@@ -13,22 +13,22 @@
 namespace lvt::broker {
 
 class BasicMethods;
-class Guests;
+class ForwardedSessions;
 class Peers;
 class RemoteAnswers;
 class RemoteMover;
 class Sessions;
 class ClusterChanges;
-struct Replication;
+struct ReplicationEvents;
 
-class ShardServers final : public ShardListener {
+class ShardLeaders final : public ShardListener {
 public:
     /// All but `core` may be made after it.
-    ShardServers(
-        CoreContext& core, Shards& shards, ShardCopies& copies, Definitions& definitions,
-        Transactions& transactions, ClusterChanges& changes, Replication& replication,
-        Sessions& sessions, Peers& peers, Guests& guests, BasicMethods& basic, RemoteMover& mover,
-        RemoteAnswers& answers)
+    ShardLeaders(
+        CoreContext& core, Shards& shards, ShardCatchUp& copies, Definitions& definitions,
+        Transactions& transactions, ClusterChanges& changes, ReplicationEvents& replication,
+        Sessions& sessions, Peers& peers, ForwardedSessions& guests, BasicMethods& basic,
+        RemoteMover& mover, RemoteAnswers& answers)
         : core_(core),
           shards_(shards),
           copies_(copies),
@@ -51,7 +51,7 @@ public:
     void look();
     /// For listings: who can be reached.
     void note_members();
-    Result<void> take(RemoteNode& peer, const PeerServes& item);
+    Result<void> take(RemoteNode& peer, const PeerLeads& item);
     void take(const RemoteNode& peer, const PeerAttached& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
@@ -90,7 +90,7 @@ private:
     /// Its queues hand out what they have.
     void let_run(cluster::NodeId shard);
     /// Null: this node, or nobody.
-    RemoteNode* server_of(cluster::NodeId shard) const;
+    RemoteNode* leader_of(cluster::NodeId shard) const;
     void begin_copies();
     /// What waits for an answer that there may never be is refused.
     void refuse_waiting();
@@ -99,14 +99,14 @@ private:
 
     CoreContext& core_;
     Shards& shards_;
-    ShardCopies& copies_;
+    ShardCatchUp& copies_;
     Definitions& definitions_;
     Transactions& transactions_;
     ClusterChanges& changes_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
     Sessions& sessions_;
     Peers& peers_;
-    Guests& guests_;
+    ForwardedSessions& guests_;
     BasicMethods& basic_;
     RemoteMover& mover_;
     RemoteAnswers& answers_;

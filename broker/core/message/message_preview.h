@@ -10,7 +10,7 @@
 
 namespace lvt::broker {
 
-struct SeenMessage {
+struct MessagePreview {
     /// Where it stands: ascending in the order in which messages came. It keeps its position, over a restart too where it is persistent.
     storage::Seq position = 0;
     /// As a client would get it; a long one that a tail keeps is cut short.
@@ -21,8 +21,8 @@ struct SeenMessage {
     bool redelivered = false;
 };
 
-struct SeenMessages {
-    std::vector<SeenMessage> messages;
+struct MessagePreviews {
+    std::vector<MessagePreview> messages;
     /// Where to look next; nothing: that was all.
     std::optional<storage::Seq> next;
     /// How many were looked at.

@@ -120,7 +120,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
 }
 
 void BasicMethods::perform(ChannelState& channel, Consume& command) {
-    if (channel.remote) channel.remote->unreceipted.forget_slot(command.slot);
+    if (channel.remote) channel.remote->pending_acks.forget_slot(command.slot);
     const Done done = consume(channel, command);
     if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
 }
@@ -177,7 +177,7 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command) {
     queue.has_exclusive_consumer = method.exclusive;
     consumers_.add(added);
     if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
-    runner_.open(queue);
+    dispatcher_.open(queue);
     core_.list_to_run(queue);
     return {};
 }
@@ -207,7 +207,7 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
 Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Cancel& command) {
     // What came before the cancel is its own: messages, and room in its window.
     if (command.keep && consumer.queue && consumer.queue->listed_to_run)
-        runner_.run(*consumer.queue);
+        dispatcher_.run(*consumer.queue);
     Queue* const queue = consumers_.remove(consumer);
     consumer.id = 0;
     // What never went out is taken back; what is in the client's hands stays there.
@@ -224,7 +224,7 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
         count_taken_back(*queue, channel, unacked.was_delivered);
         taken_back.push_back(std::move(unacked.entry));
     });
-    if (queue) returns_.give_back(*queue, std::move(taken_back), ReturnedBy::loss);
+    if (queue) requeue_.give_back(*queue, std::move(taken_back), ReturnedBy::loss);
     consumers_.release(channel.credit, count);
     return queue;
 }
@@ -235,7 +235,7 @@ bool BasicMethods::is_done_with(const Queue& queue) {
 
 void BasicMethods::queue_lost_consumer(Queue& queue) {
     if (is_done_with(queue)) return changes_.delete_queue(queue.entry);
-    upkeep_.touch(queue);
+    queue_limits_.touch(queue);
     core_.list_to_run(queue);
 }
 
@@ -252,7 +252,7 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
         const std::uint64_t before = list.count();
         const auto return_some = [&](DeliveryIndex to) {
             for (const DeliveryRange range : outside_transaction(channel, slot, to))
-                returns_.return_range(list, range);
+                requeue_.return_range(list, range);
             return before != list.count();
         };
         const DeliveryIndex first = list.end_of_first(kRecoveredAtOnce);
@@ -305,7 +305,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
                 queue.entry.name,
                 queue.entry.vhost->name())};
     }
-    upkeep_.touch(queue);
+    queue_limits_.touch(queue);
     if (queue.order.ready() == 0) {
         count_get_empty(queue, channel);
         sessions_.reply(channel, amqp::BasicGetEmpty{});
@@ -321,8 +321,8 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
             sessions_.got_bytes(),
             most));
     }
-    const bool held_back = runner_.is_held_back(queue);
-    const bool closed = !held_back && (!runner_.may_hand_out(queue) ||
+    const bool held_back = dispatcher_.is_held_back(queue);
+    const bool closed = !held_back && (!dispatcher_.may_hand_out(queue) ||
                                        (queue.order.has_first() && !queue.is_first_agreed()));
     if (held_back || closed || queue.behind || !queue.order.has_first()) {
         // The same method again when the queue is ready for it.
@@ -330,7 +330,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
         channel.deferred.push_front(
             Perform{channel.session->id, channel.id, std::make_unique<amqp::Method>(method)});
         if (closed) {
-            runner_.open(queue);
+            dispatcher_.open(queue);
             core_.wait({core_.commits.ticket(), key_of(channel), Waiter::HeldReply{nullptr}});
             core_.commits.request();
         } else {
@@ -357,7 +357,7 @@ void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack)
                       ? with_delivery_count(core_.pool, *entry.message, entry.delivery_count)
                       : as_seen(core_.pool, entry.message);
     if (queue.needs_upkeep) {
-        upkeep_.drop_expired(queue, core_.wall_ms());
+        queue_limits_.drop_expired(queue, core_.wall_ms());
         // What is first now has its own time, or is still on the disk.
         core_.list_to_run(queue);
     }
@@ -372,7 +372,7 @@ void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack)
         queue.count_unacked(*entry.message);
         const bool was_delivered = std::exchange(entry.delivered, true);
         ++entry.delivery_count;
-        if (was_delivered) runner_.log_redelivery(queue, entry);
+        if (was_delivered) dispatcher_.log_redelivery(queue, entry);
         got.index = channel.gets.push(
             {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
     }

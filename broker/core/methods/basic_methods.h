@@ -10,11 +10,11 @@ namespace lvt::broker {
 class ClusterChanges;
 class Consumers;
 class DirectReplies;
-class MessageReturns;
+class Requeue;
 class Paging;
 class QueueMethods;
-class QueueRunner;
-class QueueUpkeep;
+class Dispatcher;
+class QueueLimits;
 class RemoteQueues;
 class Sessions;
 class Settlement;
@@ -25,7 +25,7 @@ class BasicMethods {
 public:
     BasicMethods(
         CoreContext& core, Sessions& sessions, RemoteQueues& remote, Paging& paging,
-        Consumers& consumers, MessageReturns& returns, QueueUpkeep& upkeep, QueueRunner& runner,
+        Consumers& consumers, Requeue& returns, QueueLimits& queue_limits, Dispatcher& dispatcher,
         Settlement& settlement, Tracer& tracer, DirectReplies& replies, Transactions& transactions,
         ClusterChanges& changes, QueueMethods& queue_methods)
         : core_(core),
@@ -33,9 +33,9 @@ public:
           remote_(remote),
           paging_(paging),
           consumers_(consumers),
-          returns_(returns),
-          upkeep_(upkeep),
-          runner_(runner),
+          requeue_(returns),
+          queue_limits_(queue_limits),
+          dispatcher_(dispatcher),
           settlement_(settlement),
           tracer_(tracer),
           replies_(replies),
@@ -79,9 +79,9 @@ private:
     RemoteQueues& remote_;
     Paging& paging_;
     Consumers& consumers_;
-    MessageReturns& returns_;
-    QueueUpkeep& upkeep_;
-    QueueRunner& runner_;
+    Requeue& requeue_;
+    QueueLimits& queue_limits_;
+    Dispatcher& dispatcher_;
     Settlement& settlement_;
     Tracer& tracer_;
     DirectReplies& replies_;

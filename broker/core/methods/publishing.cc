@@ -43,7 +43,7 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (!route) return;
     if (channel.mode == ChannelMode::transaction)
         return transactions_.add(channel, command, *route);
-    if (runner_.behind() > 0) [[unlikely]]
+    if (dispatcher_.behind() > 0) [[unlikely]]
         held_.hold_back_if_behind(*channel.session, *route);
     if (!route->elsewhere.empty() && replication_.awaited.wait(channel, *route, command))
         [[unlikely]]
@@ -105,7 +105,7 @@ void Publishing::publish_to_one(Queue& queue, ChannelState& channel, Publish& co
 [[gnu::noinline]] bool Publishing::publish_to_all(
     const std::vector<Queue*>& queues, ChannelState& channel, Publish& command) {
     if (queues.size() > 1) count_copies(*channel.session, queues.size());
-    const Refusals refusals = runner_.find(queues, *command.message);
+    const Refusals refusals = dispatcher_.find(queues, *command.message);
     bool refused = false;
     Placement placement(core_.commits);
     for (Queue* const queue : queues)
@@ -268,7 +268,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     const QueueSettings& settings = queue->entry.settings;
     const bool limited = settings.max_length || settings.max_length_bytes;
     if (!channel.refuses_moves && limited)
-        channel.refuses_moves = runner_.refuses(*queue, *command.message);
+        channel.refuses_moves = dispatcher_.refuses(*queue, *command.message);
     if (channel.refuses_moves) return refuse(channel, command.publish_seqno);
     const Route route{{queue}, {}, nullptr, false};
     publish_to(route, channel, command);

@@ -10,19 +10,20 @@
 namespace lvt::broker {
 
 class RemotePublishes;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 class Transactions;
 
 class Publishing {
 public:
     Publishing(
-        CoreContext& core, Paging& paging, QueueRunner& runner, DeadLetters& dead_letters,
-        HeldPublishers& held, DirectReplies& replies, Tracer& tracer, Sessions& sessions,
-        RemotePublishes& remote_publishes, Transactions& transactions, Replication& replication)
+        CoreContext& core, Paging& paging, Dispatcher& dispatcher, DeadLetters& dead_letters,
+        FlowControl& held, DirectReplies& replies, Tracer& tracer, Sessions& sessions,
+        RemotePublishes& remote_publishes, Transactions& transactions,
+        ReplicationEvents& replication)
         : core_(core),
           paging_(paging),
-          runner_(runner),
+          dispatcher_(dispatcher),
           dead_letters_(dead_letters),
           held_(held),
           replies_(replies),
@@ -61,15 +62,15 @@ private:
 
     CoreContext& core_;
     Paging& paging_;
-    QueueRunner& runner_;
+    Dispatcher& dispatcher_;
     DeadLetters& dead_letters_;
-    HeldPublishers& held_;
+    FlowControl& held_;
     DirectReplies& replies_;
     Tracer& tracer_;
     Sessions& sessions_;
     RemotePublishes& remote_publishes_;
     Transactions& transactions_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
     /// Reused from publish to publish.
     Route copies_route_;
 };

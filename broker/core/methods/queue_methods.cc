@@ -74,7 +74,7 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_accessible(ChannelState& channe
     if (is_locked(*entry, *channel.session)) return locked(*entry);
     Queue* const queue = entry->here.get();
     // What its consumers are to have is handed out first, so that counts and gets see the rest.
-    if (queue && (queue->listed_to_run || queue->needs_upkeep)) runner_.run(*queue);
+    if (queue && (queue->listed_to_run || queue->needs_upkeep)) dispatcher_.run(*queue);
     return entry;
 }
 
@@ -115,7 +115,7 @@ Done QueueMethods::look(ChannelState& channel, const amqp::QueueDeclare& method)
     if (found.has_error()) return found.error();
     Queue* const queue = (*found)->here.get();
     if (!queue) return remote_.declare(channel, **found, method.no_wait);
-    upkeep_.touch(*queue);
+    queue_limits_.touch(*queue);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
     return {};
@@ -165,7 +165,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     if (same.has_error()) return same;
     if (!queue->here) return remote_.declare(channel, *queue, method.no_wait);
     ++core_.stats.queues_declared;
-    upkeep_.touch(*queue->here);
+    queue_limits_.touch(*queue->here);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
     return {};
@@ -176,7 +176,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     if (found.has_error()) return found.error();
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     Queue& queue = *(*found)->here;
-    const auto count = static_cast<std::uint32_t>(runner_.purge(queue));
+    const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     if (method.no_wait) return {};
     if (queue.persistent)

@@ -7,7 +7,7 @@
 namespace lvt::broker {
 
 class RemoteQueues;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
 /// The empty name stands for the queue that the channel declared last.
@@ -16,12 +16,12 @@ amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView
 class QueueMethods {
 public:
     QueueMethods(
-        CoreContext& core, QueueUpkeep& upkeep, QueueRunner& runner, Definitions& definitions,
-        ClusterChanges& changes, DirectReplies& replies, Sessions& sessions, RemoteQueues& remote,
-        Replication& replication)
+        CoreContext& core, QueueLimits& queue_limits, Dispatcher& dispatcher,
+        Definitions& definitions, ClusterChanges& changes, DirectReplies& replies,
+        Sessions& sessions, RemoteQueues& remote, ReplicationEvents& replication)
         : core_(core),
-          upkeep_(upkeep),
-          runner_(runner),
+          queue_limits_(queue_limits),
+          dispatcher_(dispatcher),
           definitions_(definitions),
           changes_(changes),
           replies_(replies),
@@ -44,14 +44,14 @@ private:
     amqp::AmqpResult<QueueEntry*> find_accessible(ChannelState& channel, ByteView name);
 
     CoreContext& core_;
-    QueueUpkeep& upkeep_;
-    QueueRunner& runner_;
+    QueueLimits& queue_limits_;
+    Dispatcher& dispatcher_;
     Definitions& definitions_;
     ClusterChanges& changes_;
     DirectReplies& replies_;
     Sessions& sessions_;
     RemoteQueues& remote_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
 };
 
 /// What forwards messages on its own (a dead-letter or alternate exchange) needs the right to read here and to write there.

@@ -128,7 +128,7 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
         return;
     }
     if (sessions_.deferred(*channel, command)) return;
-    if (!sessions_.is_draining() && !returns_.return_most(*channel, command.progress))
+    if (!sessions_.is_draining() && !requeue_.return_most(*channel, command.progress))
         return (void)sessions_.put_off(*channel, command);
     tear_down(*channel, command.progress);
     const Ticket ticket = channel->last_ticket;
@@ -156,7 +156,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     for (const auto& [id, channel] : session->channels) ids.push_back(id);
     for (const ChannelId id : ids) sessions_.drain_deferred(*session, id);
     for (const auto& [id, channel] : session->channels) {
-        if (!returns_.return_most(*channel, command.progress))
+        if (!requeue_.return_most(*channel, command.progress))
             return sessions_.put_off_close(*session, std::move(command));
     }
     session->closing = true;
@@ -229,10 +229,10 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
     for (auto& consumer : channel.consumers) {
         if (!consumer) continue;
         (void)consumers_.remove(*consumer);
-        returns_.return_all(channel, consumer->unacked, encoded(consumer->slot, consumer->unacked));
+        requeue_.return_all(channel, consumer->unacked, encoded(consumer->slot, consumer->unacked));
         consumer.reset();
     }
-    returns_.return_all(channel, channel.gets, channel.gets.next_index());
+    requeue_.return_all(channel, channel.gets, channel.gets.next_index());
     for (const storage::QueueUid uid : lost) {
         if (Queue* const queue = core_.topology.find_queue(uid)) basic_.queue_lost_consumer(*queue);
     }

@@ -11,17 +11,17 @@ class ClientLimits;
 class ClusterChanges;
 class Consumers;
 class DirectReplies;
-class MessageReturns;
+class Requeue;
 class RemoteQueues;
-class AwaitedServers;
+class LeaderWait;
 class Sessions;
 class Transactions;
 
 class SessionMethods {
 public:
     SessionMethods(
-        CoreContext& core, Sessions& sessions, AwaitedServers& awaited, BasicMethods& basic,
-        RemoteQueues& remote, Consumers& consumers, MessageReturns& returns, DirectReplies& replies,
+        CoreContext& core, Sessions& sessions, LeaderWait& awaited, BasicMethods& basic,
+        RemoteQueues& remote, Consumers& consumers, Requeue& returns, DirectReplies& replies,
         ClientLimits& client_limits, Transactions& transactions, ClusterChanges& changes)
         : core_(core),
           sessions_(sessions),
@@ -29,7 +29,7 @@ public:
           basic_(basic),
           remote_(remote),
           consumers_(consumers),
-          returns_(returns),
+          requeue_(returns),
           replies_(replies),
           client_limits_(client_limits),
           transactions_(transactions),
@@ -48,11 +48,11 @@ private:
 
     CoreContext& core_;
     Sessions& sessions_;
-    AwaitedServers& awaited_;
+    LeaderWait& awaited_;
     BasicMethods& basic_;
     RemoteQueues& remote_;
     Consumers& consumers_;
-    MessageReturns& returns_;
+    Requeue& requeue_;
     DirectReplies& replies_;
     ClientLimits& client_limits_;
     Transactions& transactions_;

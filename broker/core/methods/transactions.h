@@ -7,14 +7,14 @@
 namespace lvt::broker {
 
 class BasicMethods;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
 class Transactions {
 public:
     Transactions(
-        CoreContext& core, Publishing& publishing, Sessions& sessions, Replication& replication,
-        BasicMethods& basic)
+        CoreContext& core, Publishing& publishing, Sessions& sessions,
+        ReplicationEvents& replication, BasicMethods& basic)
         : core_(core),
           publishing_(publishing),
           sessions_(sessions),
@@ -45,7 +45,7 @@ private:
     CoreContext& core_;
     Publishing& publishing_;
     Sessions& sessions_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
     BasicMethods& basic_;
     /// Of all that await their commit.
     std::uint64_t bytes_ = 0;

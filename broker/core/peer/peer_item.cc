@@ -199,7 +199,7 @@ template <class Item, class Archive>
 void shard_item_fields(Item& item, Archive& archive) {
     using T = std::remove_const_t<Item>;
     const auto all = [&](auto&... field) { (archive(field), ...); };
-    if constexpr (std::is_same_v<T, PeerServes>)
+    if constexpr (std::is_same_v<T, PeerLeads>)
         all(item.shard, item.term, item.serves);
     else if constexpr (std::is_same_v<T, PeerAsksShard>)
         all(item.shard, item.index);
@@ -217,11 +217,11 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.shard, item.term);
     else if constexpr (std::is_same_v<T, PeerFollows>)
         all(item.shard);
-    else if constexpr (std::is_same_v<T, NotServed>)
+    else if constexpr (std::is_same_v<T, NotLeader>)
         all(item.session, item.channel);
-    else if constexpr (std::is_same_v<T, PeerAsksReceipt>)
+    else if constexpr (std::is_same_v<T, PeerAckBarrier>)
         all(item.shard, item.number, item.acked);
-    else if constexpr (std::is_same_v<T, PeerReceipt>)
+    else if constexpr (std::is_same_v<T, PeerAckBarrierDone>)
         all(item.number, item.refused);
     else if constexpr (std::is_same_v<T, PeerDetached>)
         all(item.shard, item.action, item.messages);
@@ -381,7 +381,7 @@ template void append_peer_item(Bytes&, const SessionClosed&);
 template void append_peer_item(Bytes&, const ConsumerCancelled&);
 template void append_peer_item(Bytes&, const PeerAlarm&);
 template void append_peer_item(Bytes&, const PeerDirectReply&);
-template void append_peer_item(Bytes&, const PeerServes&);
+template void append_peer_item(Bytes&, const PeerLeads&);
 template void append_peer_item(Bytes&, const PeerAsksShard&);
 template void append_peer_item(Bytes&, const PeerShardState&);
 template void append_peer_item(Bytes&, const PeerAsksMessages&);
@@ -393,9 +393,9 @@ template void append_peer_item(Bytes&, const Attach&);
 template void append_peer_item(Bytes&, const PeerAttached&);
 template void append_peer_item(Bytes&, const ShardGot&);
 template void append_peer_item(Bytes&, const PeerFollows&);
-template void append_peer_item(Bytes&, const NotServed&);
-template void append_peer_item(Bytes&, const PeerAsksReceipt&);
-template void append_peer_item(Bytes&, const PeerReceipt&);
+template void append_peer_item(Bytes&, const NotLeader&);
+template void append_peer_item(Bytes&, const PeerAckBarrier&);
+template void append_peer_item(Bytes&, const PeerAckBarrierDone&);
 template void append_peer_item(Bytes&, const LentPublish&);
 template void append_peer_item(Bytes&, const LentDeliver&);
 template void append_peer_item(Bytes&, const PeerTransaction&);

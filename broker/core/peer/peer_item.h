@@ -75,7 +75,7 @@ struct PeerDirectReply {
 };
 
 /// The node serves the queues of this shard from here on, as the leader of its group in that term; or does no more.
-struct PeerServes {
+struct PeerLeads {
     cluster::NodeId shard;
     std::uint64_t term = 0;
     bool serves = false;
@@ -86,7 +86,7 @@ struct PeerNeeds {
     std::uint64_t index = 0;
 };
 
-// A member of a shard that is too far behind for its log asks the one that serves it (ShardCopies).
+// A member of a shard that is too far behind for its log asks the one that serves it (ShardCatchUp).
 
 /// What do the records of its queues say? They must have all of the log up to `index`.
 struct PeerAsksShard {
@@ -142,20 +142,20 @@ struct PeerFollows {
     cluster::NodeId shard;
 };
 /// The answer to a method about a replicated queue that another node serves by now, or none does.
-struct NotServed {
+struct NotLeader {
     SessionId session;
     ChannelId channel;
 };
 
-/// These messages of replicated queues are to be settled, if they are not. Answer: PeerReceipt, when the shard has agreed on that and on the node's publishes before.
+/// These messages of replicated queues are to be settled, if they are not. Answer: PeerAckBarrierDone, when the shard has agreed on that and on the node's publishes before.
 /// If `shard` is the receiver's own node id, the receipt says that all earlier acknowledgements to
 /// its queues are on its disk. Version 0.2.0 ignores such a request.
-struct PeerAsksReceipt {
+struct PeerAckBarrier {
     cluster::NodeId shard;
     std::uint64_t number = 0;
     std::vector<storage::TargetRun> acked;
 };
-struct PeerReceipt {
+struct PeerAckBarrierDone {
     std::uint64_t number = 0;
     /// Some of the messages stay in their queue.
     bool refused = false;
@@ -179,7 +179,7 @@ enum class DetachedAction : std::uint8_t {
     hold,     // A client has the messages, so the leader must not deliver them.
     requeue,  // The client has rejected them with requeue.
     release,  // The client's channel has ended.
-    discard,  // The client has rejected them without requeue. A PeerAsksReceipt follows.
+    discard,  // The client has rejected them without requeue. A PeerAckBarrier follows.
 };
 /// Names deliveries of replicated queues by queue and seq. See DetachedDeliveries.
 struct PeerDetached {
@@ -200,9 +200,9 @@ using PeerItem = std::variant<
     PeerHello, OpenShadow, OpenChannel, CloseChannel, CloseSession, Perform, Consume, Cancel,
     Recover, Settle, DeliveriesTaken, PeerPublish, PeerPublished, PeerRefused, Deliver, GotMessage,
     Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
-    PeerDirectReply, PeerServes, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
-    ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotServed,
-    PeerAsksReceipt, PeerReceipt, LentPublish, LentDeliver, PeerTransaction, PeerDetached>;
+    PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
+    ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
+    PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

@@ -1,4 +1,4 @@
-// Unreceipted: what a channel has done to replicated queues, until their shards are asked for a receipt (ShardReceipts).
+// Unreceipted: what a channel has done to replicated queues, until their shards are asked for a receipt (AckBarriers).
 #pragma once
 
 #include "broker/core/peer/peer_item.h"
@@ -21,7 +21,7 @@ inline void append_to_runs(
         runs.push_back({queue, {seq, 1}});
 }
 
-struct Unreceipted {
+struct PendingAcks {
     struct OfShard {
         std::vector<storage::TargetRun> acked;
         /// Messages that the client has rejected without requeue.
@@ -36,7 +36,7 @@ struct Unreceipted {
         }
     };
     std::map<cluster::NodeId, OfShard> shards;
-    /// Deliveries that the queue's server may not know by their index, and that no RemoteHand has: which messages they are.
+    /// Deliveries that the queue's server may not know by their index, and that no RemoteUnacked has: which messages they are.
     std::map<std::pair<ConsumerSlot, DeliveryIndex>, storage::Target> in_hand;
     /// A leader was asked to hold deliveries of the channel (DetachedDeliveries).
     bool has_detached = false;
@@ -55,7 +55,7 @@ struct Unreceipted {
 };
 
 /// The channel publishes to the shard, or acknowledges what the caller adds.
-Unreceipted::OfShard& await_receipt(
+PendingAcks::OfShard& await_ack_barrier(
     CoreContext& core, ChannelState& channel, cluster::NodeId shard);
 
 }  // namespace lvt::broker

@@ -47,7 +47,7 @@ struct RemoteMove {
         /// Nodes that are to have a copy.
         std::size_t awaited = 0;
         /// Not null: it is kept until all have one.
-        std::unique_ptr<HeldDeath> death = {};
+        std::unique_ptr<PendingDeadLetter> death = {};
         /// Not null: it goes back to its place where there is no room for it.
         std::unique_ptr<QueuedMessage> sent = {};
         /// Somebody who was to have one has none.
@@ -167,7 +167,7 @@ struct RemoteNode {
     };
     std::deque<Unanswered> unanswered;
     std::uint64_t unanswered_bytes = 0;
-    /// Acknowledgements to its durable queues that are not replicated. ShardReceipts asks in
+    /// Acknowledgements to its durable queues that are not replicated. AckBarriers asks in
     /// numbered rounds whether they are on its disk.
     struct AckRounds {
         std::uint64_t asked = 0;
@@ -263,7 +263,7 @@ struct RemoteConsumer {
     DeliveryIndex next = 0;
     DeliveryIndex first = 0;
     /// Null: nothing is known of it.
-    std::unique_ptr<RemoteHand> hand;
+    std::unique_ptr<RemoteUnacked> hand;
     /// Its lane may have given the slot to another consumer, and must not hear of this one again.
     bool cancelled = false;
     /// The cancel takes back the deliveries that are on their way, so the client never sees them.
@@ -302,7 +302,7 @@ struct RemoteChannel {
         std::uint64_t unconfirmed = 0;
     };
     std::vector<Published> published;
-    Unreceipted unreceipted;
+    PendingAcks pending_acks;
 
     /// Whose answer it waits for; null: nobody's.
     RemoteNode* asked = nullptr;

@@ -12,14 +12,14 @@ constexpr std::size_t kSettledMax = 100'000;
 
 }  // namespace
 
-void RemoteHand::add(DeliveryIndex index, storage::Seq seq) {
+void RemoteUnacked::add(DeliveryIndex index, storage::Seq seq) {
     Unacked unacked;
     unacked.entry.seq = seq;
     open_.begin_at(index);
     open_.push(std::move(unacked));
 }
 
-void RemoteHand::discard(
+void RemoteUnacked::discard(
     DeliveryIndex first, DeliveryIndex end, storage::QueueUid queue,
     std::vector<storage::TargetRun>& to, Milliseconds now) {
     open_.take_range(first, end, [&](Unacked&& one) {
@@ -31,7 +31,7 @@ void RemoteHand::discard(
         settled_.pop_front();
 }
 
-std::vector<ClaimedMessage> RemoteHand::claims() const {
+std::vector<ClaimedMessage> RemoteUnacked::claims() const {
     std::vector<ClaimedMessage> out;
     out.reserve(settled_.size() + open_.count());
     for (const Settled& one : settled_) out.push_back(one.message);

@@ -1,4 +1,4 @@
-// RemoteHand: what a client here has in hand of a replicated queue that another node serves. The next node to serve the queue is told of it, so that
+// RemoteUnacked: what a client here has in hand of a replicated queue that another node serves. The next node to serve the queue is told of it, so that
 // nobody else gets these messages, and the client can still acknowledge them.
 #pragma once
 
@@ -10,7 +10,7 @@
 
 namespace lvt::broker {
 
-class RemoteHand {
+class RemoteUnacked {
 public:
     /// Ascending by index.
     void add(DeliveryIndex index, storage::Seq seq);

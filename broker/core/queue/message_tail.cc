@@ -6,19 +6,19 @@ namespace lvt::broker {
 
 void MessageTail::add(storage::Seq seq, const MessagePtr& message) {
     if (last_.size() == kMessagesMax) (void)last_.pop_front();
-    SeenMessage seen;
+    MessagePreview seen;
     seen.position = seq;
     seen.body_bytes = message->body().size();
     seen.message = seen.body_bytes > kBodyMax ? copy_of(pool_, *message, kBodyMax) : message;
     last_.push_back(std::move(seen));
 }
 
-SeenMessages MessageTail::messages(storage::Seq after, storage::Seq next_seq) const {
-    SeenMessages out;
+MessagePreviews MessageTail::messages(storage::Seq after, storage::Seq next_seq) const {
+    MessagePreviews out;
     // A queue that is not durable counts anew after a restart.
     if (after >= next_seq) after = 0;
     const std::size_t first = last_.find_place(
-        last_.size(), [&](const SeenMessage& seen) { return seen.position <= after; });
+        last_.size(), [&](const MessagePreview& seen) { return seen.position <= after; });
     for (std::size_t i = first; i < last_.size(); ++i) out.messages.push_back(last_[i]);
     out.next = next_seq - 1;
     return out;

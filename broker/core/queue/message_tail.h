@@ -14,7 +14,7 @@ public:
 
     void add(storage::Seq seq, const MessagePtr& message);
     /// Those behind `after`, ascending. `next_seq`: of the queue.
-    SeenMessages messages(storage::Seq after, storage::Seq next_seq) const;
+    MessagePreviews messages(storage::Seq after, storage::Seq next_seq) const;
 
     void asked(Milliseconds now) { asked_at_ = now; }
     Milliseconds end() const { return asked_at_ + kKeptFor; }
@@ -26,7 +26,7 @@ private:
     static constexpr std::size_t kBodyMax = 64 * 1024;
 
     MessagePool pool_;
-    Ring<SeenMessage> last_;
+    Ring<MessagePreview> last_;
     Milliseconds asked_at_{0};
 };
 

@@ -1,4 +1,4 @@
-// HeldDeaths: what a queue has given up and not all of its targets have (x-dead-letter-strategy: at-least-once). It is tried again after a while. On disk it is in the
+// PendingDeadLetters: what a queue has given up and not all of its targets have (x-dead-letter-strategy: at-least-once). It is tried again after a while. On disk it is in the
 // queue: after a restart, or where another node takes over, it stands there as before.
 #pragma once
 
@@ -13,7 +13,7 @@
 
 namespace lvt::broker {
 
-struct HeldDeath {
+struct PendingDeadLetter {
     QueuedMessage entry;
     DeathReason reason = DeathReason::rejected;
     /// Queues that have a copy.
@@ -22,7 +22,7 @@ struct HeldDeath {
     Milliseconds pause{0};
 };
 
-class HeldDeaths {
+class PendingDeadLetters {
 public:
     /// Each pause is twice as long as the one before. The longest is RabbitMQ's dead_letter_worker_publisher_confirm_timeout.
     static constexpr Milliseconds kPauseMin{5'000};
@@ -39,15 +39,15 @@ public:
         return waiting_.begin()->first;
     }
 
-    void hold(HeldDeath death, Milliseconds now) {
+    void hold(PendingDeadLetter death, Milliseconds now) {
         bytes_ += death.entry.message->charge();
         body_bytes_ += death.entry.message->body().size();
         death.pause = std::clamp(2 * death.pause, kPauseMin, kPauseMax);
         waiting_.emplace(now + death.pause, std::move(death));
     }
-    std::optional<HeldDeath> take_due(Milliseconds now) {
+    std::optional<PendingDeadLetter> take_due(Milliseconds now) {
         if (waiting_.empty() || waiting_.begin()->first > now) return std::nullopt;
-        HeldDeath out = std::move(waiting_.begin()->second);
+        PendingDeadLetter out = std::move(waiting_.begin()->second);
         waiting_.erase(waiting_.begin());
         bytes_ -= out.entry.message->charge();
         body_bytes_ -= out.entry.message->body().size();
@@ -56,7 +56,7 @@ public:
 
 private:
     /// By their next tries.
-    std::multimap<Milliseconds, HeldDeath> waiting_;
+    std::multimap<Milliseconds, PendingDeadLetter> waiting_;
     std::uint64_t bytes_ = 0;
     std::uint64_t body_bytes_ = 0;
 };

@@ -129,9 +129,9 @@ struct Queue {
     /// Null: none.
     std::unique_ptr<const HandedOutBefore> handed_out_before;
     /// Null: none. They count as unacked.
-    std::unique_ptr<HeldMessages> held;
+    std::unique_ptr<ReservedMessages> held;
     /// As these, of consumers that come from another node. Until this time nothing is handed out while some are to be read.
-    std::unique_ptr<HeldMessages> claimed;
+    std::unique_ptr<ReservedMessages> claimed;
     Milliseconds claims_until{0};
     /// A commit is to say that messages may be handed out: after a crash they are flagged redelivered.
     bool opening = false;
@@ -141,10 +141,10 @@ struct Queue {
 
     /// Of messages that were published before the time to live in the settings held.
     TtlHistory earlier_ttls;
-    /// It has messages that expire, or a limit: QueueUpkeep is to look at it.
+    /// It has messages that expire, or a limit: QueueLimits is to look at it.
     bool needs_upkeep = false;
     /// Null: there never were any.
-    std::unique_ptr<HeldDeaths> held_deaths;
+    std::unique_ptr<PendingDeadLetters> pending_dead_letters;
     /// Its consumers get nothing until somebody resumes it.
     bool paused = false;
     /// The user who declared it; empty: nobody knows.

@@ -4,44 +4,44 @@ namespace lvt::broker {
 
 using storage::Seq;
 
-std::unique_ptr<HeldMessages> HeldMessages::find(
+std::unique_ptr<ReservedMessages> ReservedMessages::find(
     const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms) {
-    std::unique_ptr<HeldMessages> out;
+    std::unique_ptr<ReservedMessages> out;
     for (const auto& [seq, lease] : record.leases().all()) {
         if (lease.until_ms <= system_ms) continue;
-        if (!out) out = std::make_unique<HeldMessages>();
+        if (!out) out = std::make_unique<ReservedMessages>();
         out->await(seq, now_ms + (lease.until_ms - system_ms));
     }
     return out;
 }
 
-void HeldMessages::await(Seq seq, std::uint64_t until_ms) {
+void ReservedMessages::await(Seq seq, std::uint64_t until_ms) {
     awaited_.emplace(seq, until_ms);
     ends_.emplace(until_ms, seq);
 }
 
-void HeldMessages::hold(QueuedMessage entry, std::uint64_t until_ms) {
+void ReservedMessages::hold(QueuedMessage entry, std::uint64_t until_ms) {
     await(entry.seq, until_ms);
     add(std::move(entry));
 }
 
-void HeldMessages::forget(Seq seq) {
+void ReservedMessages::forget(Seq seq) {
     if (const auto found = awaited_.extract(seq)) ends_.erase({found.mapped(), seq});
 }
 
-std::optional<QueuedMessage> HeldMessages::take(Seq seq) {
+std::optional<QueuedMessage> ReservedMessages::take(Seq seq) {
     auto found = messages_.extract(seq);
     if (!found) return std::nullopt;
     ends_.erase({found.mapped().first, seq});
     return std::move(found.mapped().second);
 }
 
-void HeldMessages::add(QueuedMessage entry) {
+void ReservedMessages::add(QueuedMessage entry) {
     const Seq seq = entry.seq;
     messages_.emplace(seq, std::pair(awaited_.extract(seq).mapped(), std::move(entry)));
 }
 
-void HeldMessages::pass(Seq covered) {
+void ReservedMessages::pass(Seq covered) {
     while (!awaited_.empty() && awaited_.begin()->first < covered) {
         const auto missing = awaited_.begin();
         ends_.erase({missing->second, missing->first});
@@ -49,7 +49,7 @@ void HeldMessages::pass(Seq covered) {
     }
 }
 
-std::vector<QueuedMessage> HeldMessages::take_due(std::uint64_t now_ms) {
+std::vector<QueuedMessage> ReservedMessages::take_due(std::uint64_t now_ms) {
     std::vector<QueuedMessage> out;
     while (!ends_.empty() && ends_.begin()->first <= now_ms) {
         const Seq seq = ends_.extract(ends_.begin()).value().second;
@@ -59,7 +59,7 @@ std::vector<QueuedMessage> HeldMessages::take_due(std::uint64_t now_ms) {
     return out;
 }
 
-QueuedMessage HeldMessages::take_first() {
+QueuedMessage ReservedMessages::take_first() {
     auto& [until, entry] = messages_.begin()->second;
     ends_.erase({until, entry.seq});
     QueuedMessage out = std::move(entry);

@@ -1,4 +1,4 @@
-// HeldMessages: messages of a queue that clients have held since another process, or another node, served the queue. Nobody gets them before their
+// ReservedMessages: messages of a queue that clients have held since another process, or another node, served the queue. Nobody gets them before their
 // time, unless those who held them take them over: clients of SQS by their endpoint (Leases), others as their consumers come (Claims).
 #pragma once
 
@@ -14,12 +14,12 @@
 
 namespace lvt::broker {
 
-class HeldMessages {
+class ReservedMessages {
 public:
     /// Returns the leases that have not ended at `system_ms` on the system clock, or null. Their
     /// ends are converted to the MessageClock, which shows `now_ms`. Requires that the queue has
     /// just been restored, so that all live messages are in the store.
-    static std::unique_ptr<HeldMessages> find(
+    static std::unique_ptr<ReservedMessages> find(
         const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms);
 
     /// One that is to be read from the store.

@@ -19,17 +19,17 @@ constexpr std::uint64_t kAckRoundBit = std::uint64_t{1} << 63;
 }  // namespace
 
 template <class Which>
-std::vector<std::uint64_t> ShardReceipts::numbers(Which&& which) const {
+std::vector<std::uint64_t> AckBarriers::numbers(Which&& which) const {
     std::vector<std::uint64_t> out;
     for (const auto& [number, question] : questions_)
         if (which(question)) out.push_back(number);
     return out;
 }
 
-void ShardReceipts::ask(ChannelState& channel, const RemoteWaitPtr& wait) {
+void AckBarriers::ask(ChannelState& channel, const RemoteWaitPtr& wait) {
     if (!channel.remote) return;
-    const Milliseconds until = core_.now.monotonic + kServerPatience;
-    for (auto& [shard, open] : channel.remote->unreceipted.shards) {
+    const Milliseconds until = core_.now.monotonic + kLeaderTimeout;
+    for (auto& [shard, open] : channel.remote->pending_acks.shards) {
         // Receipts of a shard come in order, so the last one stands for all.
         auto last = questions_.find(open.last_question);
         if (std::exchange(open.changed, false)) {
@@ -54,20 +54,20 @@ void ShardReceipts::ask(ChannelState& channel, const RemoteWaitPtr& wait) {
     }
 }
 
-void ShardReceipts::ask_all() {
-    for (const ChannelKey& key : std::exchange(core_.unreceipted, {}))
+void AckBarriers::ask_all() {
+    for (const ChannelKey& key : std::exchange(core_.pending_acks, {}))
         if (ChannelState* const channel = sessions_.find_channel(key)) ask(*channel, nullptr);
 }
 
-void ShardReceipts::ask_again(NodeId shard) {
+void AckBarriers::ask_again(NodeId shard) {
     const auto never_answered =
         numbers([&](const Question& one) { return one.item.shard == shard && !send(one); });
     for (const std::uint64_t number : never_answered) finish(number, true, true);
     ask_all();
 }
 
-bool ShardReceipts::send(const Question& question) {
-    const PeerAsksReceipt& item = question.item;
+bool AckBarriers::send(const Question& question) {
+    const PeerAckBarrier& item = question.item;
     detached_.send(question.discarded);
     const NodeId server = core_.topology.shards().at(item.shard).server;
     if (server == core_.node.id) {
@@ -79,7 +79,7 @@ bool ShardReceipts::send(const Question& question) {
     return true;
 }
 
-void ShardReceipts::note_ack(const RemoteChannel::Place& place) {
+void AckBarriers::note_ack(const RemoteChannel::Place& place) {
     RemoteNode::AckRounds& acks = place.peer->acks;
     // The channel is missing while RemoteAnswers::lose_shadow is at work on its shadow.
     const auto channel = place.shadow->channels.find(place.channel);
@@ -87,27 +87,27 @@ void ShardReceipts::note_ack(const RemoteChannel::Place& place) {
     if (!acks.next) acks.next = core_.now.monotonic + core_.options.state_interval;
 }
 
-void ShardReceipts::ask_homes() {
+void AckBarriers::ask_homes() {
     for (const auto& [id, peer] : peers_.all()) {
         if (!peer->acks.next || *peer->acks.next > core_.now.monotonic) continue;
         peer->acks.next.reset();
         const std::uint64_t number = kAckRoundBit | ++peer->acks.asked;
-        if (takes_claims(*peer)) tell(*peer, PeerAsksReceipt{id, number, {}});
+        if (takes_claims(*peer)) tell(*peer, PeerAckBarrier{id, number, {}});
     }
 }
 
-void ShardReceipts::on_shadow_lost(const RemoteNode& peer, const Shadow& shadow) {
+void AckBarriers::on_shadow_lost(const RemoteNode& peer, const Shadow& shadow) {
     for (const auto& [id, channel] : shadow.channels)
         if (channel.ack_round > peer.acks.receipted)
             sessions_.deny_close(channel.key, kAcksInDoubt);
 }
 
-void ShardReceipts::take(RemoteNode& peer, const PeerReceipt& item) {
+void AckBarriers::take(RemoteNode& peer, const PeerAckBarrierDone& item) {
     if ((item.number & kAckRoundBit) == 0) return finish(item.number, item.refused, true);
     peer.acks.receipted = std::max(peer.acks.receipted, item.number & ~kAckRoundBit);
 }
 
-void ShardReceipts::finish(std::uint64_t number, bool refused, bool ends) {
+void AckBarriers::finish(std::uint64_t number, bool refused, bool ends) {
     const auto found = questions_.find(number);
     if (found == questions_.end()) return;
     Question& question = found->second;
@@ -121,11 +121,11 @@ void ShardReceipts::finish(std::uint64_t number, bool refused, bool ends) {
     for (const RemoteWaitPtr& wait : waits) remote_publishes_.answered(wait, refused);
 }
 
-void ShardReceipts::on_timer() {
+void AckBarriers::on_timer() {
     if (!detached_.is_discarding())
         for (const Waiter::Receipt& one : std::exchange(parked_, {})) give_when_committed(one);
     ask_homes();
-    if (core_.unreceipted_since + core_.options.state_interval <= core_.now.monotonic) ask_all();
+    if (core_.pending_acks_since + core_.options.state_interval <= core_.now.monotonic) ask_all();
     const auto overdue = numbers([&](const Question& one) {
         return one.until <= core_.now.monotonic ||
                (core_.stopping && core_.topology.shards().at(one.item.shard).server == NodeId{});
@@ -133,11 +133,11 @@ void ShardReceipts::on_timer() {
     for (const std::uint64_t number : overdue) finish(number, true, false);
 }
 
-std::optional<Milliseconds> ShardReceipts::next_deadline() const {
+std::optional<Milliseconds> AckBarriers::next_deadline() const {
     if (!parked_.empty() && !detached_.is_discarding()) return core_.now.monotonic;
     std::optional<Milliseconds> out;
-    if (!core_.unreceipted.empty())
-        out = core_.unreceipted_since + core_.options.state_interval;
+    if (!core_.pending_acks.empty())
+        out = core_.pending_acks_since + core_.options.state_interval;
     else if (!questions_.empty())
         out = core_.now.monotonic + core_.options.state_interval;
     for (const auto& [id, peer] : peers_.all())
@@ -145,7 +145,7 @@ std::optional<Milliseconds> ShardReceipts::next_deadline() const {
     return out;
 }
 
-void ShardReceipts::take(const RemoteNode& peer, const PeerAsksReceipt& item) {
+void AckBarriers::take(const RemoteNode& peer, const PeerAckBarrier& item) {
     // Otherwise it asks again when it knows who serves the shard.
     if (peer.follows.contains(item.shard)) return answer(item, peer.id, peer.stream);
     // An acknowledgement that waits for its turn is in no commit yet, so the round stays open.
@@ -153,7 +153,7 @@ void ShardReceipts::take(const RemoteNode& peer, const PeerAsksReceipt& item) {
         give_when_committed({peer.id, peer.stream, item.shard, {}, item.number, false});
 }
 
-void ShardReceipts::answer(const PeerAsksReceipt& item, NodeId peer, std::uint64_t stream) {
+void AckBarriers::answer(const PeerAckBarrier& item, NodeId peer, std::uint64_t stream) {
     const auto term = shards_.serves_in(item.shard);
     if (!term) return;
     const bool all = late_acks_.settle(item.acked);
@@ -162,14 +162,14 @@ void ShardReceipts::answer(const PeerAsksReceipt& item, NodeId peer, std::uint64
     parked_.push_back(receipt);
 }
 
-void ShardReceipts::give_when_committed(const Waiter::Receipt& receipt) {
+void AckBarriers::give_when_committed(const Waiter::Receipt& receipt) {
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, receipt});
 }
 
-void ShardReceipts::give(const Waiter::Receipt& receipt) {
+void AckBarriers::give(const Waiter::Receipt& receipt) {
     if (receipt.shard != core_.node.id && shards_.serves_in(receipt.shard) != receipt.term) return;
-    const PeerReceipt item{receipt.number, receipt.refused};
+    const PeerAckBarrierDone item{receipt.number, receipt.refused};
     if (receipt.peer == core_.node.id) return finish(item.number, item.refused, true);
     RemoteNode& peer = peers_.of(receipt.peer);
     if (peer.stream == receipt.stream) tell(peer, item);

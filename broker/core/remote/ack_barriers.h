@@ -1,4 +1,4 @@
-// ShardReceipts: the node that serves a queue may be lost before its shard has agreed on an acknowledgement. So the client's node keeps which
+// AckBarriers: the node that serves a queue may be lost before its shard has agreed on an acknowledgement. So the client's node keeps which
 // messages were acknowledged, and tells each node that comes to serve the shard, until one gives a receipt. tx.commit-ok and close-ok wait for it.
 // Receipts of a queue's only node tell whether acknowledgements were lost with that node.
 #pragma once
@@ -19,9 +19,9 @@ class RemotePublishes;
 class Sessions;
 class Shards;
 
-class ShardReceipts {
+class AckBarriers {
 public:
-    ShardReceipts(
+    AckBarriers(
         CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes,
         Shards& shards, LateAcks& late_acks, DetachedDeliveries& detached)
         : core_(core),
@@ -34,7 +34,7 @@ public:
 
     // At the client's node.
 
-    /// For all that the channel has done so far. `wait` may be null; it is refused if no receipt comes within kServerPatience.
+    /// For all that the channel has done so far. `wait` may be null; it is refused if no receipt comes within kLeaderTimeout.
     void ask(ChannelState& channel, const RemoteWaitPtr& wait);
     /// Another node serves the shard. It has been told the publishes that have no answer.
     void ask_again(cluster::NodeId shard);
@@ -42,18 +42,18 @@ public:
     void note_ack(const RemoteChannel::Place& place);
     /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the shadow.
     void on_shadow_lost(const RemoteNode& peer, const Shadow& shadow);
-    void take(RemoteNode& peer, const PeerReceipt& item);
+    void take(RemoteNode& peer, const PeerAckBarrierDone& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
     // At the node that serves the shard.
 
-    void take(const RemoteNode& peer, const PeerAsksReceipt& item);
+    void take(const RemoteNode& peer, const PeerAckBarrier& item);
     void give(const Waiter::Receipt& receipt);
 
 private:
     struct Question {
-        PeerAsksReceipt item;
+        PeerAckBarrier item;
         PeerDetached discarded;
         ChannelKey channel;
         /// The channel has neither confirms nor transactions.
@@ -72,7 +72,7 @@ private:
     bool send(const Question& question);
     void ask_homes();
     void give_when_committed(const Waiter::Receipt& receipt);
-    void answer(const PeerAsksReceipt& item, cluster::NodeId peer, std::uint64_t stream);
+    void answer(const PeerAckBarrier& item, cluster::NodeId peer, std::uint64_t stream);
     /// Tells those who wait. Where it `ends`, the question is not asked again.
     void finish(std::uint64_t number, bool refused, bool ends);
     template <class Which>

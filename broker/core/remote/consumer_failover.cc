@@ -15,12 +15,12 @@ constexpr Milliseconds kMoveRetry{250};
 
 }  // namespace
 
-void MovingConsumers::add(const ChannelKey& channel, ConsumerSlot slot) {
+void ConsumerFailover::add(const ChannelKey& channel, ConsumerSlot slot) {
     if (moving_.empty()) next_try_ = core_.now.monotonic + kMoveRetry;
     moving_.push_back({channel, slot});
 }
 
-void MovingConsumers::go_on() {
+void ConsumerFailover::go_on() {
     next_try_ = core_.now.monotonic + kMoveRetry;
     // What moves may be lost again at once.
     std::vector<Moving> all = std::exchange(moving_, {});
@@ -33,12 +33,12 @@ void MovingConsumers::go_on() {
     std::ranges::move(all, std::back_inserter(moving_));
 }
 
-std::optional<Milliseconds> MovingConsumers::next_deadline() const {
+std::optional<Milliseconds> ConsumerFailover::next_deadline() const {
     if (moving_.empty()) return std::nullopt;
     return next_try_;
 }
 
-bool MovingConsumers::move(const Moving& one) {
+bool ConsumerFailover::move(const Moving& one) {
     ChannelState* const channel = sessions_.find_channel(one.channel);
     RemoteConsumer* const consumer =
         channel && !channel->session->closing ? channel->remote->consumer(one.slot) : nullptr;

@@ -1,4 +1,4 @@
-// MovingConsumers: consumers of clients here whose queue is served by another node than before. They go on there, and their clients see nothing of it
+// ConsumerFailover: consumers of clients here whose queue is served by another node than before. They go on there, and their clients see nothing of it
 // but that what they had in hand may come once more, flagged redelivered.
 #pragma once
 
@@ -13,9 +13,9 @@ namespace lvt::broker {
 class RemoteQueues;
 class Sessions;
 
-class MovingConsumers {
+class ConsumerFailover {
 public:
-    MovingConsumers(CoreContext& core, Sessions& sessions, RemoteQueues& remote)
+    ConsumerFailover(CoreContext& core, Sessions& sessions, RemoteQueues& remote)
         : core_(core), sessions_(sessions), remote_(remote) {}
 
     /// Nobody serves the consumer in this slot any more.

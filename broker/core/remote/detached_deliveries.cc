@@ -35,17 +35,17 @@ void DetachedDeliveries::announce(NodeId shard) {
     sessions_.for_each_channel([&](ChannelState& channel) {
         if (!channel.remote) return;
         RemoteChannel& remote = *channel.remote;
-        for (const auto& [delivery, message] : remote.unreceipted.in_hand) {
+        for (const auto& [delivery, message] : remote.pending_acks.in_hand) {
             // An active consumer claims its own deliveries when it attaches to the leader.
             const RemoteConsumer* const consumer = remote.consumer(delivery.first);
             if ((consumer && consumer->again) || !is_of_shard(message.queue)) continue;
             append_to_runs(item.messages, message.queue, message.seq);
-            remote.unreceipted.has_detached = true;
+            remote.pending_acks.has_detached = true;
         }
         for (const RemoteConsumer& consumer : remote.consumers) {
             if (consumer.again || !consumer.hand || !is_of_shard(consumer.queue)) continue;
             consumer.hand->list(consumer.queue, item.messages);
-            remote.unreceipted.has_detached = true;
+            remote.pending_acks.has_detached = true;
         }
     });
     send(item);
@@ -55,12 +55,12 @@ void DetachedDeliveries::give_back(
     ChannelState& channel, ConsumerSlot slot, DeliveryRange range, DetachedAction action) {
     RemoteChannel& remote = *channel.remote;
     std::vector<TargetRun> runs;
-    remote.unreceipted.take_in_hand(slot, range.first, range.end, [&](storage::Target message) {
+    remote.pending_acks.take_in_hand(slot, range.first, range.end, [&](storage::Target message) {
         append_to_runs(runs, message.queue, message.seq);
     });
     if (const RemoteConsumer* const consumer = remote.consumer(slot); consumer && consumer->hand)
         consumer->hand->take(range.first, range.end, consumer->queue, runs);
-    if (!remote.unreceipted.has_detached) return;
+    if (!remote.pending_acks.has_detached) return;
     std::map<NodeId, std::vector<TargetRun>> by_shard;
     for (const TargetRun& run : runs) {
         const QueueEntry* const queue = core_.topology.find_entry(run.queue);
@@ -103,10 +103,10 @@ bool DetachedDeliveries::hold(QueueUid uid, Seq seq) {
     const bool is_cold = seq >= cold.from && seq < cold.to;
     std::optional<QueuedMessage> entry = is_cold ? std::nullopt : queue.order.take_at(seq);
     if (!is_cold && !entry) return false;
-    if (!queue.claimed) queue.claimed = std::make_unique<HeldMessages>();
+    if (!queue.claimed) queue.claimed = std::make_unique<ReservedMessages>();
     queue.claims_until = core_.now.monotonic + kDetachedReadTime;
     // The timer resumes deliveries after a slow read, and then arms itself for the next expiry.
-    upkeep_.arm(queue, queue.claims_until);
+    queue_limits_.arm(queue, queue.claims_until);
     const std::uint64_t until_ms =
         core_.wall_ms() + static_cast<std::uint64_t>(kDetachedTimeout.count());
     if (entry) {

@@ -17,18 +17,18 @@ namespace lvt::broker {
 class LateAcks;
 class Paging;
 class Peers;
-class QueueUpkeep;
+class QueueLimits;
 class Sessions;
 class Settlement;
 
 class DetachedDeliveries {
 public:
     DetachedDeliveries(
-        CoreContext& core, Paging& paging, QueueUpkeep& upkeep, Settlement& settlement,
+        CoreContext& core, Paging& paging, QueueLimits& queue_limits, Settlement& settlement,
         Sessions& sessions, Peers& peers, LateAcks& late_acks)
         : core_(core),
           paging_(paging),
-          upkeep_(upkeep),
+          queue_limits_(queue_limits),
           settlement_(settlement),
           sessions_(sessions),
           peers_(peers),
@@ -67,7 +67,7 @@ private:
 
     CoreContext& core_;
     Paging& paging_;
-    QueueUpkeep& upkeep_;
+    QueueLimits& queue_limits_;
     Settlement& settlement_;
     Sessions& sessions_;
     Peers& peers_;

@@ -4,7 +4,7 @@
 
 namespace lvt::broker {
 
-GuestPublishes::Published GuestPublishes::publish(
+ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published,
     UnsyncedPublishes* unsynced) {
     const Message& message = *published;
@@ -27,7 +27,8 @@ GuestPublishes::Published GuestPublishes::publish(
     return out;
 }
 
-GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, ClusterNode from) {
+ForwardedPublishes::Published ForwardedPublishes::publish(
+    const ShardPublish& item, ClusterNode from) {
     // What is there already may be on its way to the other nodes still.
     if (!shards_.is_news(item.shard, from, item.mark)) {
         // The log does not tell whether a queue had room for it.
@@ -44,19 +45,19 @@ GuestPublishes::Published GuestPublishes::publish(const ShardPublish& item, Clus
     return publish(item.queues, message);
 }
 
-void GuestPublishes::take(RemoteNode& peer, PeerPublish& item) {
+void ForwardedPublishes::take(RemoteNode& peer, PeerPublish& item) {
     item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message, &peer.unsynced), item.awaited);
     if (!item.awaited || item.queues.size() != 1) return;
     flood_ = std::exchange(flooded_, item.queues.front()) == item.queues.front() ? flood_ + 1 : 1;
 }
 
-void GuestPublishes::take(RemoteNode& peer, LentPublish& item) {
+void ForwardedPublishes::take(RemoteNode& peer, LentPublish& item) {
     take(peer, item.publish);
     peer.borrowed.add(peer.received, std::move(item.publish.message));
 }
 
-void GuestPublishes::take(RemoteNode& peer, const ShardPublish& item) {
+void ForwardedPublishes::take(RemoteNode& peer, const ShardPublish& item) {
     peer.unsynced.insist_on_commit();
     // Its mark would stand for earlier ones too, which were lost while this node did not serve the shard. The node tells them all again.
     if (takes_claims(peer) && !peer.follows.contains(item.shard))
@@ -64,7 +65,7 @@ void GuestPublishes::take(RemoteNode& peer, const ShardPublish& item) {
     note(peer, publish(item, {peer.id, peer.starts}), item.awaited);
 }
 
-void GuestPublishes::note(RemoteNode& peer, const Published& published, bool awaited) {
+void ForwardedPublishes::note(RemoteNode& peer, const Published& published, bool awaited) {
     ++peer.received;
     if (published.stored) {
         peer.ticket = core_.commits.ticket();
@@ -73,7 +74,7 @@ void GuestPublishes::note(RemoteNode& peer, const Published& published, bool awa
     if (published.refused) tell(peer, PeerRefused{peer.received});
 }
 
-void GuestPublishes::answer(RemoteNode& peer) {
+void ForwardedPublishes::answer(RemoteNode& peer) {
     const bool is_flood = std::exchange(flood_, 0) >= Pacing::kFloodOfNode;
     if (const Queue* const queue = is_flood ? core_.topology.find_queue(flooded_) : nullptr)
         pacing_.on_flood(peer, *queue);
@@ -87,7 +88,7 @@ void GuestPublishes::answer(RemoteNode& peer) {
         core_.wait({peer.ticket, {}, batch});
 }
 
-void GuestPublishes::answer_consumed(RemoteNode& peer) {
+void ForwardedPublishes::answer_consumed(RemoteNode& peer) {
     const bool acks_count = !core_.commits.has_unsynced_transaction();
     if (const std::uint64_t up_to = acks_count ? peer.unsynced.take_consumed(core_.topology) : 0) {
         tell_published(peer, up_to);
@@ -96,7 +97,7 @@ void GuestPublishes::answer_consumed(RemoteNode& peer) {
     if (peer.unsynced.take_overdue(core_.now.monotonic)) core_.commits.request();
 }
 
-void GuestPublishes::tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
+void ForwardedPublishes::tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
     if (!peer.up || peer.stream != done.stream || !peer.unsynced.on_committed(done.up_to)) return;
     for (std::uint64_t number = done.first; done.refused && number <= done.up_to; ++number)
         tell(peer, PeerRefused{number});

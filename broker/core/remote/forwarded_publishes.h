@@ -1,4 +1,4 @@
-// GuestPublishes: what clients of other nodes publish to queues here. Their node has routed and counted it, and hears of it once a batch.
+// ForwardedPublishes: what clients of other nodes publish to queues here. Their node has routed and counted it, and hears of it once a batch.
 #pragma once
 
 #include "broker/core/context/pacing.h"
@@ -10,9 +10,9 @@
 
 namespace lvt::broker {
 
-class GuestPublishes {
+class ForwardedPublishes {
 public:
-    GuestPublishes(
+    ForwardedPublishes(
         CoreContext& core, RefusingQueues& refusing, DeadLetters& dead_letters, Shards& shards,
         Pacing& pacing)
         : core_(core),

@@ -49,7 +49,7 @@ Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, Co
     cancel.channel = id;
     cancel.slot = slot;
     cancel.no_wait = true;
-    sessions.perform(sessions.guest_lane(), std::move(cancel));
+    sessions.perform(sessions.forwarded_lane(), std::move(cancel));
     return {};
 }
 
@@ -67,8 +67,9 @@ void hold_for_next_leader(CoreContext& core, UnackedList& list) {
     });
     for (const DeliveryIndex index : indexes) {
         list.take_range(index, index + 1, [&](Unacked&& one) {
-            std::unique_ptr<HeldMessages>& claimed = core.topology.find_queue(one.queue)->claimed;
-            if (!claimed) claimed = std::make_unique<HeldMessages>();
+            std::unique_ptr<ReservedMessages>& claimed =
+                core.topology.find_queue(one.queue)->claimed;
+            if (!claimed) claimed = std::make_unique<ReservedMessages>();
             claimed->hold(std::move(one.entry), core.wall_ms() + kHandoverHoldMs);
         });
     }
@@ -76,13 +77,13 @@ void hold_for_next_leader(CoreContext& core, UnackedList& list) {
 
 }  // namespace
 
-SessionState* Guests::find_guest(const RemoteNode& peer, SessionId theirs) {
+SessionState* ForwardedSessions::find_guest(const RemoteNode& peer, SessionId theirs) {
     const auto found = peer.guests.find(theirs.slot);
     if (found == peer.guests.end() || slots_[found->second.slot].theirs != theirs) return nullptr;
-    return sessions_.find(sessions_.guest_lane(), found->second);
+    return sessions_.find(sessions_.forwarded_lane(), found->second);
 }
 
-Result<void> Guests::take(RemoteNode& peer, OpenShadow& item) {
+Result<void> ForwardedSessions::take(RemoteNode& peer, OpenShadow& item) {
     if (peer.guests.contains(item.session.slot))
         return Error{ErrorKind::corrupt, "it opens a session twice"};
     std::uint32_t slot = 0;
@@ -101,13 +102,13 @@ Result<void> Guests::take(RemoteNode& peer, OpenShadow& item) {
     request.peer = std::move(item.peer);
     request.local = std::move(item.local);
     request.internal = request.owner = true;
-    sessions_.perform(sessions_.guest_lane(), Login{id, std::move(request)});
+    sessions_.perform(sessions_.forwarded_lane(), Login{id, std::move(request)});
     VhostRequest vhost;
     vhost.vhost = std::move(item.vhost);
     // For listings: whose client it is.
     vhost.client_properties.add_string(kGuestNode, peer.name);
-    sessions_.perform(sessions_.guest_lane(), OpenVhost{id, std::move(vhost)});
-    if (SessionState* const guest = sessions_.find(sessions_.guest_lane(), id)) {
+    sessions_.perform(sessions_.forwarded_lane(), OpenVhost{id, std::move(vhost)});
+    if (SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id)) {
         guest->delivery_credit.limit = std::clamp(
             kGuestWindowsBytes / peer.guests.size(), kDeliveryWindowBytes, kGuestWindowBytesMax);
     }
@@ -115,61 +116,71 @@ Result<void> Guests::take(RemoteNode& peer, OpenShadow& item) {
 }
 
 template <class Command>
-Result<void> Guests::take_command(RemoteNode& peer, Command& command) {
+Result<void> ForwardedSessions::take_command(RemoteNode& peer, Command& command) {
     const SessionState* const guest = find_guest(peer, command.session);
     // It was closed here, and the other node does not know yet.
     if (!guest) return {};
     command.session = guest->id;
-    sessions_.perform(sessions_.guest_lane(), std::move(command));
+    sessions_.perform(sessions_.forwarded_lane(), std::move(command));
     return {};
 }
 
-Result<void> Guests::take(RemoteNode& peer, OpenChannel& item) { return take_command(peer, item); }
+Result<void> ForwardedSessions::take(RemoteNode& peer, OpenChannel& item) {
+    return take_command(peer, item);
+}
 
-Result<void> Guests::take(RemoteNode& peer, CloseChannel& item) { return take_command(peer, item); }
+Result<void> ForwardedSessions::take(RemoteNode& peer, CloseChannel& item) {
+    return take_command(peer, item);
+}
 
-Result<void> Guests::take(RemoteNode& peer, Perform& item) { return take_command(peer, item); }
+Result<void> ForwardedSessions::take(RemoteNode& peer, Perform& item) {
+    return take_command(peer, item);
+}
 
-Result<void> Guests::take(RemoteNode& peer, Cancel& item) { return take_command(peer, item); }
+Result<void> ForwardedSessions::take(RemoteNode& peer, Cancel& item) {
+    return take_command(peer, item);
+}
 
-Result<void> Guests::take(RemoteNode& peer, Recover& item) { return take_command(peer, item); }
+Result<void> ForwardedSessions::take(RemoteNode& peer, Recover& item) {
+    return take_command(peer, item);
+}
 
-Result<void> Guests::take(RemoteNode& peer, Settle& item) {
+Result<void> ForwardedSessions::take(RemoteNode& peer, Settle& item) {
     // An older node does not say which are of a transaction.
     if (!knows<PeerTransaction>(peer)) core_.commits.note_transaction();
     return take_command(peer, item);
 }
 
-Result<void> Guests::take(RemoteNode&, PeerTransaction&) {
+Result<void> ForwardedSessions::take(RemoteNode&, PeerTransaction&) {
     core_.commits.note_transaction();
     return {};
 }
 
-Result<void> Guests::take(RemoteNode& peer, DeliveriesTaken& item) {
+Result<void> ForwardedSessions::take(RemoteNode& peer, DeliveriesTaken& item) {
     return take_command(peer, item);
 }
 
-Result<void> Guests::take(RemoteNode& peer, CloseSession& item) {
+Result<void> ForwardedSessions::take(RemoteNode& peer, CloseSession& item) {
     if (const SessionState* const guest = find_guest(peer, item.session)) end_guest(guest->id);
     return {};
 }
 
-void Guests::end_guest(SessionId id) {
+void ForwardedSessions::end_guest(SessionId id) {
     if (std::exchange(slots_[id.slot].ended, true)) return;
     // The close would carry out a basic.get that waits, and nobody would have its message.
-    if (SessionState* const guest = sessions_.find(sessions_.guest_lane(), id)) {
+    if (SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id)) {
         for (const auto& [number, channel] : guest->channels)
             std::erase_if(channel->deferred, is_get);
     }
-    sessions_.perform(sessions_.guest_lane(), CloseSession{id, {}});
+    sessions_.perform(sessions_.forwarded_lane(), CloseSession{id, {}});
 }
 
-Result<void> Guests::take(RemoteNode& peer, Consume& item) {
+Result<void> ForwardedSessions::take(RemoteNode& peer, Consume& item) {
     LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
     return take_command(peer, item);
 }
 
-Result<void> Guests::take(RemoteNode& peer, Attach& item) {
+Result<void> ForwardedSessions::take(RemoteNode& peer, Attach& item) {
     LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
     DeliveryIndex end = 0;
     for (const ClaimedMessage& one : item.claims->messages) {
@@ -180,21 +191,21 @@ Result<void> Guests::take(RemoteNode& peer, Attach& item) {
     return take_command(peer, item);
 }
 
-Result<void> Guests::take(RemoteNode&, PeerDirectReply& item) {
+Result<void> ForwardedSessions::take(RemoteNode&, PeerDirectReply& item) {
     const VirtualHost* const vhost = core_.topology.find_vhost(item.vhost);
     if (vhost) (void)replies_.deliver(*vhost, item.name, item.message);
     return {};
 }
 
-bool Guests::tell_not_served(const ChannelState& channel) {
+bool ForwardedSessions::tell_not_served(const ChannelState& channel) {
     const Guest& guest = slots_[channel.session->id.slot];
     if (!guest.peer || !takes_claims(*guest.peer)) return false;
-    tell(*guest.peer, NotServed{guest.theirs, channel.id});
+    tell(*guest.peer, NotLeader{guest.theirs, channel.id});
     return true;
 }
 
-void Guests::tell_guests() {
-    EffectBatch& batch = core_.effects(sessions_.guest_lane());
+void ForwardedSessions::tell_guests() {
+    EffectBatch& batch = core_.effects(sessions_.forwarded_lane());
     for (LaneEffect& effect : batch) {
         const SessionId id = session_of(effect);
         Guest& guest = slots_[id.slot];
@@ -209,7 +220,7 @@ void Guests::tell_guests() {
 }
 
 template <class Effect>
-void Guests::tell_guest(const Guest& guest, Effect& effect) {
+void ForwardedSessions::tell_guest(const Guest& guest, Effect& effect) {
     constexpr bool kOfNoConcern =
         std::is_same_v<Effect, Confirm> || std::is_same_v<Effect, ReturnMessage> ||
         std::is_same_v<Effect, LoginDecided> || std::is_same_v<Effect, VhostOpened> ||
@@ -221,7 +232,7 @@ void Guests::tell_guest(const Guest& guest, Effect& effect) {
             ChannelState* const channel =
                 effect.no_ack || !takes_claims(*guest.peer)
                     ? nullptr
-                    : sessions_.addressed(sessions_.guest_lane(), own, effect.channel);
+                    : sessions_.addressed(sessions_.forwarded_lane(), own, effect.channel);
             if constexpr (std::is_same_v<Effect, Deliver>) {
                 if (const auto seq = seq_of(core_.topology, channel, effect.slot, effect.index))
                     return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
@@ -235,17 +246,17 @@ void Guests::tell_guest(const Guest& guest, Effect& effect) {
     }
 }
 
-void Guests::end_guests(RemoteNode& peer) {
+void ForwardedSessions::end_guests(RemoteNode& peer) {
     for (const auto& [slot, id] : std::exchange(peer.guests, {})) {
         slots_[id.slot].peer = nullptr;
         end_guest(id);
     }
 }
 
-void Guests::end_guests() {
+void ForwardedSessions::end_guests() {
     for (std::uint32_t slot = 0; slot < slots_.size(); ++slot) {
         const SessionId id{slot, slots_[slot].epoch};
-        const SessionState* const guest = sessions_.find(sessions_.guest_lane(), id);
+        const SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id);
         if (!guest) continue;
         for (const auto& [number, channel] : guest->channels) {
             hold_for_next_leader(core_, channel->gets);

@@ -10,9 +10,9 @@ namespace lvt::broker {
 class DirectReplies;
 class Sessions;
 
-class Guests {
+class ForwardedSessions {
 public:
-    Guests(CoreContext& core, Sessions& sessions, DirectReplies& replies)
+    ForwardedSessions(CoreContext& core, Sessions& sessions, DirectReplies& replies)
         : core_(core), sessions_(sessions), replies_(replies) {}
 
     Result<void> take(RemoteNode& peer, OpenShadow& item);

@@ -16,7 +16,7 @@ constexpr Milliseconds kLook{250};
 
 }  // namespace
 
-Done AwaitedServers::wait(
+Done LeaderWait::wait(
     ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command) {
     if (command && sessions_.is_guest(*channel.session) && guests_.tell_not_served(channel))
         return {};
@@ -26,20 +26,20 @@ Done AwaitedServers::wait(
     return {};
 }
 
-void AwaitedServers::wait(ChannelState& channel, LaneCommand command) {
+void LeaderWait::wait(ChannelState& channel, LaneCommand command) {
     sessions_.pause(channel);
     channel.deferred.push_front(std::move(command));
     if (!channel.server_awaited_until)
-        channel.server_awaited_until = core_.now.monotonic + kServerPatience;
+        channel.server_awaited_until = core_.now.monotonic + kLeaderTimeout;
     waiting_.push_back(key_of(channel));
 }
 
-bool AwaitedServers::takes_publishes(const QueueEntry* queue) const {
+bool LeaderWait::takes_publishes(const QueueEntry* queue) const {
     if (!queue || !queue->replicated || queue->here) return true;
     return peers_.reachable_home(*queue) && !replication_.repeated.holds(queue->home);
 }
 
-bool AwaitedServers::wait_with_commit(ChannelState& channel) {
+bool LeaderWait::wait_with_commit(ChannelState& channel) {
     const auto served = [&](storage::QueueUid uid) {
         return takes_publishes(core_.topology.find_entry(uid));
     };
@@ -51,7 +51,7 @@ bool AwaitedServers::wait_with_commit(ChannelState& channel) {
     return true;
 }
 
-bool AwaitedServers::wait_with_close(const SessionState& session, CloseSession& command) {
+bool LeaderWait::wait_with_close(const SessionState& session, CloseSession& command) {
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&
                std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
@@ -64,12 +64,12 @@ bool AwaitedServers::wait_with_close(const SessionState& session, CloseSession& 
     return true;
 }
 
-void AwaitedServers::run_closes() {
+void LeaderWait::run_closes() {
     for (auto& [lane, command] : std::exchange(closes_, {}))
         sessions_.perform(lane, std::move(command));
 }
 
-bool AwaitedServers::wait(ChannelState& channel, const Route& route, Publish& command) {
+bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& command) {
     const auto served = [&](const QueueEntry* queue) { return takes_publishes(queue); };
     if (channel.server_given_up || std::ranges::all_of(route.elsewhere, served)) return false;
     held_.throttle(*channel.session);
@@ -77,7 +77,7 @@ bool AwaitedServers::wait(ChannelState& channel, const Route& route, Publish& co
     return true;
 }
 
-void AwaitedServers::wake() {
+void LeaderWait::wake() {
     if (waiting_.empty()) return;
     for (const ChannelKey& key : std::exchange(waiting_, {})) {
         if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
@@ -91,7 +91,7 @@ void AwaitedServers::wake() {
     held_.release_if_any();
 }
 
-void AwaitedServers::on_timer() {
+void LeaderWait::on_timer() {
     if (std::exchange(wakes_, false)) wake();
     const auto late =
         std::stable_partition(waiting_.begin(), waiting_.end(), [&](const ChannelKey& key) {
@@ -114,7 +114,7 @@ void AwaitedServers::on_timer() {
     if (!given_up.empty()) held_.release_if_any();
 }
 
-std::optional<Milliseconds> AwaitedServers::next_deadline() const {
+std::optional<Milliseconds> LeaderWait::next_deadline() const {
     if (waiting_.empty() && closes_.empty()) return std::nullopt;
     return wakes_ ? core_.now.monotonic : core_.now.monotonic + kLook;
 }

@@ -1,4 +1,4 @@
-// AwaitedServers: channels whose next command is about a replicated queue that nobody serves just now. It is carried out when somebody does: the
+// LeaderWait: channels whose next command is about a replicated queue that nobody serves just now. It is carried out when somebody does: the
 // nodes that keep the queue elect another one within a second.
 #pragma once
 
@@ -10,16 +10,16 @@
 
 namespace lvt::broker {
 
-class Guests;
+class ForwardedSessions;
 class Peers;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
-class AwaitedServers {
+class LeaderWait {
 public:
-    AwaitedServers(
-        CoreContext& core, HeldPublishers& held, Sessions& sessions, Peers& peers, Guests& guests,
-        Replication& replication)
+    LeaderWait(
+        CoreContext& core, FlowControl& held, Sessions& sessions, Peers& peers,
+        ForwardedSessions& guests, ReplicationEvents& replication)
         : core_(core),
           held_(held),
           sessions_(sessions),
@@ -51,11 +51,11 @@ private:
     void run_closes();
 
     CoreContext& core_;
-    HeldPublishers& held_;
+    FlowControl& held_;
     Sessions& sessions_;
     Peers& peers_;
-    Guests& guests_;
-    Replication& replication_;
+    ForwardedSessions& guests_;
+    ReplicationEvents& replication_;
     std::vector<ChannelKey> waiting_;
     std::vector<std::pair<LaneIndex, CloseSession>> closes_;
     bool wakes_ = false;

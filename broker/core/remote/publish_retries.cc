@@ -12,13 +12,13 @@ namespace lvt::broker {
 
 using cluster::NodeId;
 
-std::uint64_t RepeatedPublishes::take_own_mark(NodeId shard) {
+std::uint64_t PublishRetries::take_own_mark(NodeId shard) {
     const std::uint64_t mark = next_mark(shard);
     (void)shards_.is_news(shard, core_.node, mark);
     return mark;
 }
 
-void RepeatedPublishes::keep_own(Item item, bool refused) {
+void PublishRetries::keep_own(Item item, bool refused) {
     const Ticket ticket = core_.commits.ticket();
     if (item.awaited) core_.commits.request();
     if (own_.empty() || own_.back().ticket != ticket)
@@ -26,14 +26,14 @@ void RepeatedPublishes::keep_own(Item item, bool refused) {
     own_.push_back(Own{std::move(item), ticket, refused});
 }
 
-void RepeatedPublishes::on_committed(Ticket ticket) {
+void PublishRetries::on_committed(Ticket ticket) {
     while (!own_.empty() && own_.front().ticket <= ticket) {
         Own own = own_.pop_front();
         if (own.item.awaited) remote_publishes_.finish_publish(*own.item.awaited, own.refused);
     }
 }
 
-void RepeatedPublishes::take_back_own(NodeId shard) {
+void PublishRetries::take_back_own(NodeId shard) {
     for (std::size_t left = own_.size(); left > 0; --left) {
         Own own = own_.pop_front();
         if (own.item.publish.shard == shard)
@@ -43,7 +43,7 @@ void RepeatedPublishes::take_back_own(NodeId shard) {
     }
 }
 
-void RepeatedPublishes::count_unconfirmed(
+void PublishRetries::count_unconfirmed(
     std::unordered_map<std::uint64_t, std::uint64_t>& counts) const {
     for (std::size_t i = 0; i < own_.size(); ++i) {
         const std::optional<AwaitedPublish>& awaited = own_[i].item.awaited;
@@ -53,12 +53,12 @@ void RepeatedPublishes::count_unconfirmed(
     }
 }
 
-void RepeatedPublishes::await_leader(Item item) {
+void PublishRetries::await_leader(Item item) {
     std::deque<Waiting>& items = items_[item.publish.shard];
-    items.push_back({std::move(item), core_.now.monotonic + kServerPatience});
+    items.push_back({std::move(item), core_.now.monotonic + kLeaderTimeout});
 }
 
-void RepeatedPublishes::take_back(RemoteNode& peer, NodeId shard) {
+void PublishRetries::take_back(RemoteNode& peer, NodeId shard) {
     for (KeptPublish& kept : peer.kept) {
         if (kept.publish.shard != shard) continue;
         std::optional<AwaitedPublish> awaited = RemotePublishes::withdraw(peer, kept);
@@ -67,7 +67,7 @@ void RepeatedPublishes::take_back(RemoteNode& peer, NodeId shard) {
     std::erase_if(peer.kept, [](const KeptPublish& kept) { return !kept.publish.message; });
 }
 
-void RepeatedPublishes::go_on() {
+void PublishRetries::go_on() {
     for (auto& [shard, items] : items_) {
         const NodeId server = core_.topology.shards().at(shard).server;
         RemoteNode* const peer = peers_.reachable(server);
@@ -86,25 +86,25 @@ void RepeatedPublishes::go_on() {
     std::erase_if(items_, [](const auto& one) { return one.second.empty(); });
 }
 
-std::optional<Milliseconds> RepeatedPublishes::next_deadline() const {
+std::optional<Milliseconds> PublishRetries::next_deadline() const {
     std::optional<Milliseconds> out;
     for (const auto& [shard, items] : items_)
         out = std::min(out.value_or(items.front().until), items.front().until);
     return out;
 }
 
-void RepeatedPublishes::repeat(RemoteNode& peer, Item& item) {
+void PublishRetries::repeat(RemoteNode& peer, Item& item) {
     remote_publishes_.send_to_shard(peer, std::move(item.publish), item.unconfirmed);
     if (item.awaited) peer.awaited.push_back({peer.published, std::move(item.awaited->what)});
 }
 
-void RepeatedPublishes::repeat_here(Item& item) {
-    const bool refused = guest_publishes_.publish(item.publish, core_.node).refused;
+void PublishRetries::repeat_here(Item& item) {
+    const bool refused = forwarded_publishes_.publish(item.publish, core_.node).refused;
     core_.commits.request();
     keep_own(std::move(item), refused);
 }
 
-void RepeatedPublishes::give_up(Item& item) {
+void PublishRetries::give_up(Item& item) {
     if (item.awaited) remote_publishes_.finish_publish(*item.awaited, true);
     if (item.unconfirmed) sessions_.fail_unconfirmed(*item.unconfirmed);
 }

@@ -1,4 +1,4 @@
-// RepeatedPublishes: keeps what this node's clients publish to shards until it is committed, and
+// PublishRetries: keeps what this node's clients publish to shards until it is committed, and
 // retries it in order at the next leader. Each publish has a number in its shard, so that a retry
 // does not enqueue it twice. This also holds while this node is the leader.
 #pragma once
@@ -12,21 +12,21 @@
 
 namespace lvt::broker {
 
-class GuestPublishes;
+class ForwardedPublishes;
 class Peers;
 class RemotePublishes;
 class Sessions;
 class Shards;
 
-class RepeatedPublishes {
+class PublishRetries {
 public:
-    RepeatedPublishes(
+    PublishRetries(
         CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
-        GuestPublishes& guest_publishes, Sessions& sessions, Shards& shards)
+        ForwardedPublishes& forwarded_publishes, Sessions& sessions, Shards& shards)
         : core_(core),
           peers_(peers),
           remote_publishes_(remote_publishes),
-          guest_publishes_(guest_publishes),
+          forwarded_publishes_(forwarded_publishes),
           sessions_(sessions),
           shards_(shards) {}
 
@@ -80,7 +80,7 @@ private:
     CoreContext& core_;
     Peers& peers_;
     RemotePublishes& remote_publishes_;
-    GuestPublishes& guest_publishes_;
+    ForwardedPublishes& forwarded_publishes_;
     Sessions& sessions_;
     Shards& shards_;
     /// In the order of their tickets.

@@ -79,7 +79,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
     ChannelState* const channel = client_of(peer, deliver.session, deliver.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(deliver.slot) : nullptr;
     if (consumer && !consumer->drops_deliveries && is_heard(*channel->remote, peer, deliver.slot)) {
-        if (!consumer->hand) consumer->hand = std::make_unique<RemoteHand>();
+        if (!consumer->hand) consumer->hand = std::make_unique<RemoteUnacked>();
         consumer->hand->add(deliver.index + consumer->first, item.seq);
     }
     return take(peer, item.deliver);
@@ -105,23 +105,23 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
 Result<void> RemoteAnswers::take(RemoteNode& peer, ShardGot& item) {
     ChannelState* const channel = client_of(peer, item.got.session, item.got.channel);
     if (channel && channel->remote->asked == &peer)
-        channel->remote->unreceipted.in_hand[{0, channel->gets.next_index()}] = {
+        channel->remote->pending_acks.in_hand[{0, channel->gets.next_index()}] = {
             channel->remote->asked_queue, item.seq};
     return take(peer, item.got);
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, NotServed& item) {
+Result<void> RemoteAnswers::take(RemoteNode& peer, NotLeader& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
     RemoteChannel& remote = *channel->remote;
     if (!remote.again) return fail_asked(*channel), Result<void>();
     if (const auto* const consume = std::get_if<Consume>(&*remote.again))
         remote.consumers[consume->slot] = {};
-    ask_next_server(*channel);
+    ask_next_leader(*channel);
     return {};
 }
 
-void RemoteAnswers::ask_next_server(ChannelState& channel) {
+void RemoteAnswers::ask_next_leader(ChannelState& channel) {
     channel.remote->asked = nullptr;
     replication_.awaited.wait(channel, *std::exchange(channel.remote->again, std::nullopt));
     replication_.awaited.wake_soon();
@@ -321,7 +321,7 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
     // The queue is gone there, so it will be here.
     if (remote.asked != &peer || remote.when_gone) return;
     if (remote.if_lost) return answer_asked(*channel, std::move(remote.if_lost));
-    if (remote.again && !channel->session->closing) return ask_next_server(*channel);
+    if (remote.again && !channel->session->closing) return ask_next_leader(*channel);
     fail_asked(*channel);
 }
 

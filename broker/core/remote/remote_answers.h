@@ -8,14 +8,14 @@ namespace lvt::broker {
 
 class Peers;
 class RemotePublishes;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
 class RemoteAnswers {
 public:
     RemoteAnswers(
         CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes,
-        Replication& replication)
+        ReplicationEvents& replication)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
@@ -27,7 +27,7 @@ public:
     Result<void> take(RemoteNode& peer, ShardDeliver& item);
     Result<void> take(RemoteNode& peer, GotMessage& item);
     Result<void> take(RemoteNode& peer, ShardGot& item);
-    Result<void> take(RemoteNode& peer, NotServed& item);
+    Result<void> take(RemoteNode& peer, NotLeader& item);
     Result<void> take(RemoteNode& peer, Reply& item);
     /// Queues that were deleted elsewhere may be gone here by now.
     void answer_gone();
@@ -47,7 +47,7 @@ private:
     static Shadow* find_shadow(RemoteNode& peer, SessionId id);
     ChannelState* client_of(RemoteNode& peer, SessionId session, ChannelId channel);
     void answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method);
-    void ask_next_server(ChannelState& channel);
+    void ask_next_leader(ChannelState& channel);
     void fail_asked(ChannelState& channel);
     void abandon(RemoteNode& peer, Shadow& shadow);
     bool goes_on(
@@ -60,7 +60,7 @@ private:
     Sessions& sessions_;
     Peers& peers_;
     RemotePublishes& remote_publishes_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
     /// Channels that deleted a queue elsewhere which is still known here.
     std::vector<ChannelKey> awaiting_gone_;
 };

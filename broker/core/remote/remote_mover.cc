@@ -31,7 +31,7 @@ void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
         RemoteNode& peer = peers_.of(node);
         return peer.up ? send_move(peer, std::move(move)) : keep_move(peer, std::move(move));
     }
-    move.refused = guest_publishes_.publish(move.queues, move.copy).refused;
+    move.refused = forwarded_publishes_.publish(move.queues, move.copy).refused;
     moved_here_.push_back(std::move(move));
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::MovedHere{}});

@@ -9,7 +9,7 @@
 namespace lvt::broker {
 
 class DeadLetters;
-class GuestPublishes;
+class ForwardedPublishes;
 class Peers;
 class RemotePublishes;
 
@@ -17,12 +17,12 @@ class RemoteMover final : public MessageMover {
 public:
     RemoteMover(
         CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
-        DeadLetters& dead_letters, GuestPublishes& guest_publishes)
+        DeadLetters& dead_letters, ForwardedPublishes& forwarded_publishes)
         : core_(core),
           peers_(peers),
           remote_publishes_(remote_publishes),
           dead_letters_(dead_letters),
-          guest_publishes_(guest_publishes) {}
+          forwarded_publishes_(forwarded_publishes) {}
 
     bool move(
         RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) override;
@@ -46,7 +46,7 @@ private:
     Peers& peers_;
     RemotePublishes& remote_publishes_;
     DeadLetters& dead_letters_;
-    GuestPublishes& guest_publishes_;
+    ForwardedPublishes& forwarded_publishes_;
     /// To queues of this node, and not agreed on yet.
     std::deque<RemoteMove> moved_here_;
 };

@@ -95,7 +95,7 @@ bool RemotePublishes::publish(
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
     const MessagePtr& message = parts.message;
-    const Refusals refusals = runner_.find(route.queues, *message);
+    const Refusals refusals = dispatcher_.find(route.queues, *message);
     Placement placement(core_.commits);
     bool has_local = false;
     for (Queue* const queue : route.queues) {
@@ -157,8 +157,8 @@ void RemotePublishes::send_parts(
     const std::optional<ChannelKey> unconfirmed =
         parts.is_awaited ? std::nullopt : std::optional(key);
     for (ShardPublish& publish : parts.led_here) {
-        (void)await_receipt(core_, channel, publish.shard);
-        RepeatedPublishes::Item item{std::move(publish), std::nullopt, unconfirmed};
+        (void)await_ack_barrier(core_, channel, publish.shard);
+        PublishRetries::Item item{std::move(publish), std::nullopt, unconfirmed};
         if (wait) {
             ++wait->awaited;
             item.awaited = AwaitedPublish{0, wait};
@@ -170,7 +170,7 @@ void RemotePublishes::send_parts(
     for (ShardPublish& publish : parts.led_elsewhere) {
         publish.mark = replication_.repeated.next_mark(publish.shard);
         RemoteNode& peer = *peers_.all().at(core_.topology.shards().at(publish.shard).server);
-        (void)await_receipt(core_, channel, publish.shard);
+        (void)await_ack_barrier(core_, channel, publish.shard);
         send_to_shard(peer, std::move(publish), unconfirmed);
         if (wait) await_number(peer, wait);
     }

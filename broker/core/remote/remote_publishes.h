@@ -8,12 +8,12 @@
 namespace lvt::broker {
 
 class DeadLetters;
-class HeldPublishers;
+class FlowControl;
 class Peers;
 class Publishing;
-class QueueRunner;
+class Dispatcher;
 class RemoteMover;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 class Transactions;
 
@@ -21,15 +21,15 @@ class RemotePublishes {
 public:
     RemotePublishes(
         CoreContext& core, Sessions& sessions, Peers& peers, RemoteMover& mover,
-        DeadLetters& dead_letters, QueueRunner& runner, HeldPublishers& held,
-        Publishing& publishing, Transactions& transactions, Replication& replication,
+        DeadLetters& dead_letters, Dispatcher& dispatcher, FlowControl& held,
+        Publishing& publishing, Transactions& transactions, ReplicationEvents& replication,
         WaiterListener& listener)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
           mover_(mover),
           dead_letters_(dead_letters),
-          runner_(runner),
+          dispatcher_(dispatcher),
           held_(held),
           publishing_(publishing),
           transactions_(transactions),
@@ -86,11 +86,11 @@ private:
     Peers& peers_;
     RemoteMover& mover_;
     DeadLetters& dead_letters_;
-    QueueRunner& runner_;
-    HeldPublishers& held_;
+    Dispatcher& dispatcher_;
+    FlowControl& held_;
     Publishing& publishing_;
     Transactions& transactions_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
     WaiterListener& listener_;
 };
 

@@ -175,7 +175,7 @@ bool RemoteQueues::consume_again(
     if (queue.here) {
         for (const ClaimedMessage& one : command.claims->messages) {
             if (one.state == ClaimState::held)
-                channel.remote->unreceipted.in_hand[{slot, one.index}] = {queue.uid, one.seq};
+                channel.remote->pending_acks.in_hand[{slot, one.index}] = {queue.uid, one.seq};
         }
         (void)replication_.claims.reserve(*queue.here, command.claims->messages);
         // Before what the client has said of these messages while its channel waited.
@@ -215,7 +215,7 @@ void RemoteQueues::move_away(Consumer& consumer) {
     there.again->arguments = consumer.arguments;
     there.queue = consumer.queue->uid;
     there.next = consumer.unacked.next_index();
-    there.hand = std::make_unique<RemoteHand>();
+    there.hand = std::make_unique<RemoteUnacked>();
     consumer.unacked.for_each([&](const Unacked& one) {
         if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
     });
@@ -273,9 +273,9 @@ void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
     const auto runs_of = [&](storage::QueueUid uid) -> std::vector<storage::TargetRun>& {
         const QueueEntry* const queue = core_.topology.find_entry(uid);
         if (!queue || !queue->replicated) return of_deleted;
-        return await_receipt(core_, channel, queue->home).runs_of(command.outcome);
+        return await_ack_barrier(core_, channel, queue->home).runs_of(command.outcome);
     };
-    channel.remote->unreceipted.take_in_hand(
+    channel.remote->pending_acks.take_in_hand(
         command.slot, command.first, end, [&](storage::Target message) {
             append_to_runs(runs_of(message.queue), message.queue, message.seq);
         });

@@ -10,14 +10,14 @@ namespace lvt::broker {
 
 class Consumers;
 class Peers;
-struct Replication;
+struct ReplicationEvents;
 class Sessions;
 
 class RemoteQueues {
 public:
     RemoteQueues(
         CoreContext& core, Sessions& sessions, Peers& peers, Consumers& consumers,
-        Replication& replication)
+        ReplicationEvents& replication)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
@@ -81,7 +81,7 @@ private:
     Sessions& sessions_;
     Peers& peers_;
     Consumers& consumers_;
-    Replication& replication_;
+    ReplicationEvents& replication_;
 };
 
 }  // namespace lvt::broker

@@ -7,7 +7,7 @@ namespace lvt::broker {
 
 using cluster::LogIndex;
 
-void AgreedEntries::add(
+void CommittedEntries::add(
     LogIndex index, cluster::Term term, std::vector<QueueLogEntry> said, bool has_pieces,
     Milliseconds now) {
     const bool is_amid = said.empty() && (has_pieces || amid_in_ == term);
@@ -15,12 +15,12 @@ void AgreedEntries::add(
     entries_.push_back({index, std::move(said), has_pieces, is_amid, now});
 }
 
-std::optional<Milliseconds> AgreedEntries::oldest() const {
+std::optional<Milliseconds> CommittedEntries::oldest() const {
     if (entries_.empty()) return std::nullopt;
     return entries_.front().came;
 }
 
-std::vector<bool> AgreedEntries::settled() const {
+std::vector<bool> CommittedEntries::settled() const {
     std::unordered_map<storage::QueueUid, SeqSet> later;
     std::vector<bool> out(entries_.size(), true);
     for (std::size_t i = entries_.size(); i-- > 0;) {
@@ -40,7 +40,7 @@ std::vector<bool> AgreedEntries::settled() const {
     return out;
 }
 
-LogIndex AgreedEntries::write(
+LogIndex CommittedEntries::write(
     Milliseconds came_until, const PayloadOf& payload_of, CommitBuilder& commits) {
     if (entries_.empty() || entries_.front().came > came_until) return {};
     const std::vector<bool> settled = this->settled();

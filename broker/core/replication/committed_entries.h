@@ -1,4 +1,4 @@
-// AgreedEntries: what a shard's nodes have agreed on, and this node's commits do not have yet. The shard's log has it on disk, so it can wait:
+// CommittedEntries: what a shard's nodes have agreed on, and this node's commits do not have yet. The shard's log has it on disk, so it can wait:
 // a message that is settled meanwhile is not written a second time.
 #pragma once
 
@@ -14,7 +14,7 @@
 
 namespace lvt::broker {
 
-class AgreedEntries {
+class CommittedEntries {
 public:
     /// Of an entry of the log; it must be there until write().
     using PayloadOf = std::function<ByteView(cluster::LogIndex)>;

@@ -50,7 +50,7 @@ std::vector<storage::Target> LateAcks::discard(const std::vector<storage::Target
 std::optional<QueuedMessage> LateAcks::take_resident(Queue& queue, Seq seq) {
     core_.list_to_run(queue);
     std::optional<QueuedMessage> entry = queue.order.take_at(seq);
-    for (HeldMessages* const held : {queue.claimed.get(), queue.held.get()}) {
+    for (ReservedMessages* const held : {queue.claimed.get(), queue.held.get()}) {
         if (entry || !held) continue;
         entry = held->take(seq);
         if (entry) queue.uncount_unacked(*entry->message);

@@ -49,8 +49,8 @@ bool is_replicated(const Topology& topology, Replicate which, const PutQueue& qu
     return policy && asks_for_copies(policy->second.definition);
 }
 
-MoveIn move_in(const Topology& topology, Replicate which) {
-    MoveIn out;
+QueueMigration move_in(const Topology& topology, Replicate which) {
+    QueueMigration out;
     if (which == Replicate::none) return out;
     const std::map<NodeId, NodeId> open = open_shards(topology);
     topology.for_each_entry([&](const QueueEntry& queue) {
@@ -75,7 +75,7 @@ bool comes_too_late(const Topology& topology, const MetadataCommand& command) {
     return shard != topology.shards().end() && shard->second.members.size() > 1;
 }
 
-const MoveIn& MoveInWatch::look(const Topology& topology, Replicate which) {
+const QueueMigration& MigrationWatch::look(const Topology& topology, Replicate which) {
     const std::pair now{topology.placement_epoch(), which};
     if (seen_ != now) found_ = move_in(topology, which);
     seen_ = now;

@@ -14,26 +14,26 @@ namespace lvt::broker {
 /// Whether three nodes are to keep a queue that is declared so.
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue);
 
-struct MoveIn {
+struct QueueMigration {
     /// Commands that have queues move into shards that their nodes serve alone; some at a time.
     std::vector<MetadataCommand> moves;
     /// Nodes that have more of them than that, or no such shard: theirs does not grow yet.
     std::set<cluster::NodeId> alone;
 };
-MoveIn move_in(const Topology& topology, Replicate which);
+QueueMigration move_in(const Topology& topology, Replicate which);
 
 /// The command has a queue move into a shard that has grown since it was proposed. The shard's other nodes would never hear of the queue's messages.
 bool comes_too_late(const Topology& topology, const MetadataCommand& command);
 
 /// The same, asked for again and again: looks at the queues only when something has changed.
-class MoveInWatch {
+class MigrationWatch {
 public:
     /// Until the next call.
-    const MoveIn& look(const Topology& topology, Replicate which);
+    const QueueMigration& look(const Topology& topology, Replicate which);
 
 private:
     std::optional<std::pair<std::uint64_t, Replicate>> seen_;
-    MoveIn found_;
+    QueueMigration found_;
 };
 
 }  // namespace lvt::broker

@@ -29,7 +29,7 @@ void write_state(storage::RecordWriter& out, const storage::QueueState& state) {
 
 }  // namespace
 
-void ShardCopies::begin(NodeId shard, RemoteNode& server) {
+void ShardCatchUp::begin(NodeId shard, RemoteNode& server) {
     Copy& copy = copies_[shard];
     if (copy.state || !copy.asked.insert(server.id).second) return;
     if (copy.asked.size() == 1) copy.index = shards_.log_begin(shard);
@@ -41,12 +41,12 @@ void ShardCopies::begin(NodeId shard, RemoteNode& server) {
     tell(server, PeerAsksShard{shard, shards_.log_begin(shard)});
 }
 
-bool ShardCopies::awaits(const PeerShardState& item) const {
+bool ShardCatchUp::awaits(const PeerShardState& item) const {
     const auto found = copies_.find(item.shard);
     return found != copies_.end() && !found->second.state && item.index >= found->second.index;
 }
 
-Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
+Result<void> ShardCatchUp::take(RemoteNode& server, PeerShardState& item) {
     Copy& copy = copies_.at(item.shard);
     copy.asked = {server.id};
     for (const PeerShardState::End& end : item.ends) {
@@ -58,7 +58,7 @@ Result<void> ShardCopies::take(RemoteNode& server, PeerShardState& item) {
     return ask_next(copy.state->shard, copy, server);
 }
 
-Result<void> ShardCopies::take(RemoteNode& server, const PeerMessages& item) {
+Result<void> ShardCatchUp::take(RemoteNode& server, const PeerMessages& item) {
     const auto found = std::ranges::find_if(copies_, [&](const auto& copy) {
         const auto& wanted = copy.second.wanted;
         return copy.second.asked.contains(server.id) && !wanted.empty() &&
@@ -73,7 +73,7 @@ Result<void> ShardCopies::take(RemoteNode& server, const PeerMessages& item) {
 }
 
 /// Puts the payload into this node's next commit.
-Result<void> ShardCopies::keep(ByteView payload) {
+Result<void> ShardCatchUp::keep(ByteView payload) {
     if (payload.empty()) return {};
     Result<std::vector<QueueLogEntry>> said = reader_.read_all(payload);
     if (said.has_error()) return std::move(said).error();
@@ -82,7 +82,7 @@ Result<void> ShardCopies::keep(ByteView payload) {
     return {};
 }
 
-Result<void> ShardCopies::ask_next(NodeId shard, Copy& copy, RemoteNode& server) {
+Result<void> ShardCatchUp::ask_next(NodeId shard, Copy& copy, RemoteNode& server) {
     if (!copy.wanted.empty()) {
         tell(server, copy.wanted.front());
         return {};
@@ -96,7 +96,7 @@ Result<void> ShardCopies::ask_next(NodeId shard, Copy& copy, RemoteNode& server)
     return {};
 }
 
-void ShardCopies::take(RemoteNode& member, const PeerAsksShard& item) {
+void ShardCatchUp::take(RemoteNode& member, const PeerAsksShard& item) {
     // It begins anew, and would take answers to earlier questions for those to the next ones.
     std::erase_if(states_, [&](const auto& one) {
         return one.first.member == &member && one.second.shard == item.shard;
@@ -110,16 +110,16 @@ void ShardCopies::take(RemoteNode& member, const PeerAsksShard& item) {
     states_.push_back({{&member, member.stream, core_.commits.ticket()}, item});
 }
 
-void ShardCopies::take(RemoteNode& member, const PeerAsksMessages& item) {
+void ShardCatchUp::take(RemoteNode& member, const PeerAsksMessages& item) {
     reads_.push_back({{&member, member.stream, {}}, item});
 }
 
-void ShardCopies::go_on() {
+void ShardCatchUp::go_on() {
     std::erase_if(states_, [this](const auto& one) { return go_on(one.first, one.second); });
     while (!reads_.empty() && go_on(reads_.front())) reads_.pop_front();
 }
 
-bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
+bool ShardCatchUp::go_on(const Asker& asker, const PeerAsksShard& asked) {
     if (!asker.is_there()) return true;
     if (!core_.commits.durable(asker.ticket) || shards_.is_behind(asked.shard)) return false;
     PeerShardState state;
@@ -141,7 +141,7 @@ bool ShardCopies::go_on(const Asker& asker, const PeerAsksShard& asked) {
     return true;
 }
 
-bool ShardCopies::go_on(Read& read) {
+bool ShardCatchUp::go_on(Read& read) {
     if (read.begun) return false;
     if (!read.asker.is_there()) return true;
     const PeerAsksMessages& asked = read.asked;
@@ -154,7 +154,7 @@ bool ShardCopies::go_on(Read& read) {
     return false;
 }
 
-bool ShardCopies::on_read(const LoadedBatch& batch) {
+bool ShardCatchUp::on_read(const LoadedBatch& batch) {
     if (reads_.empty()) return false;
     const Read& read = reads_.front();
     if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
@@ -166,7 +166,7 @@ bool ShardCopies::on_read(const LoadedBatch& batch) {
 }
 
 /// Counts that have changed since are in the state.
-void ShardCopies::answer(const Read& read, const LoadedBatch& batch) {
+void ShardCatchUp::answer(const Read& read, const LoadedBatch& batch) {
     // Null: it was deleted meanwhile.
     const QueueRecord* const record = core_.topology.find_record(batch.queue);
     storage::RecordWriter out;

@@ -1,4 +1,4 @@
-// ShardCopies: how a member of a shard comes by what its log does not have any more. It asks the node that serves the shard what the records of its
+// ShardCatchUp: how a member of a shard comes by what its log does not have any more. It asks the node that serves the shard what the records of its
 // queues say, then for the messages that it lacks, queue by queue, and writes both into commits of its own. Messages never change, so
 // what has come once need not come again, whatever breaks off.
 //
@@ -15,9 +15,9 @@
 
 namespace lvt::broker {
 
-class ShardCopies {
+class ShardCatchUp {
 public:
-    ShardCopies(CoreContext& core, Shards& shards, QueueLogReader& reader)
+    ShardCatchUp(CoreContext& core, Shards& shards, QueueLogReader& reader)
         : core_(core), shards_(shards), reader_(reader) {}
 
     // A member that is behind.

@@ -111,7 +111,7 @@ private:
         /// What this node's commits have, or the next one will.
         cluster::LogIndex applied;
         /// What is agreed on behind that, as far as its queues are known.
-        AgreedEntries agreed;
+        CommittedEntries agreed;
         cluster::LogIndex seen;
         cluster::LogIndex committed;
         /// The term in which this node serves it, or will as soon as the disk has all.

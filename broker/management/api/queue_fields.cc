@@ -164,7 +164,7 @@ void put_members(json::object& out, const QueueEntry& q, const Context& c) {
     // A queue has none of its own: all that a node has on disk is in the same ones.
     json::object& files = out["open_files"].emplace_object();
     for (const json::value& node : out.at("online").as_array()) files[node.as_string()] = 0;
-    const HeldDeaths* const held = contents_of(q).held_deaths.get();
+    const PendingDeadLetters* const held = contents_of(q).pending_dead_letters.get();
     out["messages_dlx"] = held ? held->size() : 0;
     out["message_bytes_dlx"] = held ? held->body_bytes() : 0;
 }

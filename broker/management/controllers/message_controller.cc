@@ -47,11 +47,11 @@ bool is_for_here(const CallPtr& call, Right right) {
 /// {"next":..., "messages":[...]}, part by part.
 class SeenText {
 public:
-    SeenText(const std::shared_ptr<const SeenMessages>& seen, std::uint64_t payload_max)
+    SeenText(const std::shared_ptr<const MessagePreviews>& seen, std::uint64_t payload_max)
         : list_(
               as_got(*seen), GetForm{false, payload_max},
               [seen](std::size_t at, json::object& out) {
-                  const SeenMessage& one = seen->messages[at];
+                  const MessagePreview& one = seen->messages[at];
                   out["position"] = one.position;
                   out["payload_bytes"] = one.body_bytes;
                   out["delivery_count"] = one.delivery_count;
@@ -73,10 +73,10 @@ public:
     }
 
 private:
-    static std::vector<GotMessage> as_got(const SeenMessages& seen) {
+    static std::vector<GotMessage> as_got(const MessagePreviews& seen) {
         MessagePool pool;
         std::vector<GotMessage> out;
-        for (const SeenMessage& one : seen.messages) {
+        for (const MessagePreview& one : seen.messages) {
             GotMessage& got = out.emplace_back();
             got.redelivered = one.redelivered;
             got.message = as_seen(pool, one.message);

@@ -30,7 +30,7 @@ constexpr std::string_view kHandOuts = "x-delivery-count";
 
 }  // namespace
 
-json::array peeked_fields(const SeenMessage& seen) {
+json::array peeked_fields(const MessagePreview& seen) {
     json::array out;
     const auto add = [&](std::string_view key, json::value value) {
         out.push_back(json::array{json::value(key), std::move(value)});

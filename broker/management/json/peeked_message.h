@@ -8,6 +8,6 @@
 namespace lvt::broker {
 
 /// [[KEY, VALUE], ...] in RabbitMQ's order: properties, where it was published, the first octets of its payload, headers.
-[[nodiscard]] boost::json::array peeked_fields(const SeenMessage& seen);
+[[nodiscard]] boost::json::array peeked_fields(const MessagePreview& seen);
 
 }  // namespace lvt::broker

@@ -208,7 +208,7 @@ void PeerTransport::adopt(int fd) {
     const Milliseconds now = clock_.now().monotonic;
     connection->due = now + options_.handshake_timeout;
     links_[connection->number] = connection;
-    strangers_.add(connection->number, remote.address);
+    unauthenticated_.add(connection->number, remote.address);
     make_room(now);
     timer_.arm_at_latest(now + kPeerLookInterval, now);
     connection->start();
@@ -216,7 +216,7 @@ void PeerTransport::adopt(int fd) {
 
 /// Who has not proved to be a peer keeps none of them out.
 void PeerTransport::make_room(Milliseconds now) {
-    const std::optional<std::uint64_t> one = strangers_.one_too_many();
+    const std::optional<std::uint64_t> one = unauthenticated_.one_too_many();
     if (!one) return;
     const std::string peer = links_.at(*one)->peer;
     drop(*one, "there are too many");
@@ -404,7 +404,7 @@ void PeerTransport::complain(const Address& address, Route& route, std::string r
 
 void PeerTransport::on_ready(const std::shared_ptr<Connection>& connection) {
     connection->due = Milliseconds{0};
-    strangers_.remove(connection->number);
+    unauthenticated_.remove(connection->number);
     if (!connection->dialer) return;
     if (!connection->plain_because.empty()) tell_plain(*connection);
     if (connection->alone) {
@@ -421,7 +421,7 @@ void PeerTransport::on_ready(const std::shared_ptr<Connection>& connection) {
 void PeerTransport::on_closed(
     const std::shared_ptr<Connection>& connection, const std::string& reason) {
     if (links_.erase(connection->number) == 0) return;
-    strangers_.remove(connection->number);
+    unauthenticated_.remove(connection->number);
     if (hooks_.on_closed && !closed_) hooks_.on_closed(connection->number);
     const auto fault = connection->link().fault();
     if (fault && !connection->dialer) complain_of_dialer(*connection, *fault);

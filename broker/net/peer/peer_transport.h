@@ -115,7 +115,7 @@ private:
     std::uint64_t next_link_ = 1;
     std::map<std::uint64_t, std::shared_ptr<Connection>> links_;
     std::map<Address, Route> routes_;
-    Strangers strangers_{kStrangersMax};
+    UnauthenticatedLinks unauthenticated_{kStrangersMax};
     /// Closed to make room, and when that was last told.
     std::uint64_t crowded_out_ = 0;
     std::optional<Milliseconds> crowd_told_at_;

@@ -4,11 +4,11 @@
 
 namespace lvt::broker {
 
-void Strangers::add(std::uint64_t link, const std::string& address) {
+void UnauthenticatedLinks::add(std::uint64_t link, const std::string& address) {
     sources_.emplace(link, source_of(address));
 }
 
-std::optional<std::uint64_t> Strangers::one_too_many() const {
+std::optional<std::uint64_t> UnauthenticatedLinks::one_too_many() const {
     if (sources_.size() <= count_max_) return std::nullopt;
     struct Crowd {
         std::size_t count = 0;

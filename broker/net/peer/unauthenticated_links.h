@@ -10,9 +10,9 @@
 
 namespace lvt::broker {
 
-class Strangers {
+class UnauthenticatedLinks {
 public:
-    explicit Strangers(std::size_t count_max) : count_max_(count_max) {}
+    explicit UnauthenticatedLinks(std::size_t count_max) : count_max_(count_max) {}
 
     /// `link`: larger than those before.
     void add(std::uint64_t link, const std::string& address);

@@ -41,7 +41,7 @@ private:
     struct Entry {
         broker::MessagePtr message;
         Bytes group;
-        std::optional<HeldMessage> known;
+        std::optional<ReservedMessage> known;
         std::uint32_t receives = 0;
         std::int64_t first_received_ms = 0;
         std::uint64_t id_seed = 0;

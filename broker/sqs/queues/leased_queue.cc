@@ -116,11 +116,11 @@ void LeasedQueue::remove_all() {
     for (const Lease& lease : leases_.take_all()) on_removed(lease);
 }
 
-std::optional<HeldMessage> LeasedQueue::look(const broker::Deliver& deliver) const {
+std::optional<ReservedMessage> LeasedQueue::look(const broker::Deliver& deliver) const {
     return tools_.look(deliver.channel, deliver.slot, deliver.index);
 }
 
-Receipt LeasedQueue::add_lease(Lease lease, const std::optional<HeldMessage>& known) {
+Receipt LeasedQueue::add_lease(Lease lease, const std::optional<ReservedMessage>& known) {
     if (!known || !known->persistent) {
         const Receipt receipt = leases_.add(lease);
         arm();
@@ -235,7 +235,7 @@ std::optional<ApiError> LeasedQueue::fault_of_total(Milliseconds hidden_for) {
             kVisibilityMaxS)};
 }
 
-std::uint64_t LeasedQueue::id_seed_of(const std::optional<HeldMessage>& known) const {
+std::uint64_t LeasedQueue::id_seed_of(const std::optional<ReservedMessage>& known) const {
     constexpr std::uint64_t golden_ratio = 0x9e37'79b9'7f4a'7c15;
     return known ? known->queue.value() * golden_ratio + known->seq : tools_.random.next();
 }

@@ -19,7 +19,7 @@
 namespace lvt::sqs {
 
 /// What the core knows of a message in hand.
-struct HeldMessage {
+struct ReservedMessage {
     storage::QueueUid queue;
     storage::Seq seq = 0;
     /// How often it was handed out, this time included.
@@ -54,7 +54,7 @@ struct QueueTools {
     /// Clients have held messages of it since before this process.
     std::function<bool(ByteView queue)> has_held;
     /// Nothing where the queue is at another node.
-    std::function<std::optional<HeldMessage>(
+    std::function<std::optional<ReservedMessage>(
         broker::ChannelId, broker::ConsumerSlot, broker::DeliveryIndex)>
         look;
 };
@@ -140,9 +140,9 @@ protected:
 
     broker::ChannelId channel();
     bool is_open() const { return channel_.has_value(); }
-    std::optional<HeldMessage> look(const broker::Deliver& deliver) const;
+    std::optional<ReservedMessage> look(const broker::Deliver& deliver) const;
     /// `known`: as look() says. Nothing, or what does not outlive the process: the lease is in memory only.
-    Receipt add_lease(Lease lease, const std::optional<HeldMessage>& known);
+    Receipt add_lease(Lease lease, const std::optional<ReservedMessage>& known);
     /// A client holds it already; nothing: it does no more.
     std::optional<Lease> take_lease(const broker::Deliver& deliver);
     void extend(const Receipt& receipt, Milliseconds until);
@@ -158,7 +158,7 @@ protected:
     std::optional<ApiError> fault_of_memory(const Receive& call) const;
     /// Returns an error if a message would be hidden for longer than SQS allows.
     static std::optional<ApiError> fault_of_total(Milliseconds hidden_for);
-    std::uint64_t id_seed_of(const std::optional<HeldMessage>& known) const;
+    std::uint64_t id_seed_of(const std::optional<ReservedMessage>& known) const;
     Milliseconds now() const { return tools_.clock.now().monotonic; }
     Handout handout_of(const broker::MessagePtr& message) const;
     void forget_leases();

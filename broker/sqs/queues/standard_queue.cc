@@ -195,7 +195,7 @@ std::vector<Handout> StandardQueue::lease_out(
 
 /// Describes a message as if it were received for the first time.
 LastReceive StandardQueue::describe(
-    const broker::Message& message, const std::optional<HeldMessage>& known) const {
+    const broker::Message& message, const std::optional<ReservedMessage>& known) const {
     LastReceive out;
     if (known) {
         out.queue = known->queue;
@@ -214,7 +214,7 @@ LastReceive StandardQueue::describe(
 
 /// Returns what is known of the message's receives before this delivery.
 LastReceive StandardQueue::last_receive_of(
-    const broker::Deliver& deliver, const std::optional<HeldMessage>& known) {
+    const broker::Deliver& deliver, const std::optional<ReservedMessage>& known) {
     LastReceive last = describe(*deliver.message, known);
     if (known ? known->receives == 1 : !deliver.redelivered) return last;
     if (auto before = tools_.lapsed.take_of(last)) {

@@ -41,19 +41,19 @@ protected:
         for (int i = 0; i < 20; ++i) broker_.advance(Milliseconds{20});
     }
     static Bytes number_of(ByteView body) { return Bytes(body.substr(0, body.find(' '))); }
-    SeenMessages peek(
+    MessagePreviews peek(
         ByteView queue, std::uint64_t count, storage::Seq from = 0, ByteView search = {}) {
         const AdminReply reply =
             broker_.administer(PeekMessages{"/", Bytes(queue), count, from, Bytes(search)});
         EXPECT_EQ(reply.outcome, AdminOutcome::done) << reply.text;
-        return reply.seen ? *reply.seen : SeenMessages();
+        return reply.seen ? *reply.seen : MessagePreviews();
     }
     /// Page after page.
     Bodies peek_all(ByteView queue, std::uint64_t count, std::vector<storage::Seq>* at = nullptr) {
         Bodies out;
         for (std::optional<storage::Seq> from = 0; from;) {
-            const SeenMessages seen = peek(queue, count, *from);
-            for (const SeenMessage& one : seen.messages) {
+            const MessagePreviews seen = peek(queue, count, *from);
+            for (const MessagePreview& one : seen.messages) {
                 out.push_back(number_of(one.message->body()));
                 if (at) at->push_back(one.position);
             }
@@ -94,7 +94,7 @@ INSTANTIATE_TEST_SUITE_P(Lanes, QueueOperations, testing::Values(0, 3), [](const
 TEST_P(QueueOperations, PeekingChangesNothing) {
     declare("q");
     fill("q", 5);
-    const SeenMessages first = peek("q", 2);
+    const MessagePreviews first = peek("q", 2);
     ASSERT_EQ(first.messages.size(), 2u);
     EXPECT_EQ(first.messages[0].message->body(), "0");
     EXPECT_TRUE(first.next);
@@ -120,7 +120,7 @@ TEST_P(QueueOperations, PeekingReadsWhatIsOnDiskAndLeavesItThere) {
             EXPECT_EQ(drain("q"), numbers(0, 3000));
         }
     }
-    const SeenMessages found = peek("q", 10, 0, "2717 ");
+    const MessagePreviews found = peek("q", 10, 0, "2717 ");
     ASSERT_EQ(found.messages.size(), 1u);
     EXPECT_EQ(number_of(found.messages[0].message->body()), "2717");
     EXPECT_EQ(found.scanned, 3000u);
@@ -334,7 +334,7 @@ TEST_P(QueueOperations, ATailHasWhatComesWhileSomebodyAsks) {
     };
     client_.publish(1, "", "q", "before");
     broker_.run();
-    SeenMessages seen = tail(0);
+    MessagePreviews seen = tail(0);
     EXPECT_TRUE(seen.messages.empty());
     client_.consume(1, "q", true);
     client_.publish(1, "", "q", "one");

@@ -215,7 +215,7 @@ TEST_P(DeadLettersTest, APublisherWaitsForAQueueThatIsBehind) {
 /// Quorum queues with x-dead-letter-strategy: at-least-once.
 class KeptDeadLetters : public DeadLettersTest {
 protected:
-    static constexpr Milliseconds kUntilTheNextTry = HeldDeaths::kPauseMin;
+    static constexpr Milliseconds kUntilTheNextTry = PendingDeadLetters::kPauseMin;
 
     KeptDeadLetters() {
         amqp::ExchangeDeclare exchange;
@@ -241,7 +241,7 @@ protected:
     }
     std::size_t held() {
         const QueueEntry* const queue = broker.core().topology().find_vhost("/")->find_queue("q");
-        return queue->here->held_deaths ? queue->here->held_deaths->size() : 0;
+        return queue->here->pending_dead_letters ? queue->here->pending_dead_letters->size() : 0;
     }
 
     SimClient& c = client();

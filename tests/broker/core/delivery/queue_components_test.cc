@@ -18,7 +18,7 @@ CoreOptions durable() {
     return options;
 }
 
-TEST(QueueRunner, ConsumersTakeTurnsAsFarAsTheirWindowsGo) {
+TEST(Dispatcher, ConsumersTakeTurnsAsFarAsTheirWindowsGo) {
     QueueRooms rooms;
     Queue& queue = rooms.declare("q");
     Consumer& one = rooms.consume(queue, 1);
@@ -31,31 +31,31 @@ TEST(QueueRunner, ConsumersTakeTurnsAsFarAsTheirWindowsGo) {
     EXPECT_EQ(rooms.turn(), (Bodies{"4"}));
 }
 
-TEST(QueueRunner, ADurableQueueHandsOutWhenTheJournalKnows) {
+TEST(Dispatcher, ADurableQueueHandsOutWhenTheJournalKnows) {
     QueueRooms rooms(durable());
     Queue& queue = rooms.declare("q", {}, true);
     rooms.publish(queue, "m", true);
     rooms.consume(queue);
-    rooms.runner.run_all();
+    rooms.dispatcher.run_all();
     EXPECT_TRUE(rooms.core.output.effects[0].empty());
-    EXPECT_FALSE(rooms.runner.may_hand_out(queue));
+    EXPECT_FALSE(rooms.dispatcher.may_hand_out(queue));
     EXPECT_EQ(rooms.turn(), (Bodies{"m"}));
     EXPECT_TRUE(queue.record.delivering());
 }
 
-TEST(QueueRunner, PurgesWhatIsReadyAndLeavesWhatIsInHand) {
+TEST(Dispatcher, PurgesWhatIsReadyAndLeavesWhatIsInHand) {
     QueueRooms rooms(durable());
     Queue& queue = rooms.declare("q", {}, true);
     rooms.consume(queue, 1);
     for (const char* const body : {"1", "2", "3"}) rooms.publish(queue, body, true);
     EXPECT_EQ(rooms.turn(), (Bodies{"1"}));
-    EXPECT_EQ(rooms.runner.purge(queue), 2u);
+    EXPECT_EQ(rooms.dispatcher.purge(queue), 2u);
     EXPECT_TRUE(rooms.turn().empty());
     EXPECT_EQ(queue.record.count(), 1u);
     EXPECT_EQ(queue.unacked, 1u);
 }
 
-TEST(QueueUpkeep, WhatExpiresDiesInItsQueue) {
+TEST(QueueLimits, WhatExpiresDiesInItsQueue) {
     QueueRooms rooms;
     Queue& dead = rooms.declare("dead");
     Queue& queue = rooms.declare(
@@ -67,8 +67,8 @@ TEST(QueueUpkeep, WhatExpiresDiesInItsQueue) {
     rooms.publish(queue, "long", false, "1000");
     EXPECT_TRUE(rooms.turn().empty());
     rooms.pass(Milliseconds{20});
-    EXPECT_EQ(rooms.upkeep.next_timer(), Milliseconds{10});
-    EXPECT_TRUE(rooms.upkeep.run_timers().empty());
+    EXPECT_EQ(rooms.queue_limits.next_timer(), Milliseconds{10});
+    EXPECT_TRUE(rooms.queue_limits.run_timers().empty());
     EXPECT_TRUE(rooms.turn().empty());
     EXPECT_EQ(QueueRooms::ready(queue), (Bodies{"long"}));
     EXPECT_EQ(QueueRooms::ready(dead), (Bodies{"short"}));
@@ -88,7 +88,7 @@ TEST(MessageClock, AStepOfTheWallClockChangesNoTtl) {
         rooms.publish(queue, "after", false, "5000");
         const auto ready_after = [&](int ms) {
             rooms.pass(Milliseconds{ms});
-            EXPECT_TRUE(rooms.upkeep.run_timers().empty());
+            EXPECT_TRUE(rooms.queue_limits.run_timers().empty());
             rooms.turn();
             EXPECT_TRUE(core.clock.differs(core.now));
             core.clock.reconcile(core.now, core.topology, rooms.log);
@@ -112,7 +112,7 @@ TEST(MessageClock, MessagesWithoutATtlDoNotKeepItFromTheWallClock) {
     EXPECT_EQ(core.clock.at(core.now), core.now.wall);
 }
 
-TEST(QueueUpkeep, AFullQueueDropsItsHeadOrRefuses) {
+TEST(QueueLimits, AFullQueueDropsItsHeadOrRefuses) {
     QueueRooms rooms;
     Queue& drops = rooms.declare("drops", amqp::Table().add_long("x-max-length", 2));
     Queue& refuses = rooms.declare(
@@ -123,23 +123,23 @@ TEST(QueueUpkeep, AFullQueueDropsItsHeadOrRefuses) {
     EXPECT_TRUE(rooms.turn().empty());
     EXPECT_EQ(QueueRooms::ready(drops), (Bodies{"2", "3"}));
     const MessagePtr next = MessageBuilder::build(rooms.core.pool, {"", "", "\0\0", 1}, "3");
-    EXPECT_EQ(rooms.runner.find({&drops, &refuses}, *next)->front(), &refuses);
+    EXPECT_EQ(rooms.dispatcher.find({&drops, &refuses}, *next)->front(), &refuses);
     rooms.consume(refuses);
-    EXPECT_FALSE(rooms.runner.find({&drops, &refuses}, *next));
+    EXPECT_FALSE(rooms.dispatcher.find({&drops, &refuses}, *next));
 }
 
-TEST(QueueUpkeep, TellsWhichQueueNobodyUses) {
+TEST(QueueLimits, TellsWhichQueueNobodyUses) {
     QueueRooms rooms;
     Queue& queue = rooms.declare("q", amqp::Table().add_long("x-expires", 100));
     rooms.pass(Milliseconds{60});
-    rooms.upkeep.touch(queue);
+    rooms.queue_limits.touch(queue);
     rooms.pass(Milliseconds{60});
-    EXPECT_TRUE(rooms.upkeep.run_timers().empty());
+    EXPECT_TRUE(rooms.queue_limits.run_timers().empty());
     rooms.pass(Milliseconds{60});
-    EXPECT_EQ(rooms.upkeep.run_timers(), (std::vector<storage::QueueUid>{queue.uid}));
+    EXPECT_EQ(rooms.queue_limits.run_timers(), (std::vector<storage::QueueUid>{queue.uid}));
 }
 
-TEST(MessageReturns, WhatComesBackStandsWhereItStood) {
+TEST(Requeue, WhatComesBackStandsWhereItStood) {
     QueueRooms rooms;
     Queue& queue = rooms.declare("q");
     Consumer& consumer = rooms.consume(queue, 2);
@@ -150,7 +150,7 @@ TEST(MessageReturns, WhatComesBackStandsWhereItStood) {
     EXPECT_EQ(QueueRooms::ready(queue), (Bodies{"1", "2", "3"}));
 }
 
-TEST(MessageReturns, WhatFailsTooOftenMakesWay) {
+TEST(Requeue, WhatFailsTooOftenMakesWay) {
     CoreOptions options;
     options.poison_returns_max = 2;
     QueueRooms rooms(std::move(options));
@@ -164,7 +164,7 @@ TEST(MessageReturns, WhatFailsTooOftenMakesWay) {
     EXPECT_EQ(rooms.turn(), (Bodies{"good"}));
 }
 
-TEST(MessageReturns, ALimitOfDeliveriesEndsIt) {
+TEST(Requeue, ALimitOfDeliveriesEndsIt) {
     QueueRooms rooms;
     Queue& queue = rooms.declare("q", amqp::Table().add_long("x-delivery-limit", 1));
     const Consumer& consumer = rooms.consume(queue, 1);
@@ -177,7 +177,7 @@ TEST(MessageReturns, ALimitOfDeliveriesEndsIt) {
     EXPECT_EQ(queue.order.ready(), 0u);
 }
 
-TEST(MessageReturns, TakesBackWhatIsHeldTooLong) {
+TEST(Requeue, TakesBackWhatIsHeldTooLong) {
     CoreOptions options;
     options.consumer_timeout = Milliseconds{50};
     QueueRooms rooms(std::move(options));
@@ -186,7 +186,7 @@ TEST(MessageReturns, TakesBackWhatIsHeldTooLong) {
     rooms.publish(queue, "m");
     EXPECT_EQ(rooms.turn(), (Bodies{"m"}));
     rooms.pass(Milliseconds{50});
-    EXPECT_TRUE(rooms.upkeep.run_timers().empty());
+    EXPECT_TRUE(rooms.queue_limits.run_timers().empty());
     EXPECT_EQ(rooms.turn(), (Bodies{"m"}));
 }
 

@@ -19,9 +19,9 @@ MessagePtr message(MessagePool& pool, ByteView body) {
 
 void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId channel) {
     append_peer_item(out, PeerFollows{cluster::NodeId{9}});
-    append_peer_item(out, NotServed{id, channel});
-    append_peer_item(out, PeerAsksReceipt{cluster::NodeId{9}, 4, {{storage::QueueUid{3}, {5, 2}}}});
-    append_peer_item(out, PeerReceipt{4, true});
+    append_peer_item(out, NotLeader{id, channel});
+    append_peer_item(out, PeerAckBarrier{cluster::NodeId{9}, 4, {{storage::QueueUid{3}, {5, 2}}}});
+    append_peer_item(out, PeerAckBarrierDone{4, true});
     append_peer_item(out, LentPublish{{{storage::QueueUid(1)}, message(pool, "seven"), true}});
     append_peer_item(out, LentDeliver{19, Deliver{id, channel, true, false, 6, 15, {}}});
     append_peer_item(out, PeerTransaction{});
@@ -70,7 +70,7 @@ Bytes every_item(MessagePool& pool) {
     append_peer_item(out, ConsumerCancelled{id, channel, 6});
     append_peer_item(out, PeerAlarm{true, false});
     append_peer_item(out, PeerDirectReply{"/", "name", message(pool, "three")});
-    append_peer_item(out, PeerServes{cluster::NodeId{9}, 4, true});
+    append_peer_item(out, PeerLeads{cluster::NodeId{9}, 4, true});
     append_peer_item(out, PeerAsksShard{cluster::NodeId{9}, 7});
     append_peer_item(
         out, PeerShardState{cluster::NodeId{9}, 8, {{storage::QueueUid{5}, 6}}, "said"});

@@ -62,7 +62,7 @@ protected:
     cluster::Term term{1};
     Topology topology;
     CommitBuilder commits{true};
-    AgreedEntries entries;
+    CommittedEntries entries;
 
 private:
     void add(storage::RecordWriter& record, std::vector<QueueLogEntry> said, bool has_pieces) {

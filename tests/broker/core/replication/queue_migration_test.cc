@@ -76,7 +76,7 @@ TEST_F(QueueMoveIn, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
     EXPECT_EQ(move_in(topology, Replicate::policy).alone, std::set{NodeId{1}});
     EXPECT_TRUE(move_in(topology, Replicate::policy).moves.empty());
     found(12, {NodeId{1}});
-    const MoveIn found = move_in(topology, Replicate::policy);
+    const QueueMigration found = move_in(topology, Replicate::policy);
     EXPECT_TRUE(found.alone.empty());
     ASSERT_EQ(found.moves.size(), 1u);
     apply(found.moves.front());
@@ -89,18 +89,18 @@ TEST_F(QueueMoveIn, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
 TEST_F(QueueMoveIn, ManyQueuesMoveSomeAtATimeAndTheShardWaits) {
     found(11, {NodeId{1}});
     for (int i = 0; i < 1500; ++i) apply(queue("q" + std::to_string(i)));
-    const MoveIn first = move_in(topology, Replicate::durable);
+    const QueueMigration first = move_in(topology, Replicate::durable);
     EXPECT_EQ(first.moves.size(), 1000u);
     EXPECT_EQ(first.alone, std::set{NodeId{1}});
     for (const MetadataCommand& one : first.moves) apply(one);
-    const MoveIn second = move_in(topology, Replicate::durable);
+    const QueueMigration second = move_in(topology, Replicate::durable);
     EXPECT_EQ(second.moves.size(), 500u);
     EXPECT_TRUE(second.alone.empty());
 }
 
 /// What the metadata leader asks every second.
 TEST_F(QueueMoveIn, TheQueuesAreLookedAtOnlyWhenSomethingHasChanged) {
-    MoveInWatch watch;
+    MigrationWatch watch;
     const auto changes = [&](const MetadataCommand& command) {
         const std::uint64_t before = topology.placement_epoch();
         apply(command);

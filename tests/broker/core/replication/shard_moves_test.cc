@@ -70,16 +70,16 @@ TEST_P(ShardMoves, OneThatMustArriveIsTriedAgainAfterAPauseThatGrows) {
     declare(home, "q", arguments);
     reject(home, "q", 2);
     nodes.run(kManySteps);
-    const HeldDeaths* const held = entry(0, "q").here->held_deaths.get();
+    const PendingDeadLetters* const held = entry(0, "q").here->pending_dead_letters.get();
     ASSERT_TRUE(held);
     EXPECT_EQ(held->size(), 1u);
     const auto pause = [&] { return *held->next_try() - nodes.node(0).clock().now().monotonic; };
-    EXPECT_GT(pause(), HeldDeaths::kPauseMin / 2);
-    nodes.advance(HeldDeaths::kPauseMin);
+    EXPECT_GT(pause(), PendingDeadLetters::kPauseMin / 2);
+    nodes.advance(PendingDeadLetters::kPauseMin);
     EXPECT_EQ(held->size(), 1u);
-    EXPECT_GT(pause(), HeldDeaths::kPauseMin);
+    EXPECT_GT(pause(), PendingDeadLetters::kPauseMin);
     ASSERT_TRUE(away.get(1, "small"));
-    nodes.advance(2 * HeldDeaths::kPauseMin);
+    nodes.advance(2 * PendingDeadLetters::kPauseMin);
     EXPECT_EQ(held->size(), 0u);
     EXPECT_EQ(nodes.node(1).queue("small").messages_ready, 1u);
 }

@@ -15,7 +15,7 @@ QueueRooms::QueueRooms(CoreOptions options) : core(std::move(options), random, l
     session.vhost = core.topology.find_vhost("/");
     channel.session = &session;
     channel.id = ChannelId(1);
-    runner.begin_turn();
+    dispatcher.begin_turn();
 }
 
 Queue& QueueRooms::declare(ByteView name, const amqp::Table& arguments, bool durable) {
@@ -23,7 +23,7 @@ Queue& QueueRooms::declare(ByteView name, const amqp::Table& arguments, bool dur
     const auto put =
         core.topology.apply(PutQueue{"/", Bytes(name), uid, durable, false, false, arguments, {}});
     EXPECT_TRUE(put.has_value());
-    upkeep.apply_settings(*core.topology.find_entry(uid));
+    queue_limits.apply_settings(*core.topology.find_entry(uid));
     return *core.topology.find_queue(uid);
 }
 
@@ -39,7 +39,7 @@ Consumer& QueueRooms::consume(Queue& queue, std::uint64_t prefetch, bool no_ack)
     channel.consumers.resize(consumer->slot + 1);
     Consumer& added = *(channel.consumers[consumer->slot] = std::move(consumer));
     consumers.add(added);
-    runner.open(queue);
+    dispatcher.open(queue);
     core.list_to_run(queue);
     return added;
 }
@@ -58,14 +58,14 @@ void QueueRooms::publish(Queue& queue, ByteView body, bool persistent, ByteView 
 }
 
 std::vector<Bytes> QueueRooms::turn() {
-    runner.run_all();
+    dispatcher.run_all();
     if (core.commits.enabled()) {
         const Lsn last = core.commits.build(core.output.store, core.topology);
         core.commits.on_durable(last, core.topology, core.output.store);
         core.topology.for_each_queue([&](Queue& queue) { core.list_to_run(queue); });
-        runner.run_all();
+        dispatcher.run_all();
     }
-    runner.begin_turn();
+    dispatcher.begin_turn();
     std::vector<Bytes> out;
     for (const LaneEffect& effect : core.output.effects[0]) {
         if (const auto* const delivered = std::get_if<Deliver>(&effect))

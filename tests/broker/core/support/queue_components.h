@@ -31,10 +31,10 @@ public:
     CoreContext core;
     Paging paging{core};
     Consumers consumers{core};
-    DeadLetters dead_letters{core, runner, *this};
-    MessageReturns returns{core, consumers, dead_letters};
-    QueueUpkeep upkeep{core, paging, returns, dead_letters};
-    QueueRunner runner{core, paging, consumers, dead_letters, upkeep, *this};
+    DeadLetters dead_letters{core, dispatcher, *this};
+    Requeue returns{core, consumers, dead_letters};
+    QueueLimits queue_limits{core, paging, returns, dead_letters};
+    Dispatcher dispatcher{core, paging, consumers, dead_letters, queue_limits, *this};
     Settlement settlement{core, consumers, dead_letters, returns};
     Turnover turnover;
     std::uint64_t got_bytes = 0;

@@ -5,8 +5,8 @@
 namespace lvt::broker {
 namespace {
 
-TEST(Strangers, AreThereUntilTheyAreTooMany) {
-    Strangers strangers(2);
+TEST(UnauthenticatedLinks, AreThereUntilTheyAreTooMany) {
+    UnauthenticatedLinks strangers(2);
     strangers.add(1, "192.0.2.1");
     strangers.add(2, "192.0.2.1");
     EXPECT_EQ(strangers.one_too_many(), std::nullopt);
@@ -16,8 +16,8 @@ TEST(Strangers, AreThereUntilTheyAreTooMany) {
     EXPECT_EQ(strangers.one_too_many(), std::nullopt);
 }
 
-TEST(Strangers, TheSourceWithTheMostMakesRoom) {
-    Strangers strangers(3);
+TEST(UnauthenticatedLinks, TheSourceWithTheMostMakesRoom) {
+    UnauthenticatedLinks strangers(3);
     strangers.add(1, "192.0.2.1");
     // One source: the first half is the same.
     strangers.add(2, "2001:db8::1");
