@@ -147,7 +147,8 @@ struct NotLeader {
     ChannelId channel;
 };
 
-/// These messages of replicated queues are to be settled, if they are not. Answer: PeerAckBarrierDone, when the shard has agreed on that and on the node's publishes before.
+/// Asks the leader to settle these messages of replicated queues. It replies with
+/// PeerAckBarrierDone when the shard has committed that and the node's earlier publishes.
 /// If `shard` is the receiver's own node id, the receipt says that all earlier acknowledgements to
 /// its queues are on its disk. Version 0.2.0 ignores such a request.
 struct PeerAckBarrier {

@@ -1,4 +1,5 @@
-// PendingDeadLetters: what a queue has given up and not all of its targets have (x-dead-letter-strategy: at-least-once). It is tried again after a while. On disk it is in the
+// PendingDeadLetters: what a queue has given up and not all of its targets have (x-dead-letter-
+// strategy: at-least-once). It is tried again after a while. On disk it is in the
 // queue: after a restart, or where another node takes over, it stands there as before.
 #pragma once
 
