@@ -15,6 +15,17 @@ constexpr Milliseconds kFoundingPatience{5000};
 /// Between the first further shards; twice as long with each one that a node has.
 constexpr Milliseconds kFurtherInterval{1000};
 constexpr std::size_t kDoublingsMax = 20;
+/// A node that the configuration expects may run an earlier version. It has this long to join.
+constexpr Milliseconds kLevelPatience{30'000};
+
+bool all_know_level(const ClusterStatus& cluster) {
+    return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
+        if (node.id == cluster.self_id) return true;
+        const auto facts = decode_node_facts(node.facts);
+        return node.running && facts &&
+               facts->feature_level >= static_cast<std::uint64_t>(kFeatureLevel);
+    });
+}
 
 bool all_say(const ClusterStatus& cluster, bool ToldFacts::*knows) {
     return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
@@ -42,8 +53,26 @@ void ShardFounding::note_versions() {
     core_.note_policy_known(all_know_policy_);
 }
 
+void ShardFounding::raise_feature_level(const ClusterStatus& cluster) {
+    if (level_proposed_ || core_.topology().supports(kFeatureLevel)) return;
+    if (!cluster.leads_all_members || !all_know_level(cluster)) return;
+    if (!core_.topology().applied().seeded) return;
+    const Milliseconds now = clock_.now().monotonic;
+    if (!level_patience_ends_) level_patience_ends_ = now + kLevelPatience;
+    if (cluster.nodes.size() < cluster.nodes_wanted && now < *level_patience_ends_) return;
+    level_proposed_ = true;
+    log_.log(
+        LogLevel::info,
+        "cluster: all members run this version, so its features are enabled; nodes of earlier "
+        "versions are refused from now on");
+    thread_.administer(
+        ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}},
+        [this](const AdminReply&) { level_proposed_ = false; });
+}
+
 void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     if (!core_.topology().applied().seeded) return;
+    raise_feature_level(cluster_.status());
     const auto& shards = core_.topology().shards();
     const QueueMigration& old_queues = move_in_.look(core_.topology(), wanted());
     ChangeDefinitions change{old_queues.moves, {}};
@@ -85,12 +114,13 @@ void ShardFounding::look() {
     std::ranges::sort(members);
     const bool all_run = std::ranges::all_of(cluster.nodes, &ClusterStatus::Node::running);
     sharing_.watch(core_.topology().shards(), members, all_run, clock_.now().monotonic);
+    raise_feature_level(cluster);
     if (proposed_ || wanted() == Replicate::none) return;
     if (cluster.leads_all_members && is_possible(cluster)) on_leading(members);
 }
 
 bool ShardFounding::is_awaited() {
-    if (!awaits_versions() && !awaits_shards()) return false;
+    if (!awaits_versions() && !awaits_shards() && !awaits_feature_level()) return false;
     look();
     const Milliseconds now = clock_.now().monotonic;
     if (!patience_ends_) patience_ends_ = now + kFoundingPatience;
@@ -101,6 +131,13 @@ bool ShardFounding::awaits_shards() const {
     if (wanted() == Replicate::none || !core_.topology().shards().empty()) return false;
     const ClusterStatus cluster = cluster_.status();
     return std::max(cluster.nodes.size(), cluster.nodes_wanted) >= ShardPlace::kCopies;
+}
+
+/// The first clients of a complete new cluster get the features of its version.
+bool ShardFounding::awaits_feature_level() const {
+    if (cluster_.node().starts != 1 || core_.topology().supports(kFeatureLevel)) return false;
+    const ClusterStatus cluster = cluster_.status();
+    return cluster.nodes.size() >= cluster.nodes_wanted && all_know_level(cluster);
 }
 
 /// A blank node's definitions may say what nodes of earlier versions would refuse.

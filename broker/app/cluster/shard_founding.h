@@ -44,9 +44,12 @@ private:
     Replicate wanted() const;
     /// There are enough nodes, or there will be, and all know what a shard is.
     bool is_possible(const ClusterStatus& cluster) const;
+    /// Proposes this build's feature level if this node leads and every member has reported it.
+    void raise_feature_level(const ClusterStatus& cluster);
     void put_off_further(std::size_t nodes);
     bool awaits_shards() const;
     bool awaits_versions() const;
+    bool awaits_feature_level() const;
 
     const Config& config_;
     Core& core_;
@@ -56,6 +59,9 @@ private:
     const Clock& clock_;
     LogSink& log_;
     bool proposed_ = false;
+    bool level_proposed_ = false;
+    /// Until this monotonic time, expected nodes that have not joined yet hold the level back.
+    std::optional<Milliseconds> level_patience_ends_;
     MigrationWatch move_in_;
     ShardSharing sharing_;
     /// See ToldFacts::replicates_by_policy.

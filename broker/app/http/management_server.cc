@@ -4,6 +4,7 @@
 #include "broker/app/cluster/skew_watch.h"
 #include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
+#include "broker/core/api/feature_level.h"
 #include "broker/http/server.h"
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
@@ -122,6 +123,7 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
 ToldFacts ManagementServer::told_facts() const {
     ToldFacts facts{
         node_facts(), parts_.config.server.product, parts_.config.server.version, true, true};
+    facts.feature_level = static_cast<std::uint64_t>(kFeatureLevel);
     facts.clock_ms = static_cast<std::uint64_t>(parts_.clock.now().wall.count());
     return facts;
 }

@@ -30,6 +30,7 @@ public:
     void operator()(const std::int32_t& value) { out_.u32(static_cast<std::uint32_t>(value)); }
     void operator()(const std::uint64_t& value) { out_.u64(value); }
     void operator()(const ShardPart& value) { out_.u8(static_cast<std::uint8_t>(value)); }
+    void operator()(const FeatureLevel& value) { out_.u8(static_cast<std::uint8_t>(value)); }
     template <class Tag>
     void operator()(const StrongId<Tag, std::uint64_t>& value) {
         out_.u64(value.value());
@@ -67,6 +68,10 @@ public:
     void operator()(ShardPart& value) {
         value = static_cast<ShardPart>(in_.u8());
         if (value > ShardPart::left) values_ok_ = false;
+    }
+    void operator()(FeatureLevel& value) {
+        value = static_cast<FeatureLevel>(in_.u8());
+        if (value > kFeatureLevel) values_ok_ = false;
     }
     template <class Tag>
     void operator()(StrongId<Tag, std::uint64_t>& value) {
@@ -131,6 +136,8 @@ void fields(Command& c, Archive& archive) {
     } else if constexpr (std::is_same_v<T, NoteApplied>) {
         archive(c.index), archive(c.origin), archive(c.starts), archive(c.number);
         archive(c.uid_max);
+    } else if constexpr (std::is_same_v<T, RaiseFeatureLevel>) {
+        archive(c.level);
     } else if constexpr (std::is_same_v<T, ForgetNode>) {
         archive(c.node);
     } else if constexpr (std::is_same_v<T, BeginRun>) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/core/api/core_options.h"
+#include "broker/core/api/feature_level.h"
 #include "broker/core/api/shard_place.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/byte_reader.h"
@@ -193,13 +194,19 @@ struct ChangeShard {
     ShardPart part = ShardPart::keeps;
 };
 
+/// Every member understands `level`. The command stays in each node's data, where a version that
+/// does not know the level cannot decode it and therefore refuses to start.
+struct RaiseFeatureLevel {
+    FeatureLevel level = kFeatureLevel;
+};
+
 /// The order of the alternatives is frozen on disk: type = index + 1.
 using MetadataVariant = std::variant<
     PutVhost, DeleteVhost, PutUser, DeleteUser, PutPermissions, DeletePermissions, PutExchange,
     DeleteExchange, PutQueue, DeleteQueue, PutBinding, DeleteBinding, PutPolicy, DeletePolicy,
     PutTopicPermissions, DeleteTopicPermissions, PutLimits, DescribeVhost, PutDelayQueue,
     PutGlobalParameter, DeleteGlobalParameter, NoteApplied, BeginSeed, ForgetNode, BeginRun,
-    FoundShards, ChangeShard>;
+    FoundShards, ChangeShard, RaiseFeatureLevel>;
 
 /// What copies, moves and destroys it is compiled once, not in each file that does so.
 class MetadataCommand : public MetadataVariant {

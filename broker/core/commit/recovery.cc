@@ -25,7 +25,8 @@ std::optional<MetadataCommand> without_cluster(const MetadataCommand& command) {
         std::holds_alternative<NoteApplied>(command) ||
         std::holds_alternative<BeginSeed>(command) || std::holds_alternative<ForgetNode>(command) ||
         std::holds_alternative<BeginRun>(command) || std::holds_alternative<FoundShards>(command) ||
-        std::holds_alternative<ChangeShard>(command);
+        std::holds_alternative<ChangeShard>(command) ||
+        std::holds_alternative<RaiseFeatureLevel>(command);
     if (of_cluster) return std::nullopt;
     const auto* const exchange = std::get_if<PutExchange>(&command);
     if (exchange && !exchange->durable) return std::nullopt;

@@ -97,6 +97,7 @@ public:
     Checked operator()(const BeginRun&) const { return {}; }
     Checked operator()(const FoundShards&) const { return {}; }
     Checked operator()(const ChangeShard&) const { return {}; }
+    Checked operator()(const RaiseFeatureLevel&) const { return {}; }
     Checked operator()(const NoteApplied&) const { return {}; }
     Checked operator()(const DeleteGlobalParameter& c) const {
         if (topology_.global_parameters().contains(c.name)) return {};

@@ -413,6 +413,11 @@ Result<void> Topology::apply_one(const ChangeShard& command) {
     return {};
 }
 
+Result<void> Topology::apply_one(const RaiseFeatureLevel& command) {
+    feature_level_ = std::max(feature_level_, command.level);
+    return {};
+}
+
 std::vector<MetadataCommand> Topology::cluster_commands() const {
     std::vector<MetadataCommand> out = commands(true);
     if (applied_.seeded) out.push_back(BeginSeed{});
@@ -424,6 +429,8 @@ std::vector<MetadataCommand> Topology::cluster_commands() const {
 
 std::vector<MetadataCommand> Topology::commands(bool all) const {
     std::vector<MetadataCommand> out;
+    if (all && feature_level_ > FeatureLevel::v0_2)
+        out.emplace_back(RaiseFeatureLevel{feature_level_});
     if (all && !shards_.empty()) {
         FoundShards found;
         std::vector<ChangeShard> changes;

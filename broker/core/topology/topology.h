@@ -84,6 +84,11 @@ public:
     }
 
     const AppliedLog& applied() const { return applied_; }
+    /// Returns whether every member of the cluster, running or not, understands `level`. It turns
+    /// true at the same log index on all nodes and stays true. A single node supports every level.
+    bool supports(FeatureLevel level) const {
+        return node_.value() == 0 || feature_level_ >= level;
+    }
 
     // Shards. Who serves them is no definition: each node hears it by itself.
 
@@ -168,6 +173,7 @@ private:
     Result<void> apply_one(const BeginRun& command);
     Result<void> apply_one(const FoundShards& command);
     Result<void> apply_one(const ChangeShard& command);
+    Result<void> apply_one(const RaiseFeatureLevel& command);
     std::vector<MetadataCommand> commands(bool all) const;
     /// True where its merged definition has changed.
     bool refresh_policy(QueueEntry& queue);
@@ -191,6 +197,7 @@ private:
     std::map<Bytes, VhostDefinitions, std::less<>> vhost_definitions_;
     std::map<Bytes, Bytes, std::less<>> global_parameters_;
     AppliedLog applied_;
+    FeatureLevel feature_level_ = FeatureLevel::v0_2;
     std::map<cluster::NodeId, ShardPlace> shards_;
     std::vector<storage::QueueUid> changed_queues_;
     std::unordered_map<storage::QueueUid, QueueEntry*> queues_by_uid_;

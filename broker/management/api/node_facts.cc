@@ -70,6 +70,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"clock", facts.clock_ms},
         {"product", facts.product},
         {"version", facts.version},
+        {"feature_level", facts.feature_level},
         {"knows_shards", facts.knows_shards},
         {"replicates_by_policy", facts.replicates_by_policy}};
     for (const Number& one : kNumbers) out[one.key] = facts.*one.member;
@@ -102,6 +103,7 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     out.clock_ms = number(*from, "clock");
     out.product = fact_text(*from, "product");
     out.version = fact_text(*from, "version");
+    out.feature_level = number(*from, "feature_level");
     out.knows_shards = is_set(*from, "knows_shards");
     out.replicates_by_policy = is_set(*from, "replicates_by_policy");
     return out;

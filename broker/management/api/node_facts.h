@@ -17,6 +17,8 @@ struct ToldFacts : NodeFacts {
     bool knows_shards = false;
     /// It knows Replicate::policy, and that a node may found further shards.
     bool replicates_by_policy = false;
+    /// The highest FeatureLevel that it understands, as a number.
+    std::uint64_t feature_level = 0;
     /// Its system clock, in milliseconds since 1970; 0 if its version does not report it.
     std::uint64_t clock_ms = 0;
 };
