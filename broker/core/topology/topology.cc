@@ -435,7 +435,8 @@ std::vector<MetadataCommand> Topology::commands(bool all) const {
         FoundShards found;
         std::vector<ChangeShard> changes;
         for (const auto& [id, shard] : shards_) {
-            std::vector<cluster::NodeId>& founders = found.shards.emplace_back(id).members;
+            found.shards.push_back({id, {}});
+            std::vector<cluster::NodeId>& founders = found.shards.back().members;
             for (const ShardPlace::Member& member : shard.members) {
                 if (member.founder) founders.push_back(member.id);
                 if (!member.founder || member.part != ShardPart::keeps)
