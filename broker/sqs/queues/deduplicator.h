@@ -1,37 +1,38 @@
-// Deduplicator: the deduplication IDs that FIFO queues accepted within the last five minutes.
+// Deduplicator: an index of the deduplication IDs that FIFO queues have accepted within the last
+// five minutes. A queue's leader fills it from the queue's record, and adds its own sends.
 #pragma once
 
+#include "broker/core/message/deduplication_id.h"
+#include "broker/sqs/queues/leadership.h"
 #include "broker/sqs/queues/timetable.h"
 #include "protocol/base/bytes.h"
-#include "storage/types.h"
 
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <unordered_map>
 
 namespace lvt::sqs {
 
-/// The reply to the first message with a deduplication ID.
+/// The first send with a deduplication ID.
 struct SentBefore {
-    /// The random bits of its MessageId.
-    std::array<std::uint64_t, 2> message_id{};
-    /// It is 0 in standard queues.
     std::uint64_t sequence_number = 0;
-    /// The Publisher's number for the message, which may not be durable yet.
+    /// The Publisher's number for the message, which may not be durable yet. It is 0 for an ID from
+    /// the queue's record.
     std::uint64_t publish = 0;
 };
 
 class Deduplicator {
 public:
-    static constexpr Milliseconds kWindow{300'000};
-    /// The memory that one ID takes, whatever its length.
-    static constexpr std::uint64_t kBytesPerId = 128;
+    static constexpr Milliseconds kWindow{broker::DeduplicationId::kWindowMs};
+    /// The memory that one ID takes here, in the queue's record and in a snapshot of that.
+    static constexpr std::uint64_t kBytesPerId = 192;
 
-    /// 128 bits of the SHA-256 of a queue's uid and a deduplication ID.
+    /// 123 bits of the SHA-256 of a deduplication ID.
     using Key = std::array<std::uint64_t, 2>;
-    static Key key_of(storage::QueueUid queue, ByteView id);
+    static Key key_of(ByteView id);
 
     /// The timetable and the clock must outlive it. A `bytes_max` of 0 means no limit.
     Deduplicator(Timetable& timetable, const Clock& clock, std::uint64_t bytes_max)
@@ -39,35 +40,47 @@ public:
     Deduplicator(const Deduplicator&) = delete;
     Deduplicator& operator=(const Deduplicator&) = delete;
 
-    std::optional<SentBefore> find(const Key& key);
-    bool is_full() const { return bytes_max_ > 0 && entries_.size() * kBytesPerId >= bytes_max_; }
+    std::optional<SentBefore> find(const broker::QueueEntry& queue, const Key& key);
+    bool is_full() const { return bytes_max_ > 0 && count_ * kBytesPerId >= bytes_max_; }
+    /// Returns a number above all that this node has issued or that the queue's record has.
+    std::uint64_t next_sequence_number(const broker::QueueEntry& queue);
     /// Requires that find() has found nothing.
-    void add(const Key& key, storage::QueueUid queue, const SentBefore& sent);
+    void add(const broker::QueueEntry& queue, const Key& key, const SentBefore& sent);
     /// Forgets the ID of a message that was not accepted, so that it can be sent again.
-    void remove(const Key& key) { index_.erase(key); }
-    void remove_all_of(storage::QueueUid queue);
+    void remove(const Leadership& leadership, const Key& key);
+    void remove_all_of(const broker::QueueEntry& queue);
 
 private:
     struct Entry {
         Key key;
-        storage::QueueUid queue;
         Milliseconds until;
         SentBefore sent;
     };
     struct Hash {
-        std::size_t operator()(const Key& key) const noexcept { return key[0]; }
+        std::size_t operator()(const Key& key) const noexcept { return key[1]; }
     };
-    using Index = std::unordered_map<Key, const Entry*, Hash>;
+    struct QueueIds {
+        Leadership leadership;
+        /// The oldest entry is first. A removed entry stays here until it expires.
+        std::deque<Entry> entries;
+        std::unordered_map<Key, const Entry*, Hash> index;
+        /// The record may lag behind a purge, so it is not read again before this time.
+        Milliseconds keep_until{0};
+    };
 
-    void expire();
+    /// Loads the IDs from the queue's record if its leadership has changed.
+    QueueIds& ids_of(const broker::QueueEntry& queue);
+    void add(QueueIds& ids, const Entry& entry);
+    void clear(QueueIds& ids);
+    void expire(QueueIds& ids);
     void arm();
 
     Timetable& timetable_;
     const Clock& clock_;
     const std::uint64_t bytes_max_;
-    /// The oldest entry is first. A removed entry stays here until it expires.
-    std::deque<Entry> entries_;
-    Index index_;
+    std::map<storage::QueueUid, QueueIds> queues_;
+    std::uint64_t count_ = 0;
+    std::uint64_t last_sequence_number_ = 0;
     bool armed_ = false;
 };
 

@@ -1,0 +1,66 @@
+#include "broker/core/queue/deduplication_record.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+enum class IdPart : std::uint8_t { key, send, forget };
+constexpr int kIdPartShift = 59;
+
+DeduplicationRecord::Counts id_part(
+    storage::Seq tag, IdPart kind, std::uint64_t low_bits, std::uint64_t value) {
+    const storage::Seq seq = tag | static_cast<storage::Seq>(kind) << kIdPartShift |
+                             (low_bits & DeduplicationId::kFirstWordMask);
+    return {seq, static_cast<std::uint32_t>(value >> 32), static_cast<std::uint32_t>(value)};
+}
+
+}  // namespace
+
+std::array<DeduplicationRecord::Counts, 2> DeduplicationRecord::parts_of(
+    const DeduplicationId& id) {
+    return {
+        id_part(kTag, IdPart::key, id.key[0], id.key[1]),
+        id_part(kTag, IdPart::send, id.sent_ms, id.sequence_number)};
+}
+
+DeduplicationRecord::Counts DeduplicationRecord::forget_through(std::uint64_t sequence_number) {
+    return id_part(kTag, IdPart::forget, 0, sequence_number);
+}
+
+void DeduplicationRecord::apply(const Counts& part) {
+    const std::uint64_t low_bits = part.seq & DeduplicationId::kFirstWordMask;
+    const std::uint64_t value = std::uint64_t{part.delivery_count} << 32 | part.return_count;
+    const auto kind = static_cast<IdPart>((part.seq & ~kTag) >> kIdPartShift);
+    if (kind == IdPart::key)
+        key_ = {low_bits, value};
+    else if (kind == IdPart::send)
+        add({key_, value, low_bits});
+    else if (kind == IdPart::forget)
+        forget(value);
+}
+
+void DeduplicationRecord::add(const DeduplicationId& id) {
+    if (id.sequence_number <= last_sequence_number()) return;
+    while (!ids().empty() && ids().front().has_expired(id.sent_ms))
+        forget(ids().front().sequence_number);
+    ids_.push_back(id);
+}
+
+void DeduplicationRecord::forget(std::uint64_t through) {
+    forgotten_ = std::max(forgotten_, through);
+    while (first_ < ids_.size() && ids_[first_].sequence_number <= through) ++first_;
+    if (4 * first_ < ids_.size()) return;
+    const std::span<const DeduplicationId> rest = ids();
+    ids_ = std::vector<DeduplicationId>(rest.begin(), rest.end());
+    first_ = 0;
+}
+
+void DeduplicationRecord::append_to(std::vector<Counts>& out) const {
+    if (forgotten_ > 0) out.push_back(forget_through(forgotten_));
+    for (const DeduplicationId& id : ids())
+        for (const Counts& part : parts_of(id)) out.push_back(part);
+}
+
+}  // namespace lvt::broker
