@@ -24,7 +24,6 @@ set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
 leveret_library(leveret_management COLD CORE_HEADERS
     SOURCES
         api/access.cc
-        api/amqp_caller.cc
         views/api_stats.cc
         controllers/binding_controller.cc
         api/call.cc
@@ -63,4 +62,4 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/vhost_controller.cc
         api/web_page.cc
         ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    LIBRARIES leveret_definitions leveret_metrics leveret_http ZLIB::ZLIB)
+    LIBRARIES leveret_definitions leveret_local leveret_metrics leveret_http ZLIB::ZLIB)

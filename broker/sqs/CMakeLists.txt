@@ -6,9 +6,7 @@ leveret_library(leveret_sqs COLD CORE_HEADERS
         auth/access.cc
         auth/access_policy.cc
         wire/action.cc
-        queues/amqp_call.cc
         wire/api_error.cc
-        queues/core_session.cc
         queues/deduplicator.cc
         wire/digest.cc
         endpoint.cc
@@ -32,4 +30,4 @@ leveret_library(leveret_sqs COLD CORE_HEADERS
         auth/signature.cc
         queues/standard_queue.cc
         wire/xml_answer.cc
-    LIBRARIES leveret_core leveret_auth leveret_http Boost::json OpenSSL::Crypto)
+    LIBRARIES leveret_local leveret_auth leveret_http Boost::json OpenSSL::Crypto)

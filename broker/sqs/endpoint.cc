@@ -26,7 +26,9 @@ std::size_t lapsed_entries_max(std::uint64_t bytes_max) {
 
 Endpoint::Endpoint(EndpointParts parts)
     : parts_(std::move(parts)),
-      session_(parts_.submit, parts_.vhost),
+      session_(
+          parts_.submit,
+          {.vhost = parts_.vhost, .owner = true, .peer = "SQS", .nacks_on_alarm = true}),
       lapsed_(lapsed_entries_max(parts_.lapsed_bytes_max)),
       moves_(
           {session_,

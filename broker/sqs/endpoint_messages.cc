@@ -1,7 +1,7 @@
 // Messages: sent, received, deleted, given back.
 #include "broker/core/topology/virtual_host.h"
+#include "broker/local/amqp_call.h"
 #include "broker/sqs/endpoint.h"
-#include "broker/sqs/queues/amqp_call.h"
 #include "broker/sqs/wire/digest.h"
 
 #include <boost/json/array.hpp>

@@ -1,8 +1,8 @@
 // Queues: made, found, changed, deleted.
 #include "broker/core/topology/virtual_host.h"
+#include "broker/local/amqp_call.h"
 #include "broker/sqs/auth/access_policy.h"
 #include "broker/sqs/endpoint.h"
-#include "broker/sqs/queues/amqp_call.h"
 #include "broker/sqs/wire/message_form.h"
 
 #include <boost/json/array.hpp>

@@ -4,7 +4,8 @@
 
 #include "broker/auth/password_rule.h"
 #include "broker/core/core.h"
-#include "broker/management/api/amqp_caller.h"
+#include "broker/http/memory_budget.h"
+#include "broker/local/amqp_caller.h"
 #include "broker/management/api/turn_queue.h"
 #include "broker/management/views/listing.h"
 #include "broker/management/views/members.h"

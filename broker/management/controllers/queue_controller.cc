@@ -107,7 +107,11 @@ void get_messages(const CallPtr& call) {
     if (!read_ack_mode(mode, job)) return call->bad_request("Unsupported ackmode");
     job.get_queue = call->names[1];
     job.gets_max = static_cast<std::uint64_t>(*count);
-    job.memory = call->request.memory;
+    job.on_got = [memory = call->request.memory](std::uint64_t bytes) {
+        if (!memory || memory->add(bytes)) return true;
+        memory->add_anyway(bytes);
+        return false;
+    };
     const auto truncate = call->number_field("truncate");
     const GetForm form{
         encoding == "base64",

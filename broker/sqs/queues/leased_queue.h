@@ -4,7 +4,7 @@
 
 #include "broker/core/message/message_lease.h"
 #include "broker/core/queue/queue_entry.h"
-#include "broker/sqs/queues/core_session.h"
+#include "broker/local/core_session.h"
 #include "broker/sqs/queues/lapsed_leases.h"
 #include "broker/sqs/queues/lease_book.h"
 #include "broker/sqs/queues/timetable.h"
@@ -17,6 +17,9 @@
 #include <vector>
 
 namespace lvt::sqs {
+
+using broker::ChannelUser;
+using broker::CoreSession;
 
 /// What the core knows of a message in hand.
 struct ReservedMessage {

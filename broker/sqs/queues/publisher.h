@@ -1,12 +1,15 @@
 // Publisher: sends messages to the core and hears when they are durable.
 #pragma once
 
-#include "broker/sqs/queues/core_session.h"
+#include "broker/local/core_session.h"
 
 #include <deque>
 #include <functional>
 
 namespace lvt::sqs {
+
+using broker::ChannelUser;
+using broker::CoreSession;
 
 /// How a publish ended.
 enum class PublishEnd : std::uint8_t {

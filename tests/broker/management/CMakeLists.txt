@@ -1,7 +1,6 @@
 leveret_test(leveret_management_test
     SOURCES
         api/access_test.cc
-        api/amqp_caller_test.cc
         api/counted_json_test.cc
         json/definitions_test.cc
         api/gzip_test.cc

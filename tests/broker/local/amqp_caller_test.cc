@@ -1,4 +1,4 @@
-#include "broker/management/api/amqp_caller.h"
+#include "broker/local/amqp_caller.h"
 
 #include "broker/core/core.h"
 #include "protocol/base/log_sink.h"

@@ -2,8 +2,7 @@
 // and in every word that AMQP has. Its lane has no sockets. The core's thread only.
 #pragma once
 
-#include "broker/core/api/effect.h"
-#include "broker/http/memory_budget.h"
+#include "broker/local/core_session.h"
 
 #include <functional>
 #include <memory>
@@ -28,8 +27,8 @@ struct AmqpJob {
     /// basic.get, until there is no more, or so many octets have come.
     Bytes get_queue;
     std::uint64_t gets_max = 0;
-    /// Counts what was got; where there is no room for more, no more is got. Null: nobody counts.
-    std::shared_ptr<http::MemoryShare> memory = nullptr;
+    /// Receives the size of each body. If it returns false, the job gets no further message.
+    std::function<bool(std::uint64_t bytes)> on_got = nullptr;
     /// acks_at_once: basic.get without ack; else what they come to at the end.
     bool acks_at_once = false;
     GetEnd get_end = GetEnd::requeue;
@@ -67,12 +66,7 @@ public:
     void on_effects(EffectBatch& batch);
 
 private:
-    struct Run;
-
-    void on_effect(LaneEffect& effect, Run& run);
-    void answered(Run& run);
-    void get_next(Run& run);
-    void finish(Run& run);
+    class Run;
 
     Submit submit_;
     MessagePool pool_;

@@ -1,9 +1,9 @@
-#include "broker/sqs/queues/amqp_call.h"
+#include "broker/local/amqp_call.h"
 
 #include <memory>
 #include <utility>
 
-namespace lvt::sqs {
+namespace lvt::broker {
 
 namespace {
 
@@ -12,7 +12,7 @@ public:
     AmqpCall(CoreSession& session, std::size_t answers, CallDone done)
         : session_(session), answers_(answers), done_(std::move(done)) {}
 
-    void set_channel(broker::ChannelId channel) { channel_ = channel; }
+    void set_channel(ChannelId channel) { channel_ = channel; }
     void on_reply(amqp::Method& /*method*/) override {
         if (--answers_ > 0) return;
         session_.close(channel_);
@@ -24,16 +24,16 @@ private:
     CoreSession& session_;
     std::size_t answers_;
     const CallDone done_;
-    broker::ChannelId channel_;
+    ChannelId channel_;
 };
 
 }  // namespace
 
 void call_amqp(CoreSession& session, std::vector<amqp::Method> methods, CallDone done) {
     const auto call = std::make_shared<AmqpCall>(session, methods.size(), std::move(done));
-    const broker::ChannelId channel = session.open(call);
+    const ChannelId channel = session.open(call);
     call->set_channel(channel);
     for (amqp::Method& method : methods) session.perform(channel, std::move(method));
 }
 
-}  // namespace lvt::sqs
+}  // namespace lvt::broker

@@ -1,0 +1,123 @@
+// CoreSession: a connection to the core from inside the process, on a lane without sockets.
+//
+// Effects arrive during a turn of the core, so nothing here calls the core. Commands are collected
+// and submitted as a batch of their own.
+#pragma once
+
+#include "broker/core/api/effect.h"
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+namespace lvt::broker {
+
+/// Receives the effects of one channel. It may close and open channels in any of these calls.
+class ChannelUser {
+public:
+    ChannelUser() = default;
+    ChannelUser(const ChannelUser&) = delete;
+    ChannelUser& operator=(const ChannelUser&) = delete;
+    virtual ~ChannelUser() = default;
+
+    virtual void on_deliver(Deliver& /*deliver*/) {}
+    virtual void on_got(GotMessage& /*got*/) {}
+    /// A mandatory publish has reached no queue.
+    virtual void on_returned() {}
+    virtual void on_reply(amqp::Method& /*method*/) {}
+    virtual void on_confirm(const Confirm& /*confirm*/) {}
+    /// The queue that it consumed is gone.
+    virtual void on_cancelled(ConsumerSlot /*slot*/) {}
+    /// The channel is gone, and all that it held went back to its queue.
+    virtual void on_failed(const amqp::AmqpError& error) = 0;
+    /// All that a turn of the core had for the session has come.
+    virtual void on_turn_end() {}
+    /// See SlotProgress: what was handed out and never shown to a client.
+    virtual void add_progress(std::vector<SlotProgress>& /*progress*/) {}
+};
+
+/// Says for whom a session acts.
+struct LocalLogin {
+    Bytes vhost;
+    /// The session has this user's permissions, or all permissions if it is the `owner`.
+    Bytes user;
+    bool owner = false;
+    /// The log calls the session by this name.
+    Bytes peer;
+    /// During a memory or disk alarm, publishes are nacked instead of delayed.
+    bool nacks_on_alarm = false;
+};
+
+class CoreSession {
+public:
+    using Submit = std::function<void(CommandBatch)>;
+
+    /// `submit` passes commands to the lane, and must not call back before it returns. The session
+    /// logs in when a channel is opened, and again after a failure. It then takes the lowest slot of
+    /// the lane from `id` on that none of its earlier logins still occupies.
+    CoreSession(Submit submit, LocalLogin login, SessionId id = {});
+
+    /// The channel ends with close() or on_failed(); so long it keeps `user`.
+    ChannelId open(std::shared_ptr<ChannelUser> user);
+    /// `user` must outlive it.
+    ChannelId open(ChannelUser& user) { return open({std::shared_ptr<void>(), &user}); }
+    void close(ChannelId channel, std::vector<SlotProgress> progress = {});
+
+    void perform(ChannelId channel, amqp::Method method);
+    void publish(
+        ChannelId channel, std::uint64_t seqno, MessagePtr message, bool mandatory = false);
+    void consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue);
+    /// `encoded`: deliveries from there on go back as if they had never left. Nothing: all that the queue has for the consumer comes first. Answered with
+    /// basic.cancel-ok.
+    void cancel(ChannelId channel, ConsumerSlot slot, std::optional<DeliveryIndex> encoded);
+    void settle(ChannelId channel, ConsumerSlot slot, DeliveryIndex index, Outcome outcome);
+    /// Answered with on_confirm() of this number, when the disk knows it.
+    void lease(ChannelId channel, std::uint64_t number, std::vector<LeasedMessage> messages);
+    /// The slot, which is to be free, gets what clients hold since before the process. Answered with on_confirm() of this number.
+    void take_held(ChannelId channel, ConsumerSlot slot, std::uint64_t number, const Bytes& queue);
+    /// Starts a consumer in a free slot. If the ready message `seq` exists, it becomes the slot's
+    /// unacknowledged delivery 0, without a Deliver. Requires that the queue is on this node.
+    void claim(ChannelId channel, ConsumerSlot slot, const Bytes& queue, storage::Seq seq);
+    /// Requeues all unacknowledged messages of the channel, without counting a failed delivery.
+    void recover(ChannelId channel);
+    /// Closes the session with all its channels. Their users are not notified.
+    void end();
+    /// Submits the collected commands. on_effects() calls it; other callers must do so themselves.
+    void flush();
+
+    void on_effects(EffectBatch& batch);
+
+    /// The core takes no messages: it is out of memory or disk.
+    bool is_blocked() const { return blocked_; }
+    /// The session is not open, and the core has confirmed the end of all its logins.
+    bool has_ended() const { return !open_ && ending_slots_.empty(); }
+    MessagePool& pool() { return pool_; }
+    SessionId id() const { return id_; }
+
+private:
+    void begin();
+    void on_effect(LaneEffect& effect);
+    void on_session_failed(const amqp::AmqpError& error);
+    std::shared_ptr<ChannelUser> user_of(ChannelId channel) const;
+
+    const Submit submit_;
+    const LocalLogin login_;
+    const std::uint32_t first_slot_;
+    MessagePool pool_;
+    CommandBatch batch_;
+    SessionId id_;
+    bool open_ = false;
+    bool blocked_ = false;
+    std::uint64_t taken_bytes_ = 0;
+    std::map<ChannelId, std::shared_ptr<ChannelUser>> users_;
+    /// Closed here, and the core has not answered yet.
+    std::set<ChannelId> closing_;
+    std::uint16_t last_channel_ = 0;
+    /// Of earlier sessions whose end the core has not answered.
+    std::set<std::uint32_t> ending_slots_;
+};
+
+}  // namespace lvt::broker

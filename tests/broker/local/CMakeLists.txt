@@ -1,0 +1,1 @@
+leveret_test(local_test SOURCES amqp_caller_test.cc LIBRARIES leveret_local)
