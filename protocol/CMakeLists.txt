@@ -28,6 +28,7 @@ leveret_library(leveret_protocol
         base/log_text.cc
         base/random.cc
         base/system_clock.cc
+        base/text.cc
         base/text_encoding.cc
         base/utf8.cc
         ${generated}/protocol/amqp/method.h

@@ -3,6 +3,7 @@
 
 #include "broker/app/application.h"
 #include "protocol/base/log_text.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 
@@ -32,19 +33,6 @@ public:
 private:
     leveret::LogSink sink_;
 };
-
-std::string percent_encoded(std::string_view text) {
-    std::string encoded;
-    for (const char c : text) {
-        const bool plain = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') ||
-                           (c >= 'A' && c <= 'Z') || c == '-' || c == '_' || c == '.' || c == '~';
-        if (plain)
-            encoded += c;
-        else
-            encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-    return encoded;
-}
 
 /// Where a client on this machine connects to that listens on "[::]:5672" or "0.0.0.0:5672".
 std::string reachable(const std::string& name) {
@@ -135,10 +123,10 @@ std::string Broker::amqp_uri() const {
     return fmt::format(
         "{}://{}:{}@{}/{}",
         listener.tls() ? "amqps" : "amqp",
-        percent_encoded(user.name),
-        percent_encoded(user.password),
+        lvt::percent_encoded(user.name, "~"),
+        lvt::percent_encoded(user.password, "~"),
         reachable(listener.name()),
-        percent_encoded(user.vhost));
+        lvt::percent_encoded(user.vhost, "~"));
 }
 
 std::uint16_t Broker::port() const {

@@ -1,5 +1,7 @@
 #include "broker/client/amqp_url.h"
 
+#include "protocol/base/text.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -18,33 +20,18 @@ Error invalid(ByteView what, ByteView text) {
 
 Error broken_escape() { return Error{ErrorKind::invalid, "broken percent escape in the URL"}; }
 
-Result<Bytes> percent_decoded(ByteView text) {
-    Bytes out;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        if (text[i] != '%') {
-            out.push_back(text[i]);
-            continue;
-        }
-        const ByteView digits = text.substr(i + 1, 2);
-        unsigned octet = 0;
-        const auto parsed =
-            std::from_chars(digits.data(), digits.data() + digits.size(), octet, 16);
-        if (digits.size() != 2 || parsed.ptr != digits.data() + 2) {
-            return broken_escape();
-        }
-        out.push_back(static_cast<char>(octet));
-        i += 2;
-    }
-    return out;
+Result<Bytes> unescaped(ByteView text) {
+    if (!has_valid_percent_escapes(text)) return broken_escape();
+    return percent_decoded(text);
 }
 
 Result<void> take_credentials(ByteView text, AmqpUrl& url) {
     const std::size_t colon = text.find(':');
-    Result<Bytes> user = percent_decoded(text.substr(0, colon));
+    Result<Bytes> user = unescaped(text.substr(0, colon));
     if (user.has_error()) return std::move(user).error();
     url.user = std::move(*user);
     if (colon == ByteView::npos) return {};
-    Result<Bytes> password = percent_decoded(text.substr(colon + 1));
+    Result<Bytes> password = unescaped(text.substr(colon + 1));
     if (password.has_error()) return std::move(password).error();
     url.password = std::move(*password);
     return {};
@@ -71,7 +58,7 @@ Result<void> take_parameter(ByteView text, AmqpUrl& url) {
     const std::size_t equals = text.find('=');
     const ByteView name = text.substr(0, equals);
     Result<Bytes> value =
-        percent_decoded(equals == ByteView::npos ? ByteView() : text.substr(equals + 1));
+        unescaped(equals == ByteView::npos ? ByteView() : text.substr(equals + 1));
     if (value.has_error()) return std::move(value).error();
     if (name == "cacertfile") {
         url.cacertfile = std::move(*value);
@@ -109,7 +96,7 @@ Result<AmqpUrl> parse_amqp_url(ByteView text) {
     }
     const std::size_t slash = rest.find('/');
     if (slash != ByteView::npos) {
-        Result<Bytes> virtual_host = percent_decoded(rest.substr(slash + 1));
+        Result<Bytes> virtual_host = unescaped(rest.substr(slash + 1));
         if (virtual_host.has_error()) return std::move(virtual_host).error();
         // A bare "/" at the end names the default one, as most clients read it.
         if (!virtual_host->empty()) url.virtual_host = std::move(*virtual_host);

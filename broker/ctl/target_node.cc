@@ -3,6 +3,7 @@
 #include "broker/config/config.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/array.hpp>
 #include <fmt/format.h>
@@ -21,16 +22,11 @@ namespace {
 /// A node's name leaves out this cluster port.
 constexpr std::string_view kUnnamedPort = "25672";
 
-std::string lowercased(std::string text) {
-    for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return text;
-}
-
 /// The parts of "rabbit@host" or "rabbit@host:25673".
 struct NodeName {
     explicit NodeName(const std::string& name)
         : prefix(name.substr(0, name.find('@'))),
-          host(lowercased(name.substr(name.find('@') + 1))) {
+          host(lower_case(name.substr(name.find('@') + 1))) {
         // A host with several colons is an IPv6 address.
         if (std::ranges::count(host, ':') != 1) return;
         port = host.substr(host.find(':') + 1);
@@ -72,7 +68,7 @@ std::string canonical_host(const std::string& host) {
     hints.ai_flags = AI_CANONNAME;
     addrinfo* found = nullptr;
     if (::getaddrinfo(host.c_str(), nullptr, &hints, &found) != 0) return host;
-    std::string name = found->ai_canonname ? lowercased(found->ai_canonname) : host;
+    std::string name = found->ai_canonname ? lower_case(found->ai_canonname) : host;
     ::freeaddrinfo(found);
     return name;
 }
@@ -82,11 +78,11 @@ bool is_this_machine(const std::string& host) {
     if (host == "localhost" || is_interface_address(host)) return true;
     std::array<char, NI_MAXHOST> buffer{};
     if (::gethostname(buffer.data(), buffer.size() - 1) != 0) return false;
-    const std::string own = lowercased(buffer.data());
+    const std::string own = lower_case(buffer.data());
     if (abbreviates(host, own)) return true;
     if (host.starts_with(own + ".") && host == canonical_host(own)) return true;
     // $HOSTNAME overrides the machine's name, and completes a -n without a host.
-    return host == lowercased(process_sources({}).machine.host_name);
+    return host == lower_case(process_sources({}).machine.host_name);
 }
 
 /// Ranks how well `given` matches a node; 0 means not at all. `both_local`: the node runs on this

@@ -16,9 +16,6 @@ enum class Verb : unsigned char { get, head, put, post, del, options, other };
 
 using Headers = std::vector<std::pair<std::string, std::string>>;
 
-/// Names of headers are the same whatever the case of their letters.
-[[nodiscard]] bool is_same_name(std::string_view left, std::string_view right);
-
 struct Request {
     Verb verb = Verb::get;
     /// Path and query as they came, still encoded.

@@ -1,6 +1,7 @@
 #include "broker/http/multipart.h"
 
 #include "broker/http/message.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 #include <string>
@@ -33,7 +34,7 @@ bool is_named(std::string_view header, std::string_view name) {
         header.remove_prefix(std::min(line.size() + kLineEnd.size(), header.size()));
         const std::size_t colon = line.find(':');
         if (colon == std::string_view::npos) continue;
-        if (is_same_name(line.substr(0, colon), "content-disposition"))
+        if (equal_ignoring_case(line.substr(0, colon), "content-disposition"))
             return parameter(line.substr(colon), "name") == name;
     }
     return false;
@@ -42,7 +43,7 @@ bool is_named(std::string_view header, std::string_view name) {
 }  // namespace
 
 bool is_form(std::string_view content_type) {
-    return is_same_name(content_type.substr(0, kForm.size()), kForm);
+    return equal_ignoring_case(content_type.substr(0, kForm.size()), kForm);
 }
 
 std::optional<std::string_view> form_part(

@@ -2,20 +2,13 @@
 
 #include "broker/http/message.h"
 #include "protocol/base/base64.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
-#include <cctype>
 
 namespace lvt::http {
 
 namespace {
-
-int hex_value(char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
 
 /// Empty words, as between two slashes, are kept; one behind the last slash is not.
 std::vector<std::string_view> split(std::string_view text, char separator) {
@@ -45,40 +38,6 @@ bool fits(const std::vector<std::string>& pattern, const std::vector<std::string
 }
 
 }  // namespace
-
-std::string percent_decoded(std::string_view text, bool plus) {
-    std::string out;
-    out.reserve(text.size());
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        if (text[i] == '%' && i + 2 < text.size()) {
-            const int high = hex_value(text[i + 1]);
-            const int low = hex_value(text[i + 2]);
-            if (high >= 0 && low >= 0) {
-                out += static_cast<char>(high * 16 + low);
-                i += 2;
-                continue;
-            }
-        }
-        out += plus && text[i] == '+' ? ' ' : text[i];
-    }
-    return out;
-}
-
-std::string percent_encoded(std::string_view text) {
-    constexpr char kDigits[] = "0123456789ABCDEF";
-    std::string out;
-    for (const char c : text) {
-        const auto octet = static_cast<unsigned char>(c);
-        if (std::isalnum(octet) || c == '-' || c == '.' || c == '_') {
-            out += c;
-            continue;
-        }
-        out += '%';
-        out += kDigits[octet >> 4];
-        out += kDigits[octet & 15];
-    }
-    return out;
-}
 
 Query::Query(std::string_view target) {
     const std::size_t mark = target.find('?');
@@ -125,7 +84,7 @@ std::optional<Router::Match> Router::match(std::string_view target) const {
 
 std::optional<Credentials> basic_credentials(std::string_view authorization) {
     constexpr std::string_view kScheme = "basic ";
-    if (!is_same_name(authorization.substr(0, kScheme.size()), kScheme)) return std::nullopt;
+    if (!equal_ignoring_case(authorization.substr(0, kScheme.size()), kScheme)) return std::nullopt;
     const auto pair = base64_decoded(authorization.substr(kScheme.size()));
     const std::size_t colon = pair ? pair->find(':') : std::string::npos;
     if (colon == std::string::npos) return std::nullopt;

@@ -1,6 +1,8 @@
 // Paths, queries and the table of routes.
 #pragma once
 
+#include "protocol/base/text.h"
+
 #include <optional>
 #include <string>
 #include <string_view>
@@ -8,11 +10,6 @@
 #include <vector>
 
 namespace lvt::http {
-
-/// %41 -> A; what is no escape stays as it is. `plus`: a plus sign is a blank, as in a query.
-std::string percent_decoded(std::string_view text, bool plus = false);
-/// Letters, digits and -._ stay; all other octets become %XX.
-std::string percent_encoded(std::string_view text);
 
 /// The part of a target behind `?`, decoded.
 class Query {

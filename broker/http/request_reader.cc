@@ -1,5 +1,7 @@
 #include "broker/http/request_reader.h"
 
+#include "protocol/base/text.h"
+
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 
@@ -105,7 +107,7 @@ const Request& RequestReader::request() const { return parser_->request; }
 std::uint64_t RequestReader::body_bytes() const { return parser_->content_length().value_or(0); }
 bool RequestReader::comes_in_chunks() const { return parser_->chunked(); }
 bool RequestReader::waits_for_continue() const {
-    return is_same_name(parser_->request.header("expect"), "100-continue");
+    return equal_ignoring_case(parser_->request.header("expect"), "100-continue");
 }
 bool RequestReader::speaks_http_1_1() const { return parser_->is_http_1_1; }
 bool RequestReader::keeps_alive() const { return parser_->keep_alive(); }

@@ -1,5 +1,7 @@
 #include "broker/local/core_session.h"
 
+#include "broker/core/delivery/leases.h"
+
 #include <limits>
 #include <utility>
 

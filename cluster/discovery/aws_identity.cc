@@ -4,6 +4,7 @@
 #include "cluster/discovery/aws_region.h"
 #include "cluster/discovery/json_access.h"
 #include "cluster/discovery/node_name.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <pugixml.hpp>
@@ -26,13 +27,6 @@ std::string content(const std::string& path) {
     std::ifstream file{path};
     std::string text{std::istreambuf_iterator<char>{file}, {}};
     while (!text.empty() && (text.back() == '\n' || text.back() == '\r')) text.pop_back();
-    return text;
-}
-
-std::string_view trimmed(std::string_view text) {
-    const auto is_blank = [](char octet) { return octet == ' ' || octet == '\t' || octet == '\r'; };
-    while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-    while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
     return text;
 }
 

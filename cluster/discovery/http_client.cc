@@ -3,6 +3,7 @@
 #include "cluster/discovery/curl_library.h"
 #include "cluster/discovery/redaction.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
@@ -40,13 +41,7 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
     const std::size_t colon = line.find(':');
     if (colon == std::string_view::npos || answer.response.headers.size() >= kHeadersMax)
         return size;
-    std::string name{line.substr(0, colon)};
-    for (char& octet : name)
-        octet = static_cast<char>(std::tolower(static_cast<unsigned char>(octet)));
-    line.remove_prefix(colon + 1);
-    while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
-    while (!line.empty() && (line.back() == '\r' || line.back() == '\n')) line.remove_suffix(1);
-    answer.response.headers[name] = line;
+    answer.response.headers[lower_case(line.substr(0, colon))] = trimmed(line.substr(colon + 1));
     return size;
 }
 

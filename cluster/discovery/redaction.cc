@@ -1,5 +1,7 @@
 #include "cluster/discovery/redaction.h"
 
+#include "protocol/base/text.h"
+
 #include <algorithm>
 #include <cctype>
 
@@ -7,13 +9,6 @@ namespace lvt::discovery {
 namespace {
 
 constexpr std::string_view kMask = "********";
-
-std::string lower(std::string_view text) {
-    std::string out{text};
-    for (char& octet : out)
-        octet = static_cast<char>(std::tolower(static_cast<unsigned char>(octet)));
-    return out;
-}
 
 /// Whether what is called so is a secret: in a header, a parameter, a member of an object, an element.
 bool is_secret(std::string_view name) {
@@ -29,7 +24,7 @@ bool is_secret(std::string_view name) {
         "credential",
         "signature",
         "assertion"};
-    const std::string small = lower(name);
+    const std::string small = lower_case(name);
     // A header of IMDS that only says how long the token shall live; where a listing goes on.
     if (small == "x-aws-ec2-metadata-token-ttl-seconds" || small == "nexttoken") return false;
     return std::any_of(std::begin(kParts), std::end(kParts), [&](std::string_view part) {

@@ -16,5 +16,6 @@ leveret_test(protocol_test
         ring_test.cc
         table_test.cc
         text_encoding_test.cc
+        text_test.cc
         utf8_test.cc
     LIBRARIES leveret_protocol)

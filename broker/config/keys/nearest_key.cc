@@ -4,6 +4,7 @@
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/syntax/conf_file.h"
 #include "cluster/discovery/registry.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -21,14 +22,6 @@ namespace {
 /// Texts are alike where at most every fourth character has to change.
 constexpr std::size_t kCharactersPerEdit = 4;
 constexpr std::size_t kKeyBytesMax = 200;
-
-std::string lower_case(std::string_view text) {
-    std::string out{text};
-    std::ranges::transform(out, out.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return out;
-}
 
 /// How many characters are to be added, taken away, replaced, or swapped with their neighbour.
 std::size_t edits_between(std::string_view from, std::string_view to) {

@@ -1,5 +1,6 @@
 #include "broker/config/syntax/conf_file.h"
 
+#include "protocol/base/text.h"
 #include "protocol/base/text_encoding.h"
 
 #include <fmt/format.h>
@@ -12,11 +13,9 @@ constexpr std::string_view kBlanks = " \t\r\f\v";
 /// What pages on the web have in place of a blank.
 constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
 
-std::string_view trimmed(std::string_view text) {
+std::string_view without_spaces(std::string_view text) {
     for (;;) {
-        const std::size_t first = text.find_first_not_of(kBlanks);
-        if (first == std::string_view::npos) return {};
-        text = text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
+        text = trimmed(text, kBlanks);
         const bool before = text.starts_with(kNoBreakSpace);
         const bool behind = !before && text.ends_with(kNoBreakSpace);
         if (!before && !behind) return text;
@@ -53,23 +52,23 @@ std::size_t key_length(std::string_view text) {
 
 /// What stands behind the '='.
 std::string_view value_of(std::string_view text) {
-    text = trimmed(text);
+    text = without_spaces(text);
     if (!text.empty() && text.front() == '\'') {
         const std::size_t close = text.find('\'', 1);
         if (close != std::string_view::npos) {
-            const std::string_view rest = trimmed(text.substr(close + 1));
+            const std::string_view rest = without_spaces(text.substr(close + 1));
             if (rest.empty() || rest.front() == '#') return text.substr(1, close - 1);
         }
     }
-    return trimmed(text.substr(0, text.find('#')));
+    return without_spaces(text.substr(0, text.find('#')));
 }
 
 /// True if it is well-formed; empty and comment lines leave `out.key` empty.
 bool parse_line(std::string_view text, ConfLine& out) {
-    text = trimmed(text);
+    text = without_spaces(text);
     if (text.empty() || text.front() == '#') return true;
     const std::size_t length = key_length(text);
-    const std::string_view rest = trimmed(text.substr(length));
+    const std::string_view rest = without_spaces(text.substr(length));
     if (length == 0 || rest.empty() || rest.front() != '=') return false;
     const std::string_view value = value_of(rest.substr(1));
     if (value.empty()) return false;
@@ -80,7 +79,7 @@ bool parse_line(std::string_view text, ConfLine& out) {
 
 /// The word at a line's beginning: what follows it may be a password.
 std::string shown(std::string_view line) {
-    line = trimmed(line);
+    line = without_spaces(line);
     const std::size_t length = std::min<std::size_t>(key_length(line), 200);
     return std::string{line.substr(0, length)} + (length < line.size() ? "..." : "");
 }

@@ -1,5 +1,7 @@
 #include "broker/management/api/gzip.h"
 
+#include "protocol/base/text.h"
+
 #include <zlib.h>
 
 #include <algorithm>
@@ -16,12 +18,6 @@ constexpr int kLevel = 3;
 constexpr int kGzipWindow = 15 + 16;
 constexpr int kMemoryLevel = 8;
 
-std::string_view trimmed(std::string_view text) {
-    while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
-    while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
-    return text;
-}
-
 /// "q=0" or "q=0.000": not this one.
 bool is_refused(std::string_view parameters) {
     const std::string_view weight = trimmed(parameters);
@@ -36,7 +32,7 @@ bool accepts_gzip(const http::Request& request) {
         const std::string_view one = codings.substr(0, codings.find(','));
         codings.remove_prefix(std::min(one.size() + 1, codings.size()));
         const std::size_t end = std::min(one.find(';'), one.size());
-        if (!http::is_same_name(trimmed(one.substr(0, end)), "gzip")) continue;
+        if (!equal_ignoring_case(trimmed(one.substr(0, end)), "gzip")) continue;
         return !is_refused(one.substr(std::min(end + 1, one.size())));
     }
     return false;
@@ -44,7 +40,7 @@ bool accepts_gzip(const http::Request& request) {
 
 void pack(http::Response& response) {
     const bool packed = std::ranges::any_of(response.headers, [](const auto& header) {
-        return http::is_same_name(header.first, "content-encoding");
+        return equal_ignoring_case(header.first, "content-encoding");
     });
     if (packed || response.more || response.body.size() < kWorthIt) return;
     z_stream stream{};

@@ -5,6 +5,7 @@
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "protocol/amqp/properties.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 #include <array>
@@ -43,9 +44,9 @@ json::value text_or_null(ByteView text) {
 }
 
 std::string properties_key(const BindingRow& binding) {
-    if (!binding.key) return http::percent_encoded(binding.queue->name);
+    if (!binding.key) return percent_encoded(binding.queue->name);
     const BindingKey& key = *binding.key;
-    std::string out = http::percent_encoded(key.routing_key);
+    std::string out = percent_encoded(key.routing_key);
     if (key.arguments.empty()) return out.empty() ? "~" : out;
     // Any text that is the same for the same arguments will do (FNV-1a).
     std::uint64_t hash = 0xcbf29ce484222325;

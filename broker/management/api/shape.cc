@@ -1,5 +1,7 @@
 #include "broker/management/api/shape.h"
 
+#include "protocol/base/text.h"
+
 #include <boost/json/array.hpp>
 #include <fmt/format.h>
 
@@ -85,14 +87,6 @@ void sort_by(std::vector<json::object>& rows, KeyOf&& key_of) {
     rows.swap(sorted);
 }
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
-    return out;
-}
-
 /// Nothing: it is no number.
 std::optional<std::int64_t> number_of(std::string_view text) {
     std::int64_t number = 0;
@@ -136,7 +130,7 @@ Shape::Shape(const http::Query& query)
       reverse_(query.flag("sort_reverse")),
       name_(query.text("name")),
       use_regex_(query.flag("use_regex")) {
-    if (!use_regex_) name_ = lower(name_);
+    if (!use_regex_) name_ = lower_case(name_);
     if (query.find("page")) read_page(query);
     if (!use_regex_ || name_.empty()) return;
     Result<Regex> regex = Regex::parse(name_, {.ignores_case = true});
@@ -211,7 +205,7 @@ std::optional<bool> Shape::is_named(const json::object& row) const {
 
 std::optional<bool> Shape::finds_in(std::string_view text) const {
     if (regex_) return regex_->find_in(text);
-    return lower(text).find(name_) != std::string::npos;
+    return lower_case(text).find(name_) != std::string::npos;
 }
 
 boost::system::result<Shape::Extent, ShapeFault> Shape::extent(std::size_t rows) const {

@@ -3,6 +3,7 @@
 #include "broker/http/path.h"
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/row_answer.h"
+#include "protocol/base/text.h"
 
 namespace lvt::broker {
 
@@ -108,7 +109,7 @@ void create_binding(const CallPtr& call) {
     const Bytes routing_key = call->text_field("routing_key").value_or("");
     const BindingKey key{ends.to_queue, ends.destination, routing_key, Bytes(arguments->bytes())};
     const std::string where =
-        http::percent_encoded(ends.destination) + "/" + properties_key({nullptr, &key});
+        percent_encoded(ends.destination) + "/" + properties_key({nullptr, &key});
     AmqpJob job;
     job.methods.push_back(method_between<amqp::QueueBind, amqp::ExchangeBind>(
         ends, routing_key, std::move(*arguments)));
@@ -124,7 +125,7 @@ std::optional<BindingRow> find_binding(const CallPtr& call, const Ends& ends) {
     const std::string& name = call->names[4];
     const auto is_it = [&](const BindingRow& row) {
         const std::string key = properties_key(row);
-        return ends.fit(row) && (key == name || http::percent_decoded(key) == name);
+        return ends.fit(row) && (key == name || percent_decoded(key) == name);
     };
     if (ends.source.empty()) {
         const QueueEntry* const queue = host->find_queue(ends.destination);

@@ -1,5 +1,6 @@
 // From TlsConfig to OpenSSL's SSL_CTX.
 #include "broker/net/tls/tls_context.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -217,16 +218,9 @@ void use_rules(SSL_CTX* context, const TlsConfig& config) {
     if (config.between_nodes) SSL_CTX_set_default_read_buffer_len(context, kLinkReadBytes);
 }
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out)
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    return out;
-}
-
 /// By name, else by "*" in the place of the first word.
 SSL_CTX* find_host(const HostContexts& hosts, std::string_view name) {
-    const std::string wanted = lower(name);
+    const std::string wanted = lower_case(name);
     auto found = hosts.find(wanted);
     const std::size_t dot = wanted.find('.');
     if (found == hosts.end() && dot != std::string::npos)
@@ -272,7 +266,7 @@ Result<SslContextPtr> make_ssl_context(const TlsConfig& config) {
     for (const TlsIdentity& identity : config.sni_hosts) {
         Result<SslContextPtr> one = make_one(config, identity);
         if (one.has_error()) return one;
-        (*hosts)[lower(identity.host)] = std::move(*one);
+        (*hosts)[lower_case(identity.host)] = std::move(*one);
     }
     SSL_CTX_set_tlsext_servername_callback(context->get(), choose_identity);
     SSL_CTX_set_tlsext_servername_arg(context->get(), hosts.get());
@@ -286,7 +280,7 @@ SSL_CTX* context_of_host(SSL_CTX* context, const std::string& host) {
     const auto* const hosts =
         static_cast<const HostContexts*>(SSL_CTX_get_ex_data(context, hosts_index()));
     if (!hosts) return nullptr;
-    const auto found = hosts->find(lower(host));
+    const auto found = hosts->find(lower_case(host));
     return found == hosts->end() ? nullptr : found->second.get();
 }
 

@@ -1,5 +1,7 @@
 #include "broker/sqs/auth/access_policy.h"
 
+#include "protocol/base/text.h"
+
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
@@ -53,14 +55,6 @@ constexpr ByteView kSourceKeys[] = {
 constexpr ByteView kOperators[] = {
     "stringequals", "stringequalsignorecase", "stringlike", "arnequals", "arnlike"};
 
-Bytes lower(ByteView text) {
-    Bytes out(text);
-    std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
-    return out;
-}
-
 template <class List>
 bool is_among(const List& list, const Bytes& word) {
     return std::find(std::begin(list), std::end(list), ByteView(word)) != std::end(list);
@@ -98,13 +92,13 @@ std::optional<std::vector<Bytes>> words_of(const json::value* value) {
 
 /// "sqs:SendMessage", "SQS:*" and "sqs:Get*".
 std::vector<const PolicyAction*> actions_of(ByteView pattern) {
-    Bytes wanted = lower(pattern);
+    Bytes wanted = lower_case(pattern);
     if (wanted.starts_with("sqs:")) wanted.erase(0, 4);
     const bool any = wanted.ends_with('*');
     if (any) wanted.pop_back();
     std::vector<const PolicyAction*> out;
     for (const PolicyAction& one : kPolicyActions) {
-        const Bytes name = lower(one.name);
+        const Bytes name = lower_case(one.name);
         if (any ? name.starts_with(wanted) : name == wanted) out.push_back(&one);
     }
     return out;
@@ -133,9 +127,9 @@ std::optional<Bytes> user_of_principal(ByteView principal) {
 bool never_holds(const json::object& condition) {
     return std::any_of(condition.begin(), condition.end(), [](const auto& one) {
         const auto* const keys = one.value().if_object();
-        return keys && is_among(kOperators, lower(one.key())) &&
+        return keys && is_among(kOperators, lower_case(one.key())) &&
                std::any_of(keys->begin(), keys->end(), [](const auto& key) {
-                   return is_among(kSourceKeys, lower(key.key()));
+                   return is_among(kSourceKeys, lower_case(key.key()));
                });
     });
 }

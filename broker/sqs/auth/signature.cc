@@ -2,6 +2,7 @@
 
 #include "broker/http/path.h"
 #include "broker/sqs/wire/digest.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
@@ -41,12 +42,7 @@ ByteView part_named(ByteView header, ByteView name) {
 }
 
 /// RFC 3986: tildes stay, and slashes of a path.
-Bytes encoded(ByteView text, bool is_path) {
-    Bytes out;
-    for (const char c : text)
-        out += c == '~' || (is_path && c == '/') ? Bytes(1, c) : http::percent_encoded({&c, 1});
-    return out;
-}
+Bytes encoded(ByteView text, bool is_path) { return percent_encoded(text, is_path ? "~/" : "~"); }
 
 Bytes canonical_query(ByteView target) {
     const std::size_t question = target.find('?');
@@ -57,8 +53,8 @@ Bytes canonical_query(ByteView target) {
         const std::size_t equals = std::min(pair.find('='), pair.size());
         const ByteView value = pair.substr(std::min(equals + 1, pair.size()));
         pairs.emplace_back(
-            encoded(http::percent_decoded(pair.substr(0, equals), true), false),
-            encoded(http::percent_decoded(value, true), false));
+            encoded(percent_decoded(pair.substr(0, equals), true), false),
+            encoded(percent_decoded(value, true), false));
     }
     std::sort(pairs.begin(), pairs.end());
     Bytes out;

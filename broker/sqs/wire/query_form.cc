@@ -1,6 +1,7 @@
 #include "broker/sqs/wire/query_form.h"
 
 #include "broker/http/path.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
@@ -157,9 +158,7 @@ ApiResult<json::object> object_of_form(ByteView form) {
         const std::size_t equals = std::min(pair.find('='), pair.size());
         const ByteView value = pair.substr(std::min(equals + 1, pair.size()));
         put_field(
-            root,
-            http::percent_decoded(pair.substr(0, equals), true),
-            http::percent_decoded(value, true));
+            root, percent_decoded(pair.substr(0, equals), true), percent_decoded(value, true));
     }
     return object_of(root);
 }

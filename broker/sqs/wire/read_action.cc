@@ -2,6 +2,7 @@
 
 #include "broker/sqs/wire/fields.h"
 #include "broker/sqs/wire/read_message.h"
+#include "protocol/base/text.h"
 #include "protocol/base/utf8.h"
 
 #include <boost/json/array.hpp>
@@ -59,10 +60,7 @@ Texts attributes_field(Fields& fields) {
     Texts attributes = fields.text_map("Attributes");
     for (auto& [name, value] : attributes) {
         for (const ByteView word : {ByteView("true"), ByteView("false")}) {
-            const bool is_word = std::ranges::equal(value, word, [](char a, char b) {
-                return std::tolower(static_cast<unsigned char>(a)) == b;
-            });
-            if (is_word) value = word;
+            if (equal_ignoring_case(value, word)) value = word;
         }
     }
     return attributes;

@@ -3,6 +3,7 @@
 #include "broker/sqs/wire/digest.h"
 #include "broker/sqs/wire/fields.h"
 #include "protocol/base/base64.h"
+#include "protocol/base/text.h"
 #include "protocol/base/utf8.h"
 
 #include <fmt/format.h>
@@ -28,10 +29,7 @@ ApiError invalid_value(std::string message) {
 
 bool is_attribute_name(ByteView name) {
     const auto has_prefix = [&](ByteView prefix) {
-        return name.size() >= prefix.size() &&
-               std::equal(prefix.begin(), prefix.end(), name.begin(), [](char a, char b) {
-                   return a == std::tolower(static_cast<unsigned char>(b));
-               });
+        return equal_ignoring_case(name.substr(0, prefix.size()), prefix);
     };
     return !name.empty() && name.size() <= kAttributeNameMax && !has_prefix("aws.") &&
            !has_prefix("amazon.") && !name.starts_with('.') && !name.ends_with('.') &&

@@ -1,4 +1,5 @@
 // One client's work does not keep the others waiting: what takes long takes turns, in order, and nothing of it is lost.
+#include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/sim_broker.h"
 
 #include <fmt/format.h>
