@@ -16,6 +16,7 @@ leveret_library(leveret_core CORE_HEADERS
         context/message_counts.cc
         core_dispatch.cc
         delivery/dispatcher.cc
+        delivery/enqueuer.cc
         delivery/settlement.cc
         methods/publishing.cc
         queue/consumer.cc
@@ -29,7 +30,6 @@ leveret_library(leveret_core CORE_HEADERS
         commit/waiter.cc
         context/await_ack_barrier.cc
         context/flow_control.cc
-        context/pacing.cc
         context/peers.cc
         context/sessions.cc
         core.cc
@@ -38,7 +38,6 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/dead_letters.cc
         delivery/direct_replies.cc
         delivery/leases.cc
-        delivery/message_refusal.cc
         delivery/paging.cc
         delivery/queue_limits.cc
         delivery/requeue.cc
@@ -46,13 +45,13 @@ leveret_library(leveret_core CORE_HEADERS
         message/message_codec.cc
         message/message_copy.cc
         message/message_record.cc
+        methods/acks.cc
         methods/basic_methods.cc
         methods/session_methods.cc
+        methods/transaction_buffer.cc
         methods/transactions.cc
-        peer/lent_messages.cc
         peer/peer_item.cc
         peer/remote_unacked.cc
-        peer/unsynced_publishes.cc
         queue/cold_messages.cc
         queue/delayed_messages.cc
         queue/message_tail.cc
@@ -65,6 +64,8 @@ leveret_library(leveret_core CORE_HEADERS
         remote/consumer_failover.cc
         remote/forwarded_publishes.cc
         remote/forwarded_sessions.cc
+        remote/outbox.cc
+        remote/publish_confirms.cc
         remote/publish_retries.cc
         remote/remote_answers.cc
         remote/remote_mover.cc
@@ -97,6 +98,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definition_check.cc
         definitions/definitions.cc
         definitions/import_check.cc
+        definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc
         message/death_headers.cc

@@ -24,7 +24,7 @@ void Core::administer(AdminId id, AdminRequest& request, Time now) {
 }
 const Topology& Core::topology() const { return state_->topology(); }
 void Core::on_durable(storage::Lsn lsn, Time now) { state_->on_durable(lsn, now); }
-void Core::on_read(LoadedBatch batch, Time) { state_->on_read(std::move(batch)); }
+void Core::on_read(LoadedBatch batch, Time now) { state_->on_read(std::move(batch), now); }
 void Core::on_page(LoadedPage page, Time now) { state_->on_page(std::move(page), now); }
 void Core::on_pages_settled(std::uint64_t bytes, Time) { state_->on_pages_settled(bytes); }
 void Core::on_want_snapshot(storage::Lsn, Time) { state_->on_want_snapshot(); }
@@ -117,8 +117,8 @@ void CoreState::store_group(GroupRecord record, Time now) {
     core_.commits.add_group(record.group, std::move(record.bytes));
     core_.wait({core_.commits.ticket(), {}, Waiter::GroupStored{record.ticket}});
     // A group may wait for this one, and the commit under way for that group.
-    if (replication_.shards.any()) core_.commits.hurry();
-    if (record.checkpoint) replication_.shards.checkpoint();
+    if (shards_.any()) core_.commits.hurry();
+    if (record.checkpoint) shards_.checkpoint();
     snapshot_wanted_ |= record.checkpoint;
 }
 
@@ -134,32 +134,34 @@ void CoreState::note_input(Time now) {
 
 void CoreState::on_peer_up(cluster::NodeId id, ByteView name, Time now) {
     core_.now = now;
+    transactions_.finish_at_once();
     RemoteNode& peer = peers_.begin_stream(id, name);
-    tell(peer, PeerAlarm{held_.own_alarm().memory, held_.own_alarm().disk});
+    tell(peer, PeerAlarm{flow_control_.own_alarm().memory, flow_control_.own_alarm().disk});
     client_limits_.on_peer_up();
     mover_.send_moves(peer);
-    replication_.servers.tell(peer);
+    leaders_.tell(peer);
 }
 
 void CoreState::on_peer_down(cluster::NodeId id, bool gone, Time now) {
     core_.now = now;
+    transactions_.finish_at_once();
     peers_.end_stream(peers_.of(id));
-    if (gone) replication_.shards.on_node_gone(id);
+    if (gone) shards_.on_node_gone(id);
 }
 
 void CoreState::on_stream_ended(RemoteNode& peer) {
-    replication_.servers.lose(peer);
-    guests_.end_guests(peer);
+    leaders_.lose(peer);
+    forwarded_sessions_.end_guests(peer);
     answers_.lose_shadows(peer);
-    remote_publishes_.lose_publishes(peer);
-    held_.refresh();
+    confirms_.lose_publishes(peer);
+    flow_control_.refresh();
 }
 
 void CoreState::on_durable(storage::Lsn lsn, Time now) {
     core_.now = now;
-    if (replication_.shards.any()) {
-        replication_.shards.on_durable(lsn);
-        lsn = replication_.shards.agreed();
+    if (shards_.any()) {
+        shards_.on_durable(lsn);
+        lsn = shards_.agreed();
     }
     settle_up_to(lsn);
 }
@@ -167,13 +169,13 @@ void CoreState::on_durable(storage::Lsn lsn, Time now) {
 void CoreState::on_group_message(cluster::Message message, Time now) {
     core_.now = now;
     replication_.on_group_message(std::move(message));
-    settle_up_to(replication_.shards.agreed());
+    settle_up_to(shards_.agreed());
 }
 
 void CoreState::settle_up_to(storage::Lsn lsn) {
     core_.commits.on_durable(lsn, core_.topology, core_.output.store);
     core_.waiters.run_due(core_.commits, *this);
-    held_.release_if_any();
+    flow_control_.release_if_any();
 }
 
 void CoreState::on_timer(Time now) {
@@ -182,12 +184,12 @@ void CoreState::on_timer(Time now) {
     for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
     }
-    held_.nack_overdue();
+    flow_control_.nack_overdue();
     changes_.give_up_overdue();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
     if (!core_.clustered()) return;
     replication_.on_timer();
-    if (replication_.shards.any()) settle_up_to(replication_.shards.agreed());
+    if (shards_.any()) settle_up_to(shards_.agreed());
 }
 
 /// Every event source ends here. Hand-outs come first: what is settled by them need not be written.
@@ -197,22 +199,21 @@ TurnOutput& CoreState::end_turn(Time now) {
         changes_.answer_applied();
         answers_.answer_gone();
     }
-    for (const auto& [id, peer] : peers_.all()) forwarded_publishes_.answer_consumed(*peer);
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.go_on();
     operations_.go_on();
-    if (core_.clustered()) replication_.copies.go_on();
-    if (may_go_on()) sessions_.run_put_off();
+    if (core_.clustered()) catch_up_.go_on();
+    if (may_go_on()) sessions_.resume_yielded();
     do {
-        if (!core_.to_run.empty()) dispatcher_.run_all();
+        dispatcher_.run_all();
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
             build_commit();
     } while (core_.waiters.run_due(core_.commits, *this) ||
              (!core_.to_run.empty() && dispatcher_.turn_has_room()));
-    if (dispatcher_.take_caught_up()) held_.release_if_any();
+    if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
     dispatcher_.begin_turn();
-    pacing_.end_turn();
+    flow_control_.end_turn();
     if (core_.commits.enabled()) paging_.page_out_if_needed();
     if (!core_.all_unacked.parked.empty()) consumers_.warn_of_unacked();
     if (core_.stopping && !stop_ticket_) write_clean_stop();
@@ -221,7 +222,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (core_.clock.differs(now) && core_.to_run.empty()) [[unlikely]]
         core_.clock.reconcile(now, core_.topology, core_.log);
     if (!peers_.all().empty()) {
-        guests_.tell_guests();
+        forwarded_sessions_.tell_guests();
         client_limits_.tell_peers();
         peers_.end_turn();
     }
@@ -238,8 +239,8 @@ void CoreState::arrived_from_disk(Queue* queue) {
 void CoreState::build_commit() {
     transactions_.on_commit_built();
     const Ticket built = core_.commits.ticket();
-    replication_.shards.submit();
-    replication_.shards.on_built(core_.commits.build(core_.output.store, core_.topology));
+    shards_.submit();
+    shards_.on_built(core_.commits.build(core_.output.store, core_.topology));
     if (std::exchange(snapshot_wanted_, false)) core_.wait({built, {}, Waiter::SnapshotWanted{}});
 }
 
@@ -253,14 +254,12 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(consumers_.next_slow_start());
     consider(queue_limits_.next_timer());
     consider(paging_.next_page_out());
-    consider(held_.next_nacks());
-    consider(pacing_.next_deadline());
+    consider(flow_control_.next_deadline());
     consider(sampler_.next());
     if (core_.clustered()) {
         consider(changes_.next_deadline());
         consider(replication_.next_deadline());
     }
-    for (const auto& [id, peer] : peers_.all()) consider(peer->unsynced.deadline());
     return deadline;
 }
 
@@ -278,7 +277,7 @@ void CoreState::begin_stop(Time now) {
                         "broker forced connection closure with reason 'shutdown'"}});
         }
     }
-    guests_.end_guests();
+    forwarded_sessions_.end_guests();
 }
 
 }  // namespace lvt::broker

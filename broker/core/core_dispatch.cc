@@ -1,4 +1,4 @@
-// Which room gets a lane's command, another node's item, and what has waited for a commit.
+// Passes a lane's commands, another node's items and due waiters to their components.
 #include "broker/core/context/message_counts.h"
 #include "broker/core/core_state.h"
 #include "broker/core/delivery/leases.h"
@@ -25,10 +25,12 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
         if (!channel || sessions_.deferred(*channel, command)) return;
         if constexpr (requires { basic_.perform(*channel, command); })
             basic_.perform(*channel, command);
+        else if constexpr (std::is_same_v<Command, Settle>)
+            acks_.perform(*channel, command);
         else if constexpr (std::is_same_v<Command, Lease>)
             lease(core_, *channel, key_of(*channel), command);
         else if constexpr (std::is_same_v<Command, Attach>)
-            replication_.claims.attach(*channel, command);
+            takeover_.attach(*channel, command);
         else
             perform(*channel, command);
     }
@@ -45,12 +47,13 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
     if (!channel || channel->session->internal) return;
     const Route* const route = channel->route_cache.find(*publish->message, core_.topology.epoch());
     if (route && route->queues.size() == 1)
-        pacing_.on_flood(*channel->session, *route->queues.front());
+        flow_control_.on_flood(*channel->session, *route->queues.front());
 }
 
 [[gnu::flatten]] void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
     note_input(now);
-    const LaneCommand* const last = batch.size() < Pacing::kFloodCommands ? nullptr : &batch.back();
+    const LaneCommand* const last =
+        batch.size() < FlowControl::kFloodCommands ? nullptr : &batch.back();
     for (LaneCommand& command : batch) {
         if (&command == last) [[unlikely]]
             pace(lane, command);
@@ -64,19 +67,19 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
 
 void CoreState::perform(ChannelState& channel, Publish& command) {
     if (core_.client_work.is_over()) [[unlikely]] {
-        if (put_off_if_long(channel, command)) return;
+        if (yield_if_long(channel, command)) return;
     }
     publishing_.publish(channel, command);
 }
 
-[[gnu::noinline]] bool CoreState::put_off_if_long(ChannelState& channel, Publish& command) {
+[[gnu::noinline]] bool CoreState::yield_if_long(ChannelState& channel, Publish& command) {
     const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
-    return (!known || known->size() > kFewQueues) && sessions_.put_off(channel, command);
+    return (!known || known->size() > kFewQueues) && sessions_.yield(channel, command);
 }
 
 void CoreState::perform(ChannelState& channel, Perform& command) {
     if (!std::holds_alternative<amqp::BasicGet>(*command.method)) {
-        if (core_.client_work.is_over() && sessions_.put_off(channel, command)) return;
+        if (core_.client_work.is_over() && sessions_.yield(channel, command)) return;
         core_.client_work.add_method();
     }
     const auto visit = [&]<class M>(const M& method) {
@@ -129,7 +132,7 @@ void CoreState::on_due(Waiter& waiter) {
         core_.list_to_run(*queue);
         if (!queue->entry.replicated || queue->record.delivering()) return;
         // It was agreed on.
-        replication_.shards.hurry_records(queue->entry.home);
+        shards_.hurry_records(queue->entry.home);
         core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue->uid}});
     } else if (auto* const gone = std::get_if<Waiter::ConsumerGone>(&waiter.action)) {
         const ChannelState* const channel = sessions_.find_channel(key);
@@ -145,11 +148,11 @@ void CoreState::on_due(Waiter& waiter) {
     } else if (const auto* const stored = std::get_if<Waiter::GroupStored>(&waiter.action)) {
         core_.output.group_stored = stored->ticket;
     } else if (const auto* const shard = std::get_if<Waiter::ShardOpened>(&waiter.action)) {
-        replication_.shards.open(shard->shard, shard->term);
+        shards_.open(shard->shard, shard->term);
     } else if (const auto* const receipt = std::get_if<Waiter::Receipt>(&waiter.action)) {
-        replication_.receipts.give(*receipt);
+        ack_barriers_.give(*receipt);
     } else if (std::holds_alternative<Waiter::PublishedHere>(waiter.action)) {
-        replication_.repeated.on_committed(waiter.ticket);
+        retries_.on_committed(waiter.ticket);
     } else if (std::holds_alternative<Waiter::MovedHere>(waiter.action)) {
         mover_.on_moved_here(waiter.ticket);
     } else if (std::holds_alternative<Waiter::SnapshotWanted>(waiter.action)) {
@@ -160,22 +163,26 @@ void CoreState::on_due(Waiter& waiter) {
 
 Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
     const auto visit = [&]<class Item>(Item& one) -> Result<void> {
-        if constexpr (requires { guests_.take(peer, one); }) {
-            return guests_.take(peer, one);
+        if constexpr (requires { forwarded_sessions_.take(peer, one); }) {
+            return forwarded_sessions_.take(peer, one);
         } else if constexpr (requires { answers_.take(peer, one); }) {
             return answers_.take(peer, one);
-        } else if constexpr (requires { remote_publishes_.take(peer, one); }) {
-            return remote_publishes_.take(peer, one);
+        } else if constexpr (requires { confirms_.take(peer, one); }) {
+            return confirms_.take(peer, one);
         } else if constexpr (requires { replication_.take(peer, one); }) {
             return replication_.take(peer, one);
         } else if constexpr (requires { forwarded_publishes_.take(peer, one); }) {
             forwarded_publishes_.take(peer, one);
         } else if constexpr (std::is_same_v<Item, PeerAlarm>) {
             peer.alarm = {one.memory, one.disk};
-            held_.refresh();
+            flow_control_.refresh();
+        } else if constexpr (std::is_same_v<Item, LentDeliver>) {
+            return Error{ErrorKind::corrupt, "it sent a delivery without its message"};
         } else {
-            // Peers keeps these to itself.
-            static_assert(std::is_same_v<Item, PeerHello> || std::is_same_v<Item, PeerNeeds>);
+            // Peers handles the first two, and only version 0.2.0 needs the third.
+            static_assert(
+                std::is_same_v<Item, PeerHello> || std::is_same_v<Item, PeerNeeds> ||
+                std::is_same_v<Item, PeerTransaction>);
         }
         return {};
     };

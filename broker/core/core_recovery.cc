@@ -27,7 +27,7 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
     }
     definitions_.restore();
     paging_.reclaim_when_empty();
-    return replication_.shards.restore(recovery_.take_shard_logs(), last);
+    return shards_.restore(recovery_.take_shard_logs(), last);
 }
 
 /// What retires may hold all that there is of the group's log: that is written anew first.
@@ -49,13 +49,13 @@ void CoreState::write_clean_stop() {
         stop_ticket_ = core_.commits.ticket();
         return;
     }
-    replication_.shards.resign();
+    shards_.resign();
     core_.topology.for_each_queue([&](const Queue& queue) {
         if (queue.persistent)
             core_.commits.add_delivered_at_stop(queue.uid, queue.returned().all_runs());
     });
     stop_ticket_ = core_.commits.ticket();
-    replication_.shards.on_built(core_.commits.build(core_.output.store, core_.topology));
+    shards_.on_built(core_.commits.build(core_.output.store, core_.topology));
 }
 
 }  // namespace lvt::broker

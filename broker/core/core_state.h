@@ -1,9 +1,10 @@
-// CoreState: the inside of the Core. It owns the rooms (README.md), and tells each event to those that it concerns. No room knows it.
+// CoreState: the inside of Core. It owns the components (see README.md) and passes each event to
+// those that it concerns. No component knows it.
 //
-//   core.cc            turns, timers, the doors to the outside
-//   core_dispatch.cc   which room gets a command
-//   core_stats.cc, core_listing.cc  what is counted and shown
-//   core_recovery.cc   the end of a start, clean stop
+//   core.cc                         turns, timers and entry points
+//   core_dispatch.cc                which component handles a command or a peer's item
+//   core_stats.cc, core_listing.cc  statistics and listings
+//   core_recovery.cc                the end of a start, and a clean stop
 #pragma once
 
 #include "broker/core/admin/administration.h"
@@ -11,23 +12,27 @@
 #include "broker/core/admin/stats_sampler.h"
 #include "broker/core/commit/recovery.h"
 #include "broker/core/context/client_limits.h"
-#include "broker/core/context/pacing.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/core.h"
 #include "broker/core/delivery/settlement.h"
+#include "broker/core/failover/consumer_takeover.h"
 #include "broker/core/failover/replication_events.h"
+#include "broker/core/methods/acks.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/methods/exchange_methods.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/session_methods.h"
+#include "broker/core/methods/transaction_buffer.h"
 #include "broker/core/methods/transactions.h"
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/forwarded_sessions.h"
+#include "broker/core/remote/publish_confirms.h"
 #include "broker/core/remote/remote_answers.h"
 #include "broker/core/remote/remote_mover.h"
 #include "broker/core/remote/remote_publishes.h"
 #include "broker/core/remote/remote_queues.h"
+#include "broker/core/replication/late_acks.h"
 
 #include <algorithm>
 #include <limits>
@@ -59,9 +64,9 @@ public:
     void on_durable(storage::Lsn lsn, Time now);
     void on_want_snapshot();
     void on_retired(storage::Lsn last) { paging_.on_retired(last); }
-    void on_read(LoadedBatch batch) {
-        if (!replication_.copies.on_read(batch))
-            arrived_from_disk(paging_.on_read(std::move(batch)));
+    void on_read(LoadedBatch batch, Time now) {
+        core_.now = now;
+        if (!catch_up_.on_read(batch)) arrived_from_disk(paging_.on_read(std::move(batch)));
     }
     void on_page(LoadedPage page, Time now) {
         core_.now = now;
@@ -70,15 +75,15 @@ public:
     void on_pages_settled(std::uint64_t bytes) { paging_.on_pages_settled(bytes); }
     void on_alarm(AlarmState alarm, Time now) {
         core_.now = now;
-        held_.on_alarm(alarm);
+        flow_control_.on_alarm(alarm);
     }
-    AlarmState alarm() const { return held_.own_alarm(); }
+    AlarmState alarm() const { return flow_control_.own_alarm(); }
     void on_timer(Time now);
     TurnOutput& end_turn(Time now);
     std::optional<Milliseconds> next_deadline() const;
     std::size_t read_bytes_max() const {
-        return pacing_.works() ? std::numeric_limits<std::size_t>::max()
-                               : settlement_.read_bytes_max();
+        return flow_control_.pacing_works() ? std::numeric_limits<std::size_t>::max()
+                                            : settlement_.read_bytes_max();
     }
     bool has_work_left() const {
         return !core_.to_run.empty() || may_go_on() || administration_.is_importing() ||
@@ -95,7 +100,7 @@ public:
         changes_.on_committed(entries);
         replication_.on_definitions();
         peers_.go_on_with_held();
-        if (replication_.shards.any()) settle_up_to(replication_.shards.agreed());
+        if (shards_.any()) settle_up_to(shards_.agreed());
     }
     void on_group_message(cluster::Message message, Time now);
     Result<void> on_installed(std::uint64_t index, ByteView state, Time now) {
@@ -131,17 +136,17 @@ public:
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const {
         auto counts = core_.waiters.unconfirmed();
-        replication_.repeated.count_unconfirmed(counts);
+        retries_.count_unconfirmed(counts);
         return counts;
     }
     const Topology& topology() const { return core_.topology; }
     const Sessions::ByLane& sessions() const { return sessions_.all(); }
-    std::vector<ShardStatus> shard_status() const { return replication_.shards.status(); }
+    std::vector<ShardStatus> shard_status() const { return shards_.status(); }
 
 private:
-    /// What was put off waits for room in memory too, unless the broker stops.
+    /// Commands that have yielded also wait for free memory, unless the broker stops.
     bool may_go_on() const {
-        return sessions_.has_put_off() && (core_.stopping || !paging_.holds_up());
+        return sessions_.has_yielded() && (core_.stopping || !paging_.holds_up());
     }
     void build_commit();
     void arrived_from_disk(Queue* queue);
@@ -159,12 +164,15 @@ private:
     /// `last`: of many commands in one batch.
     void pace(LaneIndex lane, const LaneCommand& last);
     /// A publish may take long if its route is not known, or leads to many queues. False where it is to be done in this turn.
-    bool put_off_if_long(ChannelState& channel, Publish& command);
+    bool yield_if_long(ChannelState& channel, Publish& command);
 
     // SessionListener
     void perform(LaneIndex lane, LaneCommand& command) override;
     void on_channel_ended(ChannelState& channel) override {
         session_methods_.tear_down(channel, {});
+    }
+    void on_yield(SessionState& session, bool waits) override {
+        flow_control_.set(session, ThrottleReason::turn, waits);
     }
     // PeerListener
     Result<void> take(RemoteNode& peer, PeerItem& item) override;
@@ -181,127 +189,141 @@ private:
     }
     void on_empty(Queue& queue) override { definitions_.forget_ttls(queue); }
 
-    // The rooms. Some know others that come later here.
+    // The components, lowest layer first. Constructors only store their references, so a component
+    // may name a later one, as the implementation of a callback interface.
     CoreContext core_;
     Recovery recovery_{core_.topology, core_.commits, core_.log};
+    Peers peers_{core_, *this};
+    ClientLimits client_limits_{core_, sessions_, peers_};
+    FlowControl flow_control_{core_, sessions_, peers_};
+
     Paging paging_{core_};
     Consumers consumers_{core_};
-    RemoteMover mover_{core_, peers_, remote_publishes_, dead_letters_, forwarded_publishes_};
-    DeadLetters dead_letters_{core_, dispatcher_, mover_};
+    Enqueuer enqueuer_{core_, dispatcher_};
+    DeadLetters dead_letters_{core_, enqueuer_, mover_};
     Requeue requeue_{core_, consumers_, dead_letters_};
     QueueLimits queue_limits_{core_, paging_, requeue_, dead_letters_};
     Dispatcher dispatcher_{core_, paging_, consumers_, dead_letters_, queue_limits_, *this};
     Settlement settlement_{core_, consumers_, dead_letters_, requeue_};
-    Tracer tracer_{core_, peers_, remote_publishes_};
     DirectReplies replies_{core_, sessions_, peers_};
-    FlowControl held_{core_, sessions_, peers_, remote_publishes_};
-    ClientLimits client_limits_{core_, sessions_, peers_};
-    Publishing publishing_{
-        core_,
-        paging_,
-        dispatcher_,
-        dead_letters_,
-        held_,
-        replies_,
-        tracer_,
-        sessions_,
-        remote_publishes_,
-        transactions_,
-        replication_};
-    Transactions transactions_{core_, publishing_, sessions_, replication_, basic_};
+
+    Shards shards_{core_, recovery_.queue_log(), leaders_};
+    ShardCatchUp catch_up_{core_, shards_, recovery_.queue_log()};
+    ShardLeftovers leftovers_{core_, peers_, shards_};
+    LateAcks late_acks_{core_, sessions_, settlement_};
+
+    ForwardedSessions forwarded_sessions_{core_, sessions_, replies_};
+    ForwardedPublishes forwarded_publishes_{core_, enqueuer_, dead_letters_, shards_};
+    RemoteMover mover_{core_, peers_, dead_letters_, forwarded_publishes_};
+    PublishConfirms confirms_{core_, sessions_, flow_control_, mover_, *this};
+    PublishRetries retries_{core_, sessions_, peers_, shards_, forwarded_publishes_, confirms_};
+    RemotePublishes remote_publishes_{
+        core_, sessions_, peers_, flow_control_, enqueuer_, dead_letters_, retries_};
+    LeaderWait leader_wait_{core_, sessions_, peers_, flow_control_, forwarded_sessions_, retries_};
+    DetachedDeliveries detached_{
+        core_, paging_, queue_limits_, settlement_, sessions_, peers_, late_acks_};
+    AckBarriers ack_barriers_{core_, sessions_, peers_, shards_, late_acks_, confirms_, detached_};
+    RemoteQueues remote_{core_, sessions_, peers_, leader_wait_, detached_, ack_barriers_};
+    ConsumerFailover consumer_failover_{core_, sessions_, consumers_, queue_limits_, remote_};
+    RemoteAnswers answers_{
+        core_, sessions_, peers_, confirms_, leader_wait_, ack_barriers_, consumer_failover_};
+
+    Proposals proposals_{core_};
     Definitions definitions_{
         core_,
+        sessions_,
+        client_limits_,
         consumers_,
         queue_limits_,
         dispatcher_,
+        consumer_failover_,
+        proposals_};
+    ClusterChanges changes_{core_, sessions_, peers_, proposals_, definitions_};
+
+    Tracer tracer_{core_, peers_, flow_control_, enqueuer_, dead_letters_};
+    Acks acks_{core_, sessions_, settlement_, remote_};
+    TransactionBuffer transaction_buffer_{core_, sessions_};
+    Publishing publishing_{
+        core_,
         sessions_,
-        remote_,
-        client_limits_,
-        changes_};
-    ClusterChanges changes_{core_, definitions_, sessions_, peers_};
-    Administration administration_{
-        core_, definitions_, changes_, dispatcher_, sessions_, replication_};
-    QueueOperations operations_{
-        core_, paging_, dead_letters_, queue_limits_, dispatcher_, definitions_, administration_};
+        flow_control_,
+        paging_,
+        enqueuer_,
+        dead_letters_,
+        dispatcher_,
+        replies_,
+        remote_publishes_,
+        leader_wait_,
+        tracer_,
+        transaction_buffer_};
+    Transactions transactions_{
+        core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, publishing_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};
     QueueMethods queue_methods_{
-        core_,
-        queue_limits_,
-        dispatcher_,
-        definitions_,
-        changes_,
-        replies_,
-        sessions_,
-        remote_,
-        replication_};
-    ReplicationEvents replication_{
-        core_,
-        paging_,
-        recovery_.queue_log(),
-        held_,
-        definitions_,
-        transactions_,
-        changes_,
-        queue_limits_,
-        settlement_,
-        sessions_,
-        peers_,
-        guests_,
-        basic_,
-        mover_,
-        remote_,
-        answers_,
-        remote_publishes_,
-        forwarded_publishes_};
-    ForwardedPublishes forwarded_publishes_{
-        core_, dispatcher_, dead_letters_, replication_.shards, pacing_};
-    SessionMethods session_methods_{
-        core_,
-        sessions_,
-        replication_.awaited,
-        basic_,
-        remote_,
-        consumers_,
-        requeue_,
-        replies_,
-        client_limits_,
-        transactions_,
-        changes_};
+        core_, sessions_, queue_limits_, dispatcher_, replies_, remote_, definitions_, changes_};
     BasicMethods basic_{
         core_,
         sessions_,
-        remote_,
         paging_,
         consumers_,
         requeue_,
         queue_limits_,
         dispatcher_,
-        settlement_,
-        tracer_,
         replies_,
-        transactions_,
+        remote_,
         changes_,
+        tracer_,
+        transactions_,
         queue_methods_};
-    ForwardedSessions guests_{core_, sessions_, replies_};
-    RemoteQueues remote_{core_, sessions_, peers_, consumers_, replication_};
-    RemoteAnswers answers_{core_, sessions_, peers_, remote_publishes_, replication_};
-    RemotePublishes remote_publishes_{
+    SessionMethods session_methods_{
+        core_,
+        sessions_,
+        client_limits_,
+        consumers_,
+        requeue_,
+        replies_,
+        leader_wait_,
+        remote_,
+        changes_,
+        transactions_,
+        basic_};
+
+    ConsumerTakeover takeover_{core_, sessions_, queue_limits_, consumer_failover_, acks_, basic_};
+    ShardLeaders leaders_{
         core_,
         sessions_,
         peers_,
+        shards_,
+        catch_up_,
+        forwarded_sessions_,
         mover_,
-        dead_letters_,
-        dispatcher_,
-        held_,
-        publishing_,
+        retries_,
+        leader_wait_,
+        detached_,
+        ack_barriers_,
+        consumer_failover_,
+        answers_,
+        proposals_,
+        definitions_,
         transactions_,
-        replication_,
-        *this};
-    Pacing pacing_{core_, sessions_};
+        basic_};
+    ReplicationEvents replication_{
+        shards_,
+        catch_up_,
+        leftovers_,
+        retries_,
+        leader_wait_,
+        detached_,
+        ack_barriers_,
+        consumer_failover_,
+        leaders_};
+
+    Administration administration_{core_, sessions_, dispatcher_, shards_, definitions_, changes_};
+    QueueOperations operations_{
+        core_, paging_, dead_letters_, queue_limits_, dispatcher_, definitions_, administration_};
     StatsSampler sampler_;
-    /// Behind the rooms: channels count in them.
+    /// The sessions are destroyed first, because their channels count in the other components.
     Sessions sessions_;
-    Peers peers_{core_, *this};
 
     bool snapshot_wanted_ = false;
     std::optional<Ticket> stop_ticket_;

@@ -1,6 +1,7 @@
 #include "broker/sqs/endpoint.h"
 
-#include "broker/core/delivery/leases.h"
+#include "broker/core/context/session_state.h"
+#include "broker/core/core.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/sqs/queues/fifo_queue.h"
 #include "broker/sqs/queues/standard_queue.h"
@@ -20,6 +21,17 @@ std::size_t lapsed_entries_max(std::uint64_t bytes_max) {
     constexpr std::uint64_t most = 1'000'000;
     return bytes_max == 0 ? most
                           : std::clamp(bytes_max / LapsedLeases::kBytesPerEntry, least, most);
+}
+
+/// Returns the consumer's unacknowledged delivery, or null if its queue is at another node.
+const broker::Unacked* find_unacked(
+    const broker::Core& core, broker::LaneIndex lane, broker::SessionId session,
+    broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) {
+    const auto& sessions = core.sessions()[lane];
+    auto* const found = session.slot < sessions.size() ? sessions[session.slot].get() : nullptr;
+    auto* const state = found && found->id == session ? found->channel(channel) : nullptr;
+    auto* const consumer = state ? state->consumer(slot) : nullptr;
+    return consumer ? consumer->unacked.find(index) : nullptr;
 }
 
 }  // namespace

@@ -2,8 +2,10 @@
 
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/definition_check.h"
+#include "broker/core/definitions/definitions.h"
 #include "broker/core/delivery/dispatcher.h"
-#include "broker/core/failover/replication_events.h"
+#include "broker/core/replication/shard_placement.h"
+#include "broker/core/replication/shards.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/vhost_parameter.h"
@@ -83,7 +85,7 @@ void Administration::make_own(MetadataCommand& command) {
     if (!put || core_.topology.find_entry(put->uid)) return;
     put->uid = {};
     put->exclusive = false;
-    put->home = replication_.servers.home_for(*put);
+    put->home = home_for(core_, *put);
 }
 
 void Administration::administer(AdminId id, ChangeDefinitions& request) {
@@ -210,12 +212,12 @@ void Administration::administer(AdminId id, CloseConnections& request) {
 }
 
 void Administration::administer(AdminId id, const HandOverShard& request) {
-    const bool begun = replication_.shards.hand_over(request.shard, request.to);
+    const bool begun = shards_.hand_over(request.shard, request.to);
     answer(id, {begun ? AdminOutcome::done : AdminOutcome::not_found, {}, 0});
 }
 
 void Administration::administer(AdminId id, const ShortenShardLog& request) {
-    const bool kept = replication_.shards.shorten_log(request.shard);
+    const bool kept = shards_.shorten_log(request.shard);
     answer(id, {kept ? AdminOutcome::done : AdminOutcome::not_found, {}, 0});
 }
 

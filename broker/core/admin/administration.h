@@ -10,20 +10,22 @@
 
 namespace lvt::broker {
 
-struct ReplicationEvents;
+class Definitions;
+class Dispatcher;
 class Sessions;
+class Shards;
 
 class Administration {
 public:
     Administration(
-        CoreContext& core, Definitions& definitions, ClusterChanges& changes,
-        Dispatcher& dispatcher, Sessions& sessions, ReplicationEvents& replication)
+        CoreContext& core, Sessions& sessions, Dispatcher& dispatcher, Shards& shards,
+        Definitions& definitions, ClusterChanges& changes)
         : core_(core),
-          definitions_(definitions),
-          changes_(changes),
-          dispatcher_(dispatcher),
           sessions_(sessions),
-          replication_(replication) {}
+          dispatcher_(dispatcher),
+          shards_(shards),
+          definitions_(definitions),
+          changes_(changes) {}
 
     // One overload for each AdminRequest; each ends in answer() or answer_when_durable().
     void administer(AdminId id, ChangeDefinitions& request);
@@ -50,11 +52,11 @@ private:
     QueueEntry* queue_to_operate(ByteView vhost, ByteView name);
 
     CoreContext& core_;
+    Sessions& sessions_;
+    Dispatcher& dispatcher_;
+    Shards& shards_;
     Definitions& definitions_;
     ClusterChanges& changes_;
-    Dispatcher& dispatcher_;
-    Sessions& sessions_;
-    ReplicationEvents& replication_;
     /// The first one is under way.
     std::deque<std::unique_ptr<Import>> imports_;
 };

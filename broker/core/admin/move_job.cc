@@ -135,10 +135,10 @@ void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
     if (!taken) return;
     ++moved_;
     if (!to) return core_.settle(queue, taken->seq, *message);
-    MessagePtr copy = request_.to == MoveMessages::To::where_it_died
-                          ? as_before_death(core_.pool, *message)
-                          : copy_of(core_.pool, *message);
-    letters_.send(queue, *taken, std::move(copy), *to);
+    const MessagePtr copy = request_.to == MoveMessages::To::where_it_died
+                                ? as_before_death(core_.pool, *message)
+                                : copy_of(core_.pool, *message);
+    letters_.send(queue, *taken, copy, *to);
 }
 
 QueueEntry* MoveJob::target_of(const Queue& queue, const Message& message) {

@@ -76,6 +76,9 @@ struct Login {
     Boxed<LoginRequest> request;
 };
 
+/// A client property of an internal session. An alarm nacks the session's publishes at once.
+inline constexpr ByteView kNackOnAlarm = "nack_on_alarm";
+
 /// What the handshake has settled.
 struct VhostRequest {
     Bytes vhost;

@@ -69,7 +69,7 @@ struct CoreOptions {
     Milliseconds publish_interval{25};
     /// Settled runs reach the journal at the latest after this.
     Milliseconds state_interval{200};
-    /// See Pacing; 0: none.
+    /// The longest pause of a paced publisher (see FlowControl); 0 turns pacing off.
     Milliseconds pacing_pause{4};
     /// Messages held in memory, by Message::charge(), before what the store has is dropped from memory.
     std::uint64_t resident_bytes_max = 32 * 1024 * 1024;

@@ -43,8 +43,4 @@ struct QueueSettings {
     bool operator==(const QueueSettings&) const = default;
 };
 
-/// `arguments` (x-...) as declared, valid; `policy`: the merged definition of the queue's policy and operator policy (keys without
-/// x-). Numbers: the smaller one holds. All others: the argument wins. What is of a wrong type is ignored.
-QueueSettings make_queue_settings(const amqp::Table& arguments, const amqp::Table& policy);
-
 }  // namespace lvt::broker

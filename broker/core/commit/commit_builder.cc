@@ -71,7 +71,7 @@ void CommitBuilder::add_message(
     pending.deadline = deadline;
     pending.published_at_ms = message->published_at_ms();
     pending.first_target = static_cast<std::uint32_t>(placement.first());
-    pending.target_count = static_cast<std::uint32_t>(placement.targets().size());
+    pending.target_count = static_cast<std::uint32_t>(placement.size());
     collected_bytes_ += written_bytes(*message);
 }
 
@@ -103,10 +103,9 @@ void CommitBuilder::add_delivering(Queue& queue, Milliseconds deadline) {
     said_.emplace_back(storage::DeliveringEntry{queue.uid});
 }
 
-void CommitBuilder::settle(
-    Queue& queue, Seq seq, const Message& message, Milliseconds deadline, Settled how) {
+void CommitBuilder::settle(Queue& queue, Seq seq, const Message& message, Milliseconds deadline) {
     if (!keeps(queue) || !message.persistent()) return;
-    if (queue.record.settled().contains(seq) || !queue.changes.settle(seq, how)) return;
+    if (queue.record.settled().contains(seq) || !queue.changes.settle(seq)) return;
     queue.persistents.remove(message);
     add_dirty(queue, deadline);
 }

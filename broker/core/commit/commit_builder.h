@@ -58,8 +58,7 @@ public:
     bool keeps(const Queue& queue) const { return enabled_ && queue.persistent; }
     // It goes with the next commit, or at `deadline`.
     /// The message is done with: acked, discarded, moved.
-    void settle(
-        Queue& queue, storage::Seq seq, const Message& message, Milliseconds deadline, Settled how);
+    void settle(Queue& queue, storage::Seq seq, const Message& message, Milliseconds deadline);
     void settle_page(Queue& queue, const QueuePage& page, Milliseconds deadline);
     /// All that is in the store only.
     void settle_cold(Queue& queue, Milliseconds deadline);
@@ -70,11 +69,6 @@ public:
     /// A client holds it until a time; with its counts.
     void add_lease(
         Queue& queue, const QueuedMessage& entry, const MessageLease& lease, Milliseconds deadline);
-    /// What is added now may be a transaction, whose acknowledgements do not count without its publishes.
-    void note_transaction() { transaction_ = ticket_; }
-    bool has_unsynced_transaction() const { return !durable(transaction_); }
-    /// Lets go of the oldest messages, up to the first one that must be written.
-    void forget_settled(const Topology& topology);
     /// It is about to be destroyed.
     void forget(const Queue& queue) { std::erase(dirty_.queues, &queue); }
 
@@ -149,6 +143,8 @@ private:
     };
 
     bool has_much() const;
+    /// Drops the oldest messages, up to the first one that must be written.
+    void forget_settled(const Topology& topology);
     void emit_elsewhere(std::size_t size, std::vector<StoreRequest>& out);
     /// Whose messages the commit holds.
     void tell_messages(storage::Draft& record, Queues& queues) const;
@@ -174,7 +170,6 @@ private:
 
     bool enabled_;
     Ticket ticket_{1};
-    Ticket transaction_{0};
     storage::Lsn last_{0};
     struct Durable {
         Ticket ticket{0};
@@ -220,8 +215,8 @@ public:
 
     void add(storage::Target target) { targets_.push_back(target); }
     bool empty() const { return targets_.size() == first_; }
-    std::span<const storage::Target> targets() const { return std::span(targets_).subspan(first_); }
     std::size_t first() const { return first_; }
+    std::size_t size() const { return targets_.size() - first_; }
 
 private:
     std::vector<storage::Target>& targets_;

@@ -1,6 +1,4 @@
-#include "broker/core/context/core_context.h"
-#include "broker/core/context/session_state.h"
-#include "broker/core/peer/pending_acks.h"
+#include "broker/core/context/await_ack_barrier.h"
 
 namespace lvt::broker {
 

@@ -1,4 +1,5 @@
-// CoreContext: what all rooms of the core share. Plain data with a few one-line helpers; what is done with it is the rooms' business.
+// CoreContext: the state that all components of the core share. It is plain data with a few
+// one-line helpers.
 #pragma once
 
 #include "broker/core/api/core_options.h"
@@ -13,7 +14,9 @@
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
 
+#include <map>
 #include <optional>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -45,17 +48,8 @@ struct CoreContext {
         to_run.push_back(queue.uid);
     }
     /// The message is done with: acked, discarded, moved.
-    void settle(
-        Queue& queue, storage::Seq seq, const Message& message, Settled how = Settled::otherwise) {
-        commits.settle(queue, seq, message, now.monotonic + options.state_interval, how);
-    }
-    /// The message goes into a queue; where it is to be kept on disk, `placement` hears of it.
-    void enqueue(Queue& queue, MessagePtr&& message, Placement& placement);
-    /// When it has gone into all its queues. False where none of them keeps it on disk.
-    bool store(const Placement& placement, const MessagePtr& message) {
-        if (placement.empty()) return false;
-        commits.add_message(message, placement, now.monotonic + options.publish_interval);
-        return true;
+    void settle(Queue& queue, storage::Seq seq, const Message& message) {
+        commits.settle(queue, seq, message, now.monotonic + options.state_interval);
     }
 
     CoreOptions options;
@@ -83,6 +77,10 @@ struct CoreContext {
     /// Channels for which shards are to be asked for a receipt, and since when the first one waits. Some may be gone or done by now.
     std::vector<ChannelKey> pending_acks;
     Milliseconds pending_acks_since{0};
+    /// The channels that wait for a shard leader (see LeaderWait). Some may be closed by now.
+    std::vector<ChannelKey> awaiting_leader;
+    /// The monotonic time when home_for() first found each shard without a leader.
+    std::map<cluster::NodeId, Milliseconds> leaderless_since;
     /// What the core does by itself in this turn ...
     TurnWork work;
     /// ... and what clients ask for.
@@ -96,21 +94,5 @@ struct CoreContext {
     /// Every node of the cluster knows Replicate::policy, and shards beside its first one.
     bool all_replicate_by_policy = false;
 };
-
-inline void CoreContext::enqueue(Queue& queue, MessagePtr&& message, Placement& placement) {
-    const bool persistent = message->persistent();
-    const bool on_disk = commits.keeps(queue);
-    if (message->expires()) queue.needs_upkeep = true;
-    if (persistent && on_disk) queue.persistents.add(*message);
-    if (queue.tail) [[unlikely]]
-        queue.tail->add(queue.order.next_seq(), message);
-    const storage::Seq seq = queue.order.enqueue(std::move(message));
-    list_to_run(queue);
-    if (!on_disk) return;
-    if (persistent)
-        placement.add({queue.uid, seq});
-    else
-        queue.changes.pass_over(seq);
-}
 
 }  // namespace lvt::broker

@@ -2,8 +2,6 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/delivery/leases.h"
-#include "broker/core/remote/remote_publishes.h"
 
 #include <algorithm>
 
@@ -17,6 +15,20 @@ constexpr Milliseconds kNackPause{250};
 constexpr std::uint64_t kNamedMax = 20;
 /// What a connection may put in during a memory alarm, beyond what it takes out.
 constexpr std::uint64_t kSparedBytes = 16 * 1024;
+/// This many ready messages keep consumers busy until a paced publisher is read again.
+constexpr std::uint64_t kCaughtUp = 256;
+/// Consumers that acknowledge fewer messages during a pause are slow.
+constexpr std::uint64_t kFastAcks = 400;
+/// The time without pacing doubles after each pause with slow consumers, up to this many times.
+constexpr int kBackoffDoublingsMax = 7;
+
+bool has_consumers(const SessionState& session) {
+    return std::ranges::any_of(session.channels, [](const auto& one) {
+        return !one.second->consumers.empty() || one.second->remote;
+    });
+}
+
+bool is_blocked(const ChannelState& channel) { return channel.parked == ParkReason::alarm; }
 
 const char* reason_of(AlarmState alarm) {
     return alarm.memory && alarm.disk ? "low on memory & disk"
@@ -25,6 +37,14 @@ const char* reason_of(AlarmState alarm) {
 }
 
 }  // namespace
+
+void FlowControl::set(SessionState& session, ThrottleReason reason, bool on) {
+    if (session.is_throttled(reason) == on) return;
+    const bool was_read = session.throttle_reasons == 0;
+    session.throttle_reasons ^= static_cast<std::uint8_t>(reason);
+    if (was_read || session.throttle_reasons == 0)
+        core_.effects(session.lane).push_back(Throttle{session.id, on});
+}
 
 void FlowControl::on_alarm(AlarmState alarm) {
     if (alarm == own_alarm_) return;
@@ -76,13 +96,12 @@ void FlowControl::hold_back(SessionState& session, const Message& message) {
 }
 
 void FlowControl::throttle(SessionState& session) {
-    if (session.throttled) return;
-    session.throttled = any_ = true;
-    if (!session.blocked) core_.effects(session.lane).push_back(Throttle{session.id, true});
+    any_ = true;
+    set(session, ThrottleReason::backlog, true);
 }
 
 void FlowControl::hold_back_if_behind(SessionState& session, const Route& route) {
-    if (session.throttled) return;
+    if (session.is_throttled(ThrottleReason::backlog)) return;
     for (const Queue* const queue : route.queues) {
         if (!queue->behind) continue;
         session.throttled_for = queue->uid;
@@ -93,9 +112,8 @@ void FlowControl::hold_back_if_behind(SessionState& session, const Route& route)
 void FlowControl::block(SessionState& session) {
     session.blocked = any_ = true;
     session.blocked_since = core_.now.monotonic;
-    session.let_in = false;
     core_.effects(session.lane).push_back(Blocked{session.id, reason_of(core_.alarm)});
-    if (!session.throttled) core_.effects(session.lane).push_back(Throttle{session.id, true});
+    set(session, ThrottleReason::alarm, true);
     const Milliseconds after = core_.options.blocked_nack_after;
     if (after > Milliseconds(0) && !next_nacks_) next_nacks_ = core_.now.monotonic + after;
     if (++blocked_ > kNamedMax) return;
@@ -115,11 +133,8 @@ void FlowControl::hold_back(ChannelState& channel, Publish& command) {
         ++nacks_;
         return;
     }
-    sessions_.pause(channel);
-    channel.alarmed = true;
-    channel.deferred.push_front(std::move(command));
-    if (std::exchange(session.let_in, false) && !session.throttled)
-        core_.effects(session.lane).push_back(Throttle{session.id, true});
+    sessions_.park(channel, std::move(command), ParkReason::alarm);
+    set(session, ThrottleReason::alarm, true);
 }
 
 void FlowControl::nack_overdue() {
@@ -134,7 +149,7 @@ void FlowControl::nack_overdue() {
             next_nacks_ = std::min(next_nacks_.value_or(look), look);
             if (due > core_.now.monotonic) continue;
             for (const auto& [id, channel] : session->channels) {
-                if (channel->alarmed) overdue.push_back(key_of(*channel));
+                if (is_blocked(*channel)) overdue.push_back(key_of(*channel));
             }
         }
     }
@@ -147,14 +162,12 @@ void FlowControl::nack_overdue(const ChannelKey& key) {
         ChannelState* const channel = sessions_.find_channel(key);
         if (!channel) return;
         SessionState& session = *channel->session;
-        if (!channel->alarmed) {
+        if (!is_blocked(*channel)) {
             // More may be on its way to us: it is read once, unless another channel holds what cannot be nacked.
             for (const auto& [id, other] : session.channels) {
-                if (other->alarmed) return;
+                if (is_blocked(*other)) return;
             }
-            if (session.throttled || std::exchange(session.let_in, true)) return;
-            core_.effects(session.lane).push_back(Throttle{session.id, false});
-            return;
+            return set(session, ThrottleReason::alarm, false);
         }
         const auto& publish = std::get<Publish>(channel->deferred.front());
         if (!publish.publish_seqno) return;
@@ -162,7 +175,6 @@ void FlowControl::nack_overdue(const ChannelKey& key) {
         ++nacks_;
         channel->refuses_moves = true;
         channel->deferred.pop_front();
-        channel->alarmed = false;
         sessions_.resume(*channel);
     }
 }
@@ -171,36 +183,69 @@ void FlowControl::release() {
     const bool alarm = core_.alarm.any();
     const bool disk_behind =
         core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2 ||
-        remote_publishes_.peers_behind();
+        peers_.any_behind() || !core_.awaiting_leader.empty();
     if (alarm && disk_behind) return;
     any_ = false;
     std::vector<ChannelKey> released;
     for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
-            if (!session || !(session->blocked || session->throttled)) continue;
+            if (!session || !(session->blocked || session->is_throttled(ThrottleReason::backlog)))
+                continue;
             if (session->blocked && !alarm) {
                 session->blocked = false;
                 core_.effects(session->lane).push_back(Blocked{session->id, {}});
+                set(*session, ThrottleReason::alarm, false);
                 for (const auto& [id, channel] : session->channels) {
-                    if (std::exchange(channel->alarmed, false))
-                        released.push_back(key_of(*channel));
+                    if (is_blocked(*channel)) released.push_back(key_of(*channel));
                 }
             }
             const Queue* const queue = core_.topology.find_queue(session->throttled_for);
             if (!disk_behind && !(queue && queue->behind)) {
-                session->throttled = false;
+                set(*session, ThrottleReason::backlog, false);
                 session->throttled_for = {};
             }
-            if (session->blocked || session->throttled)
-                any_ = true;
-            else if (!session->waits_for_turn)
-                core_.effects(session->lane).push_back(Throttle{session->id, false});
+            any_ |= session->blocked || session->is_throttled(ThrottleReason::backlog);
         }
     }
     if (!alarm) next_nacks_.reset();
     for (const ChannelKey& key : released) {
         if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
     }
+}
+
+void FlowControl::on_flood(SessionState& session, const Queue& queue) {
+    const Milliseconds length = core_.options.pacing_pause;
+    if (length == Milliseconds(0) || core_.now.monotonic < next_pause_) return;
+    if (queue.unacked == 0 || queue.order.ready() < 2 * kCaughtUp) return;
+    // A pause would also delay the connection's own acks.
+    if (session.is_throttled(ThrottleReason::pacing) || has_consumers(session)) return;
+    const std::uint64_t acks = queue.stats.deliveries.ack;
+    pauses_.push_back({session.lane, session.id, queue.uid, acks, core_.now.monotonic + length});
+    set(session, ThrottleReason::pacing, true);
+}
+
+void FlowControl::end_pauses() {
+    const Milliseconds now = core_.now.monotonic;
+    std::erase_if(pauses_, [&](const Pause& pause) {
+        const Queue* const queue = core_.topology.find_queue(pause.queue);
+        const bool caught_up = !queue || queue->order.ready() <= kCaughtUp;
+        if (!caught_up && now < pause.until) return false;
+        if (caught_up || queue->stats.deliveries.ack >= pause.acks + kFastAcks) {
+            failed_pauses_ = 0;
+            pacing_works_until_ = now + core_.options.pacing_pause;
+        } else {
+            next_pause_ = now + ((1 << failed_pauses_) - 1) * core_.options.pacing_pause;
+            failed_pauses_ = std::min(failed_pauses_ + 1, kBackoffDoublingsMax);
+        }
+        if (SessionState* const session = sessions_.find(pause.lane, pause.session))
+            set(*session, ThrottleReason::pacing, false);
+        return true;
+    });
+}
+
+std::optional<Milliseconds> FlowControl::next_deadline() const {
+    if (pauses_.empty()) return next_nacks_;
+    return std::min(next_nacks_.value_or(Milliseconds::max()), pauses_.front().until);
 }
 
 }  // namespace lvt::broker

@@ -1,23 +1,32 @@
-// FlowControl: publishers that wait for the end of a resource alarm, for the disk, another node, or a queue that is behind. They are told,
-// named in the log, and nacked after a time where they wait for confirms.
+// FlowControl: decides which connections are not read, and is the only sender of Throttle.
+//
+// A connection is read again when the last of its reasons (ThrottleReason) has ended. Publishers
+// that an alarm blocks are also notified, named in the log, and nacked after a timeout.
+//
+// Pacing: a publisher of small messages outruns even the fastest consumer that acknowledges,
+// because it needs no round trips. The backlog then leaves the processor's caches, which slows the
+// consumer further. So the publisher pauses for a few milliseconds while fast consumers catch up.
+// Slow consumers pause no publisher.
 #pragma once
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 
 #include <optional>
+#include <vector>
 
 namespace lvt::broker {
 
 class Peers;
-class RemotePublishes;
 class Sessions;
 
 class FlowControl {
 public:
-    FlowControl(
-        CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes)
-        : core_(core), sessions_(sessions), peers_(peers), remote_publishes_(remote_publishes) {}
+    FlowControl(CoreContext& core, Sessions& sessions, Peers& peers)
+        : core_(core), sessions_(sessions), peers_(peers) {}
+
+    /// Adds or removes one reason not to read the connection.
+    void set(SessionState& session, ThrottleReason reason, bool on);
 
     void on_alarm(AlarmState alarm);
     /// This node's.
@@ -31,7 +40,7 @@ public:
     void hold_back_if_behind(SessionState& session, const Route& route);
     /// Until the alarm is over.
     void hold_back(ChannelState& channel, Publish& command);
-    /// The connection is not read for now.
+    /// Stops reading the connection until the disk and the other nodes have caught up.
     void throttle(SessionState& session);
 
     /// What they wait for may be there.
@@ -40,9 +49,31 @@ public:
     }
     /// Those that have waited too long.
     void nack_overdue();
-    std::optional<Milliseconds> next_nacks() const { return next_nacks_; }
+
+    /// A batch with this many commands may cause pacing.
+    static constexpr std::size_t kFloodCommands = 150;
+    /// The connection has sent a large batch, whose last publish went to this queue alone.
+    void on_flood(SessionState& session, const Queue& queue);
+    /// Ends the pauses whose consumers have caught up, or whose time is over.
+    void end_turn() {
+        if (!pauses_.empty()) end_pauses();
+    }
+    /// Returns true if consumers have just caught up with a paced publisher.
+    bool pacing_works() const { return core_.now.monotonic < pacing_works_until_; }
+
+    std::optional<Milliseconds> next_deadline() const;
 
 private:
+    struct Pause {
+        LaneIndex lane = 0;
+        SessionId session;
+        storage::QueueUid queue;
+        /// The queue's count of acks when the pause began.
+        std::uint64_t acks = 0;
+        Milliseconds until{0};
+    };
+
+    void end_pauses();
     bool is_spared(SessionState& session, const Message& message) const;
     void block(SessionState& session);
     void release();
@@ -51,7 +82,6 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    RemotePublishes& remote_publishes_;
     AlarmState own_alarm_;
     bool any_ = false;
     /// When to look for publishers that have waited too long.
@@ -59,6 +89,12 @@ private:
     // Of this alarm.
     std::uint64_t blocked_ = 0;
     std::uint64_t nacks_ = 0;
+
+    std::vector<Pause> pauses_;
+    Milliseconds pacing_works_until_{0};
+    /// The number of consecutive pauses during which consumers were slow.
+    int failed_pauses_ = 0;
+    Milliseconds next_pause_{0};
 };
 
 }  // namespace lvt::broker

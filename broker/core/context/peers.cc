@@ -45,6 +45,12 @@ RemoteNode* Peers::reachable(cluster::NodeId id) const {
     return found != peers_.end() && found->second->up ? found->second.get() : nullptr;
 }
 
+bool Peers::any_behind() const {
+    return std::ranges::any_of(peers_, [](const auto& entry) {
+        return entry.second->unanswered_bytes > kPeerUnansweredBytesMax / 2;
+    });
+}
+
 amqp::AmqpError Peers::unreachable(const QueueEntry& queue) const {
     if (queue.replicated) return not_served(queue);
     const auto found = peers_.find(queue.home);
@@ -75,10 +81,8 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.applied_index.reset();
     peer.held.clear();
     peer.fault.reset();
-    peer.received = peer.settled = peer.withheld = 0;
+    peer.received = peer.settled = 0;
     peer.ticket = {};
-    peer.unsynced = {};
-    peer.borrowed = {};
     peer.follows.clear();
     peer.alarm = {};
     peer.limit_counts = {};
@@ -194,7 +198,7 @@ void Peers::tell_index(RemoteNode& peer) const {
 
 void Peers::end_turn() {
     for (auto& [id, peer] : peers_) {
-        if (peer->out.empty()) continue;
+        if (peer->out.empty() || peer->out_has_transaction) continue;
         tell_index(*peer);
         peer->last_batch_bytes = peer->out.size();
         core_.output.peers.push_back({id, std::exchange(peer->out, {})});

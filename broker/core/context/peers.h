@@ -33,6 +33,8 @@ public:
     RemoteNode* reachable_home(const QueueEntry& queue) const { return reachable(queue.server); }
     /// What a client is told in that case.
     amqp::AmqpError unreachable(const QueueEntry& queue) const;
+    /// Returns true while a node has so many unanswered publishes that publishers stay throttled.
+    bool any_behind() const;
 
     /// Ends the stream before, if there is one, and greets the node.
     RemoteNode& begin_stream(cluster::NodeId id, ByteView name);

@@ -40,6 +40,26 @@ struct Transaction {
     std::size_t published = 0;
     /// A full queue has rejected one of them.
     bool refused = false;
+    /// The answers of shards and other nodes that tx.commit-ok waits for; null outside a cluster.
+    RemoteWaitPtr answers;
+};
+
+/// What a parked command or a parked close waits for.
+enum class ParkReason : std::uint8_t {
+    none,
+    turn,      // The current turn has no time left.
+    alarm,     // A resource alarm blocks the publish.
+    queue,     // The queue cannot deliver yet, or its messages are being read from the store.
+    leader,    // The shard has no reachable leader.
+    proposal,  // The connection's changes of the topology are not committed yet.
+};
+
+/// Why a connection is not read. Each reason is one bit of SessionState::throttle_reasons.
+enum class ThrottleReason : std::uint8_t {
+    alarm = 1,    // The connection has published during a resource alarm.
+    backlog = 2,  // The disk, another node or a queue is behind.
+    turn = 4,     // Commands of the connection wait for a later turn.
+    pacing = 8,   // The connection publishes faster than fast consumers acknowledge.
 };
 
 enum class ChannelMode : std::uint8_t { plain, confirm, transaction };
@@ -86,10 +106,8 @@ struct ChannelState {
 
     /// An answer is held back (a commit, a read): what comes after it waits, in order.
     bool waiting = false;
-    /// It waits for the end of an alarm, with a publish at the front of what is deferred.
-    bool alarmed = false;
-    /// It waits for a turn with room for the command at the front of what is deferred.
-    bool put_off = false;
+    /// What the command at the front of `deferred` waits for (see Sessions::park).
+    ParkReason parked = ParkReason::none;
     std::list<LaneCommand> deferred;
     /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
     std::optional<Milliseconds> server_awaited_until;
@@ -154,18 +172,14 @@ struct SessionState {
     /// It has published while an alarm was on, and was told.
     bool blocked = false;
     Milliseconds blocked_since{0};
-    /// It is read once more though it is blocked: what it has sent is nacked.
-    bool let_in = false;
-    /// It is not read because the disk, another node or a queue is behind.
-    bool throttled = false;
-    /// ... this queue, unless it is gone.
+    /// Only FlowControl::set changes these bits.
+    std::uint8_t throttle_reasons = 0;
+    /// The queue that is behind, if one causes ThrottleReason::backlog.
     storage::QueueUid throttled_for;
     /// Published while the memory alarm is on, less what it was given: octets. See is_spared().
     std::uint64_t spared_bytes = 0;
-    /// It is not read because channels of it are put off.
+    /// Commands or the close of the connection are parked for a later turn.
     bool waits_for_turn = false;
-    /// The connection's end, which waits for them too.
-    std::optional<CloseSession> put_off_close;
     /// See Login.
     bool internal = false;
     bool owner = false;
@@ -173,6 +187,9 @@ struct SessionState {
     /// Its publishes go into the queue that their channel declared last: see Publishing::move_in.
     bool moves_in() const { return owner && !internal; }
 
+    bool is_throttled(ThrottleReason reason) const {
+        return (throttle_reasons & static_cast<std::uint8_t>(reason)) != 0;
+    }
     void take_out(const Message& message) {
         spared_bytes -= std::min<std::uint64_t>(spared_bytes, message.charge());
     }
@@ -191,6 +208,11 @@ inline ChannelKey key_of(const ChannelState& channel) {
 inline RemoteChannel& remote_of(ChannelState& channel) {
     if (!channel.remote) channel.remote = std::make_unique<RemoteChannel>();
     return *channel.remote;
+}
+
+/// Returns the command that runs `method` on the channel.
+inline Perform perform_again(const ChannelState& channel, amqp::Method method) {
+    return {channel.session->id, channel.id, std::make_unique<amqp::Method>(std::move(method))};
 }
 
 /// The publish of this number is not taken.

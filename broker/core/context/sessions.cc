@@ -78,6 +78,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             if (std::holds_alternative<Publish>(channel->deferred.front()))
                 deny_close(key_of(*channel), kPublishesInDoubt);
             channel->deferred.pop_front();
+            channel->parked = ParkReason::none;
         }
     });
 }
@@ -112,6 +113,15 @@ void Sessions::fail(ChannelState& channel, AmqpError error) {
     core_.effects(session.lane).push_back(SessionFailed{session.id, std::move(error)});
 }
 
+void Sessions::fail_transaction(ChannelState& channel) {
+    fail(
+        channel,
+        {ReplyCode::precondition_failed,
+         "partial tx completion",
+         amqp::TxCommit::kClassId,
+         amqp::TxCommit::kMethodId});
+}
+
 void Sessions::run_deferred(ChannelState& channel) {
     const ChannelKey key = key_of(channel);
     for (;;) {
@@ -125,6 +135,7 @@ void Sessions::run_deferred(ChannelState& channel) {
 
 void Sessions::resume(ChannelState& channel) {
     channel.waiting = false;
+    channel.parked = ParkReason::none;
     run_deferred(channel);
 }
 
@@ -151,55 +162,81 @@ void Sessions::fail_unconfirmed(const ChannelKey& key) {
     if (session && !session->internal) force_close(*session, kPublishesInDoubt);
 }
 
-void Sessions::await_turn(ChannelState& channel) {
-    SessionState& session = *channel.session;
+void Sessions::park(ChannelState& channel, LaneCommand command, ParkReason reason) {
     pause(channel);
-    channel.put_off = true;
-    if (std::exchange(session.waits_for_turn, true)) return;
-    put_off_.push_back({session.lane, session.id, {}, 0});
-    if (!session.blocked && !session.throttled)
-        core_.effects(session.lane).push_back(Throttle{session.id, true});
+    channel.parked = reason;
+    channel.deferred.push_front(std::move(command));
+    if (reason != ParkReason::turn) return;
+    await_turn(*channel.session);
+    listener_.on_yield(*channel.session, true);
 }
 
-/// One connection at least has its turn, however much has come from others.
-void Sessions::run_put_off() {
-    for (std::size_t left = put_off_.size(); left > 0 && !core_.client_work.is_over(); --left) {
-        const ChannelKey key = put_off_.pop_front();
-        if (SessionState* const session = find(key.lane, key.session)) let_go_on(*session);
+void Sessions::await_turn(SessionState& session) {
+    if (!std::exchange(session.waits_for_turn, true))
+        yielded_.push_back({session.lane, session.id, {}, 0});
+}
+
+void Sessions::resume_yielded() {
+    for (std::size_t left = yielded_.size(); left > 0 && !core_.client_work.is_over(); --left) {
+        const ChannelKey key = yielded_.pop_front();
+        if (SessionState* const session = find(key.lane, key.session)) resume_yielded(*session);
     }
     core_.client_work.begin_turn();
 }
 
-void Sessions::let_go_on(SessionState& session) {
+void Sessions::resume_yielded(SessionState& session) {
     const ChannelKey key{session.lane, session.id, {}, 0};
     std::vector<ChannelId> waiting;
     for (const auto& [id, channel] : session.channels) {
-        if (channel->put_off) waiting.push_back(id);
+        if (channel->parked == ParkReason::turn) waiting.push_back(id);
     }
     for (const ChannelId id : waiting) {
         if (core_.client_work.is_over()) break;
         ChannelState* const channel = session.channel(id);
-        if (!channel || !std::exchange(channel->put_off, false)) continue;
+        if (!channel || channel->parked != ParkReason::turn) continue;
         resume(*channel);
         if (find(key.lane, key.session) != &session) return;
     }
     for (const auto& [id, channel] : session.channels) {
-        if (channel->put_off && !session.closing) return put_off_.push_back(key);
+        if (channel->parked == ParkReason::turn && !session.closing) return yielded_.push_back(key);
     }
     session.waits_for_turn = false;
-    if (!session.blocked && !session.throttled)
-        core_.effects(session.lane).push_back(Throttle{session.id, false});
-    if (!session.put_off_close) return;
-    CloseSession command = std::move(*session.put_off_close);
-    session.put_off_close.reset();
-    perform(session.lane, std::move(command));
+    listener_.on_yield(session, false);
+    if (auto close = closes_.extract({ParkReason::turn, session.number}))
+        perform(key.lane, std::move(close.mapped().command));
 }
 
-/// Until what it has put off is done, and there is a turn with room.
-void Sessions::put_off_close(SessionState& session, CloseSession&& command) {
-    session.put_off_close = std::move(command);
-    if (std::exchange(session.waits_for_turn, true)) return;
-    put_off_.push_back({session.lane, session.id, {}, 0});
+void Sessions::park_close(SessionState& session, CloseSession command, ParkReason reason) {
+    closes_[{reason, session.number}] = {
+        session.lane, std::move(command), core_.now.monotonic, session.last_proposal};
+    if (reason == ParkReason::turn) await_turn(session);
+}
+
+void Sessions::resume_closes(
+    ParkReason reason, const std::function<bool(const ParkedClose&)>& is_due) {
+    // A close may park itself again or resume others, so each step searches anew.
+    for (std::uint64_t number = 0;; ++number) {
+        const auto next = closes_.lower_bound({reason, number});
+        if (next == closes_.end() || next->first.first != reason) return;
+        number = next->first.second;
+        if (is_due && !is_due(next->second)) continue;
+        ParkedClose close = std::move(closes_.extract(next).mapped());
+        SessionState* const session = find(close.lane, close.command.session);
+        if (!session) continue;
+        // The close does not wait for the same proposal again after a timeout.
+        if (reason == ParkReason::proposal && session->last_proposal == close.proposal)
+            session->last_proposal = 0;
+        perform(close.lane, std::move(close.command));
+    }
+}
+
+std::optional<Milliseconds> Sessions::oldest_close(ParkReason reason) const {
+    std::optional<Milliseconds> oldest;
+    for (auto at = closes_.lower_bound({reason, 0});
+         at != closes_.end() && at->first.first == reason;
+         ++at)
+        oldest = std::min(oldest.value_or(at->second.since), at->second.since);
+    return oldest;
 }
 
 void Sessions::join(SessionState& session, VirtualHost& vhost) {

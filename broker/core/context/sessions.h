@@ -1,12 +1,14 @@
-// Sessions: the connections and channels that the core knows, and the order in which their commands are carried out.
+// Sessions: the connections and channels that the core knows, and the order of their commands.
 //
-// A channel that waits for an answer keeps what comes behind it. A turn has room for some commands that take long; the rest of their channels is put
-// off, and their connections are not read meanwhile, while all others go on. Connections that wait take turns.
+// A channel that waits for a reply, or whose command is parked, defers all later commands. A turn
+// has time for a limited amount of work. A command that does not fit yields: it is parked, its
+// connection is not read, and the connections that have yielded resume in rotation.
 #pragma once
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
@@ -23,9 +25,20 @@ public:
     virtual void perform(LaneIndex lane, LaneCommand& command) = 0;
     /// The channel ends before a close of its lane has had its turn: consumers and messages are to be released.
     virtual void on_channel_ended(ChannelState& channel) = 0;
+    /// The connection has begun or ceased to have commands that wait for a later turn.
+    virtual void on_yield(SessionState& session, bool waits) = 0;
 
 protected:
     ~SessionListener() = default;
+};
+
+/// A connection.close that waits.
+struct ParkedClose {
+    LaneIndex lane = 0;
+    CloseSession command;
+    /// The monotonic time, and SessionState::last_proposal, when the close was parked.
+    Milliseconds since{0};
+    std::uint64_t proposal = 0;
 };
 
 class Sessions {
@@ -77,6 +90,8 @@ public:
     void forget_session(const ChannelKey& key);
     /// The channel or its connection ends with this error.
     void fail(ChannelState& channel, amqp::AmqpError error);
+    /// Closes the channel because its transaction may be incomplete.
+    void fail_transaction(ChannelState& channel);
     /// connection.close with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
     /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
@@ -109,13 +124,26 @@ public:
     bool deferred(ChannelState& channel, Command& command);
     void run_deferred(ChannelState& channel);
     void drain_deferred(SessionState& session, ChannelId id);
-    /// The turn has no room for what may take long: the command waits at the head of its channel. False where it is to be done.
+    /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
+    void park(ChannelState& channel, LaneCommand command, ParkReason reason);
+    /// Parks the command for a later turn. Returns false, and leaves it alone, while draining.
     template <class Command>
-    bool put_off(ChannelState& channel, Command& command);
-    void put_off_close(SessionState& session, CloseSession&& command);
-    bool has_put_off() const { return !put_off_.empty(); }
-    void run_put_off();
-    /// Nothing is put off: a channel or its connection ends.
+    bool yield(ChannelState& channel, Command& command) {
+        if (!draining_) park(channel, std::move(command), ParkReason::turn);
+        return !draining_;
+    }
+    bool has_yielded() const { return !yielded_.empty(); }
+    /// Resumes the connections that wait for a turn, as far as this turn has time.
+    void resume_yielded();
+
+    void park_close(SessionState& session, CloseSession command, ParkReason reason);
+    /// Runs the closes with this reason again, or only those for which `is_due` returns true.
+    void resume_closes(
+        ParkReason reason, const std::function<bool(const ParkedClose&)>& is_due = nullptr);
+    /// Returns the time when the oldest close with this reason was parked.
+    std::optional<Milliseconds> oldest_close(ParkReason reason) const;
+
+    /// Returns true while a channel or its connection ends. Commands do not yield then.
     bool is_draining() const { return draining_; }
     /// Calls work(), during which is_draining() holds.
     template <class Work>
@@ -129,8 +157,8 @@ private:
     template <class M>
     void reply_after(ChannelState& channel, Ticket ticket, M method);
     void fail_channel(ChannelState& channel, amqp::AmqpError error);
-    void await_turn(ChannelState& channel);
-    void let_go_on(SessionState& session);
+    void await_turn(SessionState& session);
+    void resume_yielded(SessionState& session);
 
     CoreContext& core_;
     SessionListener& listener_;
@@ -143,7 +171,9 @@ private:
     std::vector<std::map<ChannelId, std::unique_ptr<ChannelState>>::node_type> failed_channels_;
     ByLane sessions_;
     /// Sessions with channels that wait for a turn; some may be gone.
-    Ring<ChannelKey> put_off_;
+    Ring<ChannelKey> yielded_;
+    /// The key is the reason and SessionState::number.
+    std::map<std::pair<ParkReason, std::uint64_t>, ParkedClose> closes_;
     bool draining_ = false;
 };
 
@@ -175,14 +205,6 @@ void Sessions::reply_unchanged(ChannelState& channel, bool durable, bool no_wait
     const Ticket ticket = durable ? core_.topology_ticket : Ticket();
     channel.last_ticket = std::max(channel.last_ticket, ticket);
     if (!no_wait) reply_after(channel, ticket, std::move(method));
-}
-
-template <class Command>
-bool Sessions::put_off(ChannelState& channel, Command& command) {
-    if (draining_) return false;
-    channel.deferred.push_front(std::move(command));
-    await_turn(channel);
-    return true;
 }
 
 template <class Command>

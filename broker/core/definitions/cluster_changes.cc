@@ -5,7 +5,6 @@
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/topology/replicate_parameter.h"
-#include "protocol/base/byte_writer.h"
 
 #include <set>
 
@@ -13,59 +12,10 @@ namespace lvt::broker {
 
 namespace {
 
-/// An election takes a tenth of it: who waits longer has no majority.
-constexpr Milliseconds kProposalTimeout{5000};
 /// For a node that hangs or does not hear the leader. One that works needs a thousandth of it.
 constexpr Milliseconds kOthersTimeout{1000};
-/// Below what an entry of the group's log can hold.
-constexpr std::size_t kProposalBytesMax = cluster::kEntryBytesMax - 4096;
-
-// In the group's log, frozen:
-//   u8 format version (1) | u8 require | { u32 length, command } *
-constexpr std::uint8_t kProposalFormat = 1;
-
-Bytes begin_proposal(ChangeDefinitions::Require require) {
-    Bytes out;
-    ByteWriter writer(out);
-    writer.u8(kProposalFormat);
-    writer.u8(static_cast<std::uint8_t>(require));
-    return out;
-}
-
-Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
-    ByteReader in(bytes);
-    const std::uint8_t format = in.u8();
-    ChangeDefinitions out;
-    out.require = static_cast<ChangeDefinitions::Require>(in.u8());
-    if (!in.ok() || format != kProposalFormat || out.require > ChangeDefinitions::Require::present)
-        return Error{
-            ErrorKind::unsupported, fmt::format("metadata proposal of version {}", format)};
-    auto commands = read_commands(in, "metadata proposal");
-    if (commands.has_error()) return std::move(commands).error();
-    out.commands = std::move(*commands);
-    return out;
-}
 
 }  // namespace
-
-std::uint64_t ClusterChanges::propose(const ChangeDefinitions& request, Proposal::Action action) {
-    const auto hand_out = [&](Bytes bytes, Proposal::Action what) {
-        core_.output.proposals.push_back({++last_proposal_, std::move(bytes)});
-        proposals_.push_back(
-            {last_proposal_, core_.now.monotonic + kProposalTimeout, std::move(what)});
-    };
-    Bytes bytes = begin_proposal(request.require);
-    for (const MetadataCommand& command : request.commands) {
-        const Bytes encoded = encode_metadata(command);
-        if (bytes.size() + encoded.size() + 4 > kProposalBytesMax && bytes.size() > 2) {
-            // What is too large for one entry comes in several; the last one answers.
-            hand_out(std::exchange(bytes, begin_proposal(request.require)), Proposal::Nothing{});
-        }
-        ByteWriter(bytes).long_string(encoded);
-    }
-    hand_out(std::move(bytes), std::move(action));
-    return last_proposal_;
-}
 
 void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
     std::set<cluster::NodeId> origins;
@@ -80,47 +30,33 @@ void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
 
 std::optional<Milliseconds> ClusterChanges::next_deadline() const {
     std::optional<Milliseconds> out;
-    for (const Proposal& proposal : proposals_) {
+    for (const Proposal& proposal : proposals_.pending()) {
         if (std::holds_alternative<Proposal::Nothing>(proposal.action)) continue;
         out = proposal.deadline;
         break;
     }
     const auto also = [&](Milliseconds one) { out = std::min(out.value_or(one), one); };
     if (!applied_.empty()) also(applied_.front().proposal.deadline);
-    for (const DeferredClose& close : closes_) also(close.deadline);
+    if (const auto since = sessions_.oldest_close(ParkReason::proposal))
+        also(*since + kProposalTimeout);
     return out;
 }
 
 bool ClusterChanges::is_answered(std::uint64_t number) const {
     if (!applied_.empty()) return number < applied_.front().proposal.number;
-    return proposals_.empty() || number < proposals_.front().number;
+    return proposals_.pending().empty() || number < proposals_.pending().front().number;
 }
 
-bool ClusterChanges::put_off(SessionState& session, CloseSession& command) {
+bool ClusterChanges::wait_with_close(SessionState& session, CloseSession& command) {
     if (is_answered(session.last_proposal)) return false;
-    closes_.push_back(
-        {session.last_proposal,
-         core_.now.monotonic + kProposalTimeout,
-         session.lane,
-         std::move(command)});
+    sessions_.park_close(session, std::move(command), ParkReason::proposal);
     return true;
 }
 
 void ClusterChanges::run_closes() {
-    for (std::size_t i = 0; i < closes_.size();) {
-        if (!is_answered(closes_[i].number) && closes_[i].deadline > core_.now.monotonic) {
-            ++i;
-            continue;
-        }
-        DeferredClose close = std::move(closes_[i]);
-        closes_.erase(closes_.begin() + static_cast<std::ptrdiff_t>(i));
-        SessionState* const session = sessions_.find(close.lane, close.command.session);
-        if (!session) continue;
-        // In time or not, it does not wait again for the same.
-        if (session->last_proposal == close.number) session->last_proposal = 0;
-        sessions_.perform(close.lane, std::move(close.command));
-        i = 0;
-    }
+    sessions_.resume_closes(ParkReason::proposal, [this](const ParkedClose& close) {
+        return is_answered(close.proposal) || close.since + kProposalTimeout <= core_.now.monotonic;
+    });
 }
 
 void ClusterChanges::on_leading() {
@@ -166,9 +102,10 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
     std::optional<Proposal> proposal;
     SessionState* client = nullptr;
     if (own) {
-        ASSERT(!proposals_.empty() && proposals_.front().number == entry.number);
-        proposal = std::move(proposals_.front());
-        proposals_.pop_front();
+        ASSERT(
+            !proposals_.pending().empty() && proposals_.pending().front().number == entry.number);
+        proposal = std::move(proposals_.pending().front());
+        proposals_.pending().pop_front();
         if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
             client = sessions_.find(waiting->channel.lane, waiting->channel.session);
             tell_before(*waiting);
@@ -201,16 +138,17 @@ void ClusterChanges::await_others(Proposal proposal, std::uint64_t index, AdminR
 }
 
 void ClusterChanges::answer_applied() {
+    if (applied_.empty()) return;
     while (!applied_.empty()) {
         const std::uint64_t index = applied_.front().index;
         if (core_.stopping || applied_.front().proposal.deadline <= core_.now.monotonic)
             peers_.stop_waiting_for(index);
-        if (!peers_.all_have_applied(index)) return;
+        if (!peers_.all_have_applied(index)) break;
         AppliedProposal done = std::move(applied_.front());
         applied_.pop_front();
         finish(done.proposal, std::move(done.outcome));
-        run_closes();
     }
+    run_closes();
 }
 
 /// As where there is no cluster: the end of a queue's consumers reaches its channel after delete-ok.
@@ -245,9 +183,10 @@ void ClusterChanges::settle() {
     const auto mark = core_.topology.applied().marks.find(core_.node.id);
     if (mark == core_.topology.applied().marks.end() || mark->second.starts != core_.node.starts)
         return;
-    while (!proposals_.empty() && proposals_.front().number <= mark->second.number) {
-        Proposal proposal = std::move(proposals_.front());
-        proposals_.pop_front();
+    while (!proposals_.pending().empty() &&
+           proposals_.pending().front().number <= mark->second.number) {
+        Proposal proposal = std::move(proposals_.pending().front());
+        proposals_.pending().pop_front();
         if (auto* const client = std::get_if<Proposal::Client>(&proposal.action))
             tell_before(*client);
         // The others were ahead of this node.
@@ -256,7 +195,7 @@ void ClusterChanges::settle() {
 }
 
 void ClusterChanges::give_up_overdue() {
-    for (Proposal& proposal : proposals_) {
+    for (Proposal& proposal : proposals_.pending()) {
         if (proposal.deadline > core_.now.monotonic) break;
         Proposal::Action action = std::exchange(proposal.action, Proposal::Nothing{});
         if (auto* const client = std::get_if<Proposal::Client>(&action)) {

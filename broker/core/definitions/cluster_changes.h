@@ -5,8 +5,8 @@
 
 #include "broker/core/api/cluster_entry.h"
 #include "broker/core/context/permission_check.h"
-#include "broker/core/definitions/cluster_proposal.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/proposals.h"
 #include "broker/core/topology/topology_errors.h"
 
 #include <deque>
@@ -18,11 +18,19 @@ class Sessions;
 
 class ClusterChanges {
 public:
-    ClusterChanges(CoreContext& core, Definitions& definitions, Sessions& sessions, Peers& peers)
-        : core_(core), definitions_(definitions), sessions_(sessions), peers_(peers) {}
+    ClusterChanges(
+        CoreContext& core, Sessions& sessions, Peers& peers, Proposals& proposals,
+        Definitions& definitions)
+        : core_(core),
+          sessions_(sessions),
+          peers_(peers),
+          proposals_(proposals),
+          definitions_(definitions) {}
 
     /// Answers the number of the last proposal that it takes.
-    std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action);
+    std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action) {
+        return proposals_.propose(request, std::move(action));
+    }
     /// The channel does nothing else until the change is made.
     void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
     /// Makes the change that the method M needs: alone at once, in a cluster when all nodes make it. Then the client has its answer by
@@ -32,7 +40,7 @@ public:
     /// At once, or when the cluster has agreed.
     void delete_queue(QueueEntry& entry);
     /// True where the command waits until what its connection has proposed is done.
-    bool put_off(SessionState& session, CloseSession& command);
+    bool wait_with_close(SessionState& session, CloseSession& command);
 
     void on_committed(const std::vector<ClusterEntry>& entries);
     /// The state of a node that is far ahead takes the place of this one's.
@@ -59,15 +67,12 @@ private:
     void run_closes();
 
     CoreContext& core_;
-    Definitions& definitions_;
     Sessions& sessions_;
     Peers& peers_;
-    std::uint64_t last_proposal_ = 0;
-    /// What was proposed and has not come back; numbers without gaps.
-    std::deque<Proposal> proposals_;
-    /// Those before them that have no answer yet.
+    Proposals& proposals_;
+    Definitions& definitions_;
+    /// The applied proposals of this node that have no answer yet.
     std::deque<AppliedProposal> applied_;
-    std::vector<DeferredClose> closes_;
     bool seed_proposed_ = false;
 };
 

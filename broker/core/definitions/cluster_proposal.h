@@ -48,12 +48,4 @@ struct AppliedProposal {
     AdminReply outcome;
 };
 
-/// A connection's end that waits until what it has proposed is done, or its deadline.
-struct DeferredClose {
-    std::uint64_t number = 0;
-    Milliseconds deadline{0};
-    LaneIndex lane = 0;
-    CloseSession command;
-};
-
 }  // namespace lvt::broker

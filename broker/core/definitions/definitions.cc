@@ -3,11 +3,11 @@
 #include "broker/auth/password_hash.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/definitions/cluster_changes.h"
 #include "broker/core/definitions/definition_check.h"
+#include "broker/core/definitions/proposals.h"
 #include "broker/core/delivery/consumers.h"
 #include "broker/core/delivery/queue_limits.h"
-#include "broker/core/remote/remote_queues.h"
+#include "broker/core/remote/consumer_failover.h"
 
 namespace lvt::broker {
 
@@ -256,7 +256,7 @@ void Definitions::let_go(cluster::NodeId shard) {
             if (sessions_.is_guest(session))
                 consumers_.forget_hand(*consumer);
             else if (!session.internal)
-                remote_.move_away(*consumer);
+                consumer_failover_.move_away(*consumer);
         }
         drop_consumers(*entry.here);
         std::ranges::move(forget(*entry.here), std::back_inserter(waiting));
@@ -344,7 +344,7 @@ void Definitions::keep(const QueueEntry& queue, MetadataCommand command) {
     if (!queue.replicated) return change(command, true);
     ChangeDefinitions request;
     request.commands.push_back(std::move(command));
-    (void)changes_.propose(request, Proposal::Nothing{});
+    (void)proposals_.propose(request, Proposal::Nothing{});
 }
 
 void Definitions::share_parameters(const QueueEntry& queue) {

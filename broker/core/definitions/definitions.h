@@ -8,24 +8,26 @@
 namespace lvt::broker {
 
 class ClientLimits;
-class ClusterChanges;
-class RemoteQueues;
+class ConsumerFailover;
+class Consumers;
+class Proposals;
+class QueueLimits;
 class Sessions;
 
 class Definitions {
 public:
     Definitions(
-        CoreContext& core, Consumers& consumers, QueueLimits& queue_limits, Dispatcher& dispatcher,
-        Sessions& sessions, RemoteQueues& remote, ClientLimits& client_limits,
-        ClusterChanges& changes)
+        CoreContext& core, Sessions& sessions, ClientLimits& client_limits, Consumers& consumers,
+        QueueLimits& queue_limits, Dispatcher& dispatcher, ConsumerFailover& consumer_failover,
+        Proposals& proposals)
         : core_(core),
+          sessions_(sessions),
+          client_limits_(client_limits),
           consumers_(consumers),
           queue_limits_(queue_limits),
           dispatcher_(dispatcher),
-          sessions_(sessions),
-          remote_(remote),
-          client_limits_(client_limits),
-          changes_(changes) {}
+          consumer_failover_(consumer_failover),
+          proposals_(proposals) {}
 
     /// Carries out what was found sound. `client`: who asks for it; null: nobody who is connected here.
     void define(MetadataCommand& command, SessionState* client = nullptr);
@@ -90,13 +92,13 @@ private:
     void forget_delay_queue(const Exchange& exchange);
 
     CoreContext& core_;
+    Sessions& sessions_;
+    ClientLimits& client_limits_;
     Consumers& consumers_;
     QueueLimits& queue_limits_;
     Dispatcher& dispatcher_;
-    Sessions& sessions_;
-    RemoteQueues& remote_;
-    ClientLimits& client_limits_;
-    ClusterChanges& changes_;
+    ConsumerFailover& consumer_failover_;
+    Proposals& proposals_;
     /// Of the change that is being made.
     SessionState* client_ = nullptr;
     std::vector<storage::QueueUid> ownerless_;

@@ -131,11 +131,11 @@ RemoteMoves DeadLetters::dead_letter(
     parts.persistent = message.persistent();
     MessagePtr copy = MessageBuilder::build(core_.pool, parts, message.body());
     if ((message.hides_bcc() && !key) || deaths.hide_deaths()) copy.mutable_get()->hide_bcc();
-    return forward(queue, exchange, std::move(copy), &deaths, arrivals);
+    return forward(queue, exchange, copy, &deaths, arrivals);
 }
 
 RemoteMoves DeadLetters::forward(
-    const Queue& from, Exchange* exchange, MessagePtr message, const DeathHeaders* deaths,
+    const Queue& from, Exchange* exchange, const MessagePtr& message, const DeathHeaders* deaths,
     Arrivals* arrivals) {
     Route route;
     from.entry.vhost->route(exchange, *message, route, copy_keys(*message));
@@ -146,33 +146,30 @@ RemoteMoves DeadLetters::forward(
     const auto has_it = [&](storage::QueueUid uid) {
         return arrivals && std::ranges::find(arrivals->arrived, uid) != arrivals->arrived.end();
     };
-    // All are asked before any takes it: see RefusingQueues.
-    std::erase_if(route.queues, [&](Queue* target) {
-        if (has_it(target->uid)) return true;
+    std::erase_if(route.queues, [&](const Queue* target) {
         // A delay queue has no name of its own, and what waited there is on its way again.
-        if (!target->delayed && goes_round(target->entry)) return true;
-        // The length of the queue itself is what it goes for.
-        const bool refuses =
-            target->refuses_when_full && target != &from && refusing_.refuses(*target, *message);
-        if (refuses && arrivals) arrivals->misses = true;
-        return refuses;
+        return has_it(target->uid) || (!target->delayed && goes_round(target->entry));
     });
     std::erase_if(route.elsewhere, [&](const QueueEntry* target) {
         return goes_round(*target) || has_it(target->uid);
     });
-    if (arrivals) {
-        for (const Queue* const target : route.queues) arrivals->arrived.push_back(target->uid);
-        arrivals->misses |= arrivals->arrived.empty() && route.elsewhere.empty();
-    }
-    return put(route, std::move(message));
+    // A queue makes space for its own dead letter by dropping the original.
+    return put(route, message, &from, arrivals);
 }
 
-RemoteMoves DeadLetters::put(const Route& route, MessagePtr message) {
-    message.mutable_get()->set_published_at_ms(core_.wall_ms());
-    if (route.keeps_all()) message.mutable_get()->keep();
-    Placement placement(core_.commits);
-    for (Queue* const target : route.queues) core_.enqueue(*target, MessagePtr(message), placement);
-    (void)core_.store(placement, message);
+RemoteMoves DeadLetters::put(
+    const Route& route, const MessagePtr& message, const Queue* exempt, Arrivals* arrivals) {
+    MessagePtr copy = message;
+    copy.mutable_get()->set_published_at_ms(core_.wall_ms());
+    if (route.keeps_all()) copy.mutable_get()->keep();
+    const Enqueued enqueued =
+        enqueuer_.enqueue(route.queues, std::move(copy), Origin::broker, exempt);
+    if (arrivals) {
+        for (const Queue* const target : route.queues)
+            if (enqueued.is_in(target)) arrivals->arrived.push_back(target->uid);
+        arrivals->misses |=
+            !enqueued.rejected_by.empty() || (arrivals->arrived.empty() && route.elsewhere.empty());
+    }
     RemoteMoves moves;
     for (const QueueEntry* const target : route.elsewhere) {
         RemoteMove& move = moves[target->destination()];
@@ -185,26 +182,26 @@ RemoteMoves DeadLetters::put(const Route& route, MessagePtr message) {
 
 /// The copy and the settle of the original stand in one commit, as with dead letters.
 void DeadLetters::send(
-    Queue& from, const QueuedMessage& original, MessagePtr copy, QueueEntry& to) {
+    Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to) {
     Route route;
     route.add(to);
     set_apart(route, from.entry);
-    RemoteMoves moves = put(route, std::move(copy));
+    // The caller has checked that a local queue has space.
+    RemoteMoves moves = put(route, copy, to.here.get(), nullptr);
     if (moves.empty()) return core_.settle(from, original.seq, *original.message);
     RemoteMove::Original sent{from.uid, original.seq, original.message, moves.size()};
     sent.sent = std::make_unique<QueuedMessage>(original);
     send_elsewhere(std::move(moves), from, std::move(sent));
 }
 
-void DeadLetters::add_refused(const Refusals& refusals, const Message& message) {
-    if (!refusals) return;
-    for (Queue* const queue : *refusals) {
+void DeadLetters::add_rejected(const Enqueued& enqueued) {
+    for (Queue* const queue : enqueued.rejected_by) {
         if (queue->entry.settings.overflow != Overflow::reject_publish_dlx ||
             !queue->entry.settings.dead_letter_exchange)
             continue;
         count_death(core_.stats, *queue, DeathReason::maxlen);
         (void)mover_.move(
-            dead_letter(*queue, message, DeathReason::maxlen, nullptr), *queue, 0, {});
+            dead_letter(*queue, *enqueued.rejected, DeathReason::maxlen, nullptr), *queue, 0, {});
     }
 }
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
-#include "broker/core/delivery/message_refusal.h"
+#include "broker/core/delivery/enqueuer.h"
 #include "broker/core/peer/remote_peers.h"
 
 namespace lvt::broker {
@@ -22,8 +22,8 @@ protected:
 
 class DeadLetters {
 public:
-    DeadLetters(CoreContext& core, RefusingQueues& refusing, MessageMover& mover)
-        : core_(core), refusing_(refusing), mover_(mover) {}
+    DeadLetters(CoreContext& core, Enqueuer& enqueuer, MessageMover& mover)
+        : core_(core), enqueuer_(enqueuer), mover_(mover) {}
 
     /// The queue, which has taken it out, gives it up: dead-letters it where it is to, and settles it.
     void discard(Queue& queue, QueuedMessage entry, DeathReason reason);
@@ -31,13 +31,13 @@ public:
     void hold(Queue& queue, PendingDeadLetter death);
     /// What is due of that.
     void try_again(Queue& queue);
-    /// These queues had no room for it, and never had it.
-    void add_refused(const Refusals& refusals, const Message& message);
+    /// Dead-letters the message for each queue that rejected it and has reject-publish-dlx.
+    void add_rejected(const Enqueued& enqueued);
     /// The time of a delayed message has come.
     void release_delayed(Queue& queue, const QueuedMessage& entry);
 
     /// Puts `copy` into the queue `to`, in the place of the original, which was taken out of `from`. Another node may refuse it.
-    void send(Queue& from, const QueuedMessage& original, MessagePtr copy, QueueEntry& to);
+    void send(Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to);
     /// It stands there again.
     void give_back(Queue& queue, QueuedMessage entry);
 
@@ -58,15 +58,16 @@ private:
     /// Routes a message that the broker itself made of one of `from`; null `exchange`: the default one, null `deaths`: it did not die.
     /// Answers what is on its way to other nodes.
     RemoteMoves forward(
-        const Queue& from, Exchange* exchange, MessagePtr message, const DeathHeaders* deaths,
-        Arrivals* arrivals);
+        const Queue& from, Exchange* exchange, const MessagePtr& message,
+        const DeathHeaders* deaths, Arrivals* arrivals);
     /// It is settled, held or given back when they have answered.
     void send_elsewhere(RemoteMoves moves, const Queue& from, RemoteMove::Original original);
-    /// Answers what is on its way to other nodes.
-    RemoteMoves put(const Route& route, MessagePtr message);
+    /// Returns the copies for other nodes. `exempt` accepts the message even when it is full.
+    RemoteMoves put(
+        const Route& route, const MessagePtr& message, const Queue* exempt, Arrivals* arrivals);
 
     CoreContext& core_;
-    RefusingQueues& refusing_;
+    Enqueuer& enqueuer_;
     MessageMover& mover_;
 };
 

@@ -104,7 +104,7 @@ void Dispatcher::open(Queue& queue) {
     consumer.served_at = ++hand_outs_;
     const bool was_delivered = entry.delivered;
     count_consumed(queue, channel, consumer.no_ack, was_delivered);
-    if (core_.any_traced) listener_.on_delivered(channel, queue, *entry.message, was_delivered);
+    const MessagePtr traced = core_.any_traced ? entry.message : MessagePtr();
     if (core_.alarm.any()) [[unlikely]]
         session.take_out(*entry.message);
     const std::uint64_t ordinal = channel.next_ordinal++;
@@ -139,6 +139,9 @@ void Dispatcher::open(Queue& queue) {
             consumer.slot,
             index,
             std::move(shown)});
+    // The trace comes last, because its check for space may run this queue again.
+    if (traced) [[unlikely]]
+        listener_.on_delivered(channel, queue, *traced, was_delivered);
 }
 
 /// The queue of an x-delayed-message exchange: the messages are taken out, held back, and routed when their time has come.
@@ -179,7 +182,7 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     if (commits.keeps(queue)) {
         const Milliseconds deadline = core_.now.monotonic + core_.options.state_interval;
         queue.order.for_each_resident([&](const QueuedMessage& entry) {
-            commits.settle(queue, entry.seq, *entry.message, deadline, Settled::otherwise);
+            commits.settle(queue, entry.seq, *entry.message, deadline);
         });
         queue.order.for_each_page(
             [&](const QueuePage& page) { commits.settle_page(queue, page, deadline); });

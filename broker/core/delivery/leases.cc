@@ -1,6 +1,5 @@
 #include "broker/core/delivery/leases.h"
 
-#include "broker/core/core.h"
 #include "broker/core/message/message_copy.h"
 
 namespace lvt::broker {
@@ -68,17 +67,6 @@ void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const Tak
     }
     effects.push_back(
         Confirm{command.session, command.channel, false, command.number, command.number});
-}
-
-const Unacked* find_unacked(
-    const Core& core, LaneIndex lane, SessionId session, ChannelId channel, ConsumerSlot slot,
-    DeliveryIndex index) {
-    const auto& sessions = core.sessions()[lane];
-    SessionState* const found =
-        session.slot < sessions.size() ? sessions[session.slot].get() : nullptr;
-    ChannelState* const of = found && found->id == session ? found->channel(channel) : nullptr;
-    Consumer* const consumer = of ? of->consumer(slot) : nullptr;
-    return consumer ? consumer->unacked.find(index) : nullptr;
 }
 
 }  // namespace lvt::broker

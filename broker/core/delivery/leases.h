@@ -7,18 +7,8 @@
 
 namespace lvt::broker {
 
-class Core;
-
-/// A client property of an internal session. An alarm nacks the session's publishes at once.
-inline constexpr ByteView kNackOnAlarm = "nack_on_alarm";
-
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command);
 /// `queue`: null where it is at another node. It must not await any of them.
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command);
-
-/// Of a message that the slot has in hand; null where its queue is at another node.
-const Unacked* find_unacked(
-    const Core& core, LaneIndex lane, SessionId session, ChannelId channel, ConsumerSlot slot,
-    DeliveryIndex index);
 
 }  // namespace lvt::broker

@@ -1,10 +1,17 @@
 #include "broker/core/delivery/queue_limits.h"
 
+#include "broker/core/topology/queue_arguments.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
 
 namespace {
+
+/// A queue delivers nothing for at most this time while claimed messages are read from the store.
+constexpr Milliseconds kClaimReadTime{1000};
+/// A claimed message is requeued if its consumer has not attached within this time.
+constexpr Milliseconds kClaimTimeout{5000};
 
 /// Wall clock; nothing where the message stays for ever.
 std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queue) {
@@ -182,6 +189,34 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         core_.list_to_run(*queue);
     }
     return unused;
+}
+
+bool QueueLimits::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
+    if (messages.empty()) return true;
+    if (!queue.claimed) {
+        queue.claimed = std::make_unique<ReservedMessages>();
+        queue.claims_until = core_.now.monotonic + kClaimReadTime;
+        arm(queue, core_.now.monotonic + kClaimTimeout);
+    }
+    const std::uint64_t until_ms =
+        core_.wall_ms() + static_cast<std::uint64_t>(kClaimTimeout.count());
+    const ColdRange cold = queue.order.cold();
+    for (const ClaimedMessage& one : messages) {
+        const bool is_known =
+            queue.claimed->knows(one.seq) || (queue.held && queue.held->knows(one.seq));
+        const bool is_stored = queue.record.lives(one.seq) && !queue.is_settled(one.seq);
+        // After a failover, the number of a message that was not stored may belong to another one.
+        if (is_known || (!is_stored && queue.entry.replicated)) continue;
+        if (is_stored && one.seq >= cold.from && one.seq < cold.to) {
+            queue.claimed->await(one.seq, until_ms);
+        } else if (auto entry = queue.order.take_at(one.seq)) {
+            queue.count_unacked(*entry->message);
+            queue.claimed->hold(std::move(*entry), until_ms);
+        }
+    }
+    if (!queue.claimed->awaits()) return true;
+    paging_.request_page_in(queue, true);
+    return false;
 }
 
 }  // namespace lvt::broker

@@ -33,6 +33,9 @@ public:
     void drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms = 0);
     /// With one more it would hold more than it may.
     bool has_room_for(const Queue& queue, const Message& message) const;
+    /// Reserves the unacknowledged messages of a consumer that comes from the previous leader.
+    /// Returns false if some of them must be read from the store first.
+    bool reserve(Queue& queue, const std::vector<ClaimedMessage>& messages);
 
     // Timers.
 

@@ -2,6 +2,7 @@
 
 #include "broker/core/context/message_counts.h"
 
+#include <algorithm>
 #include <map>
 
 namespace lvt::broker {
@@ -148,6 +149,25 @@ std::optional<Milliseconds> Requeue::take_back_overdue(Queue& queue, Millisecond
     give_back(queue, std::move(overdue), ReturnedBy::loss);
     consumers_.release(core_.all_unacked, 0);
     return next;
+}
+
+std::vector<DeliveryRange> outside_transaction(
+    const ChannelState& channel, ConsumerSlot slot, DeliveryIndex end) {
+    std::vector<DeliveryRange> inside;
+    for (const Settle& settle : channel.transaction.settles) {
+        if (settle.slot == slot) inside.push_back({settle.first, settle.first + settle.count});
+    }
+    std::sort(inside.begin(), inside.end(), [](const auto& a, const auto& b) {
+        return a.first < b.first;
+    });
+    std::vector<DeliveryRange> outside;
+    DeliveryIndex at = 0;
+    for (const DeliveryRange& range : inside) {
+        if (at < range.first) outside.push_back({at, range.first});
+        at = range.end;
+    }
+    if (at < end) outside.push_back({at, end});
+    return outside;
 }
 
 }  // namespace lvt::broker

@@ -16,6 +16,10 @@ struct DeliveryRange {
     DeliveryIndex end = 0;
 };
 
+/// Returns [0, end) of the slot without the deliveries that the channel's transaction settles.
+std::vector<DeliveryRange> outside_transaction(
+    const ChannelState& channel, ConsumerSlot slot, DeliveryIndex end);
+
 /// How a message came back.
 enum class ReturnedBy : std::uint8_t {
     client,  // which refused it, or wants it anew

@@ -1,9 +1,9 @@
 #include "broker/core/delivery/settlement.h"
 
+#include "broker/core/context/await_ack_barrier.h"
 #include "broker/core/context/message_counts.h"
 
 #include <algorithm>
-#include <limits>
 
 namespace lvt::broker {
 
@@ -66,7 +66,7 @@ constexpr Milliseconds kBehindFor{20};
         } else {
             ++acked;
             queue->uncount_unacked(*unacked.entry.message);
-            core_.settle(*queue, unacked.entry.seq, *unacked.entry.message, Settled::by_ack);
+            core_.settle(*queue, unacked.entry.seq, *unacked.entry.message);
         }
         if (queue->persistent) channel.last_ticket = core_.commits.ticket();
     });

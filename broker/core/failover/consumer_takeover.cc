@@ -1,36 +1,26 @@
 #include "broker/core/failover/consumer_takeover.h"
 
 #include "broker/core/context/sessions.h"
-#include "broker/core/failover/replication_events.h"
+#include "broker/core/methods/acks.h"
 #include "broker/core/methods/basic_methods.h"
+#include "broker/core/remote/consumer_failover.h"
 #include "broker/core/topology/topology_errors.h"
 
 #include <algorithm>
 
 namespace lvt::broker {
 
-namespace {
-
-/// The queue hands out nothing for so long while they are read.
-constexpr Milliseconds kClaimReading{1000};
-/// What nobody takes over, since its client has gone meanwhile, comes back to the queue.
-constexpr Milliseconds kClaimPatience{5000};
-
-}  // namespace
-
 void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     if (command.method && !begin(channel, command)) return;
     Consumer* const consumer = channel.consumer(command.slot);
     Queue* const queue = consumer ? consumer->queue : nullptr;
     if (!queue) return;
-    const bool all_read = reserve(*queue, command.claims->messages);
+    const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
     const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
     if (!all_read && waits) {
         // The same again when they are in memory.
-        sessions_.pause(channel);
         queue->waiting_gets.push_back(key_of(channel));
-        channel.deferred.push_front(std::move(command));
-        return;
+        return sessions_.park(channel, std::move(command), ParkReason::queue);
     }
     hand_back(channel, *consumer, *command.claims);
     settle_again(channel, command);
@@ -44,7 +34,7 @@ bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     if (!entry || !entry->here) {
         // It is gone, or yet another node serves it by now. A client's own node knows which.
         if (entry && channel.remote && !sessions_.is_guest(*channel.session))
-            replication_.moving.add(key_of(channel), command.slot);
+            consumer_failover_.add(key_of(channel), command.slot);
         else
             core_.effects(channel.session->lane)
                 .push_back(ConsumerCancelled{channel.session->id, channel.id, command.slot});
@@ -65,34 +55,6 @@ bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     // The single active consumer is the one that has worked on the queue.
     if (command.claims->next > 0) consumer.queue->consumers.prefer(consumer);
     return true;
-}
-
-bool ConsumerTakeover::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
-    if (messages.empty()) return true;
-    if (!queue.claimed) {
-        queue.claimed = std::make_unique<ReservedMessages>();
-        queue.claims_until = core_.now.monotonic + kClaimReading;
-        queue_limits_.arm(queue, core_.now.monotonic + kClaimPatience);
-    }
-    const std::uint64_t until_ms =
-        core_.wall_ms() + static_cast<std::uint64_t>(kClaimPatience.count());
-    const ColdRange cold = queue.order.cold();
-    for (const ClaimedMessage& one : messages) {
-        const bool is_known =
-            queue.claimed->knows(one.seq) || (queue.held && queue.held->knows(one.seq));
-        const bool is_stored = queue.record.lives(one.seq) && !queue.is_settled(one.seq);
-        // After a failover, the number of a message that was not stored may belong to another one.
-        if (is_known || (!is_stored && queue.entry.replicated)) continue;
-        if (is_stored && one.seq >= cold.from && one.seq < cold.to) {
-            queue.claimed->await(one.seq, until_ms);
-        } else if (auto entry = queue.order.take_at(one.seq)) {
-            queue.count_unacked(*entry->message);
-            queue.claimed->hold(std::move(*entry), until_ms);
-        }
-    }
-    if (!queue.claimed->awaits()) return true;
-    paging_.request_page_in(queue, true);
-    return false;
 }
 
 void ConsumerTakeover::hand_back(
@@ -134,7 +96,7 @@ void ConsumerTakeover::release(Queue& queue, const std::vector<ClaimedMessage>& 
 void ConsumerTakeover::settle_again(ChannelState& channel, const Attach& command) {
     for (const ClaimedMessage& one : command.claims->messages) {
         if (one.state == ClaimState::discarded)
-            basic_.settle(
+            acks_.settle(
                 channel,
                 {channel.session->id, channel.id, command.slot, Outcome::discard, one.index, 1});
     }

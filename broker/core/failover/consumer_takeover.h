@@ -5,31 +5,29 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
-#include "broker/core/delivery/paging.h"
 #include "broker/core/delivery/queue_limits.h"
 
 namespace lvt::broker {
 
+class Acks;
 class BasicMethods;
-struct ReplicationEvents;
+class ConsumerFailover;
 class Sessions;
 
 class ConsumerTakeover {
 public:
     ConsumerTakeover(
-        CoreContext& core, Paging& paging, QueueLimits& queue_limits, Sessions& sessions,
-        BasicMethods& basic, ReplicationEvents& replication)
+        CoreContext& core, Sessions& sessions, QueueLimits& queue_limits,
+        ConsumerFailover& consumer_failover, Acks& acks, BasicMethods& basic)
         : core_(core),
-          paging_(paging),
-          queue_limits_(queue_limits),
           sessions_(sessions),
-          basic_(basic),
-          replication_(replication) {}
+          queue_limits_(queue_limits),
+          consumer_failover_(consumer_failover),
+          acks_(acks),
+          basic_(basic) {}
 
     /// Where the channel does not wait.
     void attach(ChannelState& channel, Attach& command);
-    /// Nobody else is to get them. False: some have to be read first.
-    bool reserve(Queue& queue, const std::vector<ClaimedMessage>& messages);
 
 private:
     /// False: the client does not consume here.
@@ -40,11 +38,11 @@ private:
     void settle_again(ChannelState& channel, const Attach& command);
 
     CoreContext& core_;
-    Paging& paging_;
-    QueueLimits& queue_limits_;
     Sessions& sessions_;
+    QueueLimits& queue_limits_;
+    ConsumerFailover& consumer_failover_;
+    Acks& acks_;
     BasicMethods& basic_;
-    ReplicationEvents& replication_;
 };
 
 }  // namespace lvt::broker

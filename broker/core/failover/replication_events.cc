@@ -5,12 +5,12 @@
 namespace lvt::broker {
 
 void ReplicationEvents::on_timer() {
-    awaited.on_timer();
-    repeated.go_on();
-    moving.go_on();
+    leader_wait.on_timer();
+    retries.go_on();
+    consumer_failover.go_on();
     detached.on_timer();
-    receipts.on_timer();
-    servers.on_timer();
+    ack_barriers.on_timer();
+    leaders.on_timer();
     shards.on_timer();
     leftovers.on_timer();
 }
@@ -18,12 +18,12 @@ void ReplicationEvents::on_timer() {
 std::optional<Milliseconds> ReplicationEvents::next_deadline() const {
     std::optional<Milliseconds> out;
     for (const auto& one :
-         {awaited.next_deadline(),
-          moving.next_deadline(),
-          repeated.next_deadline(),
+         {leader_wait.next_deadline(),
+          consumer_failover.next_deadline(),
+          retries.next_deadline(),
           detached.next_deadline(),
-          receipts.next_deadline(),
-          servers.next_deadline(),
+          ack_barriers.next_deadline(),
+          leaders.next_deadline(),
           shards.next_deadline(),
           leftovers.next_deadline()}) {
         if (one) out = std::min(out.value_or(*one), *one);

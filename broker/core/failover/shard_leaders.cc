@@ -2,17 +2,19 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/definitions/cluster_changes.h"
-#include "broker/core/failover/replication_events.h"
+#include "broker/core/definitions/proposals.h"
 #include "broker/core/methods/basic_methods.h"
+#include "broker/core/remote/ack_barriers.h"
+#include "broker/core/remote/consumer_failover.h"
+#include "broker/core/remote/detached_deliveries.h"
 #include "broker/core/remote/forwarded_sessions.h"
+#include "broker/core/remote/leader_wait.h"
+#include "broker/core/remote/publish_retries.h"
 #include "broker/core/remote/remote_answers.h"
 #include "broker/core/remote/remote_mover.h"
-#include "broker/core/replication/queue_migration.h"
-#include "broker/core/topology/replicate_parameter.h"
+#include "broker/core/replication/shards.h"
 
 #include <algorithm>
-#include <tuple>
 
 namespace lvt::broker {
 
@@ -24,37 +26,6 @@ namespace {
 constexpr Milliseconds kAttachPatience{200};
 
 }  // namespace
-
-NodeId ShardLeaders::home_for(const PutQueue& queue) {
-    const auto& shards = core_.topology.shards();
-    if (shards.empty()) return core_.node.id;
-    const Replicate which = replicate_in_force(core_.topology, core_.options.replicate);
-    if (!is_replicated(core_.topology, which, queue)) return core_.node.id;
-    const NodeId self = core_.node.id;
-    const auto rank = [&](const auto& shard) {
-        const auto& [id, place] = shard;
-        // The shard that this node founded stays its choice through restarts and failovers.
-        const bool is_own =
-            place.members.front().id == self && place.has(self) && !is_further_shard(id);
-        // A shard that takes old queues in has a single member until it has them.
-        return std::tuple(is_available(id, place), is_own, place.server == self, place.keepers());
-    };
-    return std::ranges::max_element(shards, {}, rank)->first;
-}
-
-bool ShardLeaders::is_available(NodeId shard, const ShardPlace& place) {
-    if (place.server != NodeId{}) return true;
-    std::size_t voters = 0;
-    std::size_t online = 0;
-    for (const ShardPlace::Member& member : place.members) {
-        if (member.part == ShardPart::left || !member.votes) continue;
-        ++voters;
-        if (member.online || member.id == core_.node.id) ++online;
-    }
-    if (2 * online <= voters) return false;
-    const Milliseconds now = core_.now.monotonic;
-    return now < leaderless_since_.try_emplace(shard, now).first->second + kLeaderTimeout;
-}
 
 void ShardLeaders::look() {
     for (const auto& [shard, server] : servers_) {
@@ -81,35 +52,36 @@ void ShardLeaders::begin_copies() {
             const bool may_answer = place.server == member.id ||
                                     (place.server == NodeId{} && member.part != ShardPart::left);
             RemoteNode* const node = may_answer ? peers_.reachable(member.id) : nullptr;
-            if (node) copies_.begin(shard, *node);
+            if (node) catch_up_.begin(shard, *node);
         }
     }
 }
 
 void ShardLeaders::set_server(NodeId shard, NodeId node) {
+    transactions_.finish_at_once();
     RemoteNode* const before = leader_of(shard);
     // What has no answer from it until now is told to the next one.
-    if (before) replication_.repeated.take_back(*before, shard);
+    if (before) retries_.take_back(*before, shard);
     if (node == core_.node.id)
         definitions_.take_over(shard);
     else
         core_.topology.set_server(shard, node);
-    copies_.end(shard);
+    catch_up_.end(shard);
     mover_.forward_moves(shard);
     if (node == NodeId{}) return;
-    leaderless_since_.erase(shard);
+    core_.leaderless_since.erase(shard);
     RemoteNode* const server = leader_of(shard);
     const bool is_told = server && takes_claims(*server);
     if (is_told) broker::tell(*server, PeerFollows{shard});
-    replication_.repeated.go_on();
-    replication_.receipts.ask_again(shard);
-    replication_.detached.announce(shard);
+    retries_.go_on();
+    ack_barriers_.ask_again(shard);
+    detached_.announce(shard);
     for (const auto& [id, peer] : peers_.all())
         if (id != node) answers_.detach_consumers(shard, *peer);
     if (before) answers_.leave_server(*before);
-    replication_.moving.go_on();
+    consumer_failover_.go_on();
     if (is_told) broker::tell(*server, PeerAttached{shard, servers_[shard].term.value()});
-    replication_.awaited.wake();
+    leader_wait_.wake();
 }
 
 void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
@@ -173,8 +145,8 @@ void ShardLeaders::tell(RemoteNode& peer) {
 }
 
 void ShardLeaders::lose(const RemoteNode& peer) {
-    copies_.lose(peer);
-    replication_.detached.release_all(peer.id);
+    catch_up_.lose(peer);
+    detached_.release_all(peer.id);
     note_members();
     for (auto& [shard, server] : servers_)
         if (server.node == peer.id) server.node = {};
@@ -201,6 +173,7 @@ void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
 }
 
 void ShardLeaders::on_shard_lost(NodeId shard) {
+    transactions_.finish_at_once();
     core_.log.log(
         LogLevel::info,
         "cluster: this node serves the queues of shard {:016x} no more",
@@ -209,16 +182,16 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
     attaching_.erase(shard);
     core_.topology.note_attaching(shard, false);
     // While it is known which messages they are.
-    guests_.tell_guests();
+    forwarded_sessions_.tell_guests();
     refuse_waiting();
-    replication_.detached.on_shard_lost(shard);
+    detached_.on_shard_lost(shard);
     disown(shard);
     for (const auto& [id, peer] : peers_.all()) {
         peer->follows.erase(shard);
         broker::tell(*peer, PeerLeads{shard, 0, false});
     }
     definitions_.let_go(shard);
-    replication_.repeated.take_back_own(shard);
+    retries_.take_back_own(shard);
     look();
 }
 
@@ -233,7 +206,7 @@ void ShardLeaders::let_run(NodeId shard) {
 void ShardLeaders::on_member_left(NodeId shard, NodeId node) {
     ChangeDefinitions change;
     change.commands.emplace_back(ChangeShard{shard, node, ShardPart::left});
-    (void)changes_.propose(change, Proposal::Nothing{});
+    (void)proposals_.propose(change, Proposal::Nothing{});
 }
 
 void ShardLeaders::refuse_waiting() {
@@ -241,7 +214,7 @@ void ShardLeaders::refuse_waiting() {
     for (const ChannelKey& key : core_.waiters.refuse_all()) {
         // The transactions of clients are retried at the next leader.
         ChannelState* const channel = sessions_.find_channel(key);
-        if (channel && channel->session->internal) transactions_.fail_partial(*channel);
+        if (channel && channel->session->internal) sessions_.fail_transaction(*channel);
     }
 }
 

@@ -12,40 +12,45 @@
 
 namespace lvt::broker {
 
+class AckBarriers;
 class BasicMethods;
+class ConsumerFailover;
+class DetachedDeliveries;
 class ForwardedSessions;
+class LeaderWait;
 class Peers;
+class Proposals;
+class PublishRetries;
 class RemoteAnswers;
 class RemoteMover;
 class Sessions;
-class ClusterChanges;
-struct ReplicationEvents;
+class Shards;
 
 class ShardLeaders final : public ShardListener {
 public:
-    /// All but `core` may be made after it.
     ShardLeaders(
-        CoreContext& core, Shards& shards, ShardCatchUp& copies, Definitions& definitions,
-        Transactions& transactions, ClusterChanges& changes, ReplicationEvents& replication,
-        Sessions& sessions, Peers& peers, ForwardedSessions& guests, BasicMethods& basic,
-        RemoteMover& mover, RemoteAnswers& answers)
+        CoreContext& core, Sessions& sessions, Peers& peers, Shards& shards, ShardCatchUp& catch_up,
+        ForwardedSessions& forwarded_sessions, RemoteMover& mover, PublishRetries& retries,
+        LeaderWait& leader_wait, DetachedDeliveries& detached, AckBarriers& ack_barriers,
+        ConsumerFailover& consumer_failover, RemoteAnswers& answers, Proposals& proposals,
+        Definitions& definitions, Transactions& transactions, BasicMethods& basic)
         : core_(core),
-          shards_(shards),
-          copies_(copies),
-          definitions_(definitions),
-          transactions_(transactions),
-          changes_(changes),
-          replication_(replication),
           sessions_(sessions),
           peers_(peers),
-          guests_(guests),
-          basic_(basic),
+          shards_(shards),
+          catch_up_(catch_up),
+          forwarded_sessions_(forwarded_sessions),
           mover_(mover),
-          answers_(answers) {}
-
-    /// Returns the node or shard for a new queue. All replicated queues that are declared at this
-    /// node go to one shard, as long as that shard is available.
-    cluster::NodeId home_for(const PutQueue& queue);
+          retries_(retries),
+          leader_wait_(leader_wait),
+          detached_(detached),
+          ack_barriers_(ack_barriers),
+          consumer_failover_(consumer_failover),
+          answers_(answers),
+          proposals_(proposals),
+          definitions_(definitions),
+          transactions_(transactions),
+          basic_(basic) {}
 
     /// There are new shards, or a member may be behind.
     void look();
@@ -62,6 +67,7 @@ public:
 
     void on_shard_gained(cluster::NodeId shard, cluster::Term term) override;
     void on_shard_lost(cluster::NodeId shard) override;
+    void on_handover() override { transactions_.finish_at_once(); }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) override;
     void on_shard_sure(cluster::NodeId shard) override { let_run(shard); }
     void on_member_left(cluster::NodeId shard, cluster::NodeId node) override;
@@ -82,8 +88,6 @@ private:
         Milliseconds until{0};
     };
 
-    /// Returns true if the shard has a leader, or can be expected to elect one soon.
-    bool is_available(cluster::NodeId shard, const ShardPlace& place);
     void set_server(cluster::NodeId shard, cluster::NodeId node);
     void await_consumers(cluster::NodeId shard, cluster::Term term);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
@@ -98,22 +102,24 @@ private:
     void disown(cluster::NodeId shard);
 
     CoreContext& core_;
-    Shards& shards_;
-    ShardCatchUp& copies_;
-    Definitions& definitions_;
-    Transactions& transactions_;
-    ClusterChanges& changes_;
-    ReplicationEvents& replication_;
     Sessions& sessions_;
     Peers& peers_;
-    ForwardedSessions& guests_;
-    BasicMethods& basic_;
+    Shards& shards_;
+    ShardCatchUp& catch_up_;
+    ForwardedSessions& forwarded_sessions_;
     RemoteMover& mover_;
+    PublishRetries& retries_;
+    LeaderWait& leader_wait_;
+    DetachedDeliveries& detached_;
+    AckBarriers& ack_barriers_;
+    ConsumerFailover& consumer_failover_;
     RemoteAnswers& answers_;
+    Proposals& proposals_;
+    Definitions& definitions_;
+    Transactions& transactions_;
+    BasicMethods& basic_;
     std::map<cluster::NodeId, Server> servers_;
     std::map<cluster::NodeId, Attaching> attaching_;
-    /// The monotonic time when is_available() first found a shard without its leader.
-    std::map<cluster::NodeId, Milliseconds> leaderless_since_;
 };
 
 }  // namespace lvt::broker

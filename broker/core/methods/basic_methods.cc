@@ -10,7 +10,6 @@
 #include "broker/core/delivery/paging.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/delivery/requeue.h"
-#include "broker/core/delivery/settlement.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/queue_methods.h"
@@ -26,8 +25,6 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// Of one ack for many; the rest has its turn later. What is dead-lettered or returned costs more: an eighth.
-constexpr std::uint64_t kSettledAtOnce = 20'000;
 /// What clients may hold by basic.get, in what they may hold as consumers.
 constexpr std::uint64_t kGotShare = 2;
 /// Messages of one consumer; the rest has its turn later.
@@ -36,26 +33,6 @@ constexpr std::size_t kRecoveredAtOnce = 20'000;
 AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, std::move(text)}; }
 
 }  // namespace
-
-void BasicMethods::perform(ChannelState& channel, Settle& command) {
-    if (channel.mode == ChannelMode::transaction) {
-        channel.transaction.settles.push_back(command);
-        return;
-    }
-    if (command.count > kSettledAtOnce / 8) [[unlikely]] {
-        const std::uint64_t most =
-            command.outcome == Outcome::ack ? kSettledAtOnce : kSettledAtOnce / 8;
-        if (command.count <= most) return settle(channel, command);
-        Settle first = command;
-        first.count = most;
-        command.first += most;
-        command.count -= most;
-        core_.client_work.add_settles(kSettledAtOnce);
-        if (sessions_.put_off(channel, command)) return settle(channel, first);
-        settle(channel, first);
-    }
-    settle(channel, command);
-}
 
 Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
     if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
@@ -272,7 +249,7 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
     return_up_to(0, channel.gets, channel.gets.next_index());
     if (!all) {
         core_.client_work.add_settles(kRecoveredAtOnce);
-        if (sessions_.put_off(channel, command)) return;
+        if (sessions_.yield(channel, command)) return;
     }
     if (channel.remote) remote_.recover(channel, command);
     if (!command.no_wait) sessions_.reply(channel, amqp::BasicRecoverOk{});
@@ -284,8 +261,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
     if (!queue || !queue->held || !queue->held->awaits())
         return take_held(core_, channel, queue, command);
     // The same again when they are in memory.
-    sessions_.pause(channel);
-    channel.deferred.push_front(std::move(command));
+    sessions_.park(channel, std::move(command), ParkReason::queue);
     queue->waiting_gets.push_back(key_of(channel));
     paging_.request_page_in(*queue, true);
 }
@@ -326,9 +302,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
                                        (queue.order.has_first() && !queue.is_first_agreed()));
     if (held_back || closed || queue.behind || !queue.order.has_first()) {
         // The same method again when the queue is ready for it.
-        sessions_.pause(channel);
-        channel.deferred.push_front(
-            Perform{channel.session->id, channel.id, std::make_unique<amqp::Method>(method)});
+        sessions_.park(channel, perform_again(channel, method), ParkReason::queue);
         if (closed) {
             dispatcher_.open(queue);
             core_.wait({core_.commits.ticket(), key_of(channel), Waiter::HeldReply{nullptr}});
@@ -377,10 +351,6 @@ void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack)
             {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
     }
     core_.effects(channel.session->lane).push_back(std::move(got));
-}
-
-void BasicMethods::settle(ChannelState& channel, const Settle& command) {
-    if (!channel.remote || !remote_.settle(channel, command)) settlement_.settle(channel, command);
 }
 
 }  // namespace lvt::broker

@@ -1,4 +1,4 @@
-// BasicMethods: consume, cancel, get, acknowledge, qos, recover, and the methods that need no room of their own.
+// BasicMethods: consume, cancel, get, qos, recover, and the small methods of other classes.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -10,41 +10,38 @@ namespace lvt::broker {
 class ClusterChanges;
 class Consumers;
 class DirectReplies;
-class Requeue;
-class Paging;
-class QueueMethods;
 class Dispatcher;
+class Paging;
 class QueueLimits;
+class QueueMethods;
 class RemoteQueues;
+class Requeue;
 class Sessions;
-class Settlement;
 class Tracer;
 class Transactions;
 
 class BasicMethods {
 public:
     BasicMethods(
-        CoreContext& core, Sessions& sessions, RemoteQueues& remote, Paging& paging,
-        Consumers& consumers, Requeue& returns, QueueLimits& queue_limits, Dispatcher& dispatcher,
-        Settlement& settlement, Tracer& tracer, DirectReplies& replies, Transactions& transactions,
-        ClusterChanges& changes, QueueMethods& queue_methods)
+        CoreContext& core, Sessions& sessions, Paging& paging, Consumers& consumers,
+        Requeue& requeue, QueueLimits& queue_limits, Dispatcher& dispatcher, DirectReplies& replies,
+        RemoteQueues& remote, ClusterChanges& changes, Tracer& tracer, Transactions& transactions,
+        QueueMethods& queue_methods)
         : core_(core),
           sessions_(sessions),
-          remote_(remote),
           paging_(paging),
           consumers_(consumers),
-          requeue_(returns),
+          requeue_(requeue),
           queue_limits_(queue_limits),
           dispatcher_(dispatcher),
-          settlement_(settlement),
-          tracer_(tracer),
           replies_(replies),
-          transactions_(transactions),
+          remote_(remote),
           changes_(changes),
+          tracer_(tracer),
+          transactions_(transactions),
           queue_methods_(queue_methods) {}
 
     // Commands of a channel that does not wait.
-    void perform(ChannelState& channel, Settle& command);
     void perform(ChannelState& channel, Consume& command);
     void perform(ChannelState& channel, Cancel& command);
     void perform(ChannelState& channel, Recover& command);
@@ -65,8 +62,6 @@ public:
     void queue_lost_consumer(Queue& queue);
     /// Each basic.get that waits for the queue, once more.
     void resume_gets(Queue& queue);
-    /// Here, or at the node that serves the queue.
-    void settle(ChannelState& channel, const Settle& command);
 
 private:
     Queue* cancel(ChannelState& channel, Consumer& consumer, const Cancel& command);
@@ -76,17 +71,16 @@ private:
 
     CoreContext& core_;
     Sessions& sessions_;
-    RemoteQueues& remote_;
     Paging& paging_;
     Consumers& consumers_;
     Requeue& requeue_;
     QueueLimits& queue_limits_;
     Dispatcher& dispatcher_;
-    Settlement& settlement_;
-    Tracer& tracer_;
     DirectReplies& replies_;
-    Transactions& transactions_;
+    RemoteQueues& remote_;
     ClusterChanges& changes_;
+    Tracer& tracer_;
+    Transactions& transactions_;
     QueueMethods& queue_methods_;
 };
 

@@ -2,12 +2,14 @@
 
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/dead_letters.h"
-#include "broker/core/failover/replication_events.h"
+#include "broker/core/delivery/enqueuer.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
-#include "broker/core/methods/transactions.h"
+#include "broker/core/methods/transaction_buffer.h"
+#include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/remote_publishes.h"
 #include "protocol/amqp/properties.h"
 
@@ -28,10 +30,10 @@ AmqpError publish_error(ReplyCode code, Bytes text) {
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
     if (core_.is_short()) [[unlikely]]
-        held_.hold_back(*channel.session, *command.message);
+        flow_control_.hold_back(*channel.session, *command.message);
     // RabbitMQ stops reading between header and body.
     if (channel.session->blocked && !command.message->body().empty()) [[unlikely]]
-        return held_.hold_back(channel, command);
+        return flow_control_.hold_back(channel, command);
     if (channel.session->moves_in()) [[unlikely]]
         return move_in(channel, command);
     const Properties properties(command.message->properties());
@@ -42,11 +44,10 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         command.more_keys ? route_copies(channel, command) : this->route(channel, *command.message);
     if (!route) return;
     if (channel.mode == ChannelMode::transaction)
-        return transactions_.add(channel, command, *route);
+        return transaction_buffer_.add(channel, command, *route);
     if (dispatcher_.behind() > 0) [[unlikely]]
-        held_.hold_back_if_behind(*channel.session, *route);
-    if (!route->elsewhere.empty() && replication_.awaited.wait(channel, *route, command))
-        [[unlikely]]
+        flow_control_.hold_back_if_behind(*channel.session, *route);
+    if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]]
         return;
     publish_to(*route, channel, command);
 }
@@ -68,63 +69,27 @@ bool Publishing::publish_to(
                     ReplyCode::no_route,
                     as_seen(core_.pool, command.message)});
         }
-        if (command.publish_seqno) confirm(channel, command.publish_seqno, false);
+        if (command.publish_seqno) confirm_publish(core_, channel, command.publish_seqno, false);
         return true;
     }
     if (!message.persistent() && core_.commits.enabled() && route.keeps_all()) {
         message.keep();
         if (core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max)
-            held_.throttle(*channel.session);
+            flow_control_.throttle(*channel.session);
     }
-    if (!route.elsewhere.empty() || (core_.clustered() && route.has_replicated_here()))
-        [[unlikely]] {
-        if (route.queues.size() > 1) count_copies(*channel.session, route.queues.size());
+    if (route.queues.size() > 1) count_copies(*channel.session, route.queues.size());
+    if (!route.elsewhere.empty() || (core_.clustered() && route.has_replicated_here())) [[unlikely]]
         return remote_publishes_.publish(route, channel, command, transaction);
+    const Enqueued enqueued =
+        enqueuer_.enqueue(route.queues, std::move(command.message), Origin::publisher);
+    if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
+    if (enqueued.rejected) [[unlikely]] {
+        dead_letters_.add_rejected(enqueued);
+        if (command.publish_seqno) nack_publish(core_, channel, command.publish_seqno);
+        return false;
     }
-    if (route.queues.size() == 1 && !route.queues.front()->refuses_when_full) [[likely]] {
-        publish_to_one(*route.queues.front(), channel, command);
-        return true;
-    }
-    return publish_to_all(route.queues, channel, command);
-}
-
-/// Most messages go to one queue, which takes whatever comes.
-void Publishing::publish_to_one(Queue& queue, ChannelState& channel, Publish& command) {
-    Placement placement(core_.commits);
-    const bool kept = command.message->persistent() && core_.commits.keeps(queue);
-    ++queue.stats.publish;
-    if (kept) {
-        core_.enqueue(queue, MessagePtr(command.message), placement);
-        (void)store(placement, command.message, channel);
-    } else {
-        core_.enqueue(queue, std::move(command.message), placement);
-    }
-    if (command.publish_seqno) confirm(channel, command.publish_seqno, kept);
-}
-
-[[gnu::noinline]] bool Publishing::publish_to_all(
-    const std::vector<Queue*>& queues, ChannelState& channel, Publish& command) {
-    if (queues.size() > 1) count_copies(*channel.session, queues.size());
-    const Refusals refusals = dispatcher_.find(queues, *command.message);
-    bool refused = false;
-    Placement placement(core_.commits);
-    for (Queue* const queue : queues)
-        refused |= !offer(core_, *queue, MessagePtr(command.message), placement, refusals);
-    const bool stored = store(placement, command.message, channel);
-    if (refused) dead_letters_.add_refused(refusals, *command.message);
-    if (!command.publish_seqno) return !refused;
-    if (refused)
-        refuse(channel, command.publish_seqno);
-    else
-        confirm(channel, command.publish_seqno, stored);
-    return !refused;
-}
-
-bool Publishing::store(
-    const Placement& placement, const MessagePtr& message, ChannelState& publisher) {
-    if (!core_.store(placement, message)) return false;
-    ++core_.stats.disk_writes;
-    publisher.last_ticket = core_.commits.ticket();
+    if (command.publish_seqno)
+        confirm_publish(core_, channel, command.publish_seqno, enqueued.stored);
     return true;
 }
 
@@ -269,32 +234,9 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     const bool limited = settings.max_length || settings.max_length_bytes;
     if (!channel.refuses_moves && limited)
         channel.refuses_moves = dispatcher_.refuses(*queue, *command.message);
-    if (channel.refuses_moves) return refuse(channel, command.publish_seqno);
+    if (channel.refuses_moves) return nack_publish(core_, channel, command.publish_seqno);
     const Route route{{queue}, {}, nullptr, false};
     publish_to(route, channel, command);
-}
-
-/// Confirms leave in the order in which they become due; runs of them as one.
-void Publishing::confirm(ChannelState& channel, std::uint64_t seqno, bool when_durable) {
-    SessionState& session = *channel.session;
-    if (!when_durable) {
-        count_confirmed(channel, 1);
-        EffectBatch& batch = core_.effects(session.lane);
-        auto* const last = batch.empty() ? nullptr : std::get_if<Confirm>(&batch.back());
-        if (last && last->session == session.id && last->channel == channel.id && !last->nack &&
-            last->last + 1 == seqno) {
-            last->last = seqno;
-        } else {
-            batch.push_back(Confirm{session.id, channel.id, false, seqno, seqno});
-        }
-        return;
-    }
-    core_.commits.request();
-    core_.waiters.add_confirm(core_.commits.ticket(), key_of(channel), seqno);
-}
-
-void Publishing::refuse(ChannelState& channel, std::uint64_t seqno) {
-    core_.effects(channel.session->lane).push_back(nack(channel, seqno));
 }
 
 }  // namespace lvt::broker

@@ -1,11 +1,12 @@
 #include "broker/core/methods/queue_methods.h"
 
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/definitions.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/queue_limits.h"
-#include "broker/core/failover/replication_events.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/remote/remote_queues.h"
+#include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
 #include "broker/core/topology/definition_size.h"
@@ -146,7 +147,7 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
         method.exclusive,
         method.arguments,
         {}};
-    put.home = replication_.servers.home_for(put);
+    put.home = home_for(core_, put);
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
@@ -222,8 +223,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (!core_.clustered() && !sessions_.is_draining() &&
         core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
         core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
-        Perform again{session.id, channel.id, std::make_unique<amqp::Method>(method)};
-        (void)sessions_.put_off(channel, again);
+        sessions_.park(channel, perform_again(channel, method), ParkReason::turn);
         return {};
     }
     // The answer first: the end of its own consumers reaches the channel after it.

@@ -6,8 +6,10 @@
 
 namespace lvt::broker {
 
+class Definitions;
+class Dispatcher;
+class QueueLimits;
 class RemoteQueues;
-struct ReplicationEvents;
 class Sessions;
 
 /// The empty name stands for the queue that the channel declared last.
@@ -16,18 +18,17 @@ amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView
 class QueueMethods {
 public:
     QueueMethods(
-        CoreContext& core, QueueLimits& queue_limits, Dispatcher& dispatcher,
-        Definitions& definitions, ClusterChanges& changes, DirectReplies& replies,
-        Sessions& sessions, RemoteQueues& remote, ReplicationEvents& replication)
+        CoreContext& core, Sessions& sessions, QueueLimits& queue_limits, Dispatcher& dispatcher,
+        DirectReplies& replies, RemoteQueues& remote, Definitions& definitions,
+        ClusterChanges& changes)
         : core_(core),
+          sessions_(sessions),
           queue_limits_(queue_limits),
           dispatcher_(dispatcher),
-          definitions_(definitions),
-          changes_(changes),
           replies_(replies),
-          sessions_(sessions),
           remote_(remote),
-          replication_(replication) {}
+          definitions_(definitions),
+          changes_(changes) {}
 
     Done run(ChannelState& channel, const amqp::QueueDeclare& method);
     Done run(ChannelState& channel, const amqp::QueueDelete& method);
@@ -44,14 +45,13 @@ private:
     amqp::AmqpResult<QueueEntry*> find_accessible(ChannelState& channel, ByteView name);
 
     CoreContext& core_;
+    Sessions& sessions_;
     QueueLimits& queue_limits_;
     Dispatcher& dispatcher_;
+    DirectReplies& replies_;
+    RemoteQueues& remote_;
     Definitions& definitions_;
     ClusterChanges& changes_;
-    DirectReplies& replies_;
-    Sessions& sessions_;
-    RemoteQueues& remote_;
-    ReplicationEvents& replication_;
 };
 
 /// What forwards messages on its own (a dead-letter or alternate exchange) needs the right to read here and to write there.

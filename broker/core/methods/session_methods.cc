@@ -129,7 +129,7 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     }
     if (sessions_.deferred(*channel, command)) return;
     if (!sessions_.is_draining() && !requeue_.return_most(*channel, command.progress))
-        return (void)sessions_.put_off(*channel, command);
+        return (void)sessions_.yield(*channel, command);
     tear_down(*channel, command.progress);
     const Ticket ticket = channel->last_ticket;
     if (channel->remote &&
@@ -148,16 +148,20 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
         core_.effects(lane).push_back(SessionClosed{command.session});
         return;
     }
-    if (session->waits_for_turn) return sessions_.put_off_close(*session, std::move(command));
-    if (changes_.put_off(*session, command) || awaited_.wait_with_close(*session, command)) return;
-    if (core_.client_work.is_over()) return sessions_.put_off_close(*session, std::move(command));
+    const auto yield = [&](CloseSession rest) {
+        sessions_.park_close(*session, std::move(rest), ParkReason::turn);
+    };
+    if (session->waits_for_turn) return yield(std::move(command));
+    if (changes_.wait_with_close(*session, command) ||
+        leader_wait_.wait_with_close(*session, command))
+        return;
+    if (core_.client_work.is_over()) return yield(std::move(command));
     core_.client_work.add_end();
     std::vector<ChannelId> ids;
     for (const auto& [id, channel] : session->channels) ids.push_back(id);
     for (const ChannelId id : ids) sessions_.drain_deferred(*session, id);
     for (const auto& [id, channel] : session->channels) {
-        if (!requeue_.return_most(*channel, command.progress))
-            return sessions_.put_off_close(*session, std::move(command));
+        if (!requeue_.return_most(*channel, command.progress)) return yield(std::move(command));
     }
     session->closing = true;
     Ticket ticket;
@@ -170,8 +174,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
         ticket = std::max(ticket, channel->last_ticket);
     }
     while (!session->exclusive_queues.empty()) {
-        if (core_.client_work.is_over())
-            return sessions_.put_off_close(*session, {command.session, {}});
+        if (core_.client_work.is_over()) return yield({command.session, {}});
         core_.client_work.add_method();
         const storage::QueueUid uid = session->exclusive_queues.back();
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
@@ -182,7 +185,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     }
     // They are gone when it is: another connection may declare them again.
     CloseSession again{command.session, {}};
-    if (changes_.put_off(*session, again)) return;
+    if (changes_.wait_with_close(*session, again)) return;
     finish_session(*session, ticket);
 }
 
@@ -205,7 +208,7 @@ void SessionMethods::perform(LaneIndex lane, DeliveriesTaken& command) {
 
 void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProgress>& progress) {
     if (channel.reply_slot) replies_.forget(channel);
-    if (channel.transaction.under_way) sessions_.at_once([&] { transactions_.complete(channel); });
+    if (channel.transaction.under_way) transactions_.finish_at_once();
     channel.transaction = {};
     if (channel.remote) remote_.close(channel, progress);
     if (channel.consumers.empty() && channel.gets.count() == 0) return;

@@ -11,29 +11,29 @@ class ClientLimits;
 class ClusterChanges;
 class Consumers;
 class DirectReplies;
-class Requeue;
-class RemoteQueues;
 class LeaderWait;
+class RemoteQueues;
+class Requeue;
 class Sessions;
 class Transactions;
 
 class SessionMethods {
 public:
     SessionMethods(
-        CoreContext& core, Sessions& sessions, LeaderWait& awaited, BasicMethods& basic,
-        RemoteQueues& remote, Consumers& consumers, Requeue& returns, DirectReplies& replies,
-        ClientLimits& client_limits, Transactions& transactions, ClusterChanges& changes)
+        CoreContext& core, Sessions& sessions, ClientLimits& client_limits, Consumers& consumers,
+        Requeue& requeue, DirectReplies& replies, LeaderWait& leader_wait, RemoteQueues& remote,
+        ClusterChanges& changes, Transactions& transactions, BasicMethods& basic)
         : core_(core),
           sessions_(sessions),
-          awaited_(awaited),
-          basic_(basic),
-          remote_(remote),
-          consumers_(consumers),
-          requeue_(returns),
-          replies_(replies),
           client_limits_(client_limits),
+          consumers_(consumers),
+          requeue_(requeue),
+          replies_(replies),
+          leader_wait_(leader_wait),
+          remote_(remote),
+          changes_(changes),
           transactions_(transactions),
-          changes_(changes) {}
+          basic_(basic) {}
 
     void perform(LaneIndex lane, Login& command);
     void perform(LaneIndex lane, OpenVhost& command);
@@ -48,15 +48,15 @@ private:
 
     CoreContext& core_;
     Sessions& sessions_;
-    LeaderWait& awaited_;
-    BasicMethods& basic_;
-    RemoteQueues& remote_;
+    ClientLimits& client_limits_;
     Consumers& consumers_;
     Requeue& requeue_;
     DirectReplies& replies_;
-    ClientLimits& client_limits_;
-    Transactions& transactions_;
+    LeaderWait& leader_wait_;
+    RemoteQueues& remote_;
     ClusterChanges& changes_;
+    Transactions& transactions_;
+    BasicMethods& basic_;
 };
 
 }  // namespace lvt::broker

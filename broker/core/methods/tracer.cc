@@ -1,8 +1,11 @@
 #include "broker/core/methods/tracer.h"
 
+#include "broker/core/context/flow_control.h"
 #include "broker/core/context/peers.h"
+#include "broker/core/delivery/dead_letters.h"
+#include "broker/core/delivery/enqueuer.h"
 #include "broker/core/message/message_copy.h"
-#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/remote/outbox.h"
 #include "protocol/amqp/properties.h"
 
 namespace lvt::broker {
@@ -106,18 +109,18 @@ void Tracer::trace(ChannelState& channel, Bytes key, const amqp::Table& headers,
     VirtualHost& vhost = *channel.session->vhost;
     Route route;
     vhost.route(vhost.find_exchange(kTraceExchange), *message, route);
-    Placement placement(core_.commits);
-    for (Queue* const queue : route.queues) core_.enqueue(*queue, MessagePtr(message), placement);
+    dead_letters_.add_rejected(
+        enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::broker));
     std::vector<RemoteNode*> homes;
     for (const QueueEntry* const queue : route.elsewhere) {
         RemoteNode* const home = peers_.reachable_home(*queue);
         if (!home || home->unanswered_bytes > kUnansweredBytesMax) continue;
-        if (home->item.publish.queues.empty()) homes.push_back(home);
-        home->item.publish.queues.push_back(queue->uid);
+        if (home->outgoing.queues.empty()) homes.push_back(home);
+        home->outgoing.queues.push_back(queue->uid);
     }
     for (RemoteNode* const home : homes) {
-        remote_publishes_.send_publish(*home, message, false);
-        remote_publishes_.note_published(channel, *home);
+        send_publish(*home, message, false);
+        note_published(flow_control_, channel, *home);
     }
 }
 

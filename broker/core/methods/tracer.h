@@ -6,13 +6,21 @@
 
 namespace lvt::broker {
 
+class DeadLetters;
+class Enqueuer;
+class FlowControl;
 class Peers;
-class RemotePublishes;
 
 class Tracer {
 public:
-    Tracer(CoreContext& core, Peers& peers, RemotePublishes& remote_publishes)
-        : core_(core), peers_(peers), remote_publishes_(remote_publishes) {}
+    Tracer(
+        CoreContext& core, Peers& peers, FlowControl& flow_control, Enqueuer& enqueuer,
+        DeadLetters& dead_letters)
+        : core_(core),
+          peers_(peers),
+          flow_control_(flow_control),
+          enqueuer_(enqueuer),
+          dead_letters_(dead_letters) {}
 
     /// False where there is no such virtual host.
     bool set(ByteView vhost, bool on);
@@ -25,7 +33,9 @@ private:
 
     CoreContext& core_;
     Peers& peers_;
-    RemotePublishes& remote_publishes_;
+    FlowControl& flow_control_;
+    Enqueuer& enqueuer_;
+    DeadLetters& dead_letters_;
 };
 
 }  // namespace lvt::broker

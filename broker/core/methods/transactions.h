@@ -1,61 +1,61 @@
-// Transactions: tx. What a channel publishes and settles between tx.select and tx.commit.
+// Transactions: tx.commit. It applies a channel's buffered publishes and acks atomically: they
+// reach the journal in one commit, and each other node in one batch.
+//
+// A large transaction takes several turns. No commit is built during these turns, and the batches
+// for the nodes that it publishes to stay open.
 #pragma once
 
-#include "broker/core/delivery/requeue.h"
 #include "broker/core/methods/publishing.h"
 
 namespace lvt::broker {
 
-class BasicMethods;
-struct ReplicationEvents;
+class AckBarriers;
+class Acks;
+class LeaderWait;
+class Peers;
 class Sessions;
 
 class Transactions {
 public:
     Transactions(
-        CoreContext& core, Publishing& publishing, Sessions& sessions,
-        ReplicationEvents& replication, BasicMethods& basic)
+        CoreContext& core, Sessions& sessions, Peers& peers, LeaderWait& leader_wait,
+        AckBarriers& ack_barriers, Acks& acks, Publishing& publishing)
         : core_(core),
-          publishing_(publishing),
           sessions_(sessions),
-          replication_(replication),
-          basic_(basic) {}
+          peers_(peers),
+          leader_wait_(leader_wait),
+          ack_barriers_(ack_barriers),
+          acks_(acks),
+          publishing_(publishing) {}
 
-    void add(ChannelState& channel, Publish& command, const Route& route);
     void commit(ChannelState& channel);
-    /// The channel ends while its commit takes its turns: what has begun is done as a whole.
-    void complete(ChannelState& channel) {
-        (void)publish(channel, nullptr);
-        finish(channel);
-    }
-    void fail_partial(ChannelState& channel);
+    /// Applies the rest of the transaction that is under way, if there is one. Must be called
+    /// before its channel ends, and before a shard's leader or a stream to a node changes.
+    void finish_at_once();
 
-    /// One is being committed over several turns: nothing of it is to be written before the rest.
-    bool is_under_way() const { return under_way_; }
-    /// What it did is written.
+    /// Returns true while a transaction takes several turns. No commit may be built then.
+    bool is_under_way() const { return under_way_ != nullptr; }
     void on_commit_built() { unwritten_ = false; }
 
 private:
-    /// There are too many octets in transactions.
-    void end_largest();
-    /// False where there is more, for the next turn.
-    bool publish(ChannelState& channel, const RemoteWaitPtr& elsewhere);
-    void finish(ChannelState& channel);
+    /// Returns false if another large transaction comes first.
+    bool begin_turns(ChannelState& channel);
+    /// Returns false if publishes remain for the next turn.
+    bool publish(ChannelState& channel, bool in_turns);
+    /// Applies the acks, and takes the transaction out of the channel.
+    Transaction finish(ChannelState& channel);
 
     CoreContext& core_;
-    Publishing& publishing_;
     Sessions& sessions_;
-    ReplicationEvents& replication_;
-    BasicMethods& basic_;
-    /// Of all that await their commit.
-    std::uint64_t bytes_ = 0;
-    bool under_way_ = false;
-    /// One was under way, and what it did is not written yet.
+    Peers& peers_;
+    LeaderWait& leader_wait_;
+    AckBarriers& ack_barriers_;
+    Acks& acks_;
+    Publishing& publishing_;
+    /// The channel whose transaction takes several turns, or null.
+    ChannelState* under_way_ = nullptr;
+    /// The last large transaction is in no commit yet.
     bool unwritten_ = false;
 };
-
-/// [0, end) of the slot without what the channel's transaction is to settle; ascending.
-std::vector<DeliveryRange> outside_transaction(
-    const ChannelState& channel, ConsumerSlot slot, DeliveryIndex end);
 
 }  // namespace lvt::broker

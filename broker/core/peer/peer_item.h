@@ -162,17 +162,18 @@ struct PeerAckBarrierDone {
     bool refused = false;
 };
 
-/// The publisher's node keeps the message until the publish is answered: see LentMessages.
+/// Only version 0.2.0 sends this item. It is handled as a PeerPublish.
 struct LentPublish {
     PeerPublish publish;
 };
-/// Of the message of the LentPublish with this number, which has not been answered or delivered so. `deliver` has no message.
+/// Version 0.2.0 may answer a LentPublish with this delivery without a message, so it never comes.
 struct LentDeliver {
     std::uint64_t number = 0;
     Deliver deliver;
 };
 
-/// Acknowledgements that follow in the batch are of a transaction that has publishes too.
+/// The acknowledgements that follow in the batch belong to a transaction that also publishes.
+/// Version 0.2.0 needs this item, because it confirms acknowledged messages before it syncs them.
 struct PeerTransaction {};
 
 /// The values are frozen.

@@ -1,4 +1,5 @@
-// Unreceipted: what a channel has done to replicated queues, until their shards are asked for a receipt (AckBarriers).
+// PendingAcks: the acks and publishes of a channel to replicated queues, until an ack barrier
+// covers them (see AckBarriers).
 #pragma once
 
 #include "broker/core/peer/peer_item.h"
@@ -8,9 +9,6 @@
 #include <vector>
 
 namespace lvt::broker {
-
-struct ChannelState;
-struct CoreContext;
 
 /// Appends a message to `runs`, and extends the last run if possible.
 inline void append_to_runs(
@@ -53,9 +51,5 @@ struct PendingAcks {
         in_hand.erase(in_hand.lower_bound({slot, 0}), in_hand.lower_bound({slot + 1, 0}));
     }
 };
-
-/// The channel publishes to the shard, or acknowledges what the caller adds.
-PendingAcks::OfShard& await_ack_barrier(
-    CoreContext& core, ChannelState& channel, cluster::NodeId shard);
 
 }  // namespace lvt::broker

@@ -3,12 +3,10 @@
 
 #include "broker/core/api/core_options.h"
 #include "broker/core/commit/waiter.h"
-#include "broker/core/peer/lent_messages.h"
 #include "broker/core/peer/limit_counts.h"
 #include "broker/core/peer/peer_item.h"
 #include "broker/core/peer/pending_acks.h"
 #include "broker/core/peer/remote_unacked.h"
-#include "broker/core/peer/unsynced_publishes.h"
 #include "broker/core/queue/pending_dead_letters.h"
 
 #include <deque>
@@ -130,7 +128,9 @@ struct RemoteNode {
     std::uint64_t stream = 0;
     /// The batch of this turn; empty: nothing to say.
     Bytes out;
-    /// Of the last one. The next may be like it: one that grows is copied again and again.
+    /// `out` has publishes of an unfinished transaction, and is not sent before the rest of them.
+    bool out_has_transaction = false;
+    /// The size of the last batch. The next may be like it, and reserving that avoids copies.
     std::size_t last_batch_bytes = 0;
     std::uint64_t batches_sent = 0;
     std::uint64_t batches_received = 0;
@@ -178,11 +178,8 @@ struct RemoteNode {
     /// Kept while it is away.
     std::deque<RemoteMove> moves;
     std::uint64_t moves_bytes = 0;
-    /// Reused from publish to publish.
-    LentPublish item;
-    LentMessages lent;
-    /// Publishes before this number are lent: consumers here have had deliveries from it lately.
-    std::uint64_t lends_before = 0;
+    /// The next publish to the node. It is reused to keep the memory of its list of queues.
+    PeerPublish outgoing;
 
     // What it asks of this node.
     /// Its sessions' shadows here, by its slots.
@@ -193,11 +190,6 @@ struct RemoteNode {
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;
     Ticket ticket;
-    UnsyncedPublishes unsynced;
-    BorrowedMessages borrowed;
-    /// Pacing keeps the answers to its publishes back. Up to this number one is due; 0: none is.
-    bool paced = false;
-    std::uint64_t withheld = 0;
 };
 
 /// Puts it into the batch of this turn. Nothing where there is no stream to the peer.
@@ -209,16 +201,6 @@ void tell(RemoteNode& peer, const Item& item) {
         begin_peer_batch(peer.out, ++peer.batches_sent);
     }
     append_peer_item(peer.out, item);
-}
-
-/// Its publishes up to this number are done with.
-inline void tell_published(RemoteNode& peer, std::uint64_t up_to) {
-    if (peer.paced) {
-        peer.withheld = std::max(peer.withheld, up_to);
-        return;
-    }
-    peer.borrowed.release_up_to(up_to);
-    tell(peer, PeerPublished{up_to});
 }
 
 /// What versions that do not know `name` pass over.

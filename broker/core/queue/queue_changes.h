@@ -10,16 +10,12 @@
 
 namespace lvt::broker {
 
-/// A message that is settled otherwise may live on in a copy that is not durable yet.
-enum class Settled : std::uint8_t { by_ack, otherwise };
-
 class QueueChanges {
 public:
     using Counts = QueueRecord::Counts;
 
     /// The message is done with. False where it was before.
-    bool settle(storage::Seq seq, Settled how) {
-        if (how == Settled::otherwise) otherwise_end_ = std::max(otherwise_end_, seq + 1);
+    bool settle(storage::Seq seq) {
         if (!settled_.insert(seq)) return false;
         if (!runs_.empty() && runs_.back().end() == seq)
             ++runs_.back().count;
@@ -28,7 +24,6 @@ public:
         return true;
     }
     void settle_run(storage::SeqRun run) {
-        otherwise_end_ = std::max(otherwise_end_, run.end());
         settled_.insert_run(run);
         runs_.push_back(run);
     }
@@ -38,10 +33,6 @@ public:
 
     /// False also where the record knows it.
     bool is_settled(storage::Seq seq) const { return settled_.contains(seq); }
-    /// Consumers have acknowledged its persistent messages. False also where that is not certain.
-    bool are_acknowledged(storage::SeqRun run) const {
-        return otherwise_end_ <= run.first && run.end() <= settled_.floor();
-    }
     storage::Seq floor() const { return settled_.floor(); }
 
     // For the next commit, which is to have them.
@@ -66,8 +57,6 @@ public:
 
 private:
     SeqSet settled_;
-    /// Above all that were Settled::otherwise.
-    storage::Seq otherwise_end_ = 0;
     /// What of it is not written.
     std::vector<storage::SeqRun> runs_;
     std::vector<Counts> counts_;

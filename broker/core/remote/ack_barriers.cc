@@ -3,7 +3,7 @@
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/remote/detached_deliveries.h"
-#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/remote/publish_confirms.h"
 #include "broker/core/replication/late_acks.h"
 #include "broker/core/replication/shards.h"
 
@@ -118,7 +118,7 @@ void AckBarriers::finish(std::uint64_t number, bool refused, bool ends) {
     // A later close waits for the question again.
     const bool stays = !question.of_transaction && (question.of_acks || question.is_unconfirmed);
     if (ends || !stays) questions_.erase(found);
-    for (const RemoteWaitPtr& wait : waits) remote_publishes_.answered(wait, refused);
+    for (const RemoteWaitPtr& wait : waits) confirms_.answered(wait, refused);
 }
 
 void AckBarriers::on_timer() {
@@ -149,7 +149,7 @@ void AckBarriers::take(const RemoteNode& peer, const PeerAckBarrier& item) {
     // Otherwise it asks again when it knows who serves the shard.
     if (peer.follows.contains(item.shard)) return answer(item, peer.id, peer.stream);
     // An acknowledgement that waits for its turn is in no commit yet, so the round stays open.
-    if (item.shard == core_.node.id && !sessions_.has_put_off())
+    if (item.shard == core_.node.id && !sessions_.has_yielded())
         give_when_committed({peer.id, peer.stream, item.shard, {}, item.number, false});
 }
 

@@ -15,21 +15,21 @@ namespace lvt::broker {
 class DetachedDeliveries;
 class LateAcks;
 class Peers;
-class RemotePublishes;
+class PublishConfirms;
 class Sessions;
 class Shards;
 
 class AckBarriers {
 public:
     AckBarriers(
-        CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes,
-        Shards& shards, LateAcks& late_acks, DetachedDeliveries& detached)
+        CoreContext& core, Sessions& sessions, Peers& peers, Shards& shards, LateAcks& late_acks,
+        PublishConfirms& confirms, DetachedDeliveries& detached)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
-          remote_publishes_(remote_publishes),
           shards_(shards),
           late_acks_(late_acks),
+          confirms_(confirms),
           detached_(detached) {}
 
     // At the client's node.
@@ -81,9 +81,9 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    RemotePublishes& remote_publishes_;
     Shards& shards_;
     LateAcks& late_acks_;
+    PublishConfirms& confirms_;
     DetachedDeliveries& detached_;
     /// Receipts that wait until rejected messages are read and dead-lettered.
     std::vector<Waiter::Receipt> parked_;

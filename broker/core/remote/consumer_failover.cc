@@ -1,6 +1,8 @@
 #include "broker/core/remote/consumer_failover.h"
 
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/consumers.h"
+#include "broker/core/delivery/queue_limits.h"
 #include "broker/core/remote/remote_queues.h"
 
 #include <algorithm>
@@ -45,11 +47,74 @@ bool ConsumerFailover::move(const Moving& one) {
     // Its client has cancelled it, or has gone.
     if (!consumer || consumer->peer || !consumer->again) return true;
     const QueueEntry* const queue = core_.topology.find_entry(consumer->queue);
-    if (queue) return remote_.consume_again(*channel, *queue, one.slot);
+    if (queue) return consume_again(*channel, *queue, one.slot);
     consumer->cancel();
     core_.effects(one.channel.lane)
         .push_back(ConsumerCancelled{one.channel.session, one.channel.channel, one.slot});
     return true;
+}
+
+bool ConsumerFailover::consume_again(
+    ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot) {
+    RemoteConsumer& consumer = *channel.remote->consumer(slot);
+    auto method = std::make_unique<amqp::BasicConsume>(*consumer.again);
+    method->queue = queue.name;
+    method->no_wait = true;
+    ClaimList claims{consumer.next, {}};
+    if (consumer.hand) claims.messages = consumer.hand->claims();
+    Attach command{channel.session->id, channel.id, slot, std::move(method), std::move(claims)};
+    if (queue.here) {
+        for (const ClaimedMessage& one : command.claims->messages) {
+            if (one.state == ClaimState::held)
+                channel.remote->pending_acks.in_hand[{slot, one.index}] = {queue.uid, one.seq};
+        }
+        (void)queue_limits_.reserve(*queue.here, command.claims->messages);
+        // Before what the client has said of these messages while its channel waited.
+        channel.deferred.insert(
+            std::next(channel.deferred.begin(), channel.parked == ParkReason::alarm ? 1 : 0),
+            std::move(command));
+        sessions_.run_deferred(channel);
+        return true;
+    }
+    const RemoteChannel::Place* const place = remote_.reach(channel, queue);
+    if (!place) return false;
+    consumer.peer = place->peer;
+    command.session = place->shadow->id;
+    command.channel = place->channel;
+    // From here on that one counts: as this node does, or from 0.
+    consumer.first = takes_claims(*place->peer) ? 0 : consumer.next;
+    if (takes_claims(*place->peer)) {
+        tell(*place->peer, command);
+    } else {
+        consumer.hand.reset();
+        tell(
+            *place->peer,
+            Consume{command.session, command.channel, slot, std::move(command.method)});
+    }
+    return true;
+}
+
+void ConsumerFailover::move_away(Consumer& consumer) {
+    ChannelState& channel = *consumer.channel;
+    const ConsumerSlot slot = consumer.slot;
+    std::vector<RemoteConsumer>& consumers = remote_of(channel).consumers;
+    if (consumers.size() <= slot) consumers.resize(slot + 1);
+    RemoteConsumer& there = consumers[slot] = {};
+    there.again = std::make_unique<amqp::BasicConsume>();
+    there.again->consumer_tag = consumer.tag;
+    there.again->no_ack = consumer.no_ack;
+    there.again->exclusive = consumer.exclusive;
+    there.again->arguments = consumer.arguments;
+    there.queue = consumer.queue->uid;
+    there.next = consumer.unacked.next_index();
+    there.hand = std::make_unique<RemoteUnacked>();
+    consumer.unacked.for_each([&](const Unacked& one) {
+        if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
+    });
+    consumers_.forget_hand(consumer);
+    (void)consumers_.remove(consumer);
+    channel.consumers[slot].reset();
+    add(key_of(channel), slot);
 }
 
 }  // namespace lvt::broker

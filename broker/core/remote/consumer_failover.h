@@ -3,23 +3,33 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
-#include "broker/core/queue/queue.h"
+#include "broker/core/context/session_state.h"
 
 #include <optional>
 #include <vector>
 
 namespace lvt::broker {
 
+class Consumers;
+class QueueLimits;
 class RemoteQueues;
 class Sessions;
 
 class ConsumerFailover {
 public:
-    ConsumerFailover(CoreContext& core, Sessions& sessions, RemoteQueues& remote)
-        : core_(core), sessions_(sessions), remote_(remote) {}
+    ConsumerFailover(
+        CoreContext& core, Sessions& sessions, Consumers& consumers, QueueLimits& queue_limits,
+        RemoteQueues& remote)
+        : core_(core),
+          sessions_(sessions),
+          consumers_(consumers),
+          queue_limits_(queue_limits),
+          remote_(remote) {}
 
     /// Nobody serves the consumer in this slot any more.
     void add(const ChannelKey& channel, ConsumerSlot slot);
+    /// Makes a local consumer wait for the next leader, when this node loses the queue's shard.
+    void move_away(Consumer& consumer);
     /// Attaches the consumers whose queue has a leader, and cancels those whose queue is deleted.
     /// The others keep waiting, however long their queue has no majority.
     void go_on();
@@ -32,9 +42,13 @@ private:
     };
     /// True where it need not wait any longer.
     bool move(const Moving& one);
+    /// Attaches the consumer to its queue's leader. Returns false if there is none.
+    bool consume_again(ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot);
 
     CoreContext& core_;
     Sessions& sessions_;
+    Consumers& consumers_;
+    QueueLimits& queue_limits_;
     RemoteQueues& remote_;
     std::vector<Moving> moving_;
     /// The monotonic time of the next go_on().

@@ -1,7 +1,8 @@
-// ForwardedPublishes: what clients of other nodes publish to queues here. Their node has routed and counted it, and hears of it once a batch.
+// ForwardedPublishes: enqueues what the clients of other nodes publish to queues of this node. The
+// client's node has routed and counted the messages. It gets one answer per batch, when all of the
+// batch is durable, or committed by the shard.
 #pragma once
 
-#include "broker/core/context/pacing.h"
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/peer/remote_peers.h"
 #include "broker/core/replication/shards.h"
@@ -10,36 +11,29 @@
 
 namespace lvt::broker {
 
+class Enqueuer;
+
 class ForwardedPublishes {
 public:
     ForwardedPublishes(
-        CoreContext& core, RefusingQueues& refusing, DeadLetters& dead_letters, Shards& shards,
-        Pacing& pacing)
-        : core_(core),
-          refusing_(refusing),
-          dead_letters_(dead_letters),
-          shards_(shards),
-          pacing_(pacing) {}
+        CoreContext& core, Enqueuer& enqueuer, DeadLetters& dead_letters, Shards& shards)
+        : core_(core), enqueuer_(enqueuer), dead_letters_(dead_letters), shards_(shards) {}
 
     struct Published {
         bool refused = false;
         /// It is to become durable.
         bool stored = false;
     };
-    /// To queues here, each of which may refuse it. `unsynced` hears where it is stored, unless it is null.
-    Published publish(
-        const std::vector<storage::QueueUid>& uids, const MessagePtr& published,
-        UnsyncedPublishes* unsynced = nullptr);
+    /// Enqueues the message in queues of this node, each of which may reject it.
+    Published publish(const std::vector<storage::QueueUid>& uids, const MessagePtr& published);
     /// To a shard that this node serves; `from` numbers its publishes there.
     Published publish(const ShardPublish& item, ClusterNode from);
 
     void take(RemoteNode& peer, PeerPublish& item);
-    void take(RemoteNode& peer, LentPublish& item);
+    void take(RemoteNode& peer, LentPublish& item) { take(peer, item.publish); }
     void take(RemoteNode& peer, const ShardPublish& item);
     /// One answer for all of a batch.
     void answer(RemoteNode& peer);
-    /// Once a turn: answers the batches that need no commit any more, and asks for one where consumers are late.
-    void answer_consumed(RemoteNode& peer);
     /// All of this one is durable, or refused.
     static void tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
 
@@ -47,13 +41,9 @@ private:
     void note(RemoteNode& peer, const Published& published, bool awaited);
 
     CoreContext& core_;
-    RefusingQueues& refusing_;
+    Enqueuer& enqueuer_;
     DeadLetters& dead_letters_;
     Shards& shards_;
-    Pacing& pacing_;
-    /// Of the batch that is being taken: how many publishes in a row went to this queue alone, and wait for an answer.
-    storage::QueueUid flooded_;
-    std::size_t flood_ = 0;
     /// Memory to work in.
     std::vector<Queue*> queues_;
 };

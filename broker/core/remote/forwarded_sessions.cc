@@ -146,14 +146,7 @@ Result<void> ForwardedSessions::take(RemoteNode& peer, Recover& item) {
 }
 
 Result<void> ForwardedSessions::take(RemoteNode& peer, Settle& item) {
-    // An older node does not say which are of a transaction.
-    if (!knows<PeerTransaction>(peer)) core_.commits.note_transaction();
     return take_command(peer, item);
-}
-
-Result<void> ForwardedSessions::take(RemoteNode&, PeerTransaction&) {
-    core_.commits.note_transaction();
-    return {};
 }
 
 Result<void> ForwardedSessions::take(RemoteNode& peer, DeliveriesTaken& item) {
@@ -236,8 +229,6 @@ void ForwardedSessions::tell_guest(const Guest& guest, Effect& effect) {
             if constexpr (std::is_same_v<Effect, Deliver>) {
                 if (const auto seq = seq_of(core_.topology, channel, effect.slot, effect.index))
                     return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
-                if (const auto number = guest.peer->borrowed.take(*effect.message))
-                    return tell(*guest.peer, LentDeliver{*number, std::move(effect)});
             } else if (const auto seq = seq_of(core_.topology, channel, 0, effect.index)) {
                 return tell(*guest.peer, ShardGot{*seq, std::move(effect)});
             }

@@ -22,7 +22,6 @@ public:
     Result<void> take(RemoteNode& peer, Cancel& item);
     Result<void> take(RemoteNode& peer, Recover& item);
     Result<void> take(RemoteNode& peer, Settle& item);
-    Result<void> take(RemoteNode& peer, PeerTransaction& item);
     Result<void> take(RemoteNode& peer, DeliveriesTaken& item);
     Result<void> take(RemoteNode& peer, CloseSession& item);
     Result<void> take(RemoteNode& peer, Consume& item);

@@ -2,8 +2,8 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/failover/replication_events.h"
 #include "broker/core/remote/forwarded_sessions.h"
+#include "broker/core/remote/publish_retries.h"
 
 #include <algorithm>
 
@@ -18,7 +18,8 @@ constexpr Milliseconds kLook{250};
 
 Done LeaderWait::wait(
     ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command) {
-    if (command && sessions_.is_guest(*channel.session) && guests_.tell_not_served(channel))
+    if (command && sessions_.is_guest(*channel.session) &&
+        forwarded_sessions_.tell_not_served(channel))
         return {};
     if (!command || channel.server_given_up || sessions_.is_guest(*channel.session))
         return peers_.unreachable(queue);
@@ -27,16 +28,15 @@ Done LeaderWait::wait(
 }
 
 void LeaderWait::wait(ChannelState& channel, LaneCommand command) {
-    sessions_.pause(channel);
-    channel.deferred.push_front(std::move(command));
+    sessions_.park(channel, std::move(command), ParkReason::leader);
     if (!channel.server_awaited_until)
         channel.server_awaited_until = core_.now.monotonic + kLeaderTimeout;
-    waiting_.push_back(key_of(channel));
+    core_.awaiting_leader.push_back(key_of(channel));
 }
 
 bool LeaderWait::takes_publishes(const QueueEntry* queue) const {
     if (!queue || !queue->replicated || queue->here) return true;
-    return peers_.reachable_home(*queue) && !replication_.repeated.holds(queue->home);
+    return peers_.reachable_home(*queue) && !retries_.holds(queue->home);
 }
 
 bool LeaderWait::wait_with_commit(ChannelState& channel) {
@@ -45,13 +45,11 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
     };
     if (channel.server_given_up || std::ranges::all_of(channel.transaction.replicated, served))
         return false;
-    wait(
-        channel,
-        Perform{channel.session->id, channel.id, std::make_unique<amqp::Method>(amqp::TxCommit{})});
+    wait(channel, perform_again(channel, amqp::TxCommit{}));
     return true;
 }
 
-bool LeaderWait::wait_with_close(const SessionState& session, CloseSession& command) {
+bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&
                std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
@@ -60,46 +58,42 @@ bool LeaderWait::wait_with_close(const SessionState& session, CloseSession& comm
     };
     if (core_.stopping || session.closing || std::ranges::none_of(session.channels, publishes))
         return false;
-    closes_.emplace_back(session.lane, std::move(command));
+    sessions_.park_close(session, std::move(command), ParkReason::leader);
     return true;
-}
-
-void LeaderWait::run_closes() {
-    for (auto& [lane, command] : std::exchange(closes_, {}))
-        sessions_.perform(lane, std::move(command));
 }
 
 bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& command) {
     const auto served = [&](const QueueEntry* queue) { return takes_publishes(queue); };
     if (channel.server_given_up || std::ranges::all_of(route.elsewhere, served)) return false;
-    held_.throttle(*channel.session);
+    flow_control_.throttle(*channel.session);
     wait(channel, std::move(command));
     return true;
 }
 
 void LeaderWait::wake() {
-    if (waiting_.empty()) return;
-    for (const ChannelKey& key : std::exchange(waiting_, {})) {
+    if (core_.awaiting_leader.empty()) return;
+    for (const ChannelKey& key : std::exchange(core_.awaiting_leader, {})) {
         if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
-        const bool waits = std::ranges::any_of(waiting_, [&](const ChannelKey& other) {
+        const bool waits = std::ranges::any_of(core_.awaiting_leader, [&](const ChannelKey& other) {
             return other.incarnation == key.incarnation;
         });
         ChannelState* const still = sessions_.find_channel(key);
         if (still && !waits) still->server_awaited_until.reset();
     }
-    run_closes();
-    held_.release_if_any();
+    sessions_.resume_closes(ParkReason::leader);
+    flow_control_.release_if_any();
 }
 
 void LeaderWait::on_timer() {
     if (std::exchange(wakes_, false)) wake();
+    std::vector<ChannelKey>& waiting = core_.awaiting_leader;
     const auto late =
-        std::stable_partition(waiting_.begin(), waiting_.end(), [&](const ChannelKey& key) {
+        std::stable_partition(waiting.begin(), waiting.end(), [&](const ChannelKey& key) {
             const ChannelState* const channel = sessions_.find_channel(key);
             return channel && channel->server_awaited_until > core_.now.monotonic;
         });
-    const std::vector<ChannelKey> given_up(late, waiting_.end());
-    waiting_.erase(late, waiting_.end());
+    const std::vector<ChannelKey> given_up(late, waiting.end());
+    waiting.erase(late, waiting.end());
     for (const ChannelKey& key : given_up) {
         ChannelState* const channel = sessions_.find_channel(key);
         if (!channel) continue;
@@ -110,12 +104,13 @@ void LeaderWait::on_timer() {
         still->server_given_up = false;
         still->server_awaited_until.reset();
     }
-    run_closes();
-    if (!given_up.empty()) held_.release_if_any();
+    sessions_.resume_closes(ParkReason::leader);
+    if (!given_up.empty()) flow_control_.release_if_any();
 }
 
 std::optional<Milliseconds> LeaderWait::next_deadline() const {
-    if (waiting_.empty() && closes_.empty()) return std::nullopt;
+    if (core_.awaiting_leader.empty() && !sessions_.oldest_close(ParkReason::leader))
+        return std::nullopt;
     return wakes_ ? core_.now.monotonic : core_.now.monotonic + kLook;
 }
 

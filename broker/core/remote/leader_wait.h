@@ -12,22 +12,21 @@ namespace lvt::broker {
 
 class ForwardedSessions;
 class Peers;
-struct ReplicationEvents;
+class PublishRetries;
 class Sessions;
 
 class LeaderWait {
 public:
     LeaderWait(
-        CoreContext& core, FlowControl& held, Sessions& sessions, Peers& peers,
-        ForwardedSessions& guests, ReplicationEvents& replication)
+        CoreContext& core, Sessions& sessions, Peers& peers, FlowControl& flow_control,
+        ForwardedSessions& forwarded_sessions, PublishRetries& retries)
         : core_(core),
-          held_(held),
           sessions_(sessions),
           peers_(peers),
-          guests_(guests),
-          replication_(replication) {}
+          flow_control_(flow_control),
+          forwarded_sessions_(forwarded_sessions),
+          retries_(retries) {}
 
-    bool empty() const { return waiting_.empty(); }
     /// The command, which is about the queue, waits. An error where it cannot: there is none, or it has waited for too long.
     Done wait(ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command);
     void wait(ChannelState& channel, LaneCommand command);
@@ -36,7 +35,7 @@ public:
     /// The same of tx.commit.
     bool wait_with_commit(ChannelState& channel);
     /// True where the connection's end waits: it would take publishes along.
-    bool wait_with_close(const SessionState& session, CloseSession& command);
+    bool wait_with_close(SessionState& session, CloseSession& command);
 
     /// Somebody serves what nobody did.
     void wake();
@@ -48,16 +47,13 @@ public:
 private:
     /// Null: it is gone.
     bool takes_publishes(const QueueEntry* queue) const;
-    void run_closes();
 
     CoreContext& core_;
-    FlowControl& held_;
     Sessions& sessions_;
     Peers& peers_;
-    ForwardedSessions& guests_;
-    ReplicationEvents& replication_;
-    std::vector<ChannelKey> waiting_;
-    std::vector<std::pair<LaneIndex, CloseSession>> closes_;
+    FlowControl& flow_control_;
+    ForwardedSessions& forwarded_sessions_;
+    PublishRetries& retries_;
     bool wakes_ = false;
 };
 

@@ -3,7 +3,8 @@
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/remote/forwarded_publishes.h"
-#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/remote/outbox.h"
+#include "broker/core/remote/publish_confirms.h"
 #include "broker/core/replication/shards.h"
 
 #include <algorithm>
@@ -14,7 +15,7 @@ using cluster::NodeId;
 
 std::uint64_t PublishRetries::take_own_mark(NodeId shard) {
     const std::uint64_t mark = next_mark(shard);
-    (void)shards_.is_news(shard, core_.node, mark);
+    (void)shards_.is_news(shard, core_.node, mark, core_.commits.messages_added() - 1);
     return mark;
 }
 
@@ -29,7 +30,7 @@ void PublishRetries::keep_own(Item item, bool refused) {
 void PublishRetries::on_committed(Ticket ticket) {
     while (!own_.empty() && own_.front().ticket <= ticket) {
         Own own = own_.pop_front();
-        if (own.item.awaited) remote_publishes_.finish_publish(*own.item.awaited, own.refused);
+        if (own.item.awaited) confirms_.finish_publish(*own.item.awaited, own.refused);
     }
 }
 
@@ -61,7 +62,7 @@ void PublishRetries::await_leader(Item item) {
 void PublishRetries::take_back(RemoteNode& peer, NodeId shard) {
     for (KeptPublish& kept : peer.kept) {
         if (kept.publish.shard != shard) continue;
-        std::optional<AwaitedPublish> awaited = RemotePublishes::withdraw(peer, kept);
+        std::optional<AwaitedPublish> awaited = PublishConfirms::withdraw(peer, kept);
         await_leader({std::move(kept.publish), std::move(awaited), kept.unconfirmed});
     }
     std::erase_if(peer.kept, [](const KeptPublish& kept) { return !kept.publish.message; });
@@ -94,7 +95,7 @@ std::optional<Milliseconds> PublishRetries::next_deadline() const {
 }
 
 void PublishRetries::repeat(RemoteNode& peer, Item& item) {
-    remote_publishes_.send_to_shard(peer, std::move(item.publish), item.unconfirmed);
+    send_to_shard(peer, std::move(item.publish), item.unconfirmed);
     if (item.awaited) peer.awaited.push_back({peer.published, std::move(item.awaited->what)});
 }
 
@@ -105,7 +106,7 @@ void PublishRetries::repeat_here(Item& item) {
 }
 
 void PublishRetries::give_up(Item& item) {
-    if (item.awaited) remote_publishes_.finish_publish(*item.awaited, true);
+    if (item.awaited) confirms_.finish_publish(*item.awaited, true);
     if (item.unconfirmed) sessions_.fail_unconfirmed(*item.unconfirmed);
 }
 

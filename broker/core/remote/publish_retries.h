@@ -14,21 +14,21 @@ namespace lvt::broker {
 
 class ForwardedPublishes;
 class Peers;
-class RemotePublishes;
+class PublishConfirms;
 class Sessions;
 class Shards;
 
 class PublishRetries {
 public:
     PublishRetries(
-        CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
-        ForwardedPublishes& forwarded_publishes, Sessions& sessions, Shards& shards)
+        CoreContext& core, Sessions& sessions, Peers& peers, Shards& shards,
+        ForwardedPublishes& forwarded_publishes, PublishConfirms& confirms)
         : core_(core),
-          peers_(peers),
-          remote_publishes_(remote_publishes),
-          forwarded_publishes_(forwarded_publishes),
           sessions_(sessions),
-          shards_(shards) {}
+          peers_(peers),
+          shards_(shards),
+          forwarded_publishes_(forwarded_publishes),
+          confirms_(confirms) {}
 
     /// A publish, and what waits for its answer.
     struct Item {
@@ -41,7 +41,7 @@ public:
     /// Of the next publish to the shard.
     std::uint64_t next_mark(cluster::NodeId shard) { return ++marks_[shard]; }
     /// Does the same for a shard that this node leads, and adds the number to the shard's log.
-    /// Must precede CoreContext::store of the message.
+    /// Requires that the publish is the last message that was added to the commit.
     std::uint64_t take_own_mark(cluster::NodeId shard);
     /// Keeps a publish that this node has enqueued as the leader until it is committed.
     void keep_own(Item item, bool refused = false);
@@ -78,11 +78,11 @@ private:
     void give_up(Item& item);
 
     CoreContext& core_;
-    Peers& peers_;
-    RemotePublishes& remote_publishes_;
-    ForwardedPublishes& forwarded_publishes_;
     Sessions& sessions_;
+    Peers& peers_;
     Shards& shards_;
+    ForwardedPublishes& forwarded_publishes_;
+    PublishConfirms& confirms_;
     /// In the order of their tickets.
     Ring<Own> own_;
     std::map<cluster::NodeId, std::uint64_t> marks_;

@@ -2,8 +2,10 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/failover/replication_events.h"
-#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/remote/ack_barriers.h"
+#include "broker/core/remote/consumer_failover.h"
+#include "broker/core/remote/leader_wait.h"
+#include "broker/core/remote/publish_confirms.h"
 #include "broker/core/topology/topology_errors.h"
 
 #include <algorithm>
@@ -54,7 +56,6 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
         consumer->next = item.index + 1;
     }
     shadow->outstanding += bytes;
-    peer.lends_before = peer.published + LentMessages::kSpanMax;
     session.delivery_credit.take(bytes);
     core_.effects(session.lane)
         .emplace_back(Deliver{
@@ -66,12 +67,6 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
             item.index,
             std::move(item.message)});
     return {};
-}
-
-Result<void> RemoteAnswers::take(RemoteNode& peer, LentDeliver& item) {
-    item.deliver.message = peer.lent.take(item.number);
-    if (!item.deliver.message) return Error{ErrorKind::corrupt, "it delivers what was not lent"};
-    return take(peer, item.deliver);
 }
 
 Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
@@ -123,8 +118,8 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, NotLeader& item) {
 
 void RemoteAnswers::ask_next_leader(ChannelState& channel) {
     channel.remote->asked = nullptr;
-    replication_.awaited.wait(channel, *std::exchange(channel.remote->again, std::nullopt));
-    replication_.awaited.wake_soon();
+    leader_wait_.wait(channel, *std::exchange(channel.remote->again, std::nullopt));
+    leader_wait_.wake_soon();
 }
 
 Result<void> RemoteAnswers::take(RemoteNode& peer, Reply& item) {
@@ -180,7 +175,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
     Shadow* const shadow = find_shadow(peer, item.session);
     if (!shadow) return {};
     if (item.error->code == ReplyCode::connection_forced)
-        replication_.receipts.on_shadow_lost(peer, *shadow);
+        ack_barriers_.on_shadow_lost(peer, *shadow);
     if (shadow->closing) return {};
     SessionState* const session = sessions_.find(shadow->lane, shadow->client);
     // It shuts down, else it is the client's own fault.
@@ -200,7 +195,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelClosed& item) {
     if (found == shadow->channels.end()) return {};
     const RemoteWaitPtr wait = std::move(found->second.wait);
     shadow->channels.erase(found);
-    if (wait) remote_publishes_.answered(wait, false);
+    if (wait) confirms_.answered(wait, false);
     return {};
 }
 
@@ -223,7 +218,7 @@ bool RemoteAnswers::goes_on(
     if (!queue || !queue->replicated) return false;
     if (cancelled_by && queue->server == cancelled_by->id) return false;
     consumer.peer = nullptr;
-    replication_.moving.add(key, slot);
+    consumer_failover_.add(key, slot);
     return true;
 }
 
@@ -278,7 +273,7 @@ void RemoteAnswers::lose_shadows(RemoteNode& peer) {
     peer.free_shadows.clear();
     for (const auto& shadow : shadows) {
         if (!shadow) continue;
-        replication_.receipts.on_shadow_lost(peer, *shadow);
+        ack_barriers_.on_shadow_lost(peer, *shadow);
         lose_shadow(peer, *shadow);
     }
 }
@@ -291,10 +286,10 @@ void RemoteAnswers::lose_shadow(RemoteNode& peer, Shadow& shadow) {
     }
     for (auto& [id, channel] : std::exchange(shadow.channels, {})) {
         lose_place(peer, channel.key);
-        if (channel.wait) remote_publishes_.answered(channel.wait, false);
+        if (channel.wait) confirms_.answered(channel.wait, false);
     }
     if (const RemoteWaitPtr wait = std::exchange(shadow.wait, nullptr))
-        remote_publishes_.answered(wait, false);
+        confirms_.answered(wait, false);
 }
 
 /// As RabbitMQ, whose clients learn that a node of their queues is down.

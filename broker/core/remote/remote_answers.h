@@ -6,24 +6,27 @@
 
 namespace lvt::broker {
 
+class AckBarriers;
+class ConsumerFailover;
+class LeaderWait;
 class Peers;
-class RemotePublishes;
-struct ReplicationEvents;
+class PublishConfirms;
 class Sessions;
 
 class RemoteAnswers {
 public:
     RemoteAnswers(
-        CoreContext& core, Sessions& sessions, Peers& peers, RemotePublishes& remote_publishes,
-        ReplicationEvents& replication)
+        CoreContext& core, Sessions& sessions, Peers& peers, PublishConfirms& confirms,
+        LeaderWait& leader_wait, AckBarriers& ack_barriers, ConsumerFailover& consumer_failover)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
-          remote_publishes_(remote_publishes),
-          replication_(replication) {}
+          confirms_(confirms),
+          leader_wait_(leader_wait),
+          ack_barriers_(ack_barriers),
+          consumer_failover_(consumer_failover) {}
 
     Result<void> take(RemoteNode& peer, Deliver& item);
-    Result<void> take(RemoteNode& peer, LentDeliver& item);
     Result<void> take(RemoteNode& peer, ShardDeliver& item);
     Result<void> take(RemoteNode& peer, GotMessage& item);
     Result<void> take(RemoteNode& peer, ShardGot& item);
@@ -59,8 +62,10 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    RemotePublishes& remote_publishes_;
-    ReplicationEvents& replication_;
+    PublishConfirms& confirms_;
+    LeaderWait& leader_wait_;
+    AckBarriers& ack_barriers_;
+    ConsumerFailover& consumer_failover_;
     /// Channels that deleted a queue elsewhere which is still known here.
     std::vector<ChannelKey> awaiting_gone_;
 };

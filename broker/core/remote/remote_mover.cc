@@ -3,7 +3,7 @@
 #include "broker/core/context/peers.h"
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/remote/forwarded_publishes.h"
-#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/remote/outbox.h"
 
 #include <algorithm>
 #include <iterator>
@@ -45,8 +45,8 @@ void RemoteMover::on_moved_here(Ticket ticket) {
 }
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
-    peer.item.publish.queues = move.queues;
-    remote_publishes_.send_publish(peer, move.copy, true);
+    peer.outgoing.queues = move.queues;
+    send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});
 }
 

@@ -8,19 +8,16 @@
 
 namespace lvt::broker {
 
-class DeadLetters;
 class ForwardedPublishes;
 class Peers;
-class RemotePublishes;
 
 class RemoteMover final : public MessageMover {
 public:
     RemoteMover(
-        CoreContext& core, Peers& peers, RemotePublishes& remote_publishes,
-        DeadLetters& dead_letters, ForwardedPublishes& forwarded_publishes)
+        CoreContext& core, Peers& peers, DeadLetters& dead_letters,
+        ForwardedPublishes& forwarded_publishes)
         : core_(core),
           peers_(peers),
-          remote_publishes_(remote_publishes),
           dead_letters_(dead_letters),
           forwarded_publishes_(forwarded_publishes) {}
 
@@ -44,7 +41,6 @@ private:
 
     CoreContext& core_;
     Peers& peers_;
-    RemotePublishes& remote_publishes_;
     DeadLetters& dead_letters_;
     ForwardedPublishes& forwarded_publishes_;
     /// To queues of this node, and not agreed on yet.

@@ -1,5 +1,6 @@
-// RemotePublishes: publishes to queues of other nodes: routed here, counted here, and held by the queue's home, whose answer is what confirms, tx.commit-ok
-// and close-ok wait for.
+// RemotePublishes: publishes of this node's clients to replicated queues, or to queues of other
+// nodes. This node routes and counts the message, and sends it once to each leader or owner, where
+// ForwardedPublishes enqueues it. The confirm waits for their answers (see PublishConfirms).
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -8,59 +9,30 @@
 namespace lvt::broker {
 
 class DeadLetters;
+class Enqueuer;
 class FlowControl;
 class Peers;
-class Publishing;
-class Dispatcher;
-class RemoteMover;
-struct ReplicationEvents;
+class PublishRetries;
 class Sessions;
-class Transactions;
 
 class RemotePublishes {
 public:
     RemotePublishes(
-        CoreContext& core, Sessions& sessions, Peers& peers, RemoteMover& mover,
-        DeadLetters& dead_letters, Dispatcher& dispatcher, FlowControl& held,
-        Publishing& publishing, Transactions& transactions, ReplicationEvents& replication,
-        WaiterListener& listener)
+        CoreContext& core, Sessions& sessions, Peers& peers, FlowControl& flow_control,
+        Enqueuer& enqueuer, DeadLetters& dead_letters, PublishRetries& retries)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
-          mover_(mover),
+          flow_control_(flow_control),
+          enqueuer_(enqueuer),
           dead_letters_(dead_letters),
-          dispatcher_(dispatcher),
-          held_(held),
-          publishing_(publishing),
-          transactions_(transactions),
-          replication_(replication),
-          listener_(listener) {}
+          retries_(retries) {}
 
-    /// One of the answers has come.
-    void answered(const RemoteWaitPtr& wait, bool refused);
-    /// The rest of publishing_.publish_to(), where some of the queues are replicated or have another home. Each home gets the message once.
+    /// Returns false if a queue rejected the message or is unavailable. If `transaction` is not
+    /// null, it collects the answers in place of a confirm.
     bool publish(
         const Route& route, ChannelState& channel, Publish& command,
         const RemoteWaitPtr* transaction);
-    /// The queues are in peer.item.
-    void send_publish(RemoteNode& peer, const MessagePtr& message, bool awaited);
-    void send_to_shard(
-        RemoteNode& peer, ShardPublish publish, const std::optional<ChannelKey>& unconfirmed);
-    /// The channel's end waits for the node's answer, unless it does for a receipt. Its connection is not read while too much is on its way.
-    /// `is_unconfirmed` says that only close-ok will tell the client that the message is stored.
-    void note_published(
-        ChannelState& channel, RemoteNode& peer, bool with_receipt = false,
-        bool is_unconfirmed = false);
-    bool peers_behind() const;
-    /// All that the channel published is to be answered first.
-    static void await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait);
-    Result<void> take(RemoteNode& peer, PeerPublished& item);
-    void finish_publish(AwaitedPublish& done, bool lost);
-    /// Another node is to answer this publish. Answers what waits for that.
-    static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
-    Result<void> take(RemoteNode& peer, PeerRefused& item);
-    /// What has no answer is refused, for all that is known here.
-    void lose_publishes(RemoteNode& peer);
 
 private:
     struct Parts;
@@ -70,28 +42,17 @@ private:
     /// `wait` may be null. `seqno` is the publish's number if its only part confirms it, or 0.
     void send_parts(
         Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno);
-    /// What awaits the answer to this publish, or to a later one.
-    static std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number);
-    /// Takes the publish out of its run. The others go on waiting.
-    static std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t number);
     void return_unreached(ChannelState& channel, const Publish& command, const MessagePtr& message);
     RemoteWaitPtr confirm_when_all(const ChannelState& channel, std::uint64_t seqno, bool stored);
     void confirm_across(const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer) const;
-    static void count_sent(RemoteNode& peer, const Message& message);
-    static void await_number(RemoteNode& peer, const RemoteWaitPtr& wait);
-    void tell_confirm(const ChannelKey& key, Waiter::ConfirmRun run, bool nack);
 
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    RemoteMover& mover_;
+    FlowControl& flow_control_;
+    Enqueuer& enqueuer_;
     DeadLetters& dead_letters_;
-    Dispatcher& dispatcher_;
-    FlowControl& held_;
-    Publishing& publishing_;
-    Transactions& transactions_;
-    ReplicationEvents& replication_;
-    WaiterListener& listener_;
+    PublishRetries& retries_;
 };
 
 }  // namespace lvt::broker

@@ -1,10 +1,12 @@
 #include "broker/core/remote/remote_queues.h"
 
+#include "broker/core/context/await_ack_barrier.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/delivery/consumers.h"
-#include "broker/core/failover/replication_events.h"
-#include "broker/core/remote/remote_publishes.h"
+#include "broker/core/remote/ack_barriers.h"
+#include "broker/core/remote/detached_deliveries.h"
+#include "broker/core/remote/leader_wait.h"
+#include "broker/core/remote/outbox.h"
 #include "broker/core/topology/topology_errors.h"
 
 #include <algorithm>
@@ -37,7 +39,6 @@ Shadow& RemoteQueues::open_shadow(SessionState& session, RemoteNode& peer) {
     return *shadow;
 }
 
-/// Null where the home cannot be reached.
 RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntry& queue) {
     RemoteNode* const peer = peers_.reachable_home(queue);
     // Another node's client is told so there.
@@ -92,10 +93,9 @@ Done RemoteQueues::ask_home(ChannelState& channel, const QueueEntry& queue, M me
     if (queue.replicated) {
         M same = method;
         if constexpr (requires { same.no_wait; }) same.no_wait = silent;
-        again = Perform{
-            channel.session->id, channel.id, std::make_unique<amqp::Method>(std::move(same))};
+        again = perform_again(channel, std::move(same));
     }
-    if (!place) return replication_.awaited.wait(channel, queue, std::move(again));
+    if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     tell_method(*place, std::move(method));
     await_answer<M>(channel, *place->peer, queue.uid, silent);
     channel.remote->again = std::move(again);
@@ -142,7 +142,7 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
             command.slot,
             std::make_unique<amqp::BasicConsume>(*command.method)};
     }
-    if (!place) return replication_.awaited.wait(channel, queue, std::move(again));
+    if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     auto method = std::make_unique<amqp::BasicConsume>(*command.method);
     method->queue = queue.name;
     method->no_wait = false;
@@ -161,68 +161,6 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
     channel.remote->asked_slot = command.slot;
     channel.remote->again = std::move(again);
     return {};
-}
-
-bool RemoteQueues::consume_again(
-    ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot) {
-    RemoteConsumer& consumer = *channel.remote->consumer(slot);
-    auto method = std::make_unique<amqp::BasicConsume>(*consumer.again);
-    method->queue = queue.name;
-    method->no_wait = true;
-    ClaimList claims{consumer.next, {}};
-    if (consumer.hand) claims.messages = consumer.hand->claims();
-    Attach command{channel.session->id, channel.id, slot, std::move(method), std::move(claims)};
-    if (queue.here) {
-        for (const ClaimedMessage& one : command.claims->messages) {
-            if (one.state == ClaimState::held)
-                channel.remote->pending_acks.in_hand[{slot, one.index}] = {queue.uid, one.seq};
-        }
-        (void)replication_.claims.reserve(*queue.here, command.claims->messages);
-        // Before what the client has said of these messages while its channel waited.
-        channel.deferred.insert(
-            std::next(channel.deferred.begin(), channel.alarmed ? 1 : 0), std::move(command));
-        sessions_.run_deferred(channel);
-        return true;
-    }
-    const RemoteChannel::Place* const place = reach(channel, queue);
-    if (!place) return false;
-    consumer.peer = place->peer;
-    command.session = place->shadow->id;
-    command.channel = place->channel;
-    // From here on that one counts: as this node does, or from 0.
-    consumer.first = takes_claims(*place->peer) ? 0 : consumer.next;
-    if (takes_claims(*place->peer)) {
-        tell(*place->peer, command);
-    } else {
-        consumer.hand.reset();
-        tell(
-            *place->peer,
-            Consume{command.session, command.channel, slot, std::move(command.method)});
-    }
-    return true;
-}
-
-void RemoteQueues::move_away(Consumer& consumer) {
-    ChannelState& channel = *consumer.channel;
-    const ConsumerSlot slot = consumer.slot;
-    std::vector<RemoteConsumer>& consumers = remote_of(channel).consumers;
-    if (consumers.size() <= slot) consumers.resize(slot + 1);
-    RemoteConsumer& there = consumers[slot] = {};
-    there.again = std::make_unique<amqp::BasicConsume>();
-    there.again->consumer_tag = consumer.tag;
-    there.again->no_ack = consumer.no_ack;
-    there.again->exclusive = consumer.exclusive;
-    there.again->arguments = consumer.arguments;
-    there.queue = consumer.queue->uid;
-    there.next = consumer.unacked.next_index();
-    there.hand = std::make_unique<RemoteUnacked>();
-    consumer.unacked.for_each([&](const Unacked& one) {
-        if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
-    });
-    consumers_.forget_hand(consumer);
-    (void)consumers_.remove(consumer);
-    channel.consumers[slot].reset();
-    replication_.moving.add(key_of(channel), slot);
 }
 
 /// As the node counts them that the consumer is at: what came from others before is none of its.
@@ -259,14 +197,14 @@ void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
 
 void RemoteQueues::release_from(ChannelState& channel, ConsumerSlot slot, DeliveryIndex first) {
     const DeliveryRange rest{first, std::numeric_limits<DeliveryIndex>::max()};
-    replication_.detached.give_back(channel, slot, rest, DetachedAction::release);
+    detached_.give_back(channel, slot, rest, DetachedAction::release);
 }
 
 /// For the next node to serve a replicated queue.
 void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
     const DeliveryIndex end = command.first + command.count;
     if (command.outcome == Outcome::requeue) {
-        return replication_.detached.give_back(
+        return detached_.give_back(
             channel, command.slot, {command.first, end}, DetachedAction::requeue);
     }
     std::vector<storage::TargetRun> of_deleted;
@@ -294,7 +232,7 @@ void RemoteQueues::forward_settle(
     const QueueEntry* const queue = core_.topology.find_entry(uid);
     if (queue && queue->persistent && !queue->replicated && command.outcome != Outcome::requeue) {
         if (place)
-            replication_.receipts.note_ack(*place);
+            ack_barriers_.note_ack(*place);
         else
             sessions_.deny_close(key_of(channel), kAcksInDoubt);
     }
@@ -349,7 +287,7 @@ void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
         return give_back(0, channel.gets.next_index());
     }
     remote.gets.clear();
-    DetachedDeliveries& detached = replication_.detached;
+    DetachedDeliveries& detached = detached_;
     detached.give_back(channel, 0, {0, channel.gets.next_index()}, DetachedAction::requeue);
     for (const SlotProgress& slot : command.progress)
         detached.give_back(channel, slot.slot, {0, slot.encoded}, DetachedAction::requeue);
@@ -398,7 +336,7 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
     const std::size_t slots = std::max(remote.consumers.size(), channel.consumers.size());
     for (ConsumerSlot slot = 0; slot == 0 || slot < slots; ++slot) release_from(channel, slot, 0);
     if (!remote.end) remote.end = std::make_shared<RemoteWait>();
-    replication_.receipts.ask(channel, core_.options.close_barrier ? remote.end : nullptr);
+    ack_barriers_.ask(channel, core_.options.close_barrier ? remote.end : nullptr);
     for (const RemoteChannel::Place& place : std::exchange(remote.places, {})) {
         tell(
             *place.peer,
@@ -413,7 +351,7 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
 bool RemoteQueues::ends_elsewhere(ChannelState& channel, Waiter then) {
     RemoteChannel& remote = *channel.remote;
     const RemoteWaitPtr wait = remote.end;
-    RemotePublishes::await_publishes(remote, wait);
+    await_publishes(remote, wait);
     if (wait->awaited == 0) return false;
     wait->then = std::move(then);
     return true;
@@ -422,8 +360,8 @@ bool RemoteQueues::ends_elsewhere(ChannelState& channel, Waiter then) {
 bool RemoteQueues::ends_elsewhere(SessionState& session, Ticket ticket) {
     const auto wait = std::make_shared<RemoteWait>();
     for (const auto& [id, channel] : session.channels) {
-        if (channel->remote) RemotePublishes::await_publishes(*channel->remote, wait);
-        if (core_.options.close_barrier) replication_.receipts.ask(*channel, wait);
+        if (channel->remote) await_publishes(*channel->remote, wait);
+        if (core_.options.close_barrier) ack_barriers_.ask(*channel, wait);
     }
     if (session.remote) {
         for (const auto& [peer, shadow] : std::exchange(session.remote->shadows, {})) {

@@ -8,21 +8,23 @@
 
 namespace lvt::broker {
 
-class Consumers;
+class AckBarriers;
+class DetachedDeliveries;
+class LeaderWait;
 class Peers;
-struct ReplicationEvents;
 class Sessions;
 
 class RemoteQueues {
 public:
     RemoteQueues(
-        CoreContext& core, Sessions& sessions, Peers& peers, Consumers& consumers,
-        ReplicationEvents& replication)
+        CoreContext& core, Sessions& sessions, Peers& peers, LeaderWait& leader_wait,
+        DetachedDeliveries& detached, AckBarriers& ack_barriers)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
-          consumers_(consumers),
-          replication_(replication) {}
+          leader_wait_(leader_wait),
+          detached_(detached),
+          ack_barriers_(ack_barriers) {}
 
     // `silent`: the client wants no answer.
     Done declare(ChannelState& channel, const QueueEntry& queue, bool silent);
@@ -30,10 +32,8 @@ public:
     Done remove(ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method);
     Done get(ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method);
     Done consume(ChannelState& channel, const QueueEntry& queue, const Consume& command);
-    /// False where nobody serves the queue.
-    bool consume_again(ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot);
-    /// Another node comes to serve the queue of a client here: its consumer goes on there.
-    void move_away(Consumer& consumer);
+    /// Opens the channel's stub at the queue's node. Returns null if that node is unreachable.
+    RemoteChannel::Place* reach(ChannelState& channel, const QueueEntry& queue);
 
     // These need channel.remote, or session.remote.
 
@@ -56,7 +56,6 @@ public:
 
 private:
     Shadow& open_shadow(SessionState& session, RemoteNode& peer);
-    RemoteChannel::Place* reach(ChannelState& channel, const QueueEntry& queue);
     void tell_method(const RemoteChannel::Place& place, amqp::Method method);
     template <class M>
     void await_answer(
@@ -80,8 +79,9 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    Consumers& consumers_;
-    ReplicationEvents& replication_;
+    LeaderWait& leader_wait_;
+    DetachedDeliveries& detached_;
+    AckBarriers& ack_barriers_;
 };
 
 }  // namespace lvt::broker

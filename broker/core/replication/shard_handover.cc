@@ -45,6 +45,7 @@ void Shards::tell_handed_out(Shard& shard) {
 void Shards::stop_serving(Shard& shard) {
     shard.opens.reset();
     if (shard.serves) {
+        listener_.on_handover();
         // Nobody would tell the next node what clients here have published without confirms.
         submit();
         submit(shard, std::numeric_limits<std::size_t>::max());

@@ -1,6 +1,12 @@
 #include "broker/core/replication/shard_placement.h"
 
+#include "broker/core/context/core_context.h"
+#include "broker/core/peer/remote_peers.h"
+#include "broker/core/replication/queue_migration.h"
+#include "broker/core/topology/replicate_parameter.h"
+
 #include <algorithm>
+#include <tuple>
 
 namespace lvt::broker {
 
@@ -26,7 +32,40 @@ NodeId newcomer(
     return out;
 }
 
+/// Returns true if the shard has a leader, or can be expected to elect one soon.
+bool is_available(CoreContext& core, NodeId shard, const ShardPlace& place) {
+    if (place.server != NodeId{}) return true;
+    std::size_t voters = 0;
+    std::size_t online = 0;
+    for (const ShardPlace::Member& member : place.members) {
+        if (member.part == ShardPart::left || !member.votes) continue;
+        ++voters;
+        if (member.online || member.id == core.node.id) ++online;
+    }
+    if (2 * online <= voters) return false;
+    const Milliseconds now = core.now.monotonic;
+    return now < core.leaderless_since.try_emplace(shard, now).first->second + kLeaderTimeout;
+}
+
 }  // namespace
+
+NodeId home_for(CoreContext& core, const PutQueue& queue) {
+    const auto& shards = core.topology.shards();
+    if (shards.empty()) return core.node.id;
+    const Replicate which = replicate_in_force(core.topology, core.options.replicate);
+    if (!is_replicated(core.topology, which, queue)) return core.node.id;
+    const NodeId self = core.node.id;
+    const auto rank = [&](const auto& shard) {
+        const auto& [id, place] = shard;
+        // The shard that this node founded stays its choice through restarts and failovers.
+        const bool is_own =
+            place.members.front().id == self && place.has(self) && !is_further_shard(id);
+        // A shard that takes old queues in has a single member until it has them.
+        return std::tuple(
+            is_available(core, id, place), is_own, place.server == self, place.keepers());
+    };
+    return std::ranges::max_element(shards, {}, rank)->first;
+}
 
 std::map<NodeId, std::size_t> count_kept(const Places& shards) {
     std::map<NodeId, std::size_t> kept;

@@ -9,6 +9,12 @@
 
 namespace lvt::broker {
 
+struct CoreContext;
+
+/// Returns the node or shard for a new queue. All replicated queues that are declared at this node
+/// go to one shard, as long as that shard is available.
+cluster::NodeId home_for(CoreContext& core, const PutQueue& queue);
+
 /// By node: how many shards it keeps and is to go on keeping.
 std::map<cluster::NodeId, std::size_t> count_kept(
     const std::map<cluster::NodeId, ShardPlace>& shards);

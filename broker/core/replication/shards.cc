@@ -292,10 +292,10 @@ void Shards::note_marks(Shard& shard) {
     }
 }
 
-bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark) {
+bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark, std::uint64_t position) {
     const auto found = shards_.find(id);
     if (found == shards_.end() || !found->second->serves) return true;
-    return found->second->taken.take(from.id, {from.starts, mark}, core_.commits.messages_added());
+    return found->second->taken.take(from.id, {from.starts, mark}, position);
 }
 
 void Shards::apply(Shard& shard) {

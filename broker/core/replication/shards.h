@@ -27,6 +27,8 @@ public:
     virtual void on_shard_gained(cluster::NodeId shard, cluster::Term term) = 0;
     /// Another node may serve it by now. What was not agreed on may never be.
     virtual void on_shard_lost(cluster::NodeId shard) = 0;
+    /// This node is about to submit its last entries and hand a shard over.
+    virtual void on_handover() = 0;
     /// Another node is to serve it: which messages clients have had, of each queue.
     virtual std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) = 0;
     /// For a while it was not sure that no other node serves it too. It is again.
@@ -58,7 +60,9 @@ public:
     /// It has all up to `index` again.
     void on_copied(cluster::NodeId shard, std::uint64_t index);
     /// False: the shard's nodes have this publish already. Each node numbers its own in one process.
-    bool is_news(cluster::NodeId shard, ClusterNode from, std::uint64_t mark);
+    /// `position` is CommitBuilder::messages_added() before the publish is enqueued.
+    bool is_news(
+        cluster::NodeId shard, ClusterNode from, std::uint64_t mark, std::uint64_t position);
     /// Of a content in pieces, for whatever shard.
     std::uint64_t new_body_id() override;
     /// Of one that this node is a member of.

@@ -95,4 +95,8 @@ std::span<const QueueArgument> queue_arguments();
 /// Null where policies have no such key.
 const QueueArgument* find_policy_key(ByteView key);
 
+/// `arguments` (x-...) as declared, valid; `policy`: the merged definition of the queue's policy and operator policy (keys without
+/// x-). Numbers: the smaller one holds. All others: the argument wins. What is of a wrong type is ignored.
+QueueSettings make_queue_settings(const amqp::Table& arguments, const amqp::Table& policy);
+
 }  // namespace lvt::broker

@@ -1,5 +1,3 @@
-#include "broker/core/api/queue_settings.h"
-
 #include "broker/core/topology/queue_arguments.h"
 
 #include <algorithm>

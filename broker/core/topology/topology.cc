@@ -1,6 +1,7 @@
 #include "broker/core/topology/topology.h"
 
 #include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/queue_arguments.h"
 
 #include <algorithm>
 #include <array>

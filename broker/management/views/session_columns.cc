@@ -37,7 +37,7 @@ json::value state(const SessionState& session, const Context& context) {
     if (session.closing) return "closing";
     if (session.blocked) return "blocked";
     if (context.alarm) return "blocking";
-    return session.throttled ? "flow" : "running";
+    return session.is_throttled(broker::ThrottleReason::backlog) ? "flow" : "running";
 }
 
 std::uint64_t in_hand(const ChannelState& channel) {

@@ -31,8 +31,6 @@ leveret_test(core_behaviour_test
 leveret_test(core_remote_queue_test
     SOURCES
         definitions/cluster_changes_test.cc
-        peer/lent_messages_test.cc
-        peer/unsynced_publishes_test.cc
         remote/cluster_limits_test.cc
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
@@ -57,7 +55,7 @@ leveret_test(core_unit_test
         api/stats_history_test.cc
         commit/recovery_test.cc
         commit/waiters_test.cc
-        context/pacing_test.cc
+        context/flow_control_test.cc
         context/peers_test.cc
         context/sessions_test.cc
         definitions/import_check_test.cc

@@ -10,9 +10,13 @@ protected:
     using Indexes = std::vector<DeliveryIndex>;
 
     void perform(LaneIndex, LaneCommand& command) override {
-        performed.push_back(std::get<Settle>(command).first);
+        if (const auto* const close = std::get_if<CloseSession>(&command))
+            performed.push_back(close->session.slot);
+        else
+            performed.push_back(std::get<Settle>(command).first);
     }
     void on_channel_ended(ChannelState&) override { ++ended; }
+    void on_yield(SessionState&, bool waits) override { yielded = waits; }
     Settle command(DeliveryIndex index) const {
         return {session.id, channel.id, 0, Outcome::ack, index, 1};
     }
@@ -29,6 +33,7 @@ protected:
     ChannelState& channel = sessions.add_channel(session, ChannelId(1));
     Indexes performed;
     int ended = 0;
+    bool yielded = false;
 };
 
 TEST_F(SessionsTest, WhatIsLateFindsNobody) {
@@ -52,12 +57,26 @@ TEST_F(SessionsTest, CommandsWaitInOrderBehindAnAnswer) {
 
 TEST_F(SessionsTest, AConnectionIsNotReadWhileACommandIsPutOff) {
     Settle large = command(1);
-    ASSERT_TRUE(sessions.put_off(channel, large) && defer(2));
-    EXPECT_TRUE(std::get<Throttle>(core.effects(0).back()).on);
+    ASSERT_TRUE(sessions.yield(channel, large) && defer(2));
+    EXPECT_TRUE(yielded);
     core.client_work.begin_turn();
-    sessions.run_put_off();
+    sessions.resume_yielded();
     EXPECT_EQ(performed, (Indexes{1, 2}));
-    EXPECT_FALSE(std::get<Throttle>(core.effects(0).back()).on);
+    EXPECT_FALSE(yielded);
+}
+
+TEST_F(SessionsTest, AParkedCloseResumesOnceAndOnlyForItsReason) {
+    SessionState& other = sessions.add(0, {4, 1});
+    sessions.park_close(session, {session.id, {}}, ParkReason::proposal);
+    sessions.park_close(other, {other.id, {}}, ParkReason::leader);
+    sessions.resume_yielded();
+    sessions.resume_closes(ParkReason::proposal, [](const ParkedClose&) { return false; });
+    EXPECT_TRUE(performed.empty());
+    sessions.resume_closes(ParkReason::leader);
+    sessions.resume_closes(ParkReason::leader);
+    EXPECT_EQ(performed, (Indexes{4}));
+    EXPECT_FALSE(sessions.oldest_close(ParkReason::leader));
+    EXPECT_EQ(sessions.oldest_close(ParkReason::proposal), core.now.monotonic);
 }
 
 TEST_F(SessionsTest, AFailedChannelAnswersTheCloseThatWaited) {

@@ -12,6 +12,7 @@ struct ShardMember final : ShardListener, WaiterListener {
     void on_shard_gained(cluster::NodeId, cluster::Term) override { serves = true; }
     void on_shard_lost(cluster::NodeId) override { serves = false; }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId) override { return {}; }
+    void on_handover() override {}
     void on_shard_sure(cluster::NodeId) override {}
     void on_member_left(cluster::NodeId, cluster::NodeId) override {}
     void on_due(Waiter& waiter) override {

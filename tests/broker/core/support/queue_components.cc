@@ -52,9 +52,8 @@ void QueueRooms::publish(Queue& queue, ByteView body, bool persistent, ByteView 
     if (!expiration.empty()) parts.expiration_ms = std::stoull(Bytes(expiration));
     MessagePtr message = MessageBuilder::build(core.pool, parts, body);
     message.mutable_get()->set_published_at_ms(core.wall_ms());
-    Placement placement(core.commits);
-    core.enqueue(queue, MessagePtr(message), placement);
-    (void)core.store(placement, message);
+    const std::vector<Queue*> queues{&queue};
+    (void)enqueuer.enqueue(queues, std::move(message), Origin::broker, &queue);
 }
 
 std::vector<Bytes> QueueRooms::turn() {

@@ -31,7 +31,8 @@ public:
     CoreContext core;
     Paging paging{core};
     Consumers consumers{core};
-    DeadLetters dead_letters{core, dispatcher, *this};
+    Enqueuer enqueuer{core, dispatcher};
+    DeadLetters dead_letters{core, enqueuer, *this};
     Requeue returns{core, consumers, dead_letters};
     QueueLimits queue_limits{core, paging, returns, dead_letters};
     Dispatcher dispatcher{core, paging, consumers, dead_letters, queue_limits, *this};

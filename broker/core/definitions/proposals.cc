@@ -1,0 +1,60 @@
+#include "broker/core/definitions/proposals.h"
+
+#include "protocol/base/byte_writer.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Below what an entry of the group's log can hold.
+constexpr std::size_t kProposalBytesMax = cluster::kEntryBytesMax - 4096;
+
+// In the group's log, frozen:
+//   u8 format version (1) | u8 require | { u32 length, command } *
+constexpr std::uint8_t kProposalFormat = 1;
+
+Bytes begin_proposal(ChangeDefinitions::Require require) {
+    Bytes out;
+    ByteWriter writer(out);
+    writer.u8(kProposalFormat);
+    writer.u8(static_cast<std::uint8_t>(require));
+    return out;
+}
+
+}  // namespace
+
+Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
+    ByteReader in(bytes);
+    const std::uint8_t format = in.u8();
+    ChangeDefinitions out;
+    out.require = static_cast<ChangeDefinitions::Require>(in.u8());
+    if (!in.ok() || format != kProposalFormat || out.require > ChangeDefinitions::Require::present)
+        return Error{
+            ErrorKind::unsupported, fmt::format("metadata proposal of version {}", format)};
+    auto commands = read_commands(in, "metadata proposal");
+    if (commands.has_error()) return std::move(commands).error();
+    out.commands = std::move(*commands);
+    return out;
+}
+
+std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Action action) {
+    const auto submit = [&](Bytes bytes, Proposal::Action what) {
+        core_.output.proposals.push_back({++last_number_, std::move(bytes)});
+        pending_.push_back({last_number_, core_.now.monotonic + kProposalTimeout, std::move(what)});
+    };
+    Bytes bytes = begin_proposal(request.require);
+    for (const MetadataCommand& command : request.commands) {
+        const Bytes encoded = encode_metadata(command);
+        if (bytes.size() + encoded.size() + 4 > kProposalBytesMax && bytes.size() > 2) {
+            // What is too large for one entry comes in several; the last one answers.
+            submit(std::exchange(bytes, begin_proposal(request.require)), Proposal::Nothing{});
+        }
+        ByteWriter(bytes).long_string(encoded);
+    }
+    submit(std::move(bytes), std::move(action));
+    return last_number_;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,33 @@
+// Proposals: encodes and numbers this node's changes of the topology for the metadata group.
+// ClusterChanges applies them when the group has committed them.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/definitions/cluster_proposal.h"
+
+#include <deque>
+
+namespace lvt::broker {
+
+/// A proposal that is not committed within this time has no majority. An election takes a tenth.
+inline constexpr Milliseconds kProposalTimeout{5000};
+
+/// Decodes an entry of the metadata group's log.
+Result<ChangeDefinitions> decode_proposal(ByteView bytes);
+
+class Proposals {
+public:
+    explicit Proposals(CoreContext& core) : core_(core) {}
+
+    /// Returns the number of the last proposal, since a large request needs several.
+    std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action);
+    /// The proposals that are not applied yet. Their numbers ascend without gaps.
+    std::deque<Proposal>& pending() { return pending_; }
+
+private:
+    CoreContext& core_;
+    std::uint64_t last_number_ = 0;
+    std::deque<Proposal> pending_;
+};
+
+}  // namespace lvt::broker

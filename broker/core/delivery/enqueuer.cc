@@ -1,0 +1,63 @@
+#include "broker/core/delivery/enqueuer.h"
+
+namespace lvt::broker {
+
+Enqueued Enqueuer::enqueue(
+    std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
+    if (queues.size() != 1 || queues.front()->refuses_when_full) [[unlikely]]
+        return enqueue_in_all(queues, std::move(message), origin, exempt);
+    // Most messages go to one queue without a limit, which takes over the caller's reference.
+    Queue& queue = *queues.front();
+    Placement placement(core_.commits);
+    Enqueued result;
+    result.stored = message->persistent() && core_.commits.keeps(queue);
+    if (result.stored) {
+        append(queue, MessagePtr(message), origin, placement);
+        store(message, origin, placement);
+    } else {
+        append(queue, std::move(message), origin, placement);
+    }
+    return result;
+}
+
+[[gnu::noinline]] Enqueued Enqueuer::enqueue_in_all(
+    std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
+    Enqueued result;
+    // A check may enqueue dead letters, so all checks precede this message's Placement.
+    for (Queue* const queue : queues) {
+        if (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))
+            result.rejected_by.push_back(queue);
+    }
+    Placement placement(core_.commits);
+    for (Queue* const queue : queues)
+        if (result.is_in(queue)) append(*queue, MessagePtr(message), origin, placement);
+    result.stored = !placement.empty();
+    if (result.stored) store(message, origin, placement);
+    if (!result.rejected_by.empty()) result.rejected = std::move(message);
+    return result;
+}
+
+void Enqueuer::append(Queue& queue, MessagePtr&& message, Origin origin, Placement& placement) {
+    const bool persistent = message->persistent();
+    const bool on_disk = core_.commits.keeps(queue);
+    if (origin == Origin::publisher) ++queue.stats.publish;
+    if (message->expires()) queue.needs_upkeep = true;
+    if (persistent && on_disk) queue.persistents.add(*message);
+    if (queue.tail) [[unlikely]]
+        queue.tail->add(queue.order.next_seq(), message);
+    const storage::Seq seq = queue.order.enqueue(std::move(message));
+    core_.list_to_run(queue);
+    if (!on_disk) return;
+    if (persistent)
+        placement.add({queue.uid, seq});
+    else
+        queue.changes.pass_over(seq);
+}
+
+void Enqueuer::store(const MessagePtr& message, Origin origin, const Placement& placement) {
+    const Milliseconds deadline = core_.now.monotonic + core_.options.publish_interval;
+    core_.commits.add_message(message, placement, deadline);
+    if (origin == Origin::publisher) ++core_.stats.disk_writes;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,50 @@
+// Enqueuer: the one way into the queues of this node. Publishes of local clients and of other
+// nodes, dead letters, moved messages and trace messages all pass through it.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/delivery/message_refusal.h"
+
+#include <algorithm>
+#include <span>
+#include <vector>
+
+namespace lvt::broker {
+
+/// A queue's statistics count only the messages of publishers.
+enum class Origin : std::uint8_t { publisher, broker };
+
+struct Enqueued {
+    /// The full queues that rejected the message.
+    std::vector<Queue*> rejected_by;
+    /// The message, if a queue rejected it.
+    MessagePtr rejected;
+    /// The message is in the next commit.
+    bool stored = false;
+
+    bool is_in(const Queue* queue) const {
+        return std::ranges::find(rejected_by, queue) == rejected_by.end();
+    }
+};
+
+class Enqueuer {
+public:
+    Enqueuer(CoreContext& core, RefusingQueues& refusing) : core_(core), refusing_(refusing) {}
+
+    /// Puts the message into those of the queues that have space, and into the next commit if one
+    /// of them stores it. The queue `exempt` accepts the message even when it is full.
+    Enqueued enqueue(
+        std::span<Queue* const> queues, MessagePtr&& message, Origin origin,
+        const Queue* exempt = nullptr);
+
+private:
+    Enqueued enqueue_in_all(
+        std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt);
+    void append(Queue& queue, MessagePtr&& message, Origin origin, Placement& placement);
+    void store(const MessagePtr& message, Origin origin, const Placement& placement);
+
+    CoreContext& core_;
+    RefusingQueues& refusing_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,40 @@
+#include "broker/core/methods/acks.h"
+
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/settlement.h"
+#include "broker/core/remote/remote_queues.h"
+
+namespace lvt::broker {
+
+namespace {
+
+/// A turn settles this many messages of one ack, or an eighth as many of a reject or a nack.
+constexpr std::uint64_t kSettledAtOnce = 20'000;
+
+}  // namespace
+
+void Acks::perform(ChannelState& channel, Settle& command) {
+    if (channel.mode == ChannelMode::transaction) {
+        channel.transaction.settles.push_back(command);
+        return;
+    }
+    if (command.count > kSettledAtOnce / 8) [[unlikely]] {
+        const std::uint64_t most =
+            command.outcome == Outcome::ack ? kSettledAtOnce : kSettledAtOnce / 8;
+        if (command.count <= most) return settle(channel, command);
+        Settle first = command;
+        first.count = most;
+        command.first += most;
+        command.count -= most;
+        core_.client_work.add_settles(kSettledAtOnce);
+        if (sessions_.yield(channel, command)) return settle(channel, first);
+        settle(channel, first);
+    }
+    settle(channel, command);
+}
+
+void Acks::settle(ChannelState& channel, const Settle& command) {
+    if (!channel.remote || !remote_.settle(channel, command)) settlement_.settle(channel, command);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,154 @@
+#include "broker/core/remote/publish_confirms.h"
+
+#include "broker/core/context/flow_control.h"
+#include "broker/core/context/sessions.h"
+#include "broker/core/delivery/confirms.h"
+#include "broker/core/remote/remote_mover.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Returns what awaits the answer to this publish, or to a later one.
+std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number) {
+    return std::ranges::lower_bound(peer.awaited, number, {}, &AwaitedPublish::number);
+}
+
+/// Takes one publish out of its run of confirms. The others keep waiting.
+std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t number) {
+    auto found = awaited_at(peer, number);
+    const bool is_there = found != peer.awaited.end();
+    auto* const run = is_there ? std::get_if<AwaitedPublish::Run>(&found->what) : nullptr;
+    if (!run || found->number - number > run->seqnos.last - run->seqnos.first) return std::nullopt;
+    const ChannelKey key = run->channel;
+    const std::uint64_t seqno = run->seqnos.last - (found->number - number);
+    const Waiter::ConfirmRun before{run->seqnos.first, seqno - 1};
+    run->seqnos.first = seqno + 1;
+    if (run->seqnos.first > run->seqnos.last) found = peer.awaited.erase(found);
+    if (before.first <= before.last)
+        peer.awaited.insert(found, {number - 1, AwaitedPublish::Run{key, before}});
+    return AwaitedPublish::Run{key, {seqno, seqno}};
+}
+
+}  // namespace
+
+void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
+    wait->refused |= refused;
+    if (--wait->awaited > 0 || !wait->then) return;
+    Waiter then = *std::exchange(wait->then, std::nullopt);
+    if (std::holds_alternative<Waiter::HeldReply>(then.action)) {
+        // The acknowledgements of an internal session are not kept for the next leader.
+        const SessionState* const session = sessions_.find(then.channel.lane, then.channel.session);
+        wait->refused |= session && session->internal && core_.commits.is_given_up(then.ticket);
+    }
+    if (wait->refused) {
+        ChannelState* const channel = sessions_.find_channel(then.channel);
+        if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&then.action))
+            return channel ? nack_publish(core_, *channel, run->first) : void();
+        if (std::holds_alternative<Waiter::HeldReply>(then.action))
+            return channel ? sessions_.fail_transaction(*channel) : void();
+    }
+    if (core_.commits.durable(then.ticket)) return listener_.on_due(then);
+    core_.commits.request();
+    core_.wait(std::move(then));
+}
+
+Result<void> PublishConfirms::take(RemoteNode& peer, PeerPublished& item) {
+    if (item.up_to > peer.published)
+        return Error{ErrorKind::corrupt, "it answers what was not asked"};
+    // An answer that waited for the disk may be overtaken by a later one that had not to.
+    if (item.up_to <= peer.answered) return {};
+    peer.answered = item.up_to;
+    while (!peer.unanswered.empty() && peer.unanswered.front().number <= item.up_to) {
+        peer.unanswered_bytes -= peer.unanswered.front().bytes;
+        peer.unanswered.pop_front();
+    }
+    while (!peer.kept.empty() && peer.kept.front().number <= item.up_to) peer.kept.pop_front();
+    while (!peer.awaited.empty()) {
+        AwaitedPublish& first = peer.awaited.front();
+        if (first.number <= item.up_to) {
+            AwaitedPublish done = std::move(first);
+            peer.awaited.pop_front();
+            finish_publish(done, false);
+            continue;
+        }
+        auto* const run = std::get_if<AwaitedPublish::Run>(&first.what);
+        const std::uint64_t left = first.number - item.up_to;
+        if (run && left <= run->seqnos.last - run->seqnos.first) {
+            const std::uint64_t last = run->seqnos.last - left;
+            send(run->channel, {std::exchange(run->seqnos.first, last + 1), last}, false);
+        }
+        break;
+    }
+    flow_control_.release_if_any();
+    return {};
+}
+
+Result<void> PublishConfirms::take(RemoteNode& peer, PeerRefused& item) {
+    if (const auto run = take_out(peer, item.number)) {
+        send(run->channel, run->seqnos, true);
+        return {};
+    }
+    const auto found = awaited_at(peer, item.number);
+    if (found == peer.awaited.end() || found->number != item.number) return {};
+    if (const auto* const wait = std::get_if<RemoteWaitPtr>(&found->what))
+        (*wait)->refused = true;
+    else if (auto* const move = std::get_if<RemoteMove>(&found->what))
+        move->refused = true;
+    return {};
+}
+
+void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
+    if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
+        send(run->channel, run->seqnos, lost);
+    else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
+        answered(*wait, lost);
+    else
+        mover_.finish_move(std::get<RemoteMove>(done.what));
+}
+
+std::optional<AwaitedPublish> PublishConfirms::withdraw(RemoteNode& peer, const KeptPublish& kept) {
+    const std::uint64_t bytes = kept.publish.message->charge();
+    std::ranges::lower_bound(peer.unanswered, kept.number, {}, &RemoteNode::Unanswered::number)
+        ->bytes -= bytes;
+    peer.unanswered_bytes -= bytes;
+    if (const auto run = take_out(peer, kept.number)) return AwaitedPublish{0, *run};
+    const auto found = awaited_at(peer, kept.number);
+    if (found == peer.awaited.end() || found->number != kept.number || !kept.publish.awaited)
+        return std::nullopt;
+    AwaitedPublish awaited = std::move(*found);
+    peer.awaited.erase(found);
+    return awaited;
+}
+
+void PublishConfirms::lose_publishes(RemoteNode& peer) {
+    sessions_.for_each_channel([&](ChannelState& channel) {
+        if (!channel.remote) return;
+        auto& published = channel.remote->published;
+        const auto last = std::ranges::find(published, &peer, &RemoteChannel::Published::peer);
+        if (last == published.end()) return;
+        if (last->unconfirmed > peer.answered)
+            sessions_.deny_close(key_of(channel), kPublishesInDoubt);
+        published.erase(last);
+    });
+    std::deque<AwaitedPublish> all = std::exchange(peer.awaited, {});
+    peer.published = peer.answered = 0;
+    peer.unanswered.clear();
+    peer.unanswered_bytes = 0;
+    for (AwaitedPublish& lost : all) {
+        if (auto* const move = std::get_if<RemoteMove>(&lost.what))
+            mover_.forward_move(std::move(*move));
+        else
+            finish_publish(lost, true);
+    }
+    flow_control_.release_if_any();
+}
+
+void PublishConfirms::send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack) {
+    if (ChannelState* const channel = sessions_.find_channel(key))
+        send_confirms(core_, *channel, run, is_nack);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,52 @@
+// PublishConfirms: turns the answers of other nodes and shards into confirms, tx.commit-ok and
+// close-ok for the clients of this node.
+//
+// When a node is lost, unanswered publishes to its unreplicated queues are nacked. Publishes to
+// replicated queues are not: PublishRetries withdraws them, and their confirms wait for the next
+// leader.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+#include "broker/core/context/session_state.h"
+
+#include <optional>
+
+namespace lvt::broker {
+
+class FlowControl;
+class RemoteMover;
+class Sessions;
+
+class PublishConfirms {
+public:
+    PublishConfirms(
+        CoreContext& core, Sessions& sessions, FlowControl& flow_control, RemoteMover& mover,
+        WaiterListener& listener)
+        : core_(core),
+          sessions_(sessions),
+          flow_control_(flow_control),
+          mover_(mover),
+          listener_(listener) {}
+
+    Result<void> take(RemoteNode& peer, PeerPublished& item);
+    Result<void> take(RemoteNode& peer, PeerRefused& item);
+    /// Counts one of the answers that `wait` needs. The last one triggers the reply to the client.
+    void answered(const RemoteWaitPtr& wait, bool refused);
+    /// Confirms the publish, or nacks it if it is `lost`.
+    void finish_publish(AwaitedPublish& done, bool lost);
+    /// Stops expecting the node's answer to a publish. Returns what waits for that answer.
+    static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
+    /// Nacks the publishes that a node whose stream has ended did not answer.
+    void lose_publishes(RemoteNode& peer);
+
+private:
+    void send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack);
+
+    CoreContext& core_;
+    Sessions& sessions_;
+    FlowControl& flow_control_;
+    RemoteMover& mover_;
+    WaiterListener& listener_;
+};
+
+}  // namespace lvt::broker
