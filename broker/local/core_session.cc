@@ -1,7 +1,5 @@
 #include "broker/local/core_session.h"
 
-#include "broker/core/delivery/leases.h"
-
 #include <limits>
 #include <utility>
 
