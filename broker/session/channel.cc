@@ -1,12 +1,12 @@
 #include "broker/session/channel.h"
 
+#include "protocol/base/assert.h"
+#include "protocol/base/utf8.h"
+
 #include <fmt/format.h>
 
 #include <type_traits>
 #include <utility>
-
-#include "protocol/base/assert.h"
-#include "protocol/base/utf8.h"
 
 namespace lvt::broker {
 namespace {
@@ -68,7 +68,7 @@ void Channel::open() {
     state_ = State::open;
     const bool asks = session_.channels_limited;
     session_.commands.emplace_back(OpenChannel{session_.id, id(), asks});
-    if (!asks) session_.send_numbers<amqp::ChannelOpenOk>(number_, std::uint32_t{0});
+    if (!asks) session_.send(number_, amqp::ChannelOpenOk{});
 }
 
 void Channel::reset() {
@@ -136,7 +136,7 @@ void Channel::on_closed_in_core() {
     crossed_ = failed_meanwhile;
 }
 
-void Channel::send_close_ok() { session_.send_numbers<amqp::ChannelCloseOk>(number_); }
+void Channel::send_close_ok() { session_.send(number_, amqp::ChannelCloseOk{}); }
 
 void Channel::on_frame_while_closing(const amqp::Frame& frame) {
     if (frame.type != amqp::FrameType::method) return;
@@ -164,9 +164,12 @@ AmqpResult<void> Channel::on_frame(const amqp::Frame& frame) {
     auto step = assembler_.next(frame);
     if (step.has_error()) return std::move(step).error();
     switch (step->kind) {
-        case amqp::AssemblyStep::Kind::method: return on_method(std::move(assembler_.method()));
-        case amqp::AssemblyStep::Kind::content_header: return on_content_header(*step);
-        case amqp::AssemblyStep::Kind::body: break;
+        case amqp::AssemblyStep::Kind::method:
+            return on_method(std::move(assembler_.method()));
+        case amqp::AssemblyStep::Kind::content_header:
+            return on_content_header(*step);
+        case amqp::AssemblyStep::Kind::body:
+            break;
     }
     if (!refusal_ && !step->body.empty()) builder_.append(step->body);
     if (step->complete) return finish_publish();

@@ -180,7 +180,7 @@ private:
     bool has_unacked() const;
 
     void send(const amqp::Method& method) { session_.send(0, method); }
-    void send_close_ok() { session_.send_numbers<amqp::ConnectionCloseOk>(0); }
+    void send_close_ok() { session_.send(0, amqp::ConnectionCloseOk{}); }
     /// One line that names the peer; control characters of what clients said are replaced.
     void log(LogLevel level, ByteView text);
 

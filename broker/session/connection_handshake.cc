@@ -144,8 +144,8 @@ void Connection::on_login_decided(const LoginDecided& decided) {
     if (!decided.accepted) return refuse_login(decided.reason);
     session_.impersonator = decided.impersonator;
     const SessionOptions& options = session_.options;
-    session_.send_numbers<amqp::ConnectionTune>(
-        0, options.channel_max, options.frame_max, options.heartbeat_s);
+    session_.send(
+        0, amqp::ConnectionTune{options.channel_max, options.frame_max, options.heartbeat_s});
     state_ = State::tuning;
     resume();
 }
@@ -219,7 +219,7 @@ void Connection::on_open(amqp::ConnectionOpen&& method) {
 
 void Connection::on_vhost_opened() {
     if (state_ != State::opening) return;
-    session_.send_numbers<amqp::ConnectionOpenOk>(0, std::uint8_t{0});
+    session_.send(0, amqp::ConnectionOpenOk{});
     state_ = State::running;
     peer_.admission.reset();
     deadline_.reset();

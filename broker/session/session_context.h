@@ -70,13 +70,6 @@ struct SessionContext {
         amqp::encode_method_frame(frame, channel, method);
         output.append(frame);
     }
-    /// The short way, for the answers that every connection gets: see amqp::put_numbers_frame().
-    template <class M, class... Numbers>
-    void send_numbers(std::uint16_t channel, Numbers... arguments) {
-        constexpr std::size_t bytes = amqp::kNumbersFrameBytes<Numbers...>;
-        amqp::put_numbers_frame<M>(output.reserve(bytes), channel, arguments...);
-        output.commit(bytes);
-    }
 };
 
 }  // namespace lvt::broker

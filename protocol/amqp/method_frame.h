@@ -9,31 +9,17 @@ namespace lvt::amqp {
 /// Appends a whole method frame.
 void encode_method_frame(Bytes& out, std::uint16_t channel, const Method& method);
 
-/// Of a method whose arguments are `Numbers`. An empty string is its length: 0.
-template <std::unsigned_integral... Numbers>
-inline constexpr std::size_t kNumbersFrameBytes = kFrameOverheadBytes + (4 + ... + sizeof(Numbers));
-
-/// Writes kNumbersFrameBytes octets.
-template <class M, std::unsigned_integral... Numbers>
-char* put_numbers_frame(char* to, std::uint16_t channel, Numbers... arguments) {
-    constexpr auto payload_bytes = kNumbersFrameBytes<Numbers...> - kFrameOverheadBytes;
-    to = put_frame_header(to, FrameType::method, channel, payload_bytes);
-    const auto put = [&](auto number) {
-        store_big_endian(to, number);
-        to += sizeof number;
-    };
-    put(std::uint32_t{M::kClassId} << 16 | M::kMethodId);
-    (put(arguments), ...);
-    return put_frame_end(to);
-}
-
 /// basic.ack: 21 octets.
-inline constexpr std::size_t kAckFrameBytes = kNumbersFrameBytes<std::uint64_t, std::uint8_t>;
+inline constexpr std::size_t kAckFrameBytes = kFrameOverheadBytes + 13;
 
 /// Writes kAckFrameBytes octets.
 inline char* put_ack_frame(
     char* to, std::uint16_t channel, std::uint64_t delivery_tag, bool multiple) {
-    return put_numbers_frame<BasicAck>(to, channel, delivery_tag, std::uint8_t{multiple});
+    to = put_frame_header(to, FrameType::method, channel, kAckFrameBytes - kFrameOverheadBytes);
+    store_big_endian(to, std::uint32_t{BasicAck::kClassId} << 16 | BasicAck::kMethodId);
+    store_big_endian(to + 4, delivery_tag);
+    to[12] = multiple ? 1 : 0;
+    return put_frame_end(to + 13);
 }
 
 /// The part of basic.deliver that is the same for all deliveries of a consumer, encoded once.
@@ -50,10 +36,7 @@ public:
 
     /// Writes a whole deliver frame of frame_bytes() octets. Names have at most 255 octets.
     char* put(
-        char* to,
-        std::uint64_t delivery_tag,
-        bool redelivered,
-        ByteView exchange,
+        char* to, std::uint64_t delivery_tag, bool redelivered, ByteView exchange,
         ByteView routing_key) const {
         const std::size_t size = frame_bytes(exchange.size(), routing_key.size());
         char* const size_field = to + 3;

@@ -1,8 +1,8 @@
 #include "protocol/amqp/frame.h"
 
-#include <gtest/gtest.h>
-
 #include "protocol/amqp/method_frame.h"
+
+#include <gtest/gtest.h>
 
 namespace lvt::amqp {
 namespace {
@@ -29,8 +29,7 @@ TEST(Frame, EncodesContentHeaders) {
     Bytes out;
     encode_header_frame(out, 1, 0x1122334455667788, ByteView("\x10\0\2", 3));
     EXPECT_EQ(
-        out,
-        Bytes("\2\0\1\0\0\0\x0f\0\x3c\0\0\x11\x22\x33\x44\x55\x66\x77\x88\x10\0\2\xce", 23));
+        out, Bytes("\2\0\1\0\0\0\x0f\0\x3c\0\0\x11\x22\x33\x44\x55\x66\x77\x88\x10\0\2\xce", 23));
     EXPECT_EQ(out.size(), header_frame_bytes(3));
 }
 
@@ -38,8 +37,13 @@ TEST(Frame, CutsBodiesAtTheNegotiatedMax) {
     const std::uint32_t frame_max = kFrameMaxLowest;
     const std::size_t payload_max = frame_max - 8;
     for (const std::size_t size :
-         {std::size_t{0}, std::size_t{1}, payload_max - 1, payload_max, payload_max + 1,
-          2 * payload_max, 2 * payload_max + 1}) {
+         {std::size_t{0},
+          std::size_t{1},
+          payload_max - 1,
+          payload_max,
+          payload_max + 1,
+          2 * payload_max,
+          2 * payload_max + 1}) {
         const Bytes body(size, 'b');
         Bytes out;
         encode_body_frames(out, 1, body, frame_max);
@@ -64,24 +68,6 @@ TEST(Frame, AckInPlaceEqualsTheEncoder) {
         EXPECT_EQ(put_ack_frame(out.data(), 7, 0x0102030405060708, multiple), &*out.end());
         EXPECT_EQ(out, expected);
     }
-}
-
-TEST(Frame, NumbersInPlaceEqualTheEncoder) {
-    const auto check = [&]<class M, class... Numbers>(const M& method, Numbers... arguments) {
-        Bytes expected;
-        encode_method_frame(expected, 258, method);
-        Bytes out(kNumbersFrameBytes<Numbers...>, 'x');
-        EXPECT_EQ(put_numbers_frame<M>(out.data(), 258, arguments...), out.data() + out.size());
-        EXPECT_EQ(out, expected) << M::kName;
-    };
-    check(ChannelCloseOk{});
-    check(ChannelOpenOk{}, std::uint32_t{0});
-    check(ConnectionOpenOk{}, std::uint8_t{0});
-    check(
-        ConnectionTune{2047, 131'072, 60},
-        std::uint16_t{2047},
-        std::uint32_t{131'072},
-        std::uint16_t{60});
 }
 
 TEST(DeliverPrefix, EqualsTheEncoder) {
