@@ -5,7 +5,6 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/sha.h>
 
 #include <array>
 
@@ -17,17 +16,6 @@ constexpr std::size_t kSaltBytes = 4;
 
 using Digest = std::array<unsigned char, EVP_MAX_MD_SIZE>;
 
-/// Of nearly every login. The way through EVP is longer, and not in the processor's caches: it costs a twentieth of a connection.
-bool sha256(ByteView salt, ByteView password, Digest& digest) {
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-    SHA256_CTX context;
-    return SHA256_Init(&context) && SHA256_Update(&context, salt.data(), salt.size()) &&
-           SHA256_Update(&context, password.data(), password.size()) &&
-           SHA256_Final(digest.data(), &context);
-#pragma GCC diagnostic pop
-}
-
 /// False where `kind` is null: the system's policy forbids it, as it may MD5.
 bool digest_by(const EVP_MD* kind, ByteView salt, ByteView password, Digest& digest) {
     const Bytes input = Bytes(salt) + Bytes(password);
@@ -35,6 +23,10 @@ bool digest_by(const EVP_MD* kind, ByteView salt, ByteView password, Digest& dig
 }
 
 // Looked up once: OpenSSL takes longer to find a digest than to make one.
+bool sha256(ByteView salt, ByteView password, Digest& digest) {
+    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+    return digest_by(kind, salt, password, digest);
+}
 bool sha512(ByteView salt, ByteView password, Digest& digest) {
     static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA512", nullptr);
     return digest_by(kind, salt, password, digest);
