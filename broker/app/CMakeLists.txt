@@ -85,7 +85,6 @@ leveret_library(leveret_spdlog COLD
 add_executable(leveret
     process/background.cc
     process/doctor.cc
-    process/gathering_log.cc
     process/hidden_arguments.cc
     process/main.cc
     process/pid_file.cc

@@ -2,7 +2,6 @@
 
 #include "broker/app/application.h"
 #include "broker/app/process/background.h"
-#include "broker/app/process/gathering_log.h"
 #include "broker/app/process/pid_file.h"
 #include "broker/app/process/service_manager.h"
 #include "broker/app/process/spdlog_sink.h"
@@ -203,8 +202,7 @@ int run_serve(const ConfigArguments& arguments) {
     Result<std::unique_ptr<SpdlogSink>> log = SpdlogSink::open(config->log);
     if (log.has_error()) return complain(log.error());
     const SystemClock clock;
-    GatheringLog gathering_log(**log);
-    RecentLog recent_log(gathering_log, clock);
+    RecentLog recent_log(**log, clock);
     describe(*config, recent_log);
     for (const std::string& line : config->warnings) recent_log.write(LogLevel::warning, line);
 

@@ -51,16 +51,14 @@ public:
     explicit LineFormat(bool json)
         : json_(json), formatter_(json ? kJsonPattern : kPattern, spdlog::pattern_time_type::utc) {}
 
-    void append(spdlog::memory_buf_t& out, const TimedLogSink::Line& line) {
+    void append(spdlog::memory_buf_t& out, LogLevel level, std::string_view text) {
         std::string made;
-        std::string_view text = line.text;
         // JSON escapes what is text.
         const bool stays =
             json_ ? is_utf8(text) && text.size() <= kLogLineMax : is_log_text(text, kLogLineMax);
         if (!stays) text = made = log_text(text, kLogLineMax);
         if (json_) text = made = boost::json::serialize(boost::json::string{text});
-        const spdlog::log_clock::time_point when(line.time);
-        formatter_.format({when, {}, "", level_of(line.level), {text.data(), text.size()}}, out);
+        formatter_.format({"", level_of(level), {text.data(), text.size()}}, out);
     }
 
 private:
@@ -70,8 +68,8 @@ private:
 
 }  // namespace
 
-/// Not spdlog's sinks: they write line by line. Its file throws where it cannot be written, and writes to a null pointer where it could not be
-/// opened again.
+/// Writes to the outputs itself, because spdlog's file sink throws when a write fails, and writes
+/// to a null pointer after a failed reopen.
 struct SpdlogSink::State {
     struct Output {
         Output(LogLevel least, bool json) : level(least), format(json) {}
@@ -81,31 +79,23 @@ struct SpdlogSink::State {
         LineFormat format;  // guarded by mutex
     };
 
-    /// Those of `lines` that it takes.
-    void append(spdlog::memory_buf_t& out, Output& output, std::span<const Line> lines) const {
-        for (const Line& line : lines)
-            if (takes(output, line.level)) output.format.append(out, line);
-    }
-
-    void write_to_console(std::span<const Line> lines) {
+    void write_to_console(LogLevel level, std::string_view line) {
         const std::lock_guard lock(console->mutex);
         spdlog::memory_buf_t text;
-        append(text, *console, lines);
-        if (text.size() == 0) return;
+        console->format.append(text, level, line);
         std::fwrite(text.data(), 1, text.size(), console_stream);
         std::fflush(console_stream);
     }
 
-    void write_to_file(std::span<const Line> lines) {
+    void write_to_file(LogLevel level, std::string_view line) {
         const std::lock_guard lock(file->mutex);
         spdlog::memory_buf_t gap;
-        if (const std::uint64_t missing = log_file->missing()) {
-            const std::string told = fmt::format("{} lines are missing here", missing);
-            file->format.append(gap, {lines.front().time, LogLevel::warning, told});
-        }
+        if (const std::uint64_t missing = log_file->missing())
+            file->format.append(
+                gap, LogLevel::warning, fmt::format("{} lines are missing here", missing));
         spdlog::memory_buf_t text;
-        append(text, *file, lines);
-        if (text.size() > 0) log_file->append({text.data(), text.size()}, {gap.data(), gap.size()});
+        file->format.append(text, level, line);
+        log_file->append({text.data(), text.size()}, {gap.data(), gap.size()});
     }
 
     bool takes(const Output& output, LogLevel level) const {
@@ -149,15 +139,10 @@ Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
 SpdlogSink::SpdlogSink(std::unique_ptr<State> state) : state_(std::move(state)) {}
 SpdlogSink::~SpdlogSink() = default;
 
-std::chrono::microseconds SpdlogSink::now() const {
-    return std::chrono::duration_cast<std::chrono::microseconds>(
-        spdlog::log_clock::now().time_since_epoch());
-}
-
-void SpdlogSink::write_all(std::span<const Line> lines) {
-    if (lines.empty()) return;
-    if (state_->console) state_->write_to_console(lines);
-    if (state_->file) state_->write_to_file(lines);
+void SpdlogSink::write(LogLevel level, std::string_view line) {
+    if (state_->console && state_->takes(*state_->console, level))
+        state_->write_to_console(level, line);
+    if (state_->file && state_->takes(*state_->file, level)) state_->write_to_file(level, line);
 }
 
 bool SpdlogSink::enabled(LogLevel level) const {

@@ -1,8 +1,8 @@
 // SpdlogSink: the executable's log, to the console and to a file. An embedded broker gets its sink from its host.
 #pragma once
 
-#include "broker/app/process/timed_log_sink.h"
 #include "broker/config/config.h"
+#include "protocol/base/log_sink.h"
 
 #include <memory>
 #include <optional>
@@ -10,13 +10,12 @@
 namespace lvt::broker {
 
 /// Opens what the configuration asks for; a file is appended to and opened again on reopen().
-class SpdlogSink final : public TimedLogSink {
+class SpdlogSink final : public LogSink {
 public:
     [[nodiscard]] static Result<std::unique_ptr<SpdlogSink>> open(const LogConfig& config);
     ~SpdlogSink() override;
 
-    std::chrono::microseconds now() const override;
-    void write_all(std::span<const Line> lines) override;
+    void write(LogLevel level, std::string_view line) override;
     bool enabled(LogLevel level) const override;
     /// Opens the file again, for log rotation (SIGHUP). Any thread.
     void reopen();

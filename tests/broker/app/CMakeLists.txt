@@ -16,11 +16,6 @@ leveret_test(leveret_allocation_test
     SOURCES allocation_test.cc
     LIBRARIES leveret_app leveret_load)
 
-leveret_test(gathering_log_test
-    SOURCES process/gathering_log_test.cc ${PROJECT_SOURCE_DIR}/broker/app/process/gathering_log.cc
-    LIBRARIES leveret_protocol Threads::Threads
-    LABELS concurrent)
-
 leveret_test(log_sink_test
     SOURCES process/log_file_test.cc process/spdlog_sink_test.cc
     LIBRARIES leveret_spdlog)

@@ -42,17 +42,9 @@ TEST_F(SpdlogSinkTest, LeavesOutWhatIsBelowItsLevel) {
     EXPECT_NE(text().find("loud"), std::string::npos);
 }
 
-TEST_F(SpdlogSinkTest, EachLineOfABatchHasItsOwnTimeAndLevel) {
-    using std::chrono::microseconds;
-    const std::vector<TimedLogSink::Line> lines{
-        {microseconds(1'000'001), LogLevel::info, "one\nline"},
-        {microseconds(1'000'002), LogLevel::debug, "quiet"},
-        {microseconds(61'000'003), LogLevel::error, "last"}};
-    open(LogLevel::info)->write_all(lines);
-    EXPECT_EQ(
-        text(),
-        "1970-01-01 00:00:01.000001+00:00 [info] one\\nline\n"
-        "1970-01-01 00:01:01.000003+00:00 [error] last\n");
+TEST_F(SpdlogSinkTest, EscapesLineBreaks) {
+    open(LogLevel::info)->write(LogLevel::info, "one\nline");
+    EXPECT_TRUE(text().ends_with("[info] one\\nline\n")) << text();
 }
 
 TEST_F(SpdlogSinkTest, LevelNoneOpensNothing) {
