@@ -229,8 +229,7 @@ Result<void> Application::bind_listeners() {
     if (management.has_error()) return management.error();
     management_ = std::move(*management);
     if (ClusterServer::is_wanted(options_.config)) {
-        EventLoop* const core_loop = has_sockets_on_core() ? &core_thread_->loop() : nullptr;
-        auto cluster = ClusterServer::open(options_.config, core_loop, clock_, log_);
+        auto cluster = ClusterServer::open(options_.config, clock_, log_);
         if (cluster.has_error()) return std::move(cluster).error();
         cluster_ = std::move(*cluster);
         founding_ = std::make_unique<ShardFounding>(

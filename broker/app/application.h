@@ -122,11 +122,6 @@ private:
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);
     /// From the cluster's thread: a turn, after which clients may be let in.
     void call_core(std::function<void(Core&, Time)> action);
-    /// With few processors, clients and the links of queues are served on the core's thread.
-    bool has_sockets_on_core() const { return options_.config.io_threads == 0; }
-    /// The same as call_core(), from where the links of queues run.
-    template <class Action>
-    void feed_core(Action action);
     void forget_others(const std::vector<cluster::NodeId>& members);
     // application_listeners.cc; all but read_definition_files() run on the core's thread.
     /// Parses the files of load_definitions into definition_files_.

@@ -30,13 +30,6 @@ void Application::call_core(std::function<void(Core&, Time)> action) {
     });
 }
 
-template <class Action>
-void Application::feed_core(Action action) {
-    if (!has_sockets_on_core()) return call_core(std::move(action));
-    core_thread_->feed(action);
-    open_if_ready();
-}
-
 void Application::connect_core() {
     replacement_ = std::make_unique<MemberReplacement>(
         options_.config.data_dir, *core_, *core_thread_, *cluster_, log_);
@@ -119,27 +112,27 @@ void Application::tell_facts(bool at_once) {
 
 void Application::add_queue_link_hooks(ClusterHooks& hooks) {
     hooks.on_group_message = [this](cluster::Message message) {
-        feed_core([message = std::move(message)](Core& core, Time now) mutable {
+        call_core([message = std::move(message)](Core& core, Time now) mutable {
             core.on_group_message(std::move(message), now);
         });
     };
     hooks.on_peer_named = [this](cluster::NodeId peer, const std::string& name) {
-        feed_core([peer, name](Core& core, Time) { core.name_peer(peer, name); });
+        call_core([peer, name](Core& core, Time) { core.name_peer(peer, name); });
     };
     hooks.on_stream_begun =
         [this](cluster::NodeId peer, std::uint64_t stream, const std::string& name) {
-            feed_core([this, peer, stream, name](Core& core, Time now) {
+            call_core([this, peer, stream, name](Core& core, Time now) {
                 streams_[peer] = stream;
                 core.on_peer_up(peer, name, now);
             });
         };
     hooks.on_stream_ended = [this](cluster::NodeId peer, std::uint64_t stream, bool gone) {
-        feed_core([this, peer, stream, gone](Core& core, Time now) {
+        call_core([this, peer, stream, gone](Core& core, Time now) {
             if (streams_[peer] == stream) core.on_peer_down(peer, gone, now);
         });
     };
     hooks.on_batch = [this](cluster::NodeId peer, std::uint64_t stream, SharedBytes batch) {
-        feed_core([this, peer, stream, batch = std::move(batch)](Core& core, Time now) {
+        call_core([this, peer, stream, batch = std::move(batch)](Core& core, Time now) {
             if (streams_[peer] != stream) return;
             const Result<void> taken = core.on_peer_batch(peer, batch, now);
             if (taken.has_error()) cluster_->end_stream(peer, stream, taken.error().message);

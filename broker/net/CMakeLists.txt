@@ -7,7 +7,6 @@ leveret_library(leveret_proxy
 leveret_library(leveret_net
     SOURCES
         accept/admission_control.cc
-        peer/borrowed_links.cc
         amqp/connection_driver.cc
         amqp/core_thread.cc
         io/event_loop.cc

@@ -46,10 +46,8 @@ std::string cluster_name_of(const Config& config) {
 
 }  // namespace
 
-ClusterServer::Node::Node(
-    const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log)
+ClusterServer::Node::Node(const Config& config, const Clock& clock, LogSink& log)
     : config_(config),
-      core_loop_(core_loop),
       clock_(clock),
       log_(log),
       secret_(value_of(config, "cluster.secret")),
@@ -117,17 +115,18 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
             },
             [this](std::uint64_t link) {
                 if (inquiries_->owns(link)) return inquiries_->on_open(link);
-                if (!queue_links_->take_opened(link)) transport_->drop(link, "nobody wants it");
+                queue_links_->on_open(link);
             },
             [this](std::uint64_t link) {
                 if (inquiries_->owns(link)) return inquiries_->on_closed(link);
-                (void)queue_links_->take_closed(link);
+                queue_links_->on_closed(link);
             },
             [this](const std::string& host, std::uint16_t port) {
-                queue_links_->note_refused(host, port);
+                queue_links_->on_refused(host, port);
                 if (formation_->on_refused(host, port)) publish_status();
                 on_probe_refused(host, port);
-            }},
+            },
+            [this](std::uint64_t link) { queue_links_->on_drained(link); }},
         loop_,
         clock_,
         random_,
@@ -255,7 +254,8 @@ void ClusterServer::Node::stop() {
     const Milliseconds waited = clock_.now().monotonic - *stop_began_;
     if (discovery_)
         discovery_->stop(std::max(DiscoveryThread::kFarewell - waited, Milliseconds{0}));
-    loop_.stop();
+    // Posting the stop lets the core's last batches go out first.
+    loop_.post([this] { loop_.stop(); });
     if (thread_.joinable()) thread_.join();
     if (queue_links_) queue_links_->streams().say_farewell();
     resolver_.reset();

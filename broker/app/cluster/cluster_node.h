@@ -26,7 +26,7 @@ namespace lvt::broker {
 
 class ClusterServer::Node {
 public:
-    Node(const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log);
+    Node(const Config& config, const Clock& clock, LogSink& log);
     ~Node();
 
     Result<void> open();
@@ -115,8 +115,6 @@ private:
     std::uint64_t now_ms() const;
 
     const Config& config_;
-    /// Null: the links of queues run on loop_.
-    EventLoop* const core_loop_;
     const Clock& clock_;
     LogSink& log_;
     SystemRandom random_;
@@ -147,7 +145,7 @@ private:
     bool told_caught_up_ = false;
     std::uint64_t streams_by_ms_ = 0;
     bool alone_ = false;
-    /// From open() on; on their own loop.
+    /// Created by open().
     std::optional<QueueLinks> queue_links_;
     /// As they were told last; not before this node has caught up.
     std::vector<cluster::Peer> stream_peers_;

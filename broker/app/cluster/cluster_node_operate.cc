@@ -231,7 +231,7 @@ void ClusterServer::Node::on_removed() {
     const auto cluster = formation_->state().cluster;
     membership_.reset();
     inquiries_->give_up();
-    queue_links_->loop().post([this] { queue_links_->withdraw(); });
+    queue_links_->withdraw();
     if (discovery_) discovery_->withdraw();
     departures_.answered(self, cluster::RemoveStatus::done);
     log_.log(

@@ -13,8 +13,8 @@ bool ClusterServer::is_wanted(const Config& config) {
 }
 
 Result<std::unique_ptr<ClusterServer>> ClusterServer::open(
-    const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log) {
-    auto node = std::make_unique<Node>(config, core_loop, clock, log);
+    const Config& config, const Clock& clock, LogSink& log) {
+    auto node = std::make_unique<Node>(config, clock, log);
     LVT_TRY(node->open());
     return std::unique_ptr<ClusterServer>(new ClusterServer(std::move(node)));
 }

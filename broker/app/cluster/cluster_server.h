@@ -74,7 +74,7 @@ struct MemberAnswer {
     std::optional<cluster::Answer> answer;
 };
 
-/// What the metadata group tells the core, in order. Called on the cluster's thread, but what says otherwise.
+/// What the metadata group tells the core, in order. Called on the cluster's thread.
 struct ClusterHooks {
     /// Answered with stored() once it is durable.
     std::function<void(GroupRecord)> store;
@@ -85,9 +85,9 @@ struct ClusterHooks {
     std::function<void(std::uint64_t index)> on_want_state;
     /// Each time this node comes to lead, or the members of the cluster that it leads (ascending) are others.
     std::function<void(std::vector<cluster::NodeId> members)> on_leading;
-    /// Where the links of queues run (ClusterServer::open): of a shard's group at another node.
+    /// Delivers a Raft message that another node has sent to a shard.
     std::function<void(cluster::Message)> on_group_message;
-    // There too: streams to peers that the core tells of its queues. Each has a number, larger than those before.
+    // The next four report on the streams to other nodes' cores. Stream numbers only grow.
     std::function<void(cluster::NodeId peer, const std::string& name)> on_peer_named;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, const std::string& name)>
         on_stream_begun;
@@ -119,10 +119,10 @@ public:
 
     /// Whether the configuration wants a cluster: `cluster.listener` or a mechanism of discovery is set.
     [[nodiscard]] static bool is_wanted(const Config& config);
-    /// Binds, reads what the node knows of its cluster. `invalid` is the configuration's fault. The links of queues run on `core_loop`; null: on the
-    /// cluster's thread. All must outlive it.
+    /// Binds the listener and loads the node's state. An `invalid` error is the configuration's
+    /// fault. The arguments must outlive the server.
     [[nodiscard]] static Result<std::unique_ptr<ClusterServer>> open(
-        const Config& config, EventLoop* core_loop, const Clock& clock, LogSink& log);
+        const Config& config, const Clock& clock, LogSink& log);
     /// As stop().
     ~ClusterServer();
     ClusterServer(const ClusterServer&) = delete;

@@ -36,12 +36,9 @@ void ClusterServer::Node::make_queue_links() {
         });
     };
     hooks.send_otherwise = [this](GroupMessage message) {
-        loop_.post([this, message = std::move(message)]() mutable {
-            send(message.to, cluster::FrameType::group, std::move(message.bytes));
-        });
+        send(message.to, cluster::FrameType::group, std::move(message.bytes));
     };
-    EventLoop& loop = core_loop_ ? *core_loop_ : loop_;
-    queue_links_.emplace(formation_->self(), loop, *transport_, std::move(hooks), clock_, log_);
+    queue_links_.emplace(formation_->self(), loop_, *transport_, std::move(hooks), clock_, log_);
 }
 
 void ClusterServer::Node::serve_streams() {
@@ -50,7 +47,7 @@ void ClusterServer::Node::serve_streams() {
         if (const auto peer = formation_->peer(id)) peers.push_back(*peer);
     if (peers == stream_peers_) return;
     stream_peers_ = peers;
-    queue_links_->loop().post([this, peers = std::move(peers)] { queue_links_->set_peers(peers); });
+    queue_links_->set_peers(std::move(peers));
 }
 
 void ClusterServer::Node::tell_caught_up() {
@@ -83,23 +80,21 @@ std::vector<ClusterNode> ClusterServer::Node::alive() const {
 }
 
 void ClusterServer::Node::send(std::vector<StreamBatch> batches) {
-    auto send_all = [this, batches = std::move(batches)]() mutable {
+    loop_.post([this, batches = std::move(batches)]() mutable {
         for (StreamBatch& one : batches)
             queue_links_->streams().send(one.batch.peer, one.stream, std::move(one.batch.bytes));
-    };
-    core_loop_ ? send_all() : loop_.post(std::move(send_all));
+    });
 }
 
 void ClusterServer::Node::send_to_groups(std::vector<GroupMessage> messages) {
-    auto send_all = [this, messages = std::move(messages)]() mutable {
+    loop_.post([this, messages = std::move(messages)]() mutable {
         for (GroupMessage& one : messages) queue_links_->send_to_group(std::move(one));
-    };
-    core_loop_ ? send_all() : loop_.post(std::move(send_all));
+    });
 }
 
 void ClusterServer::Node::end_stream(
     cluster::NodeId peer, std::uint64_t stream, std::string reason) {
-    queue_links_->loop().post([this, peer, stream, reason = std::move(reason)] {
+    loop_.post([this, peer, stream, reason = std::move(reason)] {
         queue_links_->streams().end(peer, stream, reason);
     });
 }

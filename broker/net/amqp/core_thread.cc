@@ -178,14 +178,6 @@ void CoreThread::end_of_turn(Time now) {
     if (inline_lane_) inline_lane_->end_of_turn(now);
 }
 
-void CoreThread::end_turn_soon() {
-    if (std::exchange(end_of_turn_posted_, true)) return;
-    loop_.post([this] {
-        end_of_turn_posted_ = false;
-        end_of_turn(clock_.now());
-    });
-}
-
 void CoreThread::carry_out(Time now) {
     TurnOutput& output = core_.end_turn(now);
     for (StoreRequest& request : output.store) {

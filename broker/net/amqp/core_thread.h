@@ -76,12 +76,6 @@ public:
 
     /// Any thread. The call is a turn of its own.
     void call(std::function<void(Core&, Time)> action);
-    /// The core's thread, outside a turn: called at once. The turn ends when all sockets that are ready have been served.
-    template <class Action>
-    void feed(Action&& action) {
-        action(core_, clock_.now());
-        end_turn_soon();
-    }
 
     /// Any thread. `done` is called on the core's thread, after a turn; not at all where the loop ends before.
     void administer(AdminRequest request, std::function<void(AdminReply)> done);
@@ -122,7 +116,6 @@ private:
     void on_timer();
     /// Every event source ends here: output carried out, the inline lane served, the timer set.
     void end_of_turn(Time now);
-    void end_turn_soon();
     void carry_out(Time now);
     void tell_cluster(TurnOutput& output) const;
     void perform(StoreRequest& request);
@@ -145,7 +138,6 @@ private:
     StoreMailbox store_mailbox_;
     std::uint64_t last_admin_id_ = 0;
     std::map<AdminId, std::function<void(AdminReply)>> asked_;  // requests without an answer yet
-    bool end_of_turn_posted_ = false;
     std::function<void()> stop_done_;
     std::thread thread_;
     std::atomic<std::size_t> read_bytes_max_{std::numeric_limits<std::size_t>::max()};

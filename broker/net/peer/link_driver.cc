@@ -16,17 +16,13 @@ constexpr std::size_t kUsualParts = 8;
 
 }  // namespace
 
-LinkDriver::LinkDriver(EventLoop& loop, LooseLink loose)
-    : loop_(loop),
-      socket_(loop, loose.socket.release()),
-      stream_(std::move(loose.stream)),
-      link_(std::move(loose.link)),
-      frames_(std::move(loose.frames)) {}
+LinkDriver::LinkDriver(EventLoop& loop, int fd, LinkStream stream, cluster::PeerLink link)
+    : loop_(loop), socket_(loop, fd), stream_(std::move(stream)), link_(std::move(link)) {}
 
 void LinkDriver::run() {
     const auto self = shared_from_this();
     flush();
-    tell_frames();
+    wait_for_input();
 }
 
 void LinkDriver::write(cluster::FrameType type, ByteView payload, ByteView rest) {
@@ -86,25 +82,19 @@ void LinkDriver::on_readable() {
     flush();
     if (is_closed()) return;
     if (link_.fault()) return on_lost(link_.fault_text());
-    for (cluster::LinkFrame& frame : link_.take_frames()) frames_.push_back(std::move(frame));
     if (link_.ready() && !was_ready) on_ready();
-    tell_frames();
-}
-
-void LinkDriver::tell_frames() {
-    while (!is_closed() && !frames_.empty()) {
-        cluster::LinkFrame frame = std::move(frames_.front());
-        frames_.pop_front();
+    for (cluster::LinkFrame& frame : link_.take_frames()) {
+        if (is_closed()) return;
         on_frame(std::move(frame));
     }
+    wait_for_input();
+}
+
+void LinkDriver::wait_for_input() {
     if (is_closed()) return;
     if (stream_.holds_input())
         return loop_.post([self = shared_from_this()] { self->on_readable(); });
     socket_.wait_readable(shared_from_this());
-}
-
-LooseLink LinkDriver::release() {
-    return {OwnedFd(socket_.release()), std::move(stream_), std::move(link_), std::move(frames_)};
 }
 
 void LinkDriver::close() {

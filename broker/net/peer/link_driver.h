@@ -1,27 +1,16 @@
-// LinkDriver: a link between two nodes and its socket, on one loop. It can let go of them, for a driver on another loop.
+// LinkDriver: moves the frames of one link between two nodes to and from its socket.
 #pragma once
 
 #include "broker/net/io/event_loop.h"
 #include "broker/net/peer/link_stream.h"
 #include "cluster/transport/peer_link.h"
-#include "protocol/base/owned_fd.h"
 #include "storage/spread.h"
 
-#include <deque>
 #include <memory>
 #include <span>
 #include <string>
 
 namespace lvt::broker {
-
-/// A link that no loop has. The socket is closed with it.
-struct LooseLink {
-    OwnedFd socket;
-    LinkStream stream;
-    cluster::PeerLink link;
-    /// They have come, and nobody has dealt with them.
-    std::deque<cluster::LinkFrame> frames = {};
-};
 
 /// The loop's thread only. A call may end in on_lost().
 class LinkDriver : public SocketEvents, public std::enable_shared_from_this<LinkDriver> {
@@ -29,7 +18,8 @@ public:
     /// Output that waits for one peer; send() drops what is more.
     static constexpr std::size_t kOutputBytesMax = 80u << 20;
 
-    LinkDriver(EventLoop& loop, LooseLink loose);
+    /// Takes ownership of `fd`.
+    LinkDriver(EventLoop& loop, int fd, LinkStream stream, cluster::PeerLink link);
 
     /// The stream is open: from here on the socket is read and written.
     void run();
@@ -38,11 +28,7 @@ public:
     /// The same, but it is dropped where too much waits.
     void send(cluster::FrameType type, const storage::Spread& payload);
     bool is_backed_up() const { return waits_to_write_; }
-    /// See WatchedSocket.
-    void set_patient() { socket_.set_patient(); }
-    /// Nothing more is told.
-    [[nodiscard]] LooseLink release();
-    /// The same.
+    /// Closes the socket without calling on_lost().
     void close();
 
     void on_readable() override;
@@ -66,14 +52,12 @@ private:
     /// The first of them is free for the frame's head.
     void write_parts(cluster::FrameType type, std::span<ByteView> parts);
     void flush();
-    /// ... and waits for more.
-    void tell_frames();
+    void wait_for_input();
 
     EventLoop& loop_;
     WatchedSocket socket_;
     LinkStream stream_;
     cluster::PeerLink link_;
-    std::deque<cluster::LinkFrame> frames_;
     bool waits_to_write_ = false;
 };
 

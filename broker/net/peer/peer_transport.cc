@@ -2,7 +2,6 @@
 
 #include "broker/net/io/socket_address.h"
 #include "broker/net/peer/peer_socket.h"
-#include "protocol/base/assert.h"
 
 #include <sys/socket.h>
 
@@ -40,23 +39,26 @@ struct PeerTransport::Route {
 /// A link from its dial on, or from when it was accepted.
 struct PeerTransport::Connection final : LinkDriver {
     Connection(
-        PeerTransport& owner, std::uint64_t number, LooseLink loose, bool dialer, std::string peer)
-        : LinkDriver(owner.loop_, std::move(loose)),
+        PeerTransport& owner, std::uint64_t number, int fd, LinkStream::Side side,
+        std::shared_ptr<TlsContext> tls, std::string peer)
+        : LinkDriver(
+              owner.loop_, fd, LinkStream(fd, side, std::move(tls)),
+              PeerLink(
+                  {side == LinkStream::Side::dials,
+                   owner.options_.cluster_name,
+                   owner.options_.secret,
+                   owner.random_.bytes(PeerLink::kNonceBytes)})),
           transport(owner),
           number(number),
-          dialer(dialer),
-          peer(std::move(peer)),
-          opened(link().ready()) {}
+          dialer(side == LinkStream::Side::dials),
+          peer(std::move(peer)) {}
 
     using LinkDriver::link;
     std::shared_ptr<Connection> self() {
         return std::static_pointer_cast<Connection>(shared_from_this());
     }
 
-    void start() {
-        if (opened) return run();
-        connecting ? socket().wait_writable(self()) : open();
-    }
+    void start() { connecting ? socket().wait_writable(self()) : open(); }
     /// Whether there is TLS, and its handshake.
     void open() {
         switch (stream().open()) {
@@ -129,7 +131,7 @@ struct PeerTransport::Connection final : LinkDriver {
     const std::string peer;
     bool connecting = false;
     /// open() is done.
-    bool opened;
+    bool opened = false;
     /// Made by open().
     bool alone = false;
     /// Those that were told.
@@ -161,35 +163,9 @@ void PeerTransport::close() {
     routes_.clear();
 }
 
-LooseLink PeerTransport::new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls) {
-    return {
-        OwnedFd(fd),
-        LinkStream(fd, side, std::move(tls)),
-        PeerLink(
-            {side == LinkStream::Side::dials,
-             options_.cluster_name,
-             options_.secret,
-             random_.bytes(PeerLink::kNonceBytes)})};
-}
-
 bool PeerTransport::is_new(std::uint64_t link) const {
     const Connection& connection = *links_.at(link);
     return !connection.dialer && connection.frames == 1;
-}
-
-LooseLink PeerTransport::release(std::uint64_t link) {
-    const auto connection = links_.extract(link);
-    ASSERT(connection && (connection.mapped()->alone || !connection.mapped()->dialer));
-    return connection.mapped()->release();
-}
-
-void PeerTransport::take_back(LooseLink loose) {
-    if (closed_) return;
-    const SocketEnd remote = remote_end(loose.socket.get());
-    const auto connection = std::make_shared<Connection>(
-        *this, next_link_++, std::move(loose), false, host_and_port(remote.address, remote.port));
-    links_[connection->number] = connection;
-    connection->start();
 }
 
 void PeerTransport::adopt(int fd) {
@@ -202,8 +178,9 @@ void PeerTransport::adopt(int fd) {
     auto connection = std::make_shared<Connection>(
         *this,
         next_link_++,
-        new_link(fd, LinkStream::Side::accepts, options_.tls.context),
-        false,
+        fd,
+        LinkStream::Side::accepts,
+        options_.tls.context,
         host_and_port(remote.address, remote.port));
     const Milliseconds now = clock_.now().monotonic;
     connection->due = now + options_.handshake_timeout;
@@ -245,9 +222,11 @@ void PeerTransport::send(
     if (!route.connection && !route.resolving) dial(address, route);
 }
 
-void PeerTransport::reply(std::uint64_t link, FrameType type, Bytes payload) {
+void PeerTransport::reply(std::uint64_t link, FrameType type, const storage::Spread& payload) {
     const auto found = links_.find(link);
-    if (found != links_.end()) found->second->send(type, std::move(payload));
+    if (found == links_.end()) return;
+    const auto connection = found->second;
+    connection->send(type, payload);
 }
 
 PeerTransport::Address PeerTransport::dialled(std::uint64_t link) const {
@@ -308,8 +287,9 @@ std::shared_ptr<PeerTransport::Connection> PeerTransport::begin(
     auto connection = std::make_shared<Connection>(
         *this,
         number,
-        new_link(fd, LinkStream::Side::dials, encrypted ? options_.tls.context : nullptr),
-        true,
+        fd,
+        LinkStream::Side::dials,
+        encrypted ? options_.tls.context : nullptr,
         host_and_port(address.first, address.second));
     connection->connecting = true;
     connection->address = address;

@@ -61,7 +61,8 @@ public:
     void send(
         const std::string& host, std::uint16_t port, cluster::FrameType type,
         storage::Spread payload);
-    void reply(std::uint64_t link, cluster::FrameType type, Bytes payload);
+    /// Sends on an existing link. The frame is dropped if the link is gone or too much waits for it.
+    void reply(std::uint64_t link, cluster::FrameType type, const storage::Spread& payload);
     /// What was dialled for this link; an empty host: nothing.
     Address dialled(std::uint64_t link) const;
     std::uint64_t open(const std::string& host, std::uint16_t port) override;
@@ -71,21 +72,13 @@ public:
     void drop(std::uint64_t link, const std::string& reason) override;
     void close();
 
-    // Links that go on on another loop (BorrowedLinks).
-
-    EventLoop& loop() { return loop_; }
-    /// Within on_frame(): another node has dialled it, and this is its first frame.
+    /// Within on_frame(): whether another node dialled the link and this is its first frame.
     bool is_new(std::uint64_t link) const;
-    /// Within on_open(), or on_frame() of one that was accepted. Nothing more is told of it, not even on_closed().
-    [[nodiscard]] LooseLink release(std::uint64_t link);
-    /// It counts as accepted, and has a new number.
-    void take_back(LooseLink loose);
 
 private:
     struct Connection;
     struct Route;
 
-    LooseLink new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls);
     void dial(const Address& address, Route& route);
     void connect_to(const Address& address, Route& route);
     void open_to(const Address& address, std::uint64_t number, const std::string& host);

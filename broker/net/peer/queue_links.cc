@@ -13,30 +13,21 @@ bool is_of_queues(const cluster::LinkFrame& frame) {
 QueueLinks::QueueLinks(
     const cluster::Peer& self, EventLoop& loop, PeerTransport& transport, Hooks hooks,
     const Clock& clock, LogSink& log)
-    : loop_(loop),
-      transport_(transport),
+    : transport_(transport),
       hooks_(std::move(hooks)),
       clock_(clock),
       log_(log),
-      links_(
-          loop, transport,
-          {[this](std::uint64_t link, cluster::LinkFrame frame) {
-               on_frame(link, std::move(frame));
-           },
-           [this](std::uint64_t link) { on_open(link); },
-           [this](std::uint64_t link) { on_closed(link); },
-           [this](std::uint64_t link) { streams_.on_drained(link); }}),
-      streams_(self.id, self.starts, links_, hooks_.streams, log),
-      shards_(self.id, links_),
-      timer_(loop, [this] { look_at_time(); }) {}
+      streams_(self.id, self.starts, transport, hooks_.streams, log),
+      shards_(self.id, transport),
+      timer_(loop, [this] { on_timer(); }) {}
 
 void QueueLinks::set_peers(std::vector<cluster::Peer> peers) {
     peers_ = std::move(peers);
     peers_changed_ = true;
-    look_at_time();
+    on_timer();
 }
 
-void QueueLinks::look_at_time() {
+void QueueLinks::on_timer() {
     if (withdrawn_) return;
     const Milliseconds now = clock_.now().monotonic;
     const auto now_ms = static_cast<std::uint64_t>(now.count());
@@ -50,52 +41,43 @@ void QueueLinks::look_at_time() {
 
 void QueueLinks::send_to_group(GroupMessage message) {
     if (const std::uint64_t link = shards_.link_to(message.to))
-        links_.send(link, cluster::FrameType::group, message.bytes);
+        transport_.reply(link, cluster::FrameType::group, message.bytes);
     else
         hooks_.send_otherwise(std::move(message));
 }
 
 bool QueueLinks::take_frame(std::uint64_t link, cluster::LinkFrame& frame) {
-    if (!is_of_queues(frame)) return false;
-    if (transport_.is_new(link)) {
-        links_.take_accepted(link, std::move(frame));
-    } else if (frame.type == cluster::FrameType::stream) {
-        transport_.drop(link, "a stream has a link of its own");
-    } else {
-        // What a loop takes must be copyable, and this is not to be copied.
-        auto payload = std::make_shared<Bytes>(std::move(frame.payload));
-        loop_.post([this, payload] { on_group_frame(0, std::move(*payload)); });
+    if (!is_of_queues(frame)) {
+        // A peer's common link can begin with a shard's message, and then looks like a shard link.
+        if (dedicated_.contains(link)) on_closed(link);
+        return false;
     }
+    if (withdrawn_) return true;
+    if (transport_.is_new(link)) dedicated_.insert(link);
+    if (frame.type == cluster::FrameType::group)
+        on_group_frame(link, std::move(frame.payload));
+    else if (dedicated_.contains(link))
+        streams_.on_frame(link, std::move(frame.payload));
+    else
+        transport_.drop(link, "a stream has a link of its own");
     return true;
-}
-
-void QueueLinks::note_refused(const std::string& host, std::uint16_t port) {
-    loop_.post([this, host, port] { streams_.on_refused(host, port); });
-}
-
-void QueueLinks::on_frame(std::uint64_t link, cluster::LinkFrame frame) {
-    if (withdrawn_) return;
-    if (!is_of_queues(frame)) return links_.give_back(link, std::move(frame));
-    if (frame.type == cluster::FrameType::stream)
-        return streams_.on_frame(link, std::move(frame.payload));
-    // Followers answer while the leader syncs the same entry, and their answers are of no use before that is done.
-    links_.set_patient(link);
-    on_group_frame(link, std::move(frame.payload));
 }
 
 void QueueLinks::on_group_frame(std::uint64_t link, Bytes payload) {
     Result<cluster::Message> message = cluster::decode_message(std::move(payload));
     if (message.has_error())
         return log_.log(LogLevel::warning, "cluster: {}", message.error().message);
-    if (link != 0) shards_.on_message(link, message->from);
+    if (dedicated_.contains(link)) shards_.on_message(link, message->from);
     hooks_.on_group_message(std::move(*message));
 }
 
 void QueueLinks::on_open(std::uint64_t link) {
-    if (!shards_.on_open(link) && !streams_.on_open(link)) links_.drop(link, "nobody wants it");
+    dedicated_.insert(link);
+    if (!shards_.on_open(link) && !streams_.on_open(link)) transport_.drop(link, "nobody wants it");
 }
 
 void QueueLinks::on_closed(std::uint64_t link) {
+    dedicated_.erase(link);
     shards_.on_closed(link);
     if (!streams_.on_closed(link)) return;
     hooks_.on_link_lost();

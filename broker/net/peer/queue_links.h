@@ -1,71 +1,69 @@
-// QueueLinks: the links over which messages of queues go to other nodes: the streams, and those of shards' groups. They run on a loop of the
-// caller's choice. On the core's own, a message crosses no thread between the socket and its queue.
+// QueueLinks: the links that carry queue traffic to other nodes: the streams between cores
+// (PeerStreams) and the Raft messages of shards (ShardLinks).
 #pragma once
 
 #include "broker/core/api/turn.h"
-#include "broker/net/peer/borrowed_links.h"
 #include "broker/net/peer/peer_streams.h"
+#include "broker/net/peer/peer_transport.h"
 #include "broker/net/peer/shard_links.h"
 #include "cluster/raft/message.h"
 
+#include <set>
 #include <vector>
 
 namespace lvt::broker {
 
-/// All calls on its own loop's thread, but what says otherwise. That loop and the transport's must have stopped before it goes.
+/// Runs on the transport's loop, which must have stopped before this is destroyed.
 class QueueLinks {
 public:
-    /// On its loop's thread. Only the last two are called from within send() and send_to_group().
+    /// Only the last two hooks can be called from within send() and send_to_group().
     struct Hooks {
         PeerStreams::Hooks streams;
         std::function<void(cluster::Message)> on_group_message;
-        /// A stream waits for its next link.
+        /// A stream has lost its link and waits for a new one.
         std::function<void()> on_link_lost;
-        /// There is no link for it: it is to go with the node's other messages.
+        /// Sends a shard's message over the common link, because the shards have none to that node.
         std::function<void(GroupMessage)> send_otherwise;
     };
 
-    /// `self`: id and starts count. All else must outlive it.
+    /// Copies the id and the start count of `self`. The other arguments must outlive this object.
     QueueLinks(
         const cluster::Peer& self, EventLoop& loop, PeerTransport& transport, Hooks hooks,
         const Clock& clock, LogSink& log);
 
-    EventLoop& loop() { return loop_; }
-
-    /// The members. Until the first call there are no streams.
+    /// Sets the cluster's members. There are no streams before the first call.
     void set_peers(std::vector<cluster::Peer> peers);
-    /// This node is no member any more: it hears nothing, and dials nobody.
+    /// Stops receiving and dialling, because this node was removed from the cluster.
     void withdraw() { withdrawn_ = true; }
-    /// Of PeerStreams: send(), end() and say_farewell() are for callers.
+    /// Callers may use send(), end() and say_farewell() of the result.
     PeerStreams& streams() { return streams_; }
     void send_to_group(GroupMessage message);
 
-    // The transport's thread, from its hooks. False: it is none of this one's business.
+    // The transport's hooks call the following functions.
 
-    /// A link that begins with such a frame moves here. On another one, a shard's message is passed on alone.
+    /// Consumes a frame of a stream or a shard. Returns false for any other frame.
     bool take_frame(std::uint64_t link, cluster::LinkFrame& frame);
-    bool take_opened(std::uint64_t link) { return links_.take_opened(link); }
-    bool take_closed(std::uint64_t link) { return links_.take_closed(link); }
-    void note_refused(const std::string& host, std::uint16_t port);
-
-private:
-    void on_frame(std::uint64_t link, cluster::LinkFrame frame);
-    /// `link` 0: none of these.
-    void on_group_frame(std::uint64_t link, Bytes payload);
+    /// Drops the link unless it was dialled here.
     void on_open(std::uint64_t link);
     void on_closed(std::uint64_t link);
-    void look_at_time();
+    void on_drained(std::uint64_t link) { streams_.on_drained(link); }
+    void on_refused(const std::string& host, std::uint16_t port) {
+        streams_.on_refused(host, port);
+    }
 
-    EventLoop& loop_;
+private:
+    void on_group_frame(std::uint64_t link, Bytes payload);
+    void on_timer();
+
     PeerTransport& transport_;
     Hooks hooks_;
     const Clock& clock_;
     LogSink& log_;
-    BorrowedLinks links_;
     PeerStreams streams_;
     ShardLinks shards_;
+    /// The open links that have carried nothing but queue traffic.
+    std::set<std::uint64_t> dedicated_;
     std::vector<cluster::Peer> peers_;
-    /// Since the last look.
     bool peers_changed_ = false;
     bool withdrawn_ = false;
     LoopTimer timer_;

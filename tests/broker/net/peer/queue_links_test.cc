@@ -1,13 +1,10 @@
-// QueueLinks and its BorrowedLinks, with real sockets: the transports run on one thread, the links
-// of queues and the test itself on another.
+// Tests QueueLinks with real sockets.
 #include "broker/net/peer/queue_links.h"
 
 #include "tests/broker/net/peer/peer_node.h"
 #include "tests/broker/net/tls/test_certificates.h"
 
 #include <gtest/gtest.h>
-
-#include <thread>
 
 namespace lvt::broker {
 namespace {
@@ -25,29 +22,30 @@ GroupMessage message_for(cluster::GroupId group, NodeId from, NodeId to, std::ui
     return {to, cluster::encode_message(message)};
 }
 
-/// As the application puts them together. What it notes belongs to `queue_loop`.
+/// Wires a transport and its queue links as the application does.
 struct LinkedNode {
-    LinkedNode(EventLoop& cluster_loop, EventLoop& queue_loop, std::uint64_t id, LinkTls tls)
-        : listener(Listener::bind({"127.0.0.1", 0}, cluster_loop, clock, log).value()),
+    LinkedNode(EventLoop& loop, std::uint64_t id, LinkTls tls)
+        : listener(Listener::bind({"127.0.0.1", 0}, loop, clock, log).value()),
           self{NodeId(id), "n" + std::to_string(id), "127.0.0.1", listener->port(), 1},
           transport(
-              {.cluster_name = "orders", .secret = "s", .tls = std::move(tls)},
-              transport_hooks(queue_loop), cluster_loop, clock, random, log),
-          links(self, queue_loop, transport, queue_hooks(), clock, log) {
+              {.cluster_name = "orders", .secret = "s", .tls = std::move(tls)}, transport_hooks(),
+              loop, clock, random, log),
+          links(self, loop, transport, queue_hooks(), clock, log) {
         listener->start([this](int fd) { transport.adopt(fd); });
     }
 
-    PeerTransport::Hooks transport_hooks(EventLoop& queue_loop) {
+    PeerTransport::Hooks transport_hooks() {
         PeerTransport::Hooks hooks;
-        hooks.on_frame = [this, &queue_loop](std::uint64_t link, LinkFrame frame) {
+        hooks.on_frame = [this](std::uint64_t link, LinkFrame frame) {
             if (links.take_frame(link, frame)) return;
             if (frame.payload == "question") transport.reply(link, FrameType::formation, "answer");
-            queue_loop.post([this, frame] { other_frames.push_back(frame.payload); });
+            other_frames.push_back(frame.payload);
         };
-        hooks.on_open = [this](std::uint64_t link) { EXPECT_TRUE(links.take_opened(link)); };
-        hooks.on_closed = [this](std::uint64_t link) { (void)links.take_closed(link); };
+        hooks.on_open = [this](std::uint64_t link) { links.on_open(link); };
+        hooks.on_closed = [this](std::uint64_t link) { links.on_closed(link); };
+        hooks.on_drained = [this](std::uint64_t link) { links.on_drained(link); };
         hooks.on_refused = [this](const std::string& host, std::uint16_t port) {
-            links.note_refused(host, port);
+            links.on_refused(host, port);
         };
         return hooks;
     }
@@ -67,11 +65,9 @@ struct LinkedNode {
         return hooks;
     }
     /// Over the transport's own link, one behind the other.
-    void send_plainly(const LinkedNode& to, std::vector<LinkFrame> frames) {
-        transport.loop().post([this, port = to.self.port, frames = std::move(frames)] {
-            for (const LinkFrame& one : frames)
-                transport.send("127.0.0.1", port, one.type, one.payload);
-        });
+    void send_plainly(const LinkedNode& to, const std::vector<LinkFrame>& frames) {
+        for (const LinkFrame& one : frames)
+            transport.send("127.0.0.1", to.self.port, one.type, one.payload);
     }
 
     SystemClock clock;
@@ -105,10 +101,7 @@ protected:
     /// Both know each other, and `again` is called until `done`.
     void play(const std::function<bool()>& done, const std::function<void()>& again) {
         for (LinkedNode* const node : {&a, &b}) node->links.set_peers({a.self, b.self});
-        std::thread cluster([this] { cluster_loop.run(); });
-        run_until(queue_loop, done, again);
-        cluster_loop.stop();
-        cluster.join();
+        run_until(loop, done, again);
     }
     LinkFrame group_frame(cluster::GroupId group, std::uint64_t term) const {
         return {FrameType::group, message_for(group, b.self.id, a.self.id, term).bytes.join()};
@@ -117,10 +110,9 @@ protected:
     SystemClock clock;
     NullLogSink log;
     TestCertificates authority;
-    EventLoop cluster_loop;
-    EventLoop queue_loop;
-    LinkedNode a{cluster_loop, queue_loop, 1, tls("a")};
-    LinkedNode b{cluster_loop, queue_loop, 2, tls("b")};
+    EventLoop loop;
+    LinkedNode a{loop, 1, tls("a")};
+    LinkedNode b{loop, 2, tls("b")};
 };
 
 TEST_P(QueueLinksTest, StreamsCarryBatchesOfAnySizeBothWays) {
@@ -180,11 +172,8 @@ TEST_P(QueueLinksTest, NoticesThatNobodyListensAnyMore) {
         [&] { return a.peer_is_gone; },
         [&] {
             if (a.stream == 0 || b.stream == 0 || std::exchange(closed, true)) return;
-            cluster_loop.post([&] {
-                b.listener->close();
-                queue_loop.post(
-                    [&] { b.links.streams().end(a.self.id, b.stream, "it is killed"); });
-            });
+            b.listener->close();
+            b.links.streams().end(a.self.id, b.stream, "it is killed");
         });
     EXPECT_TRUE(closed);
 }
