@@ -24,7 +24,6 @@ leveret_library(leveret_storage
         segment_log_repair.cc
         state_codec.cc
         store_options.cc
-        watchdog_timer.cc
     LIBRARIES leveret_protocol Threads::Threads)
 
 leveret_library(leveret_rocks_store

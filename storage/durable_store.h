@@ -69,7 +69,7 @@ struct ColdBatch {
     Seq covered = 0;
 };
 
-/// What the store tells. All are called from threads of the store, never from inside a call to it but write_lone_commit(); the
+/// What the store tells. All are called from threads of the store, never from inside a call to it; the
 /// receiver posts them to the core.
 struct StoreEvents {
     /// Every commit up to this one survives a crash. Ascending.
@@ -84,9 +84,6 @@ struct StoreEvents {
     std::function<void(Page)> on_page;
     /// So many octets of pages are out of memory now.
     std::function<void(std::uint64_t bytes)> on_pages_settled;
-    /// Whoever gives this looks at has_lone_commit() after each append(). The disk holds up write_lone_commit(): others may go on with the
-    /// work of the thread that waits in it, on this one, until that is over.
-    std::function<void()> on_held_up;
     /// Nothing can be made durable any more (a failed fsync, a write that cannot succeed): the broker has to stop.
     std::function<void(Error)> on_fatal;
 };
@@ -121,12 +118,6 @@ public:
 
     /// `lsn` is the last one plus one. Durable when on_durable says so. A commit should stay below 2 MB.
     virtual void append(Lsn lsn, Draft record) = 0;
-    /// What was appended is little and alone, and no thread was woken for it: one of the next two is to be called soon.
-    virtual bool has_lone_commit() const { return false; }
-    /// Makes it durable. This one waits for the disk.
-    virtual void write_lone_commit() {}
-    /// A thread of the store is to do it.
-    virtual void pass_lone_commit_on() {}
     /// Messages of the queue in [from, to) that recover() found, or that were retired from the journal since, in order, about
     /// `bytes_max` of them (one at least).
     virtual void read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) = 0;

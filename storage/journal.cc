@@ -1,13 +1,10 @@
 #include "storage/journal.h"
 
 #include "protocol/base/assert.h"
-#include "protocol/base/clock.h"
 #include "storage/named_thread.h"
 
-#include <algorithm>
-#include <cerrno>
-#include <ctime>
 #include <exception>
+#include <utility>
 
 namespace lvt::storage {
 namespace {
@@ -16,18 +13,6 @@ namespace {
 constexpr std::size_t kCommitBytesMax = 1024 * 1024;
 /// What little follows goes along: the message whose large body has just been written, which somebody waits for.
 constexpr std::size_t kTailBytesMax = 64 * 1024;
-/// A commit up to this size may be a lone one.
-constexpr std::size_t kLoneBytesMax = 8 * 1024;
-/// Between two looks for a lone commit. The disk holds one up that both find.
-constexpr Milliseconds kLookInterval{1};
-/// Commits follow each other closely when it has slept so briefly so often. Others are worth no looks.
-constexpr int kShortSleepsMin = 3;
-/// In vain, one after the other: then it sleeps.
-constexpr int kLooksMax = 4;
-/// From one delay to the next there are at least so many commits: the journal's thread writes those that are missing itself.
-constexpr std::uint64_t kCommitsBetweenDelays = 300;
-/// ... and these in any case. A fast disk has a slow moment now and then.
-constexpr std::uint64_t kRefusedMin = 10;
 
 }  // namespace
 
@@ -50,7 +35,7 @@ Result<Lsn> Journal::open(Lsn applied, const SegmentLog::Visit& visit) {
 
 void Journal::start(Events events) {
     events_ = std::move(events);
-    thread_ = named_thread("journal", [this] { guard([this] { return commit_all(); }); });
+    thread_ = named_thread("journal", [this] { run(); });
 }
 
 void Journal::append(Lsn lsn, Draft record) {
@@ -61,48 +46,16 @@ void Journal::append(Lsn lsn, Draft record) {
         last_ = lsn;
         // After a failure nothing is written, and nothing must pile up.
         if (failed_) return;
-        lone_.likely = record.size() <= kLoneBytesMax;
-        has_lone_commit_ =
-            lone_.likely && state_ == State::watches && lone_.refused == 0 && pending_.empty();
         pending_.push_back({lsn, std::move(record)});
-        if (!has_lone_commit_) wake = std::exchange(state_, State::writes) != State::writes;
-        if (wake) look_at_once();
+        wake = std::exchange(waiting_, false);
     }
     if (wake) ::sem_post(&bell_);
 }
 
-void Journal::write_lone_commit() {
-    has_lone_commit_ = false;
-    Commits taken;
-    {
-        const std::lock_guard lock(mutex_);
-        // The thread may have found it.
-        if (state_ != State::watches || pending_.empty()) return;
-        taken.swap(pending_);
-        lone_.under_way = true;
-        ++lone_.begun;
-        if (look_at_) put_look_off();
-    }
-    guard([&] { return commit(taken); });
-    const std::lock_guard lock(mutex_);
-    lone_.under_way = false;
-}
-
-void Journal::pass_lone_commit_on() {
-    has_lone_commit_ = false;
-    {
-        const std::lock_guard lock(mutex_);
-        if (state_ == State::writes || pending_.empty()) return;
-        state_ = State::writes;
-        look_at_once();
-    }
-    ::sem_post(&bell_);
-}
-
-void Journal::guard(const std::function<Result<void>()>& work) {
+void Journal::run() {
     Result<void> result;
     try {
-        result = work();
+        result = commit_all();
     } catch (const std::exception& exception) {
         result = Error{ErrorKind::io, std::string("the journal stops: ") + exception.what()};
     }
@@ -121,86 +74,19 @@ Result<void> Journal::commit_all() {
         LVT_TRY(commit(taken));
         taken.clear();
     }
-    {
-        const std::lock_guard lock(mutex_);
-        if (failed_) return {};
-    }
     return durable() == Lsn{} ? Result<void>() : log_.write_mark(durable());
 }
 
 bool Journal::take(Commits& to) {
-    bool looked = false;
     for (;;) {
-        State state = State::writes;
-        bool waits_for_watchdog = false;
         {
             const std::lock_guard lock(mutex_);
-            look_at_.reset();
-            if (failed_) return false;
-            if (!lone_.under_way) {
-                to.swap(pending_);
-                if (!to.empty() && lone_.refused > 0) --lone_.refused;
-                if (!to.empty() || stopping_) {
-                    state_ = State::writes;
-                    return !to.empty();
-                }
-            }
-            const bool commits_go_on = looked && lone_.seen != lone_.begun;
-            state = state_ = next_state(looked);
-            waits_for_watchdog = state == State::watches && commits_go_on && watchdog_.works();
-            if (waits_for_watchdog) put_look_off();
+            to.swap(pending_);
+            waiting_ = to.empty() && !stopping_;
+            if (!waiting_) return !to.empty();
         }
-        if (state == State::sleeps) wait_for_bell();
-        if (state == State::writes) events_.on_held_up();
-        if (waits_for_watchdog) watchdog_.wait();
-        looked = waits_for_watchdog || (state == State::watches && watch());
+        ::sem_wait(&bell_);  // An interrupted wait only repeats the check.
     }
-}
-
-Journal::State Journal::next_state(bool looked) {
-    if (state_ == State::watches && !looked) return State::watches;
-    const bool same = std::exchange(lone_.seen, lone_.begun) == lone_.begun;
-    if (state_ == State::watches && same && lone_.under_way) {
-        const std::uint64_t since = lone_.begun - std::exchange(lone_.delayed, lone_.begun);
-        const std::uint64_t missing =
-            kCommitsBetweenDelays - std::min(since - 1, kCommitsBetweenDelays);
-        lone_.refused = static_cast<int>(std::max(missing, kRefusedMin));
-        return State::writes;
-    }
-    if (lone_.under_way) return State::watches;
-    looks_ = same && state_ == State::watches ? looks_ + 1 : 0;
-    const bool more = state_ == State::watches ? looks_ < kLooksMax
-                                               : lone_.likely && short_sleeps_ >= kShortSleepsMin;
-    return more && lone_.refused == 0 && events_.on_held_up ? State::watches : State::sleeps;
-}
-
-void Journal::wait_for_bell() {
-    const SystemClock clock;
-    const Milliseconds before = clock.now().monotonic;
-    ::sem_wait(&bell_);  // an interrupted wait is a look in vain
-    const bool was_short = clock.now().monotonic - before <= 2 * kLookInterval;
-    short_sleeps_ = was_short ? short_sleeps_ + 1 : 0;
-}
-
-void Journal::put_look_off() {
-    lone_.seen = lone_.begun;
-    const Milliseconds at = SystemClock().now().monotonic + 3 * kLookInterval;
-    if (std::exchange(look_at_, at) != at) watchdog_.set(at);
-}
-
-void Journal::look_at_once() {
-    if (std::exchange(look_at_, std::nullopt)) watchdog_.set(Milliseconds(0));
-}
-
-bool Journal::watch() {
-    // A semaphore cannot wait on the clock that SystemClock reads.
-    timespec now{};
-    ::clock_gettime(CLOCK_MONOTONIC, &now);
-    const auto until = std::chrono::seconds(now.tv_sec) + 2 * kLookInterval +
-                       std::chrono::floor<Milliseconds>(std::chrono::nanoseconds(now.tv_nsec));
-    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(until);
-    const timespec at{seconds.count(), std::chrono::nanoseconds(until - seconds).count()};
-    return ::sem_clockwait(&bell_, CLOCK_MONOTONIC, &at) != 0 && errno == ETIMEDOUT;
 }
 
 Result<void> Journal::commit(Commits& taken) {
@@ -235,7 +121,6 @@ Result<void> Journal::close() {
         {
             const std::lock_guard lock(mutex_);
             stopping_ = true;
-            look_at_once();
         }
         ::sem_post(&bell_);
         thread_.join();

@@ -177,9 +177,7 @@ Result<void> RocksStore::start(StoreEvents events) {
         events_ = std::move(events);
     }
     journal_.start(
-        {[this](Lsn lsn) { on_durable(lsn); },
-         [this](Error error) { fatal(std::move(error)); },
-         events_.on_held_up});
+        {[this](Lsn lsn) { on_durable(lsn); }, [this](Error error) { fatal(std::move(error)); }});
     scratch_.start({events_.on_page, events_.on_pages_settled, [this](Error error) {
                         fatal(std::move(error));
                     }});

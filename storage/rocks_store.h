@@ -35,9 +35,6 @@ public:
     Result<void> start(StoreEvents events) override;
     void copy_to(Path target, std::function<void(Result<void>)> done) override;
     void append(Lsn lsn, Draft record) override;
-    bool has_lone_commit() const override { return journal_.has_lone_commit(); }
-    void write_lone_commit() override { journal_.write_lone_commit(); }
-    void pass_lone_commit_on() override { journal_.pass_lone_commit_on(); }
     void read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) override;
     void follow_journal() override;
     void provide_snapshot(StateSnapshot snapshot) override;

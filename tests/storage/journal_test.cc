@@ -4,7 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include <semaphore>
 #include <thread>
 
 namespace lvt::storage {
@@ -15,8 +14,7 @@ const Path kDir = "/data/journal";
 /// A journal whose events can be waited for.
 class Life {
 public:
-    explicit Life(FaultyFs& fs, std::function<void()> on_held_up = {})
-        : journal(fs, {kDir, 64 * 1024, 1024 * 1024, {}}) {
+    explicit Life(FaultyFs& fs) : journal(fs, {kDir, 64 * 1024, 1024 * 1024, {}}) {
         const Result<Lsn> last = journal.open(Lsn{0}, [this](Lsn, ByteView record) -> Result<void> {
             replayed.emplace_back(record);
             return {};
@@ -25,7 +23,6 @@ public:
         last_ = *last;
         journal.start(
             {[this](Lsn lsn) {
-                 if (on_commit) on_commit();
                  const std::lock_guard lock(mutex_);
                  ++commits_;
                  EXPECT_GT(lsn, durable_);
@@ -37,8 +34,7 @@ public:
                  EXPECT_FALSE(error_.has_value()) << "told twice";
                  error_ = std::move(error);
                  changed_.notify_all();
-             },
-             std::move(on_held_up)});
+             }});
     }
 
     /// Its events use what is destroyed before it.
@@ -47,14 +43,6 @@ public:
     Lsn append(Bytes record) {
         last_ = Lsn{last_.value() + 1};
         journal.append(last_, std::move(record));
-        return last_;
-    }
-    /// Appends until one commit is left to this thread.
-    Lsn append_lone() {
-        do {
-            wait(last_);
-            append("alone");
-        } while (!journal.has_lone_commit());
         return last_;
     }
     /// False where the journal has failed before.
@@ -149,97 +137,6 @@ TEST(Journal, KeepsWhatItCalledDurableThroughCrashes) {
         for (std::size_t i = 0; i < again.replayed.size(); ++i)
             EXPECT_TRUE(again.replayed[i] == Bytes(1000, static_cast<char>(i)));
     }
-}
-
-TEST(Journal, LeavesALoneCommitToItsAppender) {
-    FaultyFs fs;
-    {
-        Life life(fs, [] {});
-        const Lsn lone = life.append_lone();
-        life.journal.write_lone_commit();
-        EXPECT_EQ(life.journal.durable(), lone) << "durable before anybody waited";
-        const Lsn passed = life.append_lone();
-        life.journal.pass_lone_commit_on();
-        EXPECT_TRUE(life.wait(passed));
-        life.append_lone();
-    }
-    fs.restart(FaultyFs::Survival::synced);
-    const Life again(fs);
-    EXPECT_GE(again.replayed.size(), 3u) << "a close writes what nobody took";
-}
-
-TEST(Journal, SaysThatTheDiskHoldsUpALoneCommit) {
-    FaultyFs fs;
-    std::binary_semaphore held_up(0);
-    bool told = false;
-    Life life(fs, [&] {
-        if (!std::exchange(told, true)) held_up.release();
-    });
-    life.append_lone();
-    const std::thread::id appender = std::this_thread::get_id();
-    life.on_commit = [&] {
-        if (std::this_thread::get_id() == appender) held_up.acquire();
-    };
-    life.journal.write_lone_commit();
-    life.on_commit = nullptr;
-    EXPECT_TRUE(life.wait(life.append("behind it")));
-    EXPECT_FALSE(life.journal.has_lone_commit()) << "such a disk is left to the journal's thread";
-}
-
-/// For as long as the journal's thread needs to leave its looks to the watchdog.
-void write_many_lone_commits(Life& life) {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(20);
-    while (std::chrono::steady_clock::now() < end) {
-        life.append_lone();
-        life.journal.write_lone_commit();
-    }
-}
-
-TEST(Journal, SaysThatTheDiskHoldsUpOneOfManyLoneCommits) {
-    FaultyFs fs;
-    std::atomic<int> told{0};
-    std::optional<int> told_before;
-    Life life(fs, [&] {
-        ++told;
-        told.notify_one();
-    });
-    const std::thread::id appender = std::this_thread::get_id();
-    life.on_commit = [&] {
-        if (std::this_thread::get_id() == appender && told_before) told.wait(*told_before);
-    };
-    write_many_lone_commits(life);
-    life.append_lone();
-    told_before = told;
-    life.journal.write_lone_commit();
-    EXPECT_TRUE(life.wait(life.append("behind it")));
-}
-
-TEST(Journal, TakesOverBehindManyLoneCommits) {
-    FaultyFs fs;
-    Life life(fs, [] {});
-    write_many_lone_commits(life);
-    EXPECT_TRUE(life.wait(life.append(Bytes(100'000, 'x'))));
-    write_many_lone_commits(life);
-    const Lsn passed = life.append_lone();
-    life.journal.pass_lone_commit_on();
-    EXPECT_TRUE(life.wait(passed));
-    write_many_lone_commits(life);
-    const Lsn last = life.append_lone();
-    EXPECT_TRUE(life.journal.close().has_value());
-    EXPECT_EQ(life.journal.durable(), last);
-}
-
-TEST(Journal, AFailureOfALoneCommitEndsAll) {
-    FaultyFs fs;
-    Life life(fs, [] {});
-    const Lsn lost = life.append_lone();
-    fs.fail_next_sync("/");
-    life.journal.write_lone_commit();
-    EXPECT_FALSE(life.wait(lost));
-    const std::uint64_t syncs = fs.syncs();
-    life.append("ignored");
-    EXPECT_TRUE(life.journal.close().has_error());
-    EXPECT_EQ(fs.syncs(), syncs);
 }
 
 TEST(Journal, CanBeReadAndRecycledWhileItIsWritten) {

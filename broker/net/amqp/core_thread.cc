@@ -48,16 +48,6 @@ CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
 
 CoreThread::~CoreThread() { stop_and_join(); }
 
-void CoreThread::set_store(storage::DurableStore& store) {
-    store_ = &store;
-    loop_.set_slow_work([this](bool alone) {
-        if (alone)
-            store_->write_lone_commit();
-        else
-            store_->pass_lone_commit_on();
-    });
-}
-
 void CoreThread::add_lane(Lane& lane) {
     ASSERT(lane.index() == lanes_.size());
     lanes_.push_back(&lane);
@@ -185,7 +175,6 @@ void CoreThread::carry_out(Time now) {
             output.grown_bytes += append->record.size();
         perform(request);
     }
-    if (!output.store.empty() && store_->has_lone_commit()) loop_.want_slow_work();
     for (std::size_t i = 0; i < lanes_.size(); ++i)
         if (!output.effects[i].empty()) lanes_[i]->give(output.effects[i]);
     for (std::size_t i = 0; i < inner_lanes_.size(); ++i)
@@ -256,7 +245,6 @@ storage::StoreEvents CoreThread::store_events() {
     events.on_pages_settled = [this](std::uint64_t bytes) {
         post_store_event([&](StoreMailbox& mailbox) { mailbox.settled_page_bytes += bytes; });
     };
-    events.on_held_up = [this] { guard(on_fatal_, [this] { loop_.stand_in(); }); };
     events.on_fatal = on_fatal_;
     return events;
 }

@@ -37,7 +37,7 @@ public:
 
     EventLoop& loop() { return loop_; }
     /// Before start(); a broker in memory has none.
-    void set_store(storage::DurableStore& store);
+    void set_store(storage::DurableStore& store) { store_ = &store; }
     /// In the order of their index, before start().
     void add_lane(Lane& lane);
     /// A lane behind all others, before start(): it has no sockets. `give` takes its effects on the core's thread, within a turn: it
