@@ -93,21 +93,26 @@ public:
     void close() { socket_.close(); }
 
     void on_readable() override {
-        if (socket_.fd() < 0 || (!std::exchange(is_known_, true) && hand_over())) return;
+        if (socket_.fd() < 0 || (!is_known_ && hand_over())) return;
         std::array<char, kReadBytes> octets;
         const ssize_t size = ::recv(socket_.fd(), octets.data(), octets.size(), MSG_DONTWAIT);
         if (size < 0 && is_for_later(errno)) return start();
         if (size <= 0) return end();
+        is_known_ = true;
         input_.append(octets.data(), static_cast<std::size_t>(size));
         read_line();
     }
     void on_writable() override { send(); }
 
 private:
-    /// To whom its language is.
+    /// Passes a client of AMQP or HTTP on. Returns true if there is nothing to read here now.
     bool hand_over() {
         char first = 0;
         const ssize_t seen = ::recv(socket_.fd(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
+        if (seen < 0 && is_for_later(errno)) {
+            start();
+            return true;
+        }
         // "AMQP", or the name of an HTTP method; none of those begins with an A.
         const auto& taker = first == 'A' ? server_->speaks_amqp : server_->speaks_http;
         if (seen != 1 || first < 'A' || first > 'Z' || !taker) return false;

@@ -62,8 +62,6 @@ public:
 
     Journal journal;
     std::vector<Bytes> replayed;
-    /// On the thread that has written it. Set while none is written.
-    std::function<void()> on_commit;
 
 private:
     Lsn last_;

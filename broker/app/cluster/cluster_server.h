@@ -2,7 +2,8 @@
 #pragma once
 
 #include "broker/config/config.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/core/core.h"
+#include "broker/net/io/event_loop.h"
 #include "cluster/discovery/discovery_error.h"
 #include "cluster/transport/inquiry.h"
 

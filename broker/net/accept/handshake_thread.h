@@ -4,7 +4,6 @@
 
 #include "broker/net/accept/admission_control.h"
 #include "broker/net/accept/arrival.h"
-#include "broker/net/amqp/core_thread.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/io/log_limit.h"
 

@@ -4,8 +4,6 @@
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
-#include <exception>
-
 namespace lvt::broker {
 
 namespace {
@@ -14,16 +12,6 @@ namespace {
 /// the core takes all of them in one turn, and a consumer is given 256 KB a turn.
 constexpr std::size_t kLaneCreditBytes = 512 * 1024;
 constexpr std::size_t kLaneResumeBytes = 256 * 1024;
-
-void guard(const FatalHandler& on_fatal, const std::function<void()>& work) {
-    try {
-        work();
-    } catch (const AssertionFailure& failure) {
-        on_fatal({ErrorKind::invalid, fmt::format("internal error: {}", failure.what())});
-    } catch (const std::exception& failure) {
-        on_fatal({ErrorKind::io, fmt::format("internal error: {}", failure.what())});
-    }
-}
 
 std::uint64_t published_bytes(const CommandBatch& batch) {
     std::uint64_t bytes = 0;
@@ -35,10 +23,6 @@ std::uint64_t published_bytes(const CommandBatch& batch) {
 }
 
 }  // namespace
-
-void run_guarded(EventLoop& loop, const FatalHandler& on_fatal) {
-    guard(on_fatal, [&] { loop.run(); });
-}
 
 CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
     : core_(core),

@@ -21,12 +21,6 @@ namespace lvt::broker {
 
 class Lane;
 
-/// What ended a thread, a store or a broker for good. Any thread; called at most once by each source.
-using FatalHandler = std::function<void(Error)>;
-
-/// Runs the loop until it is stopped; an exception (a failed ASSERT, no memory) becomes a call of `on_fatal`.
-void run_guarded(EventLoop& loop, const FatalHandler& on_fatal);
-
 class CoreThread {
 public:
     /// All must outlive it.

@@ -1,14 +1,20 @@
-// EventLoop: one thread's reactor, on epoll. A socket is waited for, then read or written by its owner without blocking.
+// EventLoop: one thread's Boost.Asio io_context, with its sockets, timers and signals.
+//
+// The loop only reports that a socket is ready. Its owner then reads or writes without blocking, so
+// idle connections hold no buffers. Only event_loop.cc includes Asio, which is slow to compile.
 #pragma once
 
 #include "protocol/base/clock.h"
+#include "protocol/base/result.h"
 
 #include <functional>
+#include <initializer_list>
 #include <memory>
 
 namespace lvt::broker {
 
-/// Whoever waits for a file descriptor. Kept alive by the loop while a wait is pending.
+/// Receives the readiness of a file descriptor. The loop keeps it alive while a wait is pending.
+/// A call can be spurious, so the following read or write may still fail with EAGAIN.
 class SocketEvents {
 public:
     virtual ~SocketEvents() = default;
@@ -25,27 +31,27 @@ public:
 
     /// Runs handlers until stop(). What a handler throws comes out of here.
     void run();
+    /// Runs handlers until `done` returns true after one of them. The loop can run again afterwards.
+    void run_until(const std::function<bool()>& done);
     /// Any thread. Handlers that have not run are dropped with the loop.
     void stop();
     /// Any thread. Runs in run(), in the order of posting.
     void post(std::function<void()> handler);
 
-    // Work that may keep the loop's thread waiting.
-
-    /// Before run(). `work(alone)` is called between two handlers once want_slow_work() has asked for it. Not `alone`: others want the loop,
-    /// and the work is better done elsewhere.
-    void set_slow_work(std::function<void(bool alone)> work);
-    /// A handler's.
-    void want_slow_work();
-    /// Any other thread: runs handlers for as long as the loop's thread is in its slow work. What a handler throws comes out of here.
-    void stand_in();
-
 private:
     friend class WatchedSocket;
     friend class LoopTimer;
+    friend class SignalWatch;
     struct Impl;
     std::unique_ptr<Impl> impl_;
 };
+
+/// Receives the error that ended a thread, a store or a broker. Each source calls it at most once,
+/// on any thread.
+using FatalHandler = std::function<void(Error)>;
+
+/// Runs the loop until it is stopped. An exception, such as a failed ASSERT, goes to `on_fatal`.
+void run_guarded(EventLoop& loop, const FatalHandler& on_fatal);
 
 /// A non-blocking file descriptor, closed with it. The loop's thread only.
 class WatchedSocket {
@@ -58,12 +64,11 @@ public:
 
     /// -1 once closed.
     int fd() const;
-    /// One on_readable() as soon as there is something to read (end of file and errors count). One wait at a time.
+    /// Calls on_readable() once, as soon as there is input, the end of the file or an error.
+    /// Does nothing while such a wait is pending.
     void wait_readable(std::shared_ptr<SocketEvents> events);
     /// One on_writable().
     void wait_writable(std::shared_ptr<SocketEvents> events);
-    /// What comes on it may wait for a slow work, and is no reason to do that elsewhere.
-    void set_patient();
     /// Pending waits are dropped without a call.
     void close();
     /// The same, but the descriptor stays open and belongs to the caller. -1 once closed.
@@ -71,10 +76,11 @@ public:
 
 private:
     struct Impl;
-    std::unique_ptr<Impl> impl_;
+    std::shared_ptr<Impl> impl_;
 };
 
-/// Calls its handler once for each arm(). The loop's thread only; the owner outlives the loop's run().
+/// Calls its handler once for each arm_at_latest(). Only the loop's thread may use it, and it must
+/// not outlive the loop.
 class LoopTimer {
 public:
     LoopTimer(EventLoop& loop, std::function<void()> handler);
@@ -88,7 +94,22 @@ public:
 
 private:
     struct Impl;
-    std::unique_ptr<Impl> impl_;
+    std::shared_ptr<Impl> impl_;
+};
+
+/// Catches signals and reports each on the loop's thread. Signal handlers belong to the whole
+/// process, so an embedded broker must not use this. It must not outlive the loop.
+class SignalWatch {
+public:
+    SignalWatch(
+        EventLoop& loop, std::initializer_list<int> signals, std::function<void(int)> handler);
+    SignalWatch(const SignalWatch&) = delete;
+    SignalWatch& operator=(const SignalWatch&) = delete;
+    ~SignalWatch();
+
+private:
+    struct Impl;
+    std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace lvt::broker

@@ -89,6 +89,8 @@ struct PeerTransport::Connection final : LinkDriver {
                 end(std::strerror(error));
                 return transport.note_failure(address, error);
             }
+            // A spurious wake-up can come while the connection is still being made.
+            if (remote_end(socket().fd()).port == 0) return socket().wait_writable(self());
             connecting = false;
         }
         open();

@@ -1,13 +1,14 @@
 #include "broker/net/io/event_loop.h"
 
 #include <gtest/gtest.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <functional>
 #include <memory>
-#include <semaphore>
+#include <stdexcept>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -54,97 +55,92 @@ TEST(EventLoop, TakesPostsFromOtherThreads) {
     EXPECT_EQ(seen, 1000);
 }
 
-TEST(EventLoop, SaysWhetherSlowWorkKeepsOthersWaiting) {
+TEST(EventLoop, KeepsItsOwnPostAheadOfALaterOneFromAnotherThread) {
     EventLoop loop;
-    std::vector<bool> alone;
-    loop.set_slow_work([&](bool is_alone) {
-        alone.push_back(is_alone);
-        if (alone.size() == 2) return loop.stop();
-        loop.post([&loop] { loop.want_slow_work(); });
+    std::vector<int> seen;
+    loop.post([&] {
+        loop.post([&seen] { seen.push_back(1); });
+        std::thread([&] { loop.post([&seen] { seen.push_back(2); }); }).join();
     });
-    loop.post([&loop] {
-        loop.want_slow_work();
-        loop.post([] {});
-    });
-    loop.run();
-    EXPECT_EQ(alone, (std::vector<bool>{false, true}));
+    loop.run_until([&seen] { return seen.size() == 2; });
+    EXPECT_EQ(seen, (std::vector<int>{1, 2}));
 }
 
-/// Its socket is readable for ever, and each time it wants the slow work.
-struct Insatiable final : SocketEvents, std::enable_shared_from_this<Insatiable> {
-    explicit Insatiable(EventLoop& on) : loop(on), socket(on, ::eventfd(1, EFD_NONBLOCK)) {}
+TEST(EventLoop, RunsAgainAfterRunUntil) {
+    EventLoop loop;
+    int seen = 0;
+    for (int i = 0; i < 2; ++i) loop.post([&seen] { ++seen; });
+    loop.run_until([&seen] { return seen == 1; });
+    EXPECT_EQ(seen, 1);
+    loop.run_until([&seen] { return seen == 2; });
+    EXPECT_EQ(seen, 2);
+}
+
+TEST(EventLoop, ReportsAnExceptionAsFatal) {
+    EventLoop loop;
+    loop.post([] { throw std::runtime_error("broken"); });
+    std::string reported;
+    run_guarded(loop, [&reported](const Error& error) { reported = error.message; });
+    EXPECT_EQ(reported, "internal error: broken");
+}
+
+/// Owns a socket, never reads it, and waits again each time it is readable.
+struct Rewaiting final : SocketEvents, std::enable_shared_from_this<Rewaiting> {
+    Rewaiting(EventLoop& loop, int fd) : socket(loop, fd) {}
     void on_readable() override {
-        loop.want_slow_work();
+        ++calls;
         socket.wait_readable(shared_from_this());
     }
     void on_writable() override {}
 
-    EventLoop& loop;
     WatchedSocket socket;
+    int calls = 0;
 };
 
-TEST(EventLoop, DoesSlowWorkAloneBesideTwoSocketsAndNotBesideThree) {
-    for (const int sockets : {2, 3}) {
+/// Returns a waiting socket that stays readable, because its other end is closed.
+std::shared_ptr<Rewaiting> always_readable(EventLoop& loop) {
+    int ends[2];
+    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
+    ::close(ends[1]);
+    auto owner = std::make_shared<Rewaiting>(loop, ends[0]);
+    owner->socket.wait_readable(owner);
+    return owner;
+}
+
+TEST(EventLoop, ServesBusySocketsAndPostsInTurn) {
+    EventLoop loop;
+    const std::shared_ptr<Rewaiting> first = always_readable(loop);
+    const std::shared_ptr<Rewaiting> second = always_readable(loop);
+    int posts = 0;
+    std::function<void()> again = [&] {
+        ++posts;
+        loop.post(again);
+    };
+    loop.post(again);
+    loop.run_until([&] { return first->calls == 100; });
+    EXPECT_NEAR(second->calls, 100, 2);
+    EXPECT_NEAR(posts, 100, 2);
+}
+
+TEST(EventLoop, ReleasesTheOwnersOfPendingWaitsWhenDestroyed) {
+    std::weak_ptr<Rewaiting> owner;
+    {
         EventLoop loop;
-        std::vector<std::shared_ptr<Insatiable>> all;
-        for (int i = 0; i < sockets; ++i) {
-            all.push_back(std::make_shared<Insatiable>(loop));
-            all.back()->socket.wait_readable(all.back());
-        }
-        int works = 0;
-        int alone = 0;
-        loop.set_slow_work([&](bool is_alone) {
-            alone += is_alone ? 1 : 0;
-            if (++works == 100) loop.stop();
-        });
-        loop.run();
-        EXPECT_EQ(alone, sockets == 2 ? 100 : 0);
-        for (const auto& one : all) one->socket.close();
+        owner = always_readable(loop);
+        EXPECT_FALSE(owner.expired());
     }
+    EXPECT_TRUE(owner.expired());
 }
 
-TEST(EventLoop, DoesSlowWorkAloneBesideAnyNumberOfPatientSockets) {
+TEST(SignalWatch, ReportsEachSignalOnTheLoop) {
     EventLoop loop;
-    std::vector<std::shared_ptr<Insatiable>> all;
-    for (int i = 0; i < 5; ++i) {
-        all.push_back(std::make_shared<Insatiable>(loop));
-        if (i > 0) all.back()->socket.set_patient();
-        all.back()->socket.wait_readable(all.back());
-    }
-    std::vector<bool> alone;
-    loop.set_slow_work([&](bool is_alone) {
-        alone.push_back(is_alone);
-        if (alone.size() == 100) loop.stop();
-    });
-    loop.run();
-    EXPECT_EQ(alone, std::vector<bool>(100, true));
-    for (const auto& one : all) one->socket.close();
-}
-
-TEST(EventLoop, GoesOnOnAnotherThreadWhileItsOwnIsHeldUp) {
-    EventLoop loop;
-    std::binary_semaphore begun(0);
-    std::binary_semaphore over(0);
-    std::thread::id held_up;
-    loop.set_slow_work([&](bool) {
-        held_up = std::this_thread::get_id();
-        begun.release();
-        over.acquire();
-        loop.post([&loop] { loop.stop(); });
-    });
-    loop.post([&loop] { loop.want_slow_work(); });
-    std::thread other([&] {
-        begun.acquire();
-        loop.post([&over, self = std::this_thread::get_id()] {
-            EXPECT_EQ(std::this_thread::get_id(), self);
-            over.release();
-        });
-        loop.stand_in();
-        loop.stand_in();  // there is nothing to stand in for
-    });
-    loop.run();
-    EXPECT_EQ(held_up, std::this_thread::get_id());
-    other.join();
+    std::vector<int> seen;
+    const SignalWatch watch(loop, {SIGUSR1, SIGUSR2}, [&seen](int one) { seen.push_back(one); });
+    ASSERT_EQ(std::raise(SIGUSR2), 0);
+    loop.run_until([&seen] { return seen.size() == 1; });
+    ASSERT_EQ(std::raise(SIGUSR1), 0);
+    loop.run_until([&seen] { return seen.size() == 2; });
+    EXPECT_EQ(seen, (std::vector<int>{SIGUSR2, SIGUSR1}));
 }
 
 TEST(WatchedSocket, ReportsReadableOnceForEachWait) {
@@ -230,7 +226,8 @@ TEST(WatchedSocket, TellsNothingOfOneThatIsClosedWhileItWasReady) {
     WatchedSocket one(loop, first[0]);
     WatchedSocket other(loop, second[0]);
     std::unique_ptr<WatchedSocket> next;
-    const auto never = std::make_shared<Acting>([&] { told += 100; });
+    // The new socket may get a spurious call, but never the handler of the closed one.
+    const auto ignore = std::make_shared<Acting>([] {});
     const auto close = [&](WatchedSocket& closed) {
         return std::make_shared<Acting>([&] {
             ++told;
@@ -238,7 +235,7 @@ TEST(WatchedSocket, TellsNothingOfOneThatIsClosedWhileItWasReady) {
             int ends[2];
             ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
             next = std::make_unique<WatchedSocket>(loop, ends[0]);
-            next->wait_readable(never);
+            next->wait_readable(ignore);
             loop.post([&loop, end = ends[1]] {
                 loop.post([&loop, end] {
                     loop.stop();
@@ -254,6 +251,24 @@ TEST(WatchedSocket, TellsNothingOfOneThatIsClosedWhileItWasReady) {
     EXPECT_EQ(told, 1);
     ::close(first[1]);
     ::close(second[1]);
+}
+
+TEST(WatchedSocket, DropsAQueuedWriteEventWhenTheReaderClosesIt) {
+    int ends[2];
+    ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
+    ::close(ends[1]);
+    EventLoop loop;
+    int calls = 0;
+    WatchedSocket socket(loop, ends[0]);
+    const auto closing = std::make_shared<Acting>([&] {
+        ++calls;
+        socket.close();
+        loop.post([&loop] { loop.stop(); });
+    });
+    socket.wait_readable(closing);
+    socket.wait_writable(closing);
+    loop.run();
+    EXPECT_EQ(calls, 1);
 }
 
 TEST(WatchedSocket, TellsOfAnEndThatCameWhileNobodyWaited) {
@@ -291,6 +306,31 @@ TEST(LoopTimer, KeepsTheEarlierOfTwoDeadlines) {
     timer.arm_at_latest(now + Milliseconds(1'800'000), now);
     loop.run();
     EXPECT_EQ(fired, 1);
+}
+
+TEST(LoopTimer, StaysSilentWhenDestroyedWhileDue) {
+    EventLoop loop;
+    int fired = 0;
+    std::unique_ptr<LoopTimer> timers[2];
+    for (auto& timer : timers) {
+        timer = std::make_unique<LoopTimer>(loop, [&] {
+            ++fired;
+            for (auto& one : timers) one.reset();
+            loop.post([&loop] { loop.stop(); });
+        });
+        timer->arm_at_latest(Milliseconds(0), Milliseconds(1000));
+    }
+    loop.run();
+    EXPECT_EQ(fired, 1);
+}
+
+TEST(LoopTimer, DoesNotFireForTheLargestDeadline) {
+    EventLoop loop;
+    LoopTimer never(loop, [] { ADD_FAILURE(); });
+    never.arm_at_latest(Milliseconds::max(), Milliseconds(0));
+    LoopTimer soon(loop, [&loop] { loop.stop(); });
+    soon.arm_at_latest(Milliseconds(2), Milliseconds(0));
+    loop.run();
 }
 
 TEST(LoopTimer, LeavesOthersTheirTurnWhenItIsDueAgainAtOnce) {

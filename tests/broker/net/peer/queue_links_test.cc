@@ -38,7 +38,8 @@ struct LinkedNode {
         PeerTransport::Hooks hooks;
         hooks.on_frame = [this](std::uint64_t link, LinkFrame frame) {
             if (links.take_frame(link, frame)) return;
-            if (frame.payload == "question") transport.reply(link, FrameType::formation, "answer");
+            if (frame.payload == "question")
+                transport.reply(link, FrameType::formation, Bytes("answer"));
             other_frames.push_back(frame.payload);
         };
         hooks.on_open = [this](std::uint64_t link) { links.on_open(link); };
