@@ -87,6 +87,7 @@ add_executable(leveret
     process/doctor.cc
     process/hidden_arguments.cc
     process/main.cc
+    process/main_loop.cc
     process/pid_file.cc
     process/rabbitmq_server.cc
     process/serve.cc

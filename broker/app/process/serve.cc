@@ -2,23 +2,17 @@
 
 #include "broker/app/application.h"
 #include "broker/app/process/background.h"
+#include "broker/app/process/main_loop.h"
 #include "broker/app/process/pid_file.h"
 #include "broker/app/process/service_manager.h"
 #include "broker/app/process/spdlog_sink.h"
 #include "protocol/base/log_text.h"
 
-#include <poll.h>
-#include <signal.h>
-#include <sys/eventfd.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
-#include <array>
 #include <atomic>
-#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <iterator>
 
 namespace lvt::broker {
 
@@ -31,78 +25,6 @@ int complain(const Error& error) {
     std::fputs(fmt::format("leveret: {}\n", log_text(error.message, kLogLineMax)).c_str(), stderr);
     return error.kind == ErrorKind::invalid ? kConfigExitCode : kFailedExitCode;
 }
-
-/// Signals as something to wait for, and a bell for the broker's threads. Threads started later inherit the blocked signals.
-class Wakeups {
-public:
-    /// `input`: a file descriptor whose end is a reason to stop; -1 = none.
-    explicit Wakeups(int input)
-        : input_(input), bell_(::eventfd(0, EFD_CLOEXEC)), ready_(::eventfd(0, EFD_CLOEXEC)) {
-        sigset_t signals;
-        sigemptyset(&signals);
-        for (const int one : {SIGTERM, SIGINT, SIGHUP}) sigaddset(&signals, one);
-        ::sigprocmask(SIG_BLOCK, &signals, nullptr);
-        signals_ = ::signalfd(-1, &signals, SFD_CLOEXEC);
-        ::signal(SIGPIPE, SIG_IGN);
-        // A file that outgrows `ulimit -f` is an error of the write, as a full volume is.
-        ::signal(SIGXFSZ, SIG_IGN);
-    }
-    ~Wakeups() {
-        ::close(bell_);
-        ::close(ready_);
-        ::close(signals_);
-    }
-
-    /// Any thread: a reason to stop.
-    void ring() { write_one(bell_); }
-    /// Any thread: wait_for_stop() calls its `on_ready`.
-    void tell_ready() { write_one(ready_); }
-
-    /// Waits for a reason to stop; SIGHUP calls `on_hangup` and goes on.
-    template <class OnReady, class OnHangup>
-    void wait_for_stop(OnReady on_ready, OnHangup on_hangup) {
-        for (;;) {
-            pollfd waiting[] = {
-                {bell_, POLLIN, 0},
-                {signals_, POLLIN, 0},
-                {ready_, POLLIN, 0},
-                {input_, POLLIN, 0}};
-            if (::poll(waiting, std::size(waiting), -1) < 0) continue;
-            if (waiting[0].revents) return clear(bell_);
-            if (waiting[3].revents && has_ended(input_)) return;
-            if (waiting[2].revents) {
-                clear(ready_);
-                on_ready();
-            }
-            if (!waiting[1].revents) continue;
-            signalfd_siginfo received{};
-            if (::read(signals_, &received, sizeof received) != sizeof received) continue;
-            if (received.ssi_signo != SIGHUP) return;
-            on_hangup();
-        }
-    }
-
-private:
-    static void clear(int fd) {
-        std::uint64_t rung = 0;
-        [[maybe_unused]] const ssize_t got = ::read(fd, &rung, sizeof rung);
-    }
-    /// Passes over what is there.
-    static bool has_ended(int fd) {
-        std::array<char, 4096> passed_over{};
-        const ssize_t got = ::read(fd, passed_over.data(), passed_over.size());
-        return got == 0 || (got < 0 && errno != EINTR && errno != EAGAIN);
-    }
-    static void write_one(int fd) {
-        const std::uint64_t one = 1;
-        [[maybe_unused]] const ssize_t written = ::write(fd, &one, sizeof one);
-    }
-
-    int input_ = -1;
-    int bell_ = -1;
-    int ready_ = -1;
-    int signals_ = -1;
-};
 
 void announce(const Application& application) {
     std::string text;
@@ -122,10 +44,6 @@ void announce(const Application& application) {
     std::fflush(stdout);
     notify_service_manager("READY=1");
 }
-
-}  // namespace
-
-namespace {
 
 /// The first line of a log: what runs, on what, and what told it so.
 void describe(const Config& config, LogSink& log) {
@@ -147,7 +65,7 @@ struct Ended {
 
 Ended serve_once(
     const Config& config, SpdlogSink& log, RecentLog& recent_log, bool app_stopped,
-    Wakeups& wakeups, Background& background) {
+    MainLoop& main_loop, Background& background) {
     ApplicationOptions options;
     options.config = config;
     options.log = &recent_log;
@@ -157,22 +75,22 @@ Ended serve_once(
     std::atomic<int> exit_code{kFailedExitCode};
     options.on_fatal = [&](const Error& error) {
         if (error.kind == ErrorKind::invalid) exit_code = kConfigExitCode;
-        wakeups.ring();
+        main_loop.request_stop();
     };
-    options.on_ready = [&wakeups] { wakeups.tell_ready(); };
+    options.on_ready = [&main_loop] { main_loop.report_ready(); };
     options.set_log_level = [&log](std::optional<LogLevel> level) { log.set_level(level); };
     options.rotate_logs = [&log] { log.reopen(); };
-    options.on_stop_requested = [&wakeups] { wakeups.ring(); };
+    options.on_stop_requested = [&main_loop] { main_loop.request_stop(); };
     std::atomic<bool> restart{false};
     options.on_restart_requested = [&] {
         restart = true;
-        wakeups.ring();
+        main_loop.request_stop();
     };
     Result<std::unique_ptr<Application>> application = Application::start(std::move(options));
     if (application.has_error()) return {complain(application.error())};
     background.release_caller();
 
-    wakeups.wait_for_stop([&application] { announce(**application); }, [&log] { log.reopen(); });
+    main_loop.wait_for_stop([&application] { announce(**application); });
     if (!restart) notify_service_manager("STOPPING=1");
     (*application)->stop();
     if ((*application)->failed()) return {exit_code.load()};
@@ -207,10 +125,11 @@ int run_serve(const ConfigArguments& arguments) {
     for (const std::string& line : config->warnings) recent_log.write(LogLevel::warning, line);
 
     const PidFile pid_file(config->pid_file, recent_log);
-    Wakeups wakeups(arguments.until_input_ends ? STDIN_FILENO : -1);
+    MainLoop main_loop(
+        arguments.until_input_ends ? STDIN_FILENO : -1, [&log] { (*log)->reopen(); });
     for (bool app_stopped = false;; app_stopped = true) {
         const Ended ended =
-            serve_once(*config, **log, recent_log, app_stopped, wakeups, background);
+            serve_once(*config, **log, recent_log, app_stopped, main_loop, background);
         if (!ended.restart) return ended.exit_code;
     }
 }
