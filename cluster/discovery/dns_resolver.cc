@@ -1,21 +1,21 @@
 #include "cluster/discovery/dns_resolver.h"
 
-#include "protocol/base/assert.h"
-#include "protocol/base/owned_fd.h"
-
 #include <ares.h>
 #include <arpa/inet.h>
 #include <arpa/nameser.h>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/posix/stream_descriptor.hpp>
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 #include <netdb.h>
-#include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/time.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <chrono>
+#include <list>
 #include <tuple>
 
 namespace lvt::discovery {
@@ -54,6 +54,31 @@ std::string reverse_name(std::string_view address) {
     return out + "ip6.arpa";
 }
 
+/// Lets Asio watch a socket that c-ares owns.
+class BorrowedSocket {
+public:
+    using Descriptor = boost::asio::posix::stream_descriptor;
+
+    /// Throws if Asio has no descriptors or memory left.
+    BorrowedSocket(boost::asio::io_context& context, ares_socket_t socket)
+        : descriptor_(context, socket) {}
+    BorrowedSocket(const BorrowedSocket&) = delete;
+    BorrowedSocket& operator=(const BorrowedSocket&) = delete;
+    ~BorrowedSocket() { descriptor_.release(); }
+
+    /// Stores the socket in `ready` when it becomes ready.
+    void wait(Descriptor::wait_type type, ares_socket_t& ready) {
+        descriptor_.async_wait(
+            type,
+            [&ready, socket = descriptor_.native_handle()](const boost::system::error_code& error) {
+                if (error != boost::asio::error::operation_aborted) ready = socket;
+            });
+    }
+
+private:
+    Descriptor descriptor_;
+};
+
 }  // namespace
 
 struct DnsResolver::State {
@@ -61,7 +86,10 @@ struct DnsResolver::State {
     ares_channel channel = nullptr;
     /// /etc/resolv.conf is read when a channel is made, and may have been written since.
     bool outdated = false;
-    OwnedFd wake;
+    boost::asio::io_context context;
+    /// Keeps the context waiting for a timeout even when c-ares has no socket open.
+    boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{
+        context.get_executor()};
     std::atomic<bool> cancelled = false;
 
     ~State() {
@@ -97,7 +125,13 @@ struct DnsResolver::State {
         }
         DnsAnswer answer;
         ares_query(channel, name.c_str(), ns_c_in, type, take_answer, &answer);
-        while (!answer.done && !cancelled) turn();
+        try {
+            while (!answer.done && !cancelled) turn();
+        } catch (const boost::system::system_error& failure) {
+            context.poll();
+            ares_cancel(channel);
+            return transient(fmt::format("dns: {}", failure.what()));
+        }
         if (!answer.done) {
             ares_cancel(channel);
             return kCancelled;
@@ -111,33 +145,30 @@ struct DnsResolver::State {
         return transient(std::move(message));
     }
 
-    /// Waits for what comes first: an answer, a time of c-ares' own, cancel().
+    /// Waits for a socket of c-ares, its next timeout or cancel(), and lets c-ares continue.
     void turn() {
         std::array<ares_socket_t, ARES_GETSOCK_MAXNUM> sockets{};
-        std::array<pollfd, ARES_GETSOCK_MAXNUM + 1> polled{};
         const int wanted = ares_getsock(channel, sockets.data(), ARES_GETSOCK_MAXNUM);
-        std::size_t count = 0;
-        polled[count++] = {wake.get(), POLLIN, 0};
+        ares_socket_t readable = ARES_SOCKET_BAD;
+        ares_socket_t writable = ARES_SOCKET_BAD;
+        std::list<BorrowedSocket> watched;
         for (int i = 0; i < ARES_GETSOCK_MAXNUM; ++i) {
-            short events = 0;
-            if (ARES_GETSOCK_READABLE(wanted, i)) events |= POLLIN;
-            if (ARES_GETSOCK_WRITABLE(wanted, i)) events |= POLLOUT;
-            if (events != 0) polled[count++] = {sockets[static_cast<unsigned>(i)], events, 0};
+            const bool reads = ARES_GETSOCK_READABLE(wanted, i) != 0;
+            const bool writes = ARES_GETSOCK_WRITABLE(wanted, i) != 0;
+            if (!reads && !writes) continue;
+            BorrowedSocket& socket =
+                watched.emplace_back(context, sockets[static_cast<unsigned>(i)]);
+            if (reads) socket.wait(BorrowedSocket::Descriptor::wait_read, readable);
+            if (writes) socket.wait(BorrowedSocket::Descriptor::wait_write, writable);
         }
         timeval longest{1, 0};
         timeval next{};
         const timeval* const left = ares_timeout(channel, &longest, &next);
-        ::poll(
-            polled.data(), count, static_cast<int>(left->tv_sec * 1000 + left->tv_usec / 1000 + 1));
-        if (count == 1) return ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-        for (std::size_t i = 1; i < count; ++i) {
-            const short came = polled[i].revents;
-            const bool in = (came & (POLLIN | POLLERR | POLLHUP)) != 0;
-            const bool out = (came & (POLLOUT | POLLERR | POLLHUP)) != 0;
-            // Also without an event: times are kept there.
-            ares_process_fd(
-                channel, in ? polled[i].fd : ARES_SOCKET_BAD, out ? polled[i].fd : ARES_SOCKET_BAD);
-        }
+        context.run_one_for(Milliseconds(left->tv_sec * 1000 + left->tv_usec / 1000 + 1));
+        // The other waits end here, because c-ares may close their sockets.
+        watched.clear();
+        context.poll();
+        ares_process_fd(channel, readable, writable);
     }
 };
 
@@ -148,8 +179,6 @@ DiscoveryResult<std::unique_ptr<DnsResolver>> DnsResolver::make(DnsOptions optio
     static const int kLoaded = ares_library_init(ARES_LIB_INIT_ALL);
     if (kLoaded != ARES_SUCCESS) return permanent("dns: c-ares cannot be initialised");
     auto state = std::make_unique<State>();
-    state->wake = OwnedFd{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-    ASSERT(state->wake.get() >= 0);
     state->options = std::move(options);
     DiscoveryResult<void> opened = state->open();
     if (opened.has_error()) return std::move(opened).error();
@@ -228,9 +257,7 @@ DiscoveryResult<std::vector<DnsService>> DnsResolver::services(std::string_view 
 
 void DnsResolver::cancel() {
     state_->cancelled = true;
-    const std::uint64_t one = 1;
-    // A full counter wakes as well.
-    static_cast<void>(::write(state_->wake.get(), &one, sizeof one) == sizeof one);
+    boost::asio::post(state_->context, [] {});
 }
 
 }  // namespace lvt::discovery

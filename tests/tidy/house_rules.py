@@ -63,6 +63,8 @@ BANNED = [
      ("broker/net/", "storage/", "broker/app/", "broker/load/", "broker/ctl/", "tests/", "bench/")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      ()),
+    # Boost.Asio runs every event loop.
+    ("a reactor's system call", re.compile(r"\b(epoll_|eventfd|timerfd|signalfd)"), ("bench/", "tests/")),
     ("an exit", re.compile(r"(?<![\w.>])(std::)?(abort|exit|_exit|quick_exit)\s*\("),
      ("broker/app/process/main.cc", "tests/", "bench/")),
 ]
