@@ -140,7 +140,9 @@ private:
     /// A client of the control socket that speaks AMQP.
     void take_owner(OwnedFd socket);
     void hand_over(Arrival&& arrival);
-    void wait_for_connections();
+    /// Calls `done`, on a lane's thread, once every lane has been without connections.
+    void when_lanes_empty(std::function<void()> done);
+    void drop_connections(Lane::Drop which);
     std::size_t connection_count() const;
     std::optional<ClusterStatus> cluster_status() const;
     void fail(Error error);
@@ -193,16 +195,16 @@ private:
     bool app_wanted_ = true;
     /// Between start and stop_app(); the core's thread.
     bool accepting_ = false;
-    /// Until the connections that stop_app() ends are gone.
+    /// Drops the connections that are still open some time after stop_app().
     std::unique_ptr<LoopTimer> app_timer_;
     std::function<void()> app_stopped_;
-    Milliseconds drop_connections_at_{0};
 
     mutable std::mutex mutex_;
     std::condition_variable changed_;
-    bool running_ = false;  // guarded by mutex_
-    bool failed_ = false;   // guarded by mutex_
-    bool stopped_ = false;  // guarded by mutex_
+    bool running_ = false;      // guarded by mutex_
+    bool failed_ = false;       // guarded by mutex_
+    bool stopped_ = false;      // guarded by mutex_
+    bool lanes_empty_ = false;  // guarded by mutex_
 };
 
 }  // namespace lvt::broker

@@ -6,6 +6,8 @@
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
 
+#include <atomic>
+
 namespace lvt::broker {
 
 namespace {
@@ -17,8 +19,6 @@ constexpr Milliseconds kPeerGrace{1'000};
 /// How long sockets stay open for close-ok once the core has stopped. py-amqp writes close-ok
 /// before it reports the reason, so an earlier reset would hide the reason from it.
 constexpr Milliseconds kCloseOkGrace{100};
-/// How often stop_app looks whether they have gone.
-constexpr Milliseconds kLookInterval{5};
 /// How long the core has to finish after that; a disk that takes longer is left with an unclean stop.
 constexpr Milliseconds kStopLimit{10'000};
 
@@ -37,23 +37,28 @@ void Application::stop_app(std::function<void()> done) {
         CloseConnections{{}, true, "broker forced connection closure with reason 'shutdown'"},
         [](const AdminReply&) {});
     app_stopped_ = std::move(done);
-    drop_connections_at_ = clock_.now().monotonic + kCloseGrace;
-    app_timer_ =
-        std::make_unique<LoopTimer>(core_thread_->loop(), [this] { wait_for_connections(); });
-    wait_for_connections();
+    app_timer_ = std::make_unique<LoopTimer>(
+        core_thread_->loop(), [this] { drop_connections(Lane::Drop::all); });
+    const Milliseconds now = clock_.now().monotonic;
+    app_timer_->arm_at_latest(now + kCloseGrace, now);
+    when_lanes_empty([this] {
+        core_thread_->loop().post([this] {
+            app_timer_.reset();
+            if (app_stopped_) std::exchange(app_stopped_, nullptr)();
+        });
+    });
 }
 
-void Application::wait_for_connections() {
-    if (connection_count() == 0) {
-        if (app_stopped_) std::exchange(app_stopped_, nullptr)();
-        return;
-    }
-    const Milliseconds now = clock_.now().monotonic;
-    if (now >= drop_connections_at_) {
-        for (const auto& lane : lanes_) lane->drop_connections();
-        drop_connections_at_ = now + kCloseGrace;
-    }
-    app_timer_->arm_at_latest(now + kLookInterval, now);
+void Application::when_lanes_empty(std::function<void()> done) {
+    const auto left = std::make_shared<std::atomic<std::size_t>>(lanes_.size());
+    const auto count_down = [left, done = std::move(done)] {
+        if (--*left == 0) done();
+    };
+    for (const auto& lane : lanes_) lane->when_empty(count_down);
+}
+
+void Application::drop_connections(Lane::Drop which) {
+    for (const auto& lane : lanes_) lane->drop_connections(which);
 }
 
 Result<void> Application::start_app() {
@@ -123,13 +128,16 @@ void Application::stop_gracefully() {
     std::unique_lock lock(mutex_);
     const auto over = [this] { return stopped_ || failed_; };
     if (changed_.wait_for(lock, kCloseGrace, over)) {
-        for (const auto& lane : lanes_) lane->drop_lingering_connections();
-        const Milliseconds end = clock_.now().monotonic + kCloseOkGrace;
-        while (!failed_ && connection_count() > 0 && clock_.now().monotonic < end)
-            changed_.wait_for(lock, Milliseconds{1});
+        drop_connections(Lane::Drop::lingering);
+        when_lanes_empty([this] {
+            const std::lock_guard notifying(mutex_);
+            lanes_empty_ = true;
+            changed_.notify_all();
+        });
+        changed_.wait_for(lock, kCloseOkGrace, [this] { return lanes_empty_ || failed_; });
         return;
     }
-    for (const auto& lane : lanes_) lane->drop_connections();
+    drop_connections(Lane::Drop::all);
     if (cluster_) {
         if (changed_.wait_for(lock, kPeerGrace, over)) return;
         core_thread_->call([this](Core& core, Time now) {

@@ -143,22 +143,25 @@ void Lane::look_again() {
     loop_->post([this] { touch_all(); });
 }
 
-void Lane::drop_connections() {
-    loop_->post([this] {
+void Lane::drop_connections(Drop which) {
+    loop_->post([this, which] {
         const Time now = clock_.now();
         for (const auto& driver : drivers_)
-            if (driver) driver->drop(now);
+            if (driver && (which == Drop::all || driver->is_lingering())) driver->drop(now);
         end_of_turn(now);
     });
 }
 
-void Lane::drop_lingering_connections() {
-    loop_->post([this] {
-        const Time now = clock_.now();
-        for (const auto& driver : drivers_)
-            if (driver && driver->is_lingering()) driver->drop(now);
-        end_of_turn(now);
+void Lane::when_empty(std::function<void()> done) {
+    loop_->post([this, done = std::move(done)] {
+        awaiting_empty_.push_back(done);
+        notify_if_empty();
     });
+}
+
+void Lane::notify_if_empty() {
+    if (connection_count() > 0) return;
+    for (const auto& done : std::exchange(awaiting_empty_, {})) done();
 }
 
 void Lane::close_all() {
@@ -262,6 +265,7 @@ void Lane::flush(ConnectionDriver& driver, Time now) {
     drivers_[slot].reset();
     free_slots_.push_back(slot);
     connections_.fetch_sub(1, std::memory_order_relaxed);
+    notify_if_empty();
 }
 
 void Lane::schedule(ConnectionDriver& driver, Time now) {

@@ -69,10 +69,16 @@ public:
     void resume_reading();
     /// Any thread: connections that were not read may be read now (BodyBudget).
     void look_again();
-    /// Any thread: treats every socket as gone. For a stop that clients do not follow.
-    void drop_connections();
-    /// Closes the sockets of clients that have received close-ok. Any thread may call it.
-    void drop_lingering_connections();
+    enum class Drop : std::uint8_t {
+        all,
+        /// Only the connections that have been sent close-ok.
+        lingering,
+    };
+    /// Treats sockets as gone, for a stop that clients do not follow. Any thread may call it.
+    void drop_connections(Drop which);
+    /// Calls `done` on the lane's thread as soon as the lane has no connection. Any thread may call
+    /// it. `done` must not call the lane.
+    void when_empty(std::function<void()> done);
     /// Lane's thread, when its loop has ended: closes all sockets without a word to the core.
     void close_all();
 
@@ -98,6 +104,7 @@ public:
 
 private:
     void touch_all();
+    void notify_if_empty();
 
     struct Deadline {
         Milliseconds at;
@@ -146,6 +153,7 @@ private:
     std::vector<std::uint32_t> free_slots_;
     std::uint32_t next_epoch_ = 1;
     std::atomic<std::size_t> connections_{0};
+    std::vector<std::function<void()>> awaiting_empty_;
     std::vector<ConnectionDriver*> touched_;
     std::vector<ConnectionDriver*> flushing_;
     /// Those with much to send; some may be gone.
