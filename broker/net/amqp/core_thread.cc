@@ -4,8 +4,6 @@
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
-#include <exception>
-
 namespace lvt::broker {
 
 namespace {
@@ -14,16 +12,6 @@ namespace {
 /// the core takes all of them in one turn, and a consumer is given 256 KB a turn.
 constexpr std::size_t kLaneCreditBytes = 512 * 1024;
 constexpr std::size_t kLaneResumeBytes = 256 * 1024;
-
-void guard(const FatalHandler& on_fatal, const std::function<void()>& work) {
-    try {
-        work();
-    } catch (const AssertionFailure& failure) {
-        on_fatal({ErrorKind::invalid, fmt::format("internal error: {}", failure.what())});
-    } catch (const std::exception& failure) {
-        on_fatal({ErrorKind::io, fmt::format("internal error: {}", failure.what())});
-    }
-}
 
 std::uint64_t published_bytes(const CommandBatch& batch) {
     std::uint64_t bytes = 0;
@@ -36,10 +24,6 @@ std::uint64_t published_bytes(const CommandBatch& batch) {
 
 }  // namespace
 
-void run_guarded(EventLoop& loop, const FatalHandler& on_fatal) {
-    guard(on_fatal, [&] { loop.run(); });
-}
-
 CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
     : core_(core),
       clock_(clock),
@@ -47,16 +31,6 @@ CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
       timer_(loop_, [this] { on_timer(); }) {}
 
 CoreThread::~CoreThread() { stop_and_join(); }
-
-void CoreThread::set_store(storage::DurableStore& store) {
-    store_ = &store;
-    loop_.set_slow_work([this](bool alone) {
-        if (alone)
-            store_->write_lone_commit();
-        else
-            store_->pass_lone_commit_on();
-    });
-}
 
 void CoreThread::add_lane(Lane& lane) {
     ASSERT(lane.index() == lanes_.size());
@@ -178,14 +152,6 @@ void CoreThread::end_of_turn(Time now) {
     if (inline_lane_) inline_lane_->end_of_turn(now);
 }
 
-void CoreThread::end_turn_soon() {
-    if (std::exchange(end_of_turn_posted_, true)) return;
-    loop_.post([this] {
-        end_of_turn_posted_ = false;
-        end_of_turn(clock_.now());
-    });
-}
-
 void CoreThread::carry_out(Time now) {
     TurnOutput& output = core_.end_turn(now);
     for (StoreRequest& request : output.store) {
@@ -193,7 +159,6 @@ void CoreThread::carry_out(Time now) {
             output.grown_bytes += append->record.size();
         perform(request);
     }
-    if (!output.store.empty() && store_->has_lone_commit()) loop_.want_slow_work();
     for (std::size_t i = 0; i < lanes_.size(); ++i)
         if (!output.effects[i].empty()) lanes_[i]->give(output.effects[i]);
     for (std::size_t i = 0; i < inner_lanes_.size(); ++i)
@@ -264,7 +229,6 @@ storage::StoreEvents CoreThread::store_events() {
     events.on_pages_settled = [this](std::uint64_t bytes) {
         post_store_event([&](StoreMailbox& mailbox) { mailbox.settled_page_bytes += bytes; });
     };
-    events.on_held_up = [this] { guard(on_fatal_, [this] { loop_.stand_in(); }); };
     events.on_fatal = on_fatal_;
     return events;
 }
