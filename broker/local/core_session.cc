@@ -68,6 +68,16 @@ void CoreSession::publish(
     batch_.emplace_back(Publish{id_, channel, mandatory, seqno, std::move(message), nullptr});
 }
 
+void CoreSession::publish_once(ChannelId channel, std::uint64_t seqno, DeduplicatedSend send) {
+    batch_.emplace_back(PublishOnce{id_, channel, seqno, std::move(send)});
+}
+
+void CoreSession::pick(
+    ChannelId channel, ConsumerSlot slot, std::uint64_t number,
+    std::shared_ptr<MessageSearch> search) {
+    batch_.emplace_back(Pick{id_, channel, slot, number, std::move(search)});
+}
+
 void CoreSession::consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue) {
     batch_.emplace_back(Consume{id_, channel, slot, consume_method(slot, queue)});
 }

@@ -69,6 +69,8 @@ public:
     void perform(ChannelId channel, amqp::Method method);
     void publish(
         ChannelId channel, std::uint64_t seqno, MessagePtr message, bool mandatory = false);
+    /// See PublishOnce.
+    void publish_once(ChannelId channel, std::uint64_t seqno, DeduplicatedSend send);
     void consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue);
     /// `encoded`: deliveries from there on go back as if they had never left. Nothing: all that the queue has for the consumer comes first. Answered with
     /// basic.cancel-ok.
@@ -78,6 +80,10 @@ public:
     void lease(ChannelId channel, std::uint64_t number, std::vector<LeasedMessage> messages);
     /// The slot, which is to be free, gets what clients hold since before the process. Answered with on_confirm() of this number.
     void take_held(ChannelId channel, ConsumerSlot slot, std::uint64_t number, const Bytes& queue);
+    /// See Pick.
+    void pick(
+        ChannelId channel, ConsumerSlot slot, std::uint64_t number,
+        std::shared_ptr<MessageSearch> search);
     /// Starts a consumer in a free slot. If the ready message `seq` exists, it becomes the slot's
     /// unacknowledged delivery 0, without a Deliver. Requires that the queue is on this node.
     void claim(ChannelId channel, ConsumerSlot slot, const Bytes& queue, storage::Seq seq);

@@ -15,18 +15,22 @@ leveret_library(leveret_sqs COLD CORE_HEADERS
         endpoint_queues.cc
         wire/fields.cc
         queues/fifo_queue.cc
+        queues/fifo_window.cc
+        queues/group_search.cc
         handler.cc
         queues/lapsed_leases.cc
         queues/lease_book.cc
         queues/leased_queue.cc
         wire/message_form.cc
         queues/move_tasks.cc
+        wire/peer_message.cc
         queues/publisher.cc
         wire/query_form.cc
         queues/queue_notes.cc
         wire/read_action.cc
         wire/read_message.cc
         wire/request.cc
+        router.cc
         auth/signature.cc
         queues/standard_queue.cc
         wire/xml_answer.cc

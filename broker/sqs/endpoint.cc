@@ -52,7 +52,17 @@ Endpoint::Endpoint(EndpointParts parts)
            [this](ByteView user, const Bytes& queue) -> std::optional<MoveTarget> {
                if (!find(queue) || !may(user, Right::write, queue)) return std::nullopt;
                return move_target(queue);
-           }}) {}
+           }}),
+      router_(
+          {parts_.clock,
+           timetable_,
+           parts_.vhost,
+           parts_.forwarded_bytes_max,
+           [this](ByteView queue) { return find(queue); },
+           [this](const Caller& caller, LeaderAction& action, const Done& done) {
+               std::visit([&](auto& one) { this->carry_out(caller, one, done); }, action);
+           },
+           parts_.relay}) {}
 
 Endpoint::~Endpoint() = default;
 
@@ -69,6 +79,10 @@ constexpr bool kChangesQueue = kIsOneOf<
 template <class One>
 constexpr bool kMayCreateQueue =
     kIsOneOf<One, GetQueueUrl, GetQueueAttributes, SendMessages, ReceiveMessage>;
+
+bool includes_counts(const Bytes& attribute) {
+    return attribute == "All" || attribute.starts_with("ApproximateNumberOfMessages");
+}
 
 }  // namespace
 
@@ -99,17 +113,41 @@ void Endpoint::begin(const Caller& caller, One& action, const Done& done) {
         });
     } else if constexpr (kMayCreateQueue<One>) {
         if (!parts_.creates_queues || find(action.queue) || !is_queue_name(action.queue))
-            return carry_out(caller, action, done);
+            return dispatch(caller, action, done);
         CreateQueue create{action.queue, {}, {}};
         if (is_fifo(action.queue)) create.attributes["FifoQueue"] = "true";
         begin(caller, create, [this, caller, action, done](const MakeAnswer& make) mutable {
             if (make().has_error()) return done(make);
-            carry_out(caller, action, done);
+            dispatch(caller, action, done);
             session_.flush();
         });
     } else {
-        carry_out(caller, action, done);
+        dispatch(caller, action, done);
     }
+}
+
+template <class One>
+void Endpoint::dispatch(const Caller& caller, One& action, const Done& done) {
+    if constexpr (!std::is_constructible_v<LeaderAction, One>) {
+        carry_out(caller, action, done);
+    } else {
+        if constexpr (std::is_same_v<One, GetQueueAttributes>) {
+            if (std::ranges::none_of(action.names, includes_counts))
+                return carry_out(caller, action, done);
+        } else if constexpr (std::is_same_v<One, ReceiveMessage>) {
+            if (!action.wait_s)
+                action.wait_s = notes_of(action.queue).number("ReceiveMessageWaitTimeSeconds");
+            // This node may still have a window from a leader that served no forwarded requests.
+            if (const auto known = leased_.find(action.queue); known != leased_.end())
+                (void)known->second->check_leadership();
+        }
+        router_.route(caller, std::move(action), done);
+    }
+}
+
+void Endpoint::on_relayed(const broker::Relayed& relayed) {
+    router_.on_relayed(relayed);
+    on_timer();
 }
 
 void Endpoint::on_effects(broker::EffectBatch& batch) {
@@ -170,7 +208,10 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
     // Each has a channel, of which there are 65,535.
     constexpr std::size_t leased_max = 4096;
     const auto known = leased_.find(queue);
-    if (known != leased_.end()) return *known->second;
+    if (known != leased_.end()) {
+        (void)known->second->check_leadership();
+        return *known->second;
+    }
     if (leased_.size() >= leased_max)
         std::erase_if(leased_, [](const auto& one) { return one.second->is_idle(); });
     const QueueTools tools{
@@ -214,16 +255,6 @@ std::optional<ReservedMessage> Endpoint::look(
         lease ? *lease : broker::MessageLease(),
         held->entry.message->charge()};
 }
-
-void answer(const Done& done, Answer answer) {
-    done([answer = std::move(answer)] { return answer; });
-}
-
-ApiError no_such_queue() {
-    return {ErrorCode::queue_does_not_exist, "The specified queue does not exist."};
-}
-
-ApiError stops() { return {ErrorCode::service_unavailable, "The broker stops."}; }
 
 Bytes delay_exchange(ByteView queue) { return Bytes("sqs.delay.") + Bytes(queue); }
 

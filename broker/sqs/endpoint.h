@@ -4,33 +4,20 @@
 
 #include "broker/core/context/permission_check.h"
 #include "broker/core/core.h"
+#include "broker/sqs/caller.h"
 #include "broker/sqs/queues/deduplicator.h"
 #include "broker/sqs/queues/leased_queue.h"
 #include "broker/sqs/queues/move_tasks.h"
 #include "broker/sqs/queues/publisher.h"
 #include "broker/sqs/queues/queue_notes.h"
 #include "broker/sqs/queues/queue_turns.h"
-#include "broker/sqs/wire/request.h"
+#include "broker/sqs/router.h"
 
 #include <functional>
 #include <map>
 #include <memory>
 
 namespace lvt::sqs {
-
-/// Who asks, and how its answer is to look.
-struct Caller {
-    Bytes user;
-    /// "http://127.0.0.1:9324", in front of queues' URLs.
-    Bytes base_url;
-    Bytes region = "us-east-1";
-    /// Any thread: the client has hung up. Null: nobody can tell.
-    std::function<bool()> is_gone;
-};
-
-/// Makes the answer, on any thread: what is long to write is not written on the core's.
-using MakeAnswer = std::function<Answer()>;
-using Done = std::function<void(MakeAnswer)>;
 
 /// All of it must outlive the endpoint. The functions are called on the core's thread and must not call back before they return.
 struct EndpointParts {
@@ -49,6 +36,9 @@ struct EndpointParts {
     std::uint64_t in_flight_bytes_max = 0;
     std::uint64_t deduplication_bytes_max = 0;
     std::uint64_t lapsed_bytes_max = 0;
+    std::uint64_t forwarded_bytes_max = 0;
+    /// Passes bytes to Core::relay(). It may be null on a node without a cluster.
+    std::function<void(cluster::NodeId, Bytes)> relay = nullptr;
 };
 
 class Endpoint {
@@ -60,6 +50,8 @@ public:
     void perform(const Caller& caller, Action action, const Done& done);
     /// The lane's effects, within a turn.
     void on_effects(broker::EffectBatch& batch);
+    /// Handles TurnOutput::relayed, within a turn or after it.
+    void on_relayed(const broker::Relayed& relayed);
     /// When next_deadline() has come; calls that are early do no harm.
     void on_timer();
     /// Monotonic.
@@ -71,6 +63,9 @@ private:
 
     template <class One>
     void begin(const Caller& caller, One& action, const Done& done);
+    /// Carries the action out here, or has the router take it to the leader of its queue.
+    template <class One>
+    void dispatch(const Caller& caller, One& action, const Done& done);
 
     // endpoint_messages.cc
     void carry_out(const Caller& caller, SendMessages& action, const Done& done);
@@ -82,13 +77,18 @@ private:
     std::optional<ApiError> send_one(
         const Caller& caller, const QueueNotes& notes, const std::shared_ptr<Sending>& sending,
         std::size_t place);
+    /// Publishes the message of a FIFO queue, and stores its ID with it.
+    void publish_fifo(
+        const broker::QueueEntry& queue, broker::MessagePtr message,
+        const broker::DeduplicationId& id, Publisher::Done done);
+    /// Wraps `done`, so that a publish ends as lost if the queue's leadership changes before then.
+    Publisher::Done in_leadership(const Bytes& queue, Publisher::Done done) const;
     template <class Settles, class Settle>
     void settle(const Caller& caller, const Settles& action, const Done& done, Settle settle_one);
     /// What the core knows of a message that the endpoint has in hand.
     std::optional<ReservedMessage> look(
         broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const;
     LeasedQueue& leased(const Bytes& queue);
-    std::uint64_t next_sequence_number();
 
     // endpoint_moves.cc
     void carry_out(const Caller& caller, StartMessageMoveTask& action, const Done& done);
@@ -150,15 +150,11 @@ private:
     LapsedLeases lapsed_;
     std::map<Bytes, std::unique_ptr<LeasedQueue>, std::less<>> leased_;
     Deduplicator sent_{timetable_, parts_.clock, parts_.deduplication_bytes_max};
-    std::uint64_t last_sequence_number_ = 0;
     MoveTasks moves_;
     QueueTurns changes_;
+    Router router_;
 };
 
-/// Answers that are short.
-void answer(const Done& done, Answer answer);
-[[nodiscard]] ApiError no_such_queue();
-[[nodiscard]] ApiError stops();
 /// The exchange that holds a queue's messages back (DelaySeconds).
 [[nodiscard]] Bytes delay_exchange(ByteView queue);
 

@@ -35,25 +35,26 @@ json::object batch_json(json::array successful, json::array failed) {
     return out;
 }
 
-/// Formats a random UUID (RFC 4122, 4.4).
-Bytes message_id_of(const SentBefore& sent) {
-    const std::uint64_t high = sent.message_id[0];
-    const std::uint64_t low = sent.message_id[1];
-    return fmt::format(
-        "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
-        high >> 32,
-        high >> 16 & 0xffff,
-        high & 0xfff,
-        (low >> 48 & 0x3fff) | 0x8000,
-        low & 0xffff'ffff'ffff);
+/// The answer to a send.
+struct Sent {
+    Bytes message_id;
+    /// It is 0 in standard queues.
+    std::uint64_t sequence_number = 0;
+};
+
+/// Derives the MessageId, so that the queue's record need not store it for a repeated send.
+Sent fifo_sent(const Deduplicator::Key& key, std::uint64_t sequence_number) {
+    constexpr std::uint64_t golden_ratio = 0x9e37'79b9'7f4a'7c15;
+    const std::uint64_t mixed = sequence_number * golden_ratio;
+    return {uuid_of({key[0] ^ mixed, key[1] ^ (mixed * golden_ratio)}), sequence_number};
 }
 
-Bytes sequence_number_of(const SentBefore& sent) {
+Bytes sequence_number_of(const Sent& sent) {
     return sent.sequence_number == 0 ? Bytes() : fmt::format("{:020}", sent.sequence_number);
 }
 
-json::object sent_json(const SendEntry& entry, const SentBefore& sent) {
-    json::object out{{"MessageId", message_id_of(sent)}, {"MD5OfMessageBody", entry.body_md5}};
+json::object sent_json(const SendEntry& entry, const Sent& sent) {
+    json::object out{{"MessageId", sent.message_id}, {"MD5OfMessageBody", entry.body_md5}};
     if (!entry.id.empty()) out["Id"] = entry.id;
     if (!entry.attributes_md5.empty()) out["MD5OfMessageAttributes"] = entry.attributes_md5;
     if (!entry.system_attributes_md5.empty())
@@ -68,6 +69,15 @@ ApiError error_of_publish(PublishEnd end) {
         ErrorCode::service_unavailable,
         "The queue did not accept the message: its leader is not reachable, it has reached its "
         "length limit, or the broker is out of memory or disk."};
+}
+
+ApiError too_many_ids(std::uint64_t bytes_max) {
+    return {
+        ErrorCode::service_unavailable,
+        fmt::format(
+            "The deduplication IDs of the last five minutes have reached their limit of {} bytes "
+            "of memory. Retry later.",
+            bytes_max)};
 }
 
 std::vector<amqp::Method> make_delay_exchange(const Bytes& queue) {
@@ -109,13 +119,15 @@ std::int64_t delay_of(const SendEntry& entry, const QueueNotes& notes, bool fifo
 /// One SendMessage or batch on its way.
 struct Endpoint::Sending {
     SendMessages action;
-    storage::QueueUid queue;
     Done done;
     json::array successful;
     std::vector<std::optional<ApiError>> errors;
     std::size_t waiting = 0;
+    /// The outcome of a send to a FIFO queue is unknown. Deduplication makes it safe to repeat all.
+    bool is_in_doubt = false;
 
-    void end(std::size_t place, PublishEnd end, const SentBefore& sent) {
+    void end(std::size_t place, PublishEnd end, const Sent& sent) {
+        is_in_doubt = is_in_doubt || (end == PublishEnd::lost && is_fifo(action.queue));
         if (end == PublishEnd::durable)
             successful.push_back(sent_json(action.entries[place], sent));
         else
@@ -123,6 +135,7 @@ struct Endpoint::Sending {
         if (--waiting == 0) finish();
     }
     void finish() {
+        if (is_in_doubt) return answer(done, no_leader());
         if (!action.is_batch) {
             if (errors[0]) return answer(done, std::move(*errors[0]));
             return answer(done, std::move(successful[0].get_object()));
@@ -157,7 +170,7 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
             return delay_of(one, notes, is_fifo(action.queue)) > 0;
         });
     auto sending =
-        std::make_shared<Sending>(Sending{std::move(action), queue->uid, done, {}, {}, 0});
+        std::make_shared<Sending>(Sending{std::move(action), done, {}, {}});
     if (!delays || has_delay_exchange(*queue)) return send(caller, sending);
     call_amqp(
         session_,
@@ -198,58 +211,80 @@ std::optional<ApiError> Endpoint::send_one(
                 bytes_max)};
     const Time now = parts_.clock.now();
     Envelope envelope;
-    SentBefore sent;
-    std::optional<Deduplicator::Key> key;
-    if (is_fifo(queue)) {
+    Sent sent;
+    std::optional<broker::DeduplicationId> id;
+    const broker::QueueEntry* const target = is_fifo(queue) ? find(queue) : nullptr;
+    if (target) {
         envelope.deduplication_id =
             entry.deduplication_id.empty() ? sha256_of(entry.body) : entry.deduplication_id;
-        Bytes seen_as = envelope.deduplication_id;
-        if (attribute_of(notes, "DeduplicationScope", true) == "messageGroup")
-            seen_as += ' ' + entry.group_id;
-        key = Deduplicator::key_of(sending->queue, seen_as);
-        if (const auto before = sent_.find(*key)) {
-            publisher_.after(before->publish, [sending, place, first = *before](PublishEnd end) {
-                sending->end(place, end, first);
-            });
+        const bool by_group = attribute_of(notes, "DeduplicationScope", true) == "messageGroup";
+        const auto key =
+            Deduplicator::key_of(envelope.deduplication_id + (by_group ? ' ' + entry.group_id : ""));
+        if (const auto before = sent_.find(*target, key)) {
+            sent = fifo_sent(key, before->sequence_number);
+            publisher_.after(before->publish, in_leadership(queue, [=](PublishEnd end) {
+                                 sending->end(place, end, sent);
+                             }));
             return std::nullopt;
         }
-        if (sent_.is_full())
-            return ApiError{
-                ErrorCode::service_unavailable,
-                fmt::format(
-                    "The deduplication IDs of the last five minutes have reached their limit of {} "
-                    "bytes of memory. Retry later.",
-                    parts_.deduplication_bytes_max)};
-        sent.sequence_number = next_sequence_number();
+        if (sent_.is_full()) return too_many_ids(parts_.deduplication_bytes_max);
+        sent = fifo_sent(key, sent_.next_sequence_number(*target));
+        id = {key, sent.sequence_number, static_cast<std::uint64_t>(now.wall.count())};
+    } else {
+        sent.message_id = uuid_of({parts_.random.next(), parts_.random.next()});
     }
-    sent.message_id = {parts_.random.next(), parts_.random.next()};
     const std::int64_t delay_s = delay_of(entry, notes, is_fifo(queue));
     envelope.exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
     envelope.routing_key = queue;
-    envelope.message_id = message_id_of(sent);
+    envelope.message_id = sent.message_id;
     envelope.sequence_number = sequence_number_of(sent);
     envelope.user = caller.user;
     envelope.sent_ms = now.wall.count();
     envelope.delay_ms = delay_s * kMsInSecond;
     envelope.retention_ms =
         static_cast<std::uint64_t>(notes.number("MessageRetentionPeriod") * kMsInSecond);
-    sent.publish = publisher_.publish(
-        make_message(session_.pool(), entry, envelope),
-        [this, sending, place, sent, key](PublishEnd end) {
-            // It may be sent again then.
-            if (end != PublishEnd::durable && key) sent_.remove(*key);
-            sending->end(place, end, sent);
-        });
-    if (key) sent_.add(*key, sending->queue, sent);
+    broker::MessagePtr message = make_message(session_.pool(), entry, envelope);
+    Publisher::Done ended = [sending, place, sent = std::move(sent)](PublishEnd end) {
+        sending->end(place, end, sent);
+    };
+    if (id)
+        publish_fifo(*target, std::move(message), *id, std::move(ended));
+    else
+        publisher_.publish(std::move(message), std::move(ended));
     return std::nullopt;
 }
 
-/// Ascends over restarts, as long as the clock does.
-std::uint64_t Endpoint::next_sequence_number() {
-    constexpr int counter_bits = 20;
-    const auto wall = static_cast<std::uint64_t>(parts_.clock.now().wall.count());
-    last_sequence_number_ = std::max(last_sequence_number_ + 1, wall << counter_bits);
-    return last_sequence_number_;
+void Endpoint::publish_fifo(
+    const broker::QueueEntry& queue, broker::MessagePtr message, const broker::DeduplicationId& id,
+    Publisher::Done done) {
+    const Leadership leadership = Leadership::of(&queue);
+    Publisher::Done ended = [this, leadership, id, done = std::move(done)](PublishEnd end) {
+        // The message may be sent again then.
+        if (end != PublishEnd::durable) sent_.remove(leadership, id.key);
+        done(end);
+    };
+    std::uint64_t number = 0;
+    if (!queue.here) {
+        number = publisher_.publish(std::move(message), std::move(ended));
+    } else if (message->exchange().empty()) {
+        number = publisher_.publish_once(
+            {queue.uid, std::move(message), id}, in_leadership(queue.name, std::move(ended)));
+    } else {
+        // A delayed message goes to another queue first. Its ID is stored when it has arrived.
+        number = publisher_.publish(std::move(message), [=, this](PublishEnd end) {
+            if (end != PublishEnd::durable) return ended(end);
+            publisher_.publish_once(
+                {leadership.queue, {}, id}, [ended](PublishEnd) { ended(PublishEnd::durable); });
+        });
+    }
+    sent_.add(queue, id.key, {id.sequence_number, number});
+}
+
+Publisher::Done Endpoint::in_leadership(const Bytes& queue, Publisher::Done done) const {
+    const Leadership before = Leadership::of(find(queue));
+    return [this, queue, before, done = std::move(done)](PublishEnd end) {
+        done(Leadership::of(find(queue)) == before ? end : PublishEnd::lost);
+    };
 }
 
 void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Done& done) {
@@ -291,7 +326,9 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
 template <class Settles, class Settle>
 void Endpoint::settle(
     const Caller& caller, const Settles& action, const Done& done, Settle settle_one) {
-    if (!find(caller, action.queue, Right::read, done)) return;
+    const broker::QueueEntry* const found = find(caller, action.queue, Right::read, done);
+    if (!found) return;
+    const bool replicates = found->replicated && found->here;
     LeasedQueue& queue = leased(action.queue);
     if (!queue.is_complete())
         return queue.when_complete([this, caller, action, done, settle_one](bool complete) {
@@ -315,11 +352,14 @@ void Endpoint::settle(
     }
     json::object all;
     if (action.is_batch) all = batch_json(std::move(successful), std::move(failed));
-    queue.when_tasks_end(task_before, [leases = &queue, done, all = std::move(all)] {
-        // Acknowledgements alone wait for no disk.
-        if (std::is_same_v<Settles, DeleteMessages>) return answer(done, all);
-        leases->when_durable(
-            [done, all](bool safe) { answer(done, safe ? Answer(all) : Answer(stops())); });
+    queue.when_tasks_end(task_before, [leases = &queue, replicates, done, all = std::move(all)] {
+        constexpr bool deletes = std::is_same_v<Settles, DeleteMessages>;
+        // A delete waits for no disk, unless another node could take over without it.
+        if (deletes && !replicates) return answer(done, all);
+        const auto then = [done, all](bool safe) {
+            answer(done, safe ? Answer(all) : Answer(stops()));
+        };
+        deletes ? leases->when_committed(then) : leases->when_durable(then);
     });
 }
 

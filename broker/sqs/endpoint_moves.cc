@@ -88,8 +88,11 @@ void Endpoint::carry_out(const Caller& caller, ListMessageMoveTasks& action, con
     answer(done, std::move(out));
 }
 
-void Endpoint::carry_out(const Caller&, CancelMessageMoveTask& action, const Done& done) {
-    const auto moved = moves_.cancel(action.handle);
+void Endpoint::carry_out(const Caller& caller, CancelMessageMoveTask& action, const Done& done) {
+    const auto source = queue_of_arn(action.source_arn);
+    if (!source || !find(*source)) return answer(done, no_such_resource("SourceArn"));
+    if (!find(caller, *source, Right::read, done)) return;
+    const auto moved = moves_.cancel(*source, action.task_id);
     if (moved.has_error()) return answer(done, moved.error());
     answer(done, json::object{{"ApproximateNumberOfMessagesMoved", *moved}});
 }

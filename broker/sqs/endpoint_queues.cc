@@ -295,7 +295,11 @@ void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& d
             answer(done, stops());
         });
     leases.remove_all();
-    if (is_fifo(action.queue)) sent_.remove_all_of(entry->uid);
+    if (is_fifo(action.queue)) sent_.remove_all_of(*entry);
+    if (is_fifo(action.queue) && entry->here)
+        publisher_.publish_once(
+            {.queue = entry->uid, .forget_through = sent_.next_sequence_number(*entry)},
+            [](PublishEnd) {});
     amqp::QueuePurge queue;
     queue.queue = action.queue;
     // With all that it holds back. The next delayed message makes it anew.
@@ -406,6 +410,8 @@ Bytes Endpoint::made_attribute(
 void Endpoint::carry_out(const Caller& caller, GetQueueAttributes& action, const Done& done) {
     const broker::QueueEntry* const queue = find(caller, action.queue, Right::read, done);
     if (!queue) return;
+    if (const auto known = leased_.find(action.queue); known != leased_.end())
+        (void)known->second->check_leadership();
     const QueueNotes notes = notes_of(action.queue);
     const bool fifo = is_fifo(action.queue);
     json::object attributes;

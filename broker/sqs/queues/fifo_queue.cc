@@ -11,35 +11,26 @@ namespace {
 
 /// For messages that are on their way from the core.
 constexpr Milliseconds kFetchWait{2000};
-/// Without anybody who receives, after which AMQP's consumers may have the messages.
-constexpr Milliseconds kRestAfter{10'000};
 
 }  // namespace
-
-void FifoQueue::begin() {
-    // What clients hold comes first: nobody gets a message of the same group.
-    (void)is_complete();
-    if (std::exchange(consuming_, true)) return;
-    amqp::BasicQos qos;
-    qos.prefetch_count = kLookAhead;
-    tools_.session.perform(channel(), qos);
-    slot_ = slot_ % kSlots + 1;
-    tools_.session.consume(channel(), slot_, name_);
-}
 
 void FifoQueue::receive(Receive call) {
     if (auto before = given_before(call)) return answer(call, std::move(*before));
     if (auto fault = fault_of_memory(call)) return call.done(std::move(*fault));
     if (rest_timer_) tools_.timetable.remove(*std::exchange(rest_timer_, std::nullopt));
-    begin();
+    // What clients hold comes first: nobody gets a message of the same group.
+    (void)is_complete();
+    active_ = true;
+    adjust_window();
     Milliseconds wait = call.wait;
     // What is ready at the core comes with the next turn, but for what it reads from the disk.
-    const bool more =
-        free_groups_.empty() && entries_.size() < kLookAhead && tools_.ready(name_) > 0;
+    const bool more = free_groups_.empty() && tools_.ready(name_) > 0;
     if (more || !is_complete()) wait = std::max(wait, kFetchWait);
     const auto added = calls_.insert(calls_.end(), {std::move(call), std::nullopt});
     added->timer = tools_.timetable.add(now() + wait, [this, added] { end_wait(added); });
     serve();
+    if (consumer_ == 0) search();
+    arm_search();
 }
 
 void FifoQueue::end_wait(Calls::iterator call) {
@@ -56,40 +47,6 @@ void FifoQueue::on_progress() {
         if (overdue == calls_.end()) return;
         end_call(overdue, std::vector<Handout>());
     }
-}
-
-void FifoQueue::on_deliver(broker::Deliver& deliver) {
-    if (deliver.slot > kSlots) return take_over(deliver);
-    if (deliver.slot != slot_ || !consuming_) return;
-    Bytes name = group_of(*deliver.message);
-    Group& group = groups_[name];
-    const auto known = look(deliver);
-    const Place place{known ? known->seq : 0, deliver.slot, deliver.index};
-    group.waiting.insert(place);
-    list_group(name, group);
-    Entry& entry = entries_[place];
-    entry.message = std::move(deliver.message);
-    entry.group = std::move(name);
-    entry.id_seed = id_seed_of(known);
-    if (!known) return;
-    entry.known = known;
-    entry.receives = known->receives - 1;
-    if (entry.receives > 0) entry.first_received_ms = tools_.clock.now().wall.count();
-}
-
-void FifoQueue::take_over(broker::Deliver& deliver) {
-    const auto lease = take_lease(deliver);
-    if (!lease) return;
-    Entry& entry = entries_[place_of(*lease)];
-    entry.group = group_of(*deliver.message);
-    entry.message = std::move(deliver.message);
-    entry.known = look(deliver);
-    entry.receives = lease->receives;
-    entry.first_received_ms = tools_.clock.now().wall.count();
-    entry.id_seed = id_seed_of(entry.known);
-    Group& group = groups_[entry.group];
-    group.in_flight.insert(place_of(*lease));
-    list_group(entry.group, group);
 }
 
 void FifoQueue::list_group(const Bytes& name, Group& group) {
@@ -127,6 +84,7 @@ void FifoQueue::serve() {
         remember(receive, got);
         end_call(call, std::move(got));
     }
+    adjust_window();
 }
 
 void FifoQueue::remember(const Receive& call, const std::vector<Handout>& given) {
@@ -191,6 +149,7 @@ void FifoQueue::take_of_group(const Bytes& name, const Receive& call, std::vecto
             out.push_back(std::move(handout));
         }
         group.in_flight.insert(group.waiting.extract(group.waiting.begin()));
+        leave_window(entry);
     }
 }
 
@@ -211,6 +170,8 @@ void FifoQueue::end_of_flight(const Lease& lease, bool removed) {
     if (removed) {
         tools_.session.settle(channel(), lease.slot, lease.index, broker::Outcome::ack);
         entries_.erase(found);
+        --slots_.at(lease.slot).entries;
+        free_if_ended(lease.slot);
     } else {
         group.waiting.insert(place_of(lease));
     }
@@ -221,74 +182,6 @@ void FifoQueue::end_of_flight(const Lease& lease, bool removed) {
     rest_if_idle();
 }
 
-void FifoQueue::remove_all() {
-    for (const auto& [place, entry] : entries_) {
-        const auto [seq, slot, index] = place;
-        if (slot > kSlots) tools_.session.settle(channel(), slot, index, broker::Outcome::ack);
-    }
-    // What goes back now is there for the purge.
-    if (consuming_) tools_.session.cancel(channel(), slot_, 0);
-    lose_all(std::nullopt);
-}
-
-void FifoQueue::rest_if_idle() {
-    if (rest_timer_ || !calls_.empty() || leases_.size() > 0 || !consuming_) return;
-    rest_timer_ = tools_.timetable.add(now() + kRestAfter, [this] {
-        rest_timer_.reset();
-        give_back();
-    });
-}
-
-void FifoQueue::give_back() {
-    // Their count of receives is known here alone.
-    const bool any_received = std::any_of(
-        entries_.begin(), entries_.end(), [](const auto& one) { return one.second.receives > 0; });
-    if (!calls_.empty() || leases_.size() > 0 || any_received) return;
-    tools_.session.cancel(channel(), slot_, 0);
-    forget_all();
-}
-
-void FifoQueue::forget_all() {
-    consuming_ = false;
-    entries_.clear();
-    groups_.clear();
-    free_groups_.clear();
-    forget_leases();
-    if (rest_timer_) tools_.timetable.remove(*std::exchange(rest_timer_, std::nullopt));
-}
-
-void FifoQueue::on_cancelled(broker::ConsumerSlot slot) {
-    if (slot == slot_ && consuming_) lose_all(amqp::AmqpError{amqp::ReplyCode::not_found, {}});
-}
-
-void FifoQueue::lose_all(const std::optional<amqp::AmqpError>& error) {
-    forget_all();
-    while (!calls_.empty()) {
-        if (error)
-            end_call(calls_.begin(), error_of(*error));
-        else
-            end_call(calls_.begin(), std::vector<Handout>());
-    }
-}
-
-void FifoQueue::add_progress(std::vector<broker::SlotProgress>& progress) {
-    if (!consuming_) return;
-    broker::DeliveryIndex end = 0;
-    for (const auto& [place, entry] : entries_) {
-        const auto [seq, slot, index] = place;
-        if (slot == slot_ && entry.receives > 0) end = std::max(end, index + 1);
-    }
-    // Of what stands below, the core has counted as received what no client has seen.
-    std::vector<broker::LeasedMessage> counts;
-    for (const auto& [place, entry] : entries_) {
-        const auto [seq, slot, index] = place;
-        if (slot == slot_ && index < end && entry.known)
-            counts.push_back({slot, index, entry.receives, std::nullopt});
-    }
-    if (!counts.empty()) tools_.session.lease(channel(), 0, std::move(counts));
-    progress.push_back({channel(), slot_, end});
-}
-
 std::optional<ApiError> FifoQueue::settle_late(
     const Receipt& receipt, std::optional<Milliseconds> visibility) {
     if (visibility)
@@ -296,6 +189,11 @@ std::optional<ApiError> FifoQueue::settle_late(
             ErrorCode::message_not_inflight,
             "The specified message isn't in flight: its visibility timeout is over, or it was "
             "deleted."};
+    // A client that has lost the answer to its delete repeats it.
+    const broker::Queue* const queue = local_queue();
+    if (queue && receipt.book == queue->uid.value() && !receipt.is_in_memory() &&
+        queue->is_settled(receipt.lease))
+        return std::nullopt;
     return ApiError{
         ErrorCode::invalid_parameter_value,
         fmt::format(

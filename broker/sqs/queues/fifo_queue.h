@@ -1,12 +1,17 @@
-// FifoQueue: groups of messages, each in its order. No message is delivered while an earlier one of its group is in flight.
+// FifoQueue: groups of messages, each in its order. No message is delivered while an earlier one of
+// its group is in flight.
 //
-// The core knows one order for all of a queue. So the queue's next messages are here, unacknowledged, as long as anybody receives from it; the rest waits
-// at the core. When nobody has received for a while, they go back as if they had never left.
+// The core knows one order for a whole queue. So a window of the queue's next messages is here,
+// unacknowledged, while clients receive from it. If all groups in the window are blocked, a
+// GroupSearch picks messages of other groups from behind it. When nobody has received for a while,
+// the window goes back as if it had never left.
 #pragma once
 
+#include "broker/sqs/queues/group_search.h"
 #include "broker/sqs/queues/leased_queue.h"
 #include "broker/sqs/queues/receive_attempts.h"
 
+#include <deque>
 #include <list>
 #include <map>
 #include <set>
@@ -17,8 +22,9 @@ namespace lvt::sqs {
 
 class FifoQueue final : public LeasedQueue {
 public:
-    /// Messages that are here at most: behind so many of blocked groups nobody looks for others. Amazon's limit.
+    /// The window is full at this many messages or bytes that no client has received.
     static constexpr std::size_t kLookAhead = 20'000;
+    static constexpr std::uint64_t kLookAheadBytes = std::uint64_t{4} * 1024 * 1024;
 
     using LeasedQueue::LeasedQueue;
 
@@ -26,16 +32,17 @@ public:
     void remove_all() override;
     std::uint64_t held() const override { return entries_.size() - leases_.size(); }
     bool is_idle() const override {
-        return !consuming_ && calls_.empty() && entries_.empty() && LeasedQueue::is_idle();
+        return !active_ && calls_.empty() && slots_.empty() && LeasedQueue::is_idle();
     }
 
     void on_deliver(broker::Deliver& deliver) override;
+    void on_reply(amqp::Method& method) override;
     void on_cancelled(broker::ConsumerSlot slot) override;
-    void on_turn_end() override { serve(); }
+    void on_turn_end() override;
     void add_progress(std::vector<broker::SlotProgress>& progress) override;
 
 private:
-    /// In the queue's order, as far as it is known here: what clients held before this process comes on a slot of its own.
+    /// Places ascend in the queue's order. The seq is 0 if another node has the queue.
     using Place = std::tuple<storage::Seq, broker::ConsumerSlot, broker::DeliveryIndex>;
     static Place place_of(const Lease& lease) { return {lease.seq, lease.slot, lease.index}; }
     struct Entry {
@@ -43,6 +50,8 @@ private:
         Bytes group;
         std::optional<ReservedMessage> known;
         std::uint32_t receives = 0;
+        /// It counts against the size of the window.
+        bool in_window = false;
         std::int64_t first_received_ms = 0;
         std::uint64_t id_seed = 0;
     };
@@ -59,41 +68,75 @@ private:
         bool overdue = false;
     };
     using Calls = std::list<Call>;
+    enum class SlotUse : std::uint8_t {
+        filling,   // A consumer or a Pick delivers to it.
+        taking,    // It gets the messages that clients hold already.
+        dropping,  // The core takes back what it still delivers.
+        ended,     // It is free as soon as it has no entries.
+    };
+    struct Slot {
+        SlotUse use = SlotUse::filling;
+        std::size_t entries = 0;
+        broker::DeliveryIndex next_index = 0;
+    };
 
-    void begin();
+    // fifo_window.cc: how messages come here from the core, and go back.
+    broker::ConsumerSlot open_slot(SlotUse use);
+    void end_slot(broker::ConsumerSlot number);
+    void free_if_ended(broker::ConsumerSlot number);
+    /// Starts or cancels the consumer, as the size of the window requires.
+    void adjust_window();
+    void leave_window(Entry& entry);
+    /// Adds a message that a client holds already.
+    void take_over(broker::Deliver& deliver);
+    /// Searches behind the window if clients wait and all its groups are blocked.
+    void search();
+    void arm_search();
+    void on_search_timer();
+    /// Answers the clients that do not want to wait, since no group is available.
+    void end_short_polls();
+    void rest_if_idle();
+    void give_back();
+    void forget_entries();
+    void lose_all(const amqp::AmqpError& error) override;
+    broker::ConsumerSlot begin_taking() override { return open_slot(SlotUse::taking); }
+    void end_taking(broker::ConsumerSlot number) override { end_slot(number); }
+
+    // fifo_queue.cc: groups and the clients that receive from them.
     void serve();
-    /// At most so many, from the groups that have been free longest.
+    /// Takes messages from the groups that have been free longest.
     std::vector<Handout> take(const Receive& call);
     void take_of_group(const Bytes& name, const Receive& call, std::vector<Handout>& out);
     /// Adds the group to free_groups_, or removes it from there, as its messages require.
     void list_group(const Bytes& name, Group& group);
     Handout handout_of_entry(const Entry& entry) const;
     void end_wait(Calls::iterator call);
-    /// A client holds it already.
-    void take_over(broker::Deliver& deliver);
-    /// What the client was given when it asked by that name before; nothing where it was not, or has changed any of it.
+    /// Returns what an earlier call with this attempt ID got, unless the client has changed any of it.
     std::optional<std::vector<Handout>> given_before(const Receive& call);
     void remember(const Receive& call, const std::vector<Handout>& given);
     void end_call(Calls::iterator call, ApiResult<std::vector<Handout>> outcome);
     void end_of_flight(const Lease& lease, bool removed);
-    void rest_if_idle();
-    void give_back();
-    void forget_all();
-    /// Nothing: those who wait are told that there is nothing.
-    void lose_all(const std::optional<amqp::AmqpError>& error) override;
-    broker::ConsumerSlot begin_taking() override { return ++last_taking_slot_; }
     void on_progress() override;
     void on_removed(const Lease& lease) override { end_of_flight(lease, true); }
     void on_expired(const Lease& lease) override { end_of_flight(lease, false); }
     std::optional<ApiError> settle_late(
         const Receipt& receipt, std::optional<Milliseconds> visibility) override;
 
-    /// Deliveries for the consumer before this one may be on their way.
-    static constexpr broker::ConsumerSlot kSlots = 16;
+    /// Clients receive from the queue, so the window is kept filled.
+    bool active_ = false;
+    /// The slot of the window's consumer. It is 0 while the window is full.
+    broker::ConsumerSlot consumer_ = 0;
+    std::map<broker::ConsumerSlot, Slot> slots_;
+    std::vector<broker::ConsumerSlot> free_slots_;
+    /// The core answers cancels in this order.
+    std::deque<broker::ConsumerSlot> cancelling_;
+    std::size_t window_count_ = 0;
+    std::uint64_t window_bytes_ = 0;
+    GroupSearch search_{[this](const Bytes& group) { return groups_.contains(group); }};
+    bool searching_ = false;
+    std::optional<Timetable::Entry> search_timer_;
+    std::optional<Timetable::Entry> rest_timer_;
 
-    bool consuming_ = false;
-    broker::ConsumerSlot slot_ = 0;
-    broker::ConsumerSlot last_taking_slot_ = kSlots;
     std::map<Place, Entry> entries_;
     std::unordered_map<Bytes, Group> groups_;
     /// The groups whose first message is not in flight, in the order in which they became free.
@@ -101,7 +144,6 @@ private:
     std::uint64_t last_turn_ = 0;
     Calls calls_;
     ReceiveAttempts attempts_;
-    std::optional<Timetable::Entry> rest_timer_;
 };
 
 }  // namespace lvt::sqs

@@ -30,8 +30,39 @@ LeasedQueue::~LeasedQueue() {
 }
 
 broker::ChannelId LeasedQueue::channel() {
-    if (!channel_) channel_ = tools_.session.open(*this);
+    if (!channel_) {
+        channel_ = tools_.session.open(*this);
+        leadership_ = Leadership::of(tools_.find(name_));
+    }
     return *channel_;
+}
+
+bool LeasedQueue::check_leadership() {
+    if (!channel_ || leadership_ == Leadership::of(tools_.find(name_))) return true;
+    end_channel({amqp::ReplyCode::not_found, {}});
+    return false;
+}
+
+void LeasedQueue::end_channel(const amqp::AmqpError& error) {
+    if (!channel_) return;
+    std::vector<broker::SlotProgress> progress;
+    add_progress(progress);
+    tools_.session.close(channel(), std::move(progress));
+    on_failed(error);
+}
+
+const broker::Queue* LeasedQueue::local_queue() const {
+    const broker::QueueEntry* const entry = tools_.find(name_);
+    return entry ? entry->here.get() : nullptr;
+}
+
+void LeasedQueue::pick(
+    broker::ConsumerSlot slot, std::shared_ptr<broker::MessageSearch> step,
+    std::function<void()> then) {
+    tools_.session.pick(channel(), slot, ++last_number_, std::move(step));
+    waiting_.emplace(last_number_, [then = std::move(then)](bool is_open) {
+        if (is_open) then();
+    });
 }
 
 bool LeasedQueue::is_complete() {
@@ -53,11 +84,19 @@ void LeasedQueue::when_durable(std::function<void(bool)> then) {
     waiting_.emplace(*sent_, std::move(then));
 }
 
+void LeasedQueue::when_committed(std::function<void(bool)> then) {
+    send_notes();
+    tools_.session.lease(channel(), ++last_number_, {});
+    waiting_.emplace(last_number_, std::move(then));
+}
+
+/// The core nacks all waiting leases when this node loses any shard. Those of a queue that it still
+/// leads are committed nevertheless, so only the queue's leadership decides.
 void LeasedQueue::on_confirm(const broker::Confirm& confirm) {
+    if (!check_leadership()) return;
     if (!taking_ || taking_->number != confirm.first) {
         if (sent_ == confirm.first) sent_.reset();
-        while (const auto waiting = waiting_.extract(confirm.first))
-            waiting.mapped()(!confirm.nack);
+        while (const auto waiting = waiting_.extract(confirm.first)) waiting.mapped()(true);
         return;
     }
     end_taking(std::exchange(taking_, std::nullopt)->slot);
@@ -283,6 +322,7 @@ void LeasedQueue::arm() {
 
 void LeasedQueue::expire() {
     timer_.reset();
+    if (!check_leadership()) return;
     while (const auto lease = leases_.take_expired(now())) on_expired(*lease);
     arm();
     on_progress();
@@ -290,9 +330,7 @@ void LeasedQueue::expire() {
 
 ApiError LeasedQueue::error_of(const amqp::AmqpError& error) const {
     // AMQP also says "not found" of a queue that exists and has no reachable leader.
-    if (error.code == amqp::ReplyCode::not_found && tools_.find(name_))
-        return {
-            ErrorCode::service_unavailable, "The queue's leader is not reachable. Retry later."};
+    if (error.code == amqp::ReplyCode::not_found && tools_.find(name_)) return no_leader();
     if (error.code == amqp::ReplyCode::not_found)
         return {ErrorCode::queue_does_not_exist, "The specified queue does not exist."};
     if (error.code == amqp::ReplyCode::access_refused)

@@ -6,6 +6,7 @@
 #include "broker/core/queue/queue_entry.h"
 #include "broker/local/core_session.h"
 #include "broker/sqs/queues/lapsed_leases.h"
+#include "broker/sqs/queues/leadership.h"
 #include "broker/sqs/queues/lease_book.h"
 #include "broker/sqs/queues/timetable.h"
 #include "broker/sqs/wire/message_form.h"
@@ -40,6 +41,8 @@ struct InFlightMemory {
     /// A limit of 0 means none.
     std::uint64_t limit = 0;
     std::uint64_t used = 0;
+    /// The windows of FIFO queues take this much, and may take half of the limit.
+    std::uint64_t look_ahead = 0;
 };
 
 /// What all queues work with; it outlives them.
@@ -108,6 +111,11 @@ public:
     void when_complete(std::function<void(bool)> then);
     /// Calls `then(true)` when the disk knows of all leases that were given or changed before; false: it never may.
     void when_durable(std::function<void(bool)> then);
+    /// Does the same for all earlier deletes, too.
+    void when_committed(std::function<void(bool)> then);
+    /// Drops all state and returns false if the queue was deleted or its leadership has changed
+    /// since the channel was opened. A new leader has the leases from the queue's record.
+    bool check_leadership();
 
     /// A task is the move of a dead letter, or the claim of a message for an expired handle.
     /// Tasks have ascending numbers.
@@ -139,10 +147,19 @@ protected:
     /// Leases were taken over or have expired, or a task has ended.
     virtual void on_progress() {}
     /// The channel is gone, with all that it held.
-    virtual void lose_all(const std::optional<amqp::AmqpError>& error) = 0;
+    virtual void lose_all(const amqp::AmqpError& error) = 0;
 
     broker::ChannelId channel();
     bool is_open() const { return channel_.has_value(); }
+    /// Closes the channel, which requeues its messages, and fails the waiting clients.
+    void end_channel(const amqp::AmqpError& error);
+    /// Returns null if another node leads the queue.
+    const broker::Queue* local_queue() const;
+    /// Runs one step of a search. Its messages come on the slot before `then` is called, which
+    /// does not happen if the channel ends.
+    void pick(
+        broker::ConsumerSlot slot, std::shared_ptr<broker::MessageSearch> step,
+        std::function<void()> then);
     std::optional<ReservedMessage> look(const broker::Deliver& deliver) const;
     /// `known`: as look() says. Nothing, or what does not outlive the process: the lease is in memory only.
     Receipt add_lease(Lease lease, const std::optional<ReservedMessage>& known);
@@ -185,6 +202,7 @@ private:
     void expire();
 
     std::optional<broker::ChannelId> channel_;
+    Leadership leadership_;
     std::optional<Timetable::Entry> timer_;
     std::uint64_t last_number_ = 0;
     /// For the disk.

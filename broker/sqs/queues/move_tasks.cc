@@ -1,7 +1,5 @@
 #include "broker/sqs/queues/move_tasks.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 namespace lvt::sqs {
@@ -19,7 +17,7 @@ constexpr std::chrono::minutes kMoveVisibility{10};
 
 struct MoveTasks::Task {
     MoveOrder order;
-    Bytes handle;
+    Bytes id;
     const char* status = "RUNNING";
     std::int64_t started_ms = 0;
     std::uint64_t moved = 0;
@@ -27,6 +25,7 @@ struct MoveTasks::Task {
     /// Of the messages that are on their way.
     std::size_t waiting = 0;
 
+    Bytes handle() const { return task_handle_of({arn_of(order.source, order.region), id}); }
     bool is_over() const { return waiting == 0 && !is_running(); }
     bool is_running() const { return ByteView(status) == "RUNNING"; }
     void fail(Bytes why) {
@@ -41,17 +40,17 @@ ApiResult<Bytes> MoveTasks::start(MoveOrder order) {
     });
     if (busy)
         return ApiError{
-            ErrorCode::unsupported_operation,
+            ErrorCode::invalid_parameter_value,
             "There is already a task running. Only one active task is allowed for a source queue "
             "arn at a given time."};
     const auto task = std::make_shared<Task>();
     task->order = std::move(order);
-    task->handle = fmt::format("{:016x}{:016x}", parts_.random.next(), parts_.random.next());
+    task->id = uuid_of({parts_.random.next(), parts_.random.next()});
     task->started_ms = parts_.clock.now().wall.count();
     tasks_.push_front(task);
     if (tasks_.size() > kTasksKept && tasks_.back()->is_over()) tasks_.pop_back();
     go_on(task);
-    return task->handle;
+    return task->handle();
 }
 
 void MoveTasks::go_on(const TaskPtr& task) {
@@ -88,7 +87,9 @@ void MoveTasks::move(const TaskPtr& task, const std::vector<Handout>& messages) 
                                                             : task->order.destination;
         const auto target = parts_.target(task->order.user, queue);
         if (!target) {
-            task->fail("CouldNotDetermineMessageSource");
+            task->fail(
+                task->order.destination.empty() ? "CouldNotDetermineMessageSource"
+                                                : "AWS.SimpleQueueService.NonExistentQueue");
             moved_one(task, one.receipt_handle, PublishEnd::refused);
             continue;
         }
@@ -117,12 +118,12 @@ void MoveTasks::moved_one(const TaskPtr& task, const Bytes& receipt_handle, Publ
     parts_.timetable.add(parts_.clock.now().monotonic + pause, [this, task] { go_on(task); });
 }
 
-ApiResult<std::uint64_t> MoveTasks::cancel(const Bytes& handle) {
+ApiResult<std::uint64_t> MoveTasks::cancel(const Bytes& source, const Bytes& task_id) {
     const auto found = std::find_if(tasks_.begin(), tasks_.end(), [&](const TaskPtr& one) {
-        return one->handle == handle && one->is_running();
+        return one->order.source == source && one->id == task_id && one->is_running();
     });
     if (found == tasks_.end())
-        return ApiError{ErrorCode::resource_not_found, "The specified task does not exist."};
+        return ApiError{ErrorCode::resource_not_found, "Task does not exist."};
     (*found)->status = "CANCELLING";
     return (*found)->moved;
 }
@@ -139,7 +140,7 @@ std::vector<json::object> MoveTasks::list(const Bytes& source, std::size_t most)
             {"ApproximateNumberOfMessagesMoved", task->moved},
             {"ApproximateNumberOfMessagesToMove", order.messages_to_move},
             {"StartedTimestamp", task->started_ms}};
-        if (task->is_running()) row["TaskHandle"] = task->handle;
+        if (task->is_running()) row["TaskHandle"] = task->handle();
         if (!order.destination.empty())
             row["DestinationArn"] = arn_of(order.destination, order.region);
         if (order.messages_per_second > 0)

@@ -42,10 +42,10 @@ public:
     /// All must outlive it.
     explicit MoveTasks(Parts parts) : parts_(std::move(parts)) {}
 
-    /// Answers its handle. unsupported_operation where one of this queue is under way.
+    /// Returns the task's handle, or an error if a task of this queue is running.
     ApiResult<Bytes> start(MoveOrder order);
     /// How many it has moved. resource_not_found where none of that handle is under way.
-    ApiResult<std::uint64_t> cancel(const Bytes& handle);
+    ApiResult<std::uint64_t> cancel(const Bytes& source, const Bytes& task_id);
     /// The newest first, as ListMessageMoveTasks shows them.
     std::vector<boost::json::object> list(const Bytes& source, std::size_t most) const;
 

@@ -4,7 +4,7 @@
 
 namespace lvt::sqs {
 
-std::uint64_t Publisher::publish(broker::MessagePtr message, Done done) {
+std::uint64_t Publisher::await(Done done) {
     if (!std::exchange(open_, true)) {
         channel_ = session_.open(*this);
         session_.perform(channel_, amqp::ConfirmSelect{});
@@ -13,7 +13,18 @@ std::uint64_t Publisher::publish(broker::MessagePtr message, Done done) {
     const std::uint64_t number = ++last_number_;
     waiting_.push_back({number, false, {}});
     waiting_.back().done.push_back(std::move(done));
+    return number;
+}
+
+std::uint64_t Publisher::publish(broker::MessagePtr message, Done done) {
+    const std::uint64_t number = await(std::move(done));
     session_.publish(channel_, number - numbers_before_, std::move(message));
+    return number;
+}
+
+std::uint64_t Publisher::publish_once(broker::DeduplicatedSend send, Done done) {
+    const std::uint64_t number = await(std::move(done));
+    session_.publish_once(channel_, number - numbers_before_, std::move(send));
     return number;
 }
 

@@ -27,6 +27,8 @@ public:
 
     /// `done` is called once, never within this call. Answers the publish's number.
     std::uint64_t publish(broker::MessagePtr message, Done done);
+    /// Does the same with a message or a deduplication ID for a queue that this node leads.
+    std::uint64_t publish_once(broker::DeduplicatedSend send, Done done);
     /// `done` is called when that publish has ended; at once where it has.
     void after(std::uint64_t number, Done done);
 
@@ -39,6 +41,9 @@ private:
         bool over = false;
         std::vector<Done> done;
     };
+
+    /// Returns the number of the next publish.
+    std::uint64_t await(Done done);
 
     CoreSession& session_;
     broker::ChannelId channel_;

@@ -58,8 +58,33 @@ void StandardQueue::receive(Receive call) {
     Slot& slot = slots_[number];
     slot.call = std::move(call);
     slot.deadline = now() + slot.call.wait;
+    if (prefer_quiet(number, slot)) return;
     consume(number, slot);
     cancel(number, std::nullopt);
+}
+
+/// One receive makes one step of the search, and takes the queue's first messages if that fails.
+bool StandardQueue::prefer_quiet(ConsumerSlot number, const Slot& slot) {
+    if (!tenants_.may_have_noisy() || searching_) return false;
+    const broker::Queue* const queue = local_queue();
+    auto step = queue ? search_.next_step(*queue, slot.call.messages_max) : nullptr;
+    if (!step) return false;
+    searching_ = true;
+    pick(number, std::move(step), [this, number] {
+        searching_ = false;
+        Slot& asking = slots_[number];
+        if (!asking.got.empty()) return hand_over(number, asking);
+        consume(number, asking);
+        cancel(number, std::nullopt);
+    });
+    return true;
+}
+
+void StandardQueue::count_tenant(Slot& slot, const broker::Deliver& deliver) {
+    Bytes group = group_of(*deliver.message);
+    if (group.empty()) return;
+    tenants_.add(group);
+    slot.groups[deliver.index] = std::move(group);
 }
 
 void StandardQueue::consume(ConsumerSlot number, const Slot& slot) {
@@ -152,6 +177,7 @@ void StandardQueue::hand_over(ConsumerSlot number, Slot& slot) {
     // All messages were dead letters, or were deleted or hidden by an expired handle.
     when_tasks_end(task_before, [this, deadline, again = std::move(call)]() mutable {
         again.wait = std::max(deadline - now(), Milliseconds(0));
+        if (!is_open()) return again.done(error_of({amqp::ReplyCode::not_found, {}}));
         receive(std::move(again));
     });
 }
@@ -177,6 +203,7 @@ std::vector<Handout> StandardQueue::lease_out(
         lease.bytes = one.message->charge();
         if (apply_late(number, slot, lease, last)) continue;
         ++slot.leases;
+        count_tenant(slot, one);
         Handout handout = handout_of(one.message);
         handout.id_seed = last.id_seed;
         handout.first_received_ms = last.first_received_ms;
@@ -330,6 +357,7 @@ void StandardQueue::take_over(Slot& slot, const broker::Deliver& deliver) {
     last.receipt = {last.queue.value(), last.seq, known ? known->lease.secret : 0};
     last.receives = lease->receives;
     ++slot.leases;
+    count_tenant(slot, deliver);
 }
 
 void StandardQueue::end_taking(ConsumerSlot number) {
@@ -348,7 +376,9 @@ void StandardQueue::give_up(ConsumerSlot number) {
 
 void StandardQueue::release_lease(const Lease& lease, broker::Outcome outcome) {
     tools_.session.settle(channel(), lease.slot, lease.index, outcome);
-    --slots_[lease.slot].leases;
+    Slot& slot = slots_[lease.slot];
+    --slot.leases;
+    if (const auto group = slot.groups.extract(lease.index)) tenants_.remove(group.mapped());
     free_if_over(lease.slot);
 }
 
@@ -368,6 +398,7 @@ void StandardQueue::free_if_over(ConsumerSlot number) {
 
 /// The queue was deleted under a client that waits.
 void StandardQueue::on_cancelled(ConsumerSlot number) {
+    if (!check_leadership()) return;
     const auto found = slots_.find(number);
     if (found == slots_.end() || found->second.phase != Phase::parked) return;
     Slot& slot = found->second;
@@ -378,14 +409,17 @@ void StandardQueue::on_cancelled(ConsumerSlot number) {
     call.done(error_of({amqp::ReplyCode::not_found, {}}));
 }
 
-void StandardQueue::lose_all(const std::optional<amqp::AmqpError>& error) {
+void StandardQueue::lose_all(const amqp::AmqpError& error) {
+    tenants_ = {};
+    search_.reset();
+    searching_ = false;
     cancelling_.clear();
     served_.clear();
     free_slots_.clear();
     last_slot_ = 0;
     for (auto& [number, slot] : std::exchange(slots_, {})) {
         if (slot.timer) tools_.timetable.remove(*slot.timer);
-        if (slot.call.done) slot.call.done(error_of(*error));
+        if (slot.call.done) slot.call.done(error_of(error));
         if (slot.phase == Phase::claiming) end_task(slot.task);
     }
 }

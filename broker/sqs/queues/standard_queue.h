@@ -2,7 +2,9 @@
 // until a message comes.
 #pragma once
 
+#include "broker/sqs/queues/group_search.h"
 #include "broker/sqs/queues/leased_queue.h"
+#include "broker/sqs/queues/tenants.h"
 
 #include <deque>
 #include <map>
@@ -38,6 +40,8 @@ private:
         std::vector<broker::Deliver> got;
         /// The position is the index of the delivery.
         std::vector<LastReceive> given;
+        /// The groups of the leased messages that have one, by the index of the delivery.
+        std::map<broker::DeliveryIndex, Bytes> groups;
         /// A claiming slot has the expired handle, and its task.
         Receipt claimed;
         std::uint64_t task = 0;
@@ -46,6 +50,9 @@ private:
     };
 
     broker::ConsumerSlot free_slot();
+    /// Searches for messages of quiet groups if a group is noisy. Returns false if it does not.
+    bool prefer_quiet(broker::ConsumerSlot number, const Slot& slot);
+    void count_tenant(Slot& slot, const broker::Deliver& deliver);
     void consume(broker::ConsumerSlot number, const Slot& slot);
     void cancel(broker::ConsumerSlot number, std::optional<broker::DeliveryIndex> encoded);
     void on_cancel_ok(broker::ConsumerSlot number);
@@ -72,7 +79,7 @@ private:
         const Receipt& receipt, std::optional<Milliseconds> visibility) override;
     broker::ConsumerSlot begin_taking() override;
     void end_taking(broker::ConsumerSlot number) override;
-    void lose_all(const std::optional<amqp::AmqpError>& error) override;
+    void lose_all(const amqp::AmqpError& error) override;
 
     /// By the number of the consumer's slot at the core.
     std::map<broker::ConsumerSlot, Slot> slots_;
@@ -82,6 +89,10 @@ private:
     std::deque<broker::ConsumerSlot> cancelling_;
     /// Parked, and have got something in this turn.
     std::vector<broker::ConsumerSlot> served_;
+    Tenants tenants_;
+    GroupSearch search_{
+        [this](const Bytes& group) { return tenants_.is_noisy(group, leases_.size()); }};
+    bool searching_ = false;
 };
 
 }  // namespace lvt::sqs

@@ -1,5 +1,10 @@
 #include "broker/sqs/wire/action.h"
 
+#include "protocol/base/base64.h"
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
 #include <algorithm>
 #include <cctype>
 
@@ -10,6 +15,23 @@ std::size_t SendEntry::bytes() const {
     for (const MessageAttribute& one : attributes)
         bytes += one.name.size() + one.type.size() + one.value.size();
     return bytes;
+}
+
+Bytes task_handle_of(const CancelMessageMoveTask& task) {
+    return base64_encoded(boost::json::serialize(
+        boost::json::object{{"taskId", task.task_id}, {"sourceArn", task.source_arn}}));
+}
+
+std::optional<CancelMessageMoveTask> read_task_handle(ByteView handle) {
+    constexpr std::size_t handle_max = 1024;
+    const auto text = handle.size() <= handle_max ? base64_decoded(handle) : std::nullopt;
+    boost::system::error_code error;
+    const boost::json::value value = boost::json::parse(text.value_or(""), error);
+    if (error || !value.is_object()) return std::nullopt;
+    const auto* const source = value.get_object().if_contains("sourceArn");
+    const auto* const id = value.get_object().if_contains("taskId");
+    if (!source || !id || !source->is_string() || !id->is_string()) return std::nullopt;
+    return CancelMessageMoveTask{Bytes(source->get_string()), Bytes(id->get_string())};
 }
 
 Bytes queue_of_url(ByteView url) {

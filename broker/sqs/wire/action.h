@@ -155,8 +155,12 @@ struct ListMessageMoveTasks {
     std::size_t results_max = 1;
 };
 struct CancelMessageMoveTask {
-    Bytes handle;
+    Bytes source_arn;
+    Bytes task_id;
 };
+/// A TaskHandle names the task's source, so that any node can find the task. Its form is Amazon's.
+[[nodiscard]] Bytes task_handle_of(const CancelMessageMoveTask& task);
+[[nodiscard]] std::optional<CancelMessageMoveTask> read_task_handle(ByteView handle);
 
 struct AddPermission {
     Bytes queue;

@@ -38,7 +38,7 @@ constexpr ErrorName kErrorNames[] = {
     {"ServiceUnavailable", "ServiceUnavailable", 503},
     {"InternalFailure", "InternalFailure", 500},
 };
-static_assert(std::size(kErrorNames) == static_cast<std::size_t>(ErrorCode::internal_failure) + 1);
+static_assert(std::size(kErrorNames) == static_cast<std::size_t>(kLastErrorCode) + 1);
 
 }  // namespace
 
@@ -50,6 +50,16 @@ void throw_exception_from_error(const ApiError& error, const boost::source_locat
         name_of(error.code).type,
         error.message));
 }
+
+ApiError no_such_queue() {
+    return {ErrorCode::queue_does_not_exist, "The specified queue does not exist."};
+}
+
+ApiError no_leader() {
+    return {ErrorCode::service_unavailable, "The queue's leader is not reachable. Retry later."};
+}
+
+ApiError stops() { return {ErrorCode::service_unavailable, "The broker stops."}; }
 
 const ErrorName& name_of(ErrorCode code) { return kErrorNames[static_cast<std::size_t>(code)]; }
 

@@ -11,6 +11,7 @@
 
 namespace lvt::sqs {
 
+/// Nodes send each other these values, so new ones are appended.
 enum class ErrorCode : std::uint8_t {
     queue_does_not_exist,
     queue_name_exists,
@@ -38,6 +39,7 @@ enum class ErrorCode : std::uint8_t {
     service_unavailable,
     internal_failure,
 };
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::internal_failure;
 
 struct ApiError {
     ErrorCode code = ErrorCode::internal_failure;
@@ -53,6 +55,10 @@ using ApiResult = boost::system::result<T, ApiError>;
 /// Called by ApiResult::value() when there is none.
 [[noreturn]] void throw_exception_from_error(
     const ApiError& error, const boost::source_location& location);
+
+[[nodiscard]] ApiError no_such_queue();
+[[nodiscard]] ApiError no_leader();
+[[nodiscard]] ApiError stops();
 
 /// How clients know an error.
 struct ErrorName {

@@ -385,6 +385,17 @@ broker::MessagePtr dead_letter_of(
     return copy_for(pool, message, headers, target.queue, target.retention_ms - age_ms);
 }
 
+Bytes uuid_of(const std::array<std::uint64_t, 2>& bits) {
+    const auto [high, low] = bits;
+    return fmt::format(
+        "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
+        high >> 32,
+        high >> 16 & 0xffff,
+        high & 0xfff,
+        (low >> 48 & 0x3fff) | 0x8000,
+        low & 0xffff'ffff'ffff);
+}
+
 Bytes arn_of(ByteView queue, ByteView region) {
     return fmt::format("arn:aws:sqs:{}:{}:{}", region, kAccount, queue);
 }

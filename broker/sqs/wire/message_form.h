@@ -12,6 +12,8 @@
 
 #include <boost/json/object.hpp>
 
+#include <array>
+
 namespace lvt::sqs {
 
 /// What a message has beside what its sender said.
@@ -67,6 +69,8 @@ struct MoveTarget {
 [[nodiscard]] broker::MessagePtr dead_letter_of(
     broker::MessagePool& pool, const Handout& handout, ByteView source, const MoveTarget& target);
 
+/// Formats random bits as a UUID (RFC 4122, 4.4).
+[[nodiscard]] Bytes uuid_of(const std::array<std::uint64_t, 2>& bits);
 [[nodiscard]] Bytes arn_of(ByteView queue, ByteView region);
 
 }  // namespace lvt::sqs

@@ -287,7 +287,10 @@ constexpr Reader kReaders[] = {
     {"ListMessageMoveTasks", read_moves},
     {"CancelMessageMoveTask",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
-         return Action(CancelMessageMoveTask{fields.required_text("TaskHandle")});
+         if (auto task = read_task_handle(fields.required_text("TaskHandle")))
+             return Action(std::move(*task));
+         return ApiError{
+             ErrorCode::invalid_parameter_value, "Value for parameter TaskHandle is invalid."};
      }},
     {"AddPermission",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
