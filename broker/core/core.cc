@@ -59,6 +59,7 @@ Result<void> Core::on_peer_batch(cluster::NodeId peer, ByteView batch, Time now)
     return state_->on_peer_batch(peer, batch, now);
 }
 void Core::name_peer(cluster::NodeId peer, ByteView name) { state_->name_peer(peer, name); }
+void Core::relay(cluster::NodeId peer, Bytes bytes) { state_->relay(peer, std::move(bytes)); }
 void Core::on_timer(Time now) { state_->on_timer(now); }
 TurnOutput& Core::end_turn(Time now) { return state_->end_turn(now); }
 std::optional<Milliseconds> Core::next_deadline() const { return state_->next_deadline(); }

@@ -95,6 +95,9 @@ public:
     Result<void> on_peer_batch(cluster::NodeId peer, ByteView batch, Time now);
     /// For error texts, before the first stream to it.
     void name_peer(cluster::NodeId peer, ByteView name);
+    /// Sends bytes that appear in the other node's TurnOutput::relayed, in order, and not before
+    /// that node knows the definitions that this one knows now.
+    void relay(cluster::NodeId peer, Bytes bytes);
 
     /// When next_deadline() has come; calls that are early do no harm.
     void on_timer(Time now);

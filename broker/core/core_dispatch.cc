@@ -1,6 +1,7 @@
 // Passes a lane's commands, another node's items and due waiters to their components.
 #include "broker/core/context/message_counts.h"
 #include "broker/core/core_state.h"
+#include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/leases.h"
 
 namespace lvt::broker {
@@ -29,11 +30,22 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
             acks_.perform(*channel, command);
         else if constexpr (std::is_same_v<Command, Lease>)
             lease(core_, *channel, key_of(*channel), command);
+        else if constexpr (std::is_same_v<Command, Pick>)
+            picker_.perform(*channel, command);
+        else if constexpr (std::is_same_v<Command, PublishOnce>)
+            publish_once(*channel, command);
         else if constexpr (std::is_same_v<Command, Attach>)
             takeover_.attach(*channel, command);
         else
             perform(*channel, command);
     }
+}
+
+[[gnu::noinline]] void CoreState::publish_once(ChannelState& channel, PublishOnce& command) {
+    Queue* const queue = core_.topology.find_queue(command.send->queue);
+    if (!queue) return nack_publish(core_, channel, command.publish_seqno);
+    publishing_.publish_once(channel, *queue, command);
+    if (command.send->id) queue_limits_.arm_deduplication(*queue);
 }
 
 [[gnu::noinline]] void CoreState::perform(LaneIndex lane, LaneCommand& command) {
@@ -173,6 +185,8 @@ Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
             return replication_.take(peer, one);
         } else if constexpr (requires { forwarded_publishes_.take(peer, one); }) {
             forwarded_publishes_.take(peer, one);
+        } else if constexpr (std::is_same_v<Item, PeerRelay>) {
+            core_.output.relayed.push_back({peer.id, Relayed::Kind::message, std::move(one.bytes)});
         } else if constexpr (std::is_same_v<Item, PeerAlarm>) {
             peer.alarm = {one.memory, one.disk};
             flow_control_.refresh();

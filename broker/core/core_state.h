@@ -24,6 +24,7 @@
 #include "broker/core/methods/acks.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/methods/exchange_methods.h"
+#include "broker/core/methods/message_picker.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/session_methods.h"
 #include "broker/core/methods/transaction_buffer.h"
@@ -131,6 +132,7 @@ public:
         return peers_.on_batch(id, bytes);
     }
     void name_peer(cluster::NodeId id, ByteView name) { peers_.of(id).name = name; }
+    void relay(cluster::NodeId id, Bytes bytes) { peers_.relay(id, std::move(bytes)); }
     bool set_tracing(ByteView vhost, bool on) { return tracer_.set(vhost, on); }
     BrokerReading stats() const;
     ObjectTotals object_totals() const;
@@ -164,6 +166,7 @@ private:
     void dispatch(LaneIndex lane, Command& command);
     void perform(ChannelState& channel, Publish& command);
     void perform(ChannelState& channel, Perform& command);
+    void publish_once(ChannelState& channel, PublishOnce& command);
     /// `last`: of many commands in one batch.
     void pace(LaneIndex lane, const LaneCommand& last);
     /// A publish may take long if its route is not known, or leads to many queues. False where it is to be done in this turn.
@@ -278,6 +281,7 @@ private:
         tracer_,
         transactions_,
         queue_methods_};
+    MessagePicker picker_{core_, sessions_, paging_, dispatcher_};
     SessionMethods session_methods_{
         core_,
         sessions_,

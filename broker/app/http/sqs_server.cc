@@ -60,7 +60,17 @@ void SqsServer::open(
         },
         in_flight_bytes_max,
         watermark / 4,
-        watermark / 16});
+        watermark / 16,
+        watermark / 8,
+        [&thread](cluster::NodeId peer, Bytes bytes) {
+            thread.call([peer, bytes = std::move(bytes)](Core& core, Time) mutable {
+                core.relay(peer, std::move(bytes));
+            });
+        }});
+    thread.set_on_relayed([this](const Relayed& relayed) {
+        endpoint_->on_relayed(relayed);
+        arm();
+    });
     sqs::AccessRules access;
     access.vhost = parts_.config.sqs.vhost;
     access.default_user = parts_.config.default_user.name;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/api/message_stats.h"
+#include "broker/core/message/deduplication_id.h"
 #include "broker/core/message/message.h"
 #include "broker/core/message/message_lease.h"
 #include "protocol/amqp/method.h"
@@ -12,6 +13,7 @@
 #include "storage/types.h"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <variant>
@@ -191,6 +193,7 @@ struct LeasedMessage {
 };
 
 /// These messages belong to clients until a time, whatever becomes of this process. Answer: Confirm of `number`, when that is durable; 0: none.
+/// Without messages, it is confirmed when all earlier commands are durable.
 struct Lease {
     SessionId session;
     ChannelId channel;
@@ -206,6 +209,48 @@ struct TakeHeld {
     ConsumerSlot slot = 0;
     std::uint64_t number = 0;
     Boxed<Bytes> queue;
+};
+
+/// One step of a search through the ready messages of a queue that this node leads.
+struct MessageSearch {
+    storage::QueueUid queue;
+    /// The step starts here. Afterwards it has examined all messages below this seq.
+    storage::Seq from = 0;
+    /// The step counts it down for each message that it delivers.
+    std::size_t count_max = 0;
+    /// The step sets it if another one would find nothing at present.
+    bool at_end = false;
+    /// The core calls it in ascending order, and may repeat a call. It must not call the core.
+    std::function<bool(storage::Seq, const Message&)> wants;
+};
+
+/// Delivers the messages that the search wants to a free slot. Answer: a Deliver for each, then
+/// Confirm of `number`. Only a lane on the core's thread may send it.
+struct Pick {
+    SessionId session;
+    ChannelId channel;
+    ConsumerSlot slot = 0;
+    std::uint64_t number = 0;
+    std::shared_ptr<MessageSearch> search;
+};
+
+struct DeduplicatedSend {
+    storage::QueueUid queue;
+    /// It is null if only the queue's IDs change.
+    MessagePtr message;
+    std::optional<DeduplicationId> id;
+    /// Unless it is 0, the queue forgets its IDs up to this sequence number.
+    std::uint64_t forget_through = 0;
+};
+
+/// Puts a message and its deduplication ID into one commit of a queue that this node leads. Unlike
+/// a Publish it is not retried at the next leader, so its Confirm counts only if the leader is
+/// still the same. It is nacked if the queue is full or is not here.
+struct PublishOnce {
+    SessionId session;
+    ChannelId channel;
+    std::uint64_t publish_seqno = 0;
+    Boxed<DeduplicatedSend> send;
 };
 
 enum class ClaimState : std::uint8_t { held, discarded };
@@ -242,7 +287,7 @@ struct DeliveriesTaken {
 
 using LaneCommandVariant = std::variant<
     Publish, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover, OpenChannel, CloseChannel,
-    Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach>;
+    Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce>;
 
 /// What moves and destroys it is compiled once, not in each file that does so.
 class LaneCommand : public LaneCommandVariant {

@@ -68,6 +68,18 @@ struct GroupMessage {
     storage::Spread bytes;
 };
 
+/// What the SQS endpoint of this node learns from or about another node. See Core::relay().
+struct Relayed {
+    enum class Kind : std::uint8_t {
+        message,
+        unreachable,  // There is no stream, or it has ended. Earlier messages may be lost.
+        unsupported,  // The node runs a version without this service.
+    };
+    cluster::NodeId peer;
+    Kind kind = Kind::message;
+    Bytes bytes;
+};
+
 struct TurnOutput {
     /// One batch a lane, by LaneIndex.
     std::vector<EffectBatch> effects;
@@ -76,6 +88,7 @@ struct TurnOutput {
     std::vector<ProposalRequest> proposals;
     std::vector<PeerBatch> peers;
     std::vector<GroupMessage> group_messages;
+    std::vector<Relayed> relayed;
     /// Core::store_group(): all up to this ticket is durable.
     std::optional<std::uint64_t> group_stored;
     /// A GroupRecord with `checkpoint` shall be stored.
@@ -90,6 +103,7 @@ struct TurnOutput {
         proposals.clear();
         peers.clear();
         group_messages.clear();
+        relayed.clear();
         group_stored.reset();
         checkpoint_wanted = false;
         grown_bytes = 0;

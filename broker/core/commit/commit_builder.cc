@@ -145,6 +145,19 @@ void CommitBuilder::add_lease(
         queue.changes.note_counts(part);
 }
 
+void CommitBuilder::add_deduplication_id(
+    Queue& queue, const DeduplicationId& id, Milliseconds deadline) {
+    for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(id))
+        queue.changes.note_counts(part);
+    add_dirty(queue, deadline);
+}
+
+void CommitBuilder::forget_deduplication_ids(
+    Queue& queue, std::uint64_t through, Milliseconds deadline) {
+    queue.changes.note_counts(DeduplicationRecord::forget_through(through));
+    add_dirty(queue, deadline);
+}
+
 void CommitBuilder::add_dirty(Queue& queue, Milliseconds deadline) {
     if (queue.changes.set_listed(true)) return;
     make_at(deadline);

@@ -69,6 +69,9 @@ public:
     /// A client holds it until a time; with its counts.
     void add_lease(
         Queue& queue, const QueuedMessage& entry, const MessageLease& lease, Milliseconds deadline);
+    void add_deduplication_id(Queue& queue, const DeduplicationId& id, Milliseconds deadline);
+    /// Forgets the IDs up to this sequence number.
+    void forget_deduplication_ids(Queue& queue, std::uint64_t through, Milliseconds deadline);
     /// It is about to be destroyed.
     void forget(const Queue& queue) { std::erase(dirty_.queues, &queue); }
 

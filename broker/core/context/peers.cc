@@ -87,7 +87,18 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.alarm = {};
     peer.limit_counts = {};
     peer.limit_counts_told.clear();
+    core_.output.relayed.push_back({peer.id, Relayed::Kind::unreachable, {}});
     listener_.on_stream_ended(peer);
+}
+
+void Peers::relay(cluster::NodeId id, Bytes bytes) {
+    RemoteNode* const peer = reachable(id);
+    if (!peer || !peer->greeted)
+        core_.output.relayed.push_back({id, Relayed::Kind::unreachable, {}});
+    else if (!knows<PeerRelay>(*peer))
+        core_.output.relayed.push_back({id, Relayed::Kind::unsupported, {}});
+    else
+        tell(*peer, PeerRelay{std::move(bytes)});
 }
 
 Result<void> Peers::on_batch(cluster::NodeId id, ByteView bytes) {

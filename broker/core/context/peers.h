@@ -42,6 +42,8 @@ public:
     /// An error has ended the stream.
     Result<void> on_batch(cluster::NodeId id, ByteView bytes);
     void go_on_with_held();
+    /// See Core::relay().
+    void relay(cluster::NodeId id, Bytes bytes);
 
     /// The node hears how far this one has applied the metadata group's log.
     void tell_applied(RemoteNode& peer) const;

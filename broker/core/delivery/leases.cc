@@ -31,42 +31,53 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
     if (any) channel.last_ticket = core.commits.ticket();
     if (command.number == 0) return;
     const Confirm answer{command.session, command.channel, false, command.number, command.number};
-    if (!any) return core.effects(key.lane).push_back(answer);
+    if (!any && !command.messages->empty()) return core.effects(key.lane).push_back(answer);
     core.commits.request();
     core.wait({core.commits.ticket(), key, Waiter::Leased{answer}});
 }
 
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command) {
-    EffectBatch& effects = core.effects(channel.session->lane);
     if (queue && queue->held) {
-        auto holder = std::make_unique<Consumer>(core.all_unacked);
-        holder->channel = &channel;
-        holder->slot = command.slot;
-        holder->channel_credit = &channel.credit;
-        holder->session_credit = &channel.session->delivery_credit;
-        if (channel.consumers.size() <= command.slot) channel.consumers.resize(command.slot + 1);
-        ASSERT(!channel.consumers[command.slot] || !channel.consumers[command.slot]->queue);
-        Consumer& consumer = *(channel.consumers[command.slot] = std::move(holder));
+        Consumer& holder = add_holder(core, channel, command.slot);
         for (int taken = 0; taken < kTakenAtOnce && !queue->held->empty(); ++taken) {
             QueuedMessage entry = queue->held->take_first();
-            ConsumerRound::charge(consumer, *entry.message);
-            MessagePtr shown = as_seen(core.pool, entry.message);
-            const std::uint64_t ordinal = channel.next_ordinal++;
-            const DeliveryIndex index = consumer.unacked.push(
-                {std::move(entry), queue->uid, 0, ordinal, core.now.monotonic, true});
-            effects.push_back(Deliver{
-                command.session,
-                command.channel,
-                true,
-                false,
-                command.slot,
-                index,
-                std::move(shown)});
+            entry.delivered = true;
+            deliver_to_holder(core, holder, *queue, std::move(entry));
         }
         if (queue->held->empty()) queue->held.reset();
     }
-    effects.push_back(
-        Confirm{command.session, command.channel, false, command.number, command.number});
+    core.effects(channel.session->lane)
+        .push_back(
+            Confirm{command.session, command.channel, false, command.number, command.number});
+}
+
+Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot) {
+    auto holder = std::make_unique<Consumer>(core.all_unacked);
+    holder->channel = &channel;
+    holder->slot = slot;
+    holder->channel_credit = &channel.credit;
+    holder->session_credit = &channel.session->delivery_credit;
+    if (channel.consumers.size() <= slot) channel.consumers.resize(slot + 1);
+    ASSERT(!channel.consumers[slot] || !channel.consumers[slot]->queue);
+    return *(channel.consumers[slot] = std::move(holder));
+}
+
+void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry) {
+    ChannelState& channel = *holder.channel;
+    ConsumerRound::charge(holder, *entry.message);
+    MessagePtr shown = as_seen(core.pool, entry.message);
+    const bool was_delivered = std::exchange(entry.delivered, true);
+    const DeliveryIndex index = holder.unacked.push(
+        {std::move(entry), queue.uid, 0, channel.next_ordinal++, core.now.monotonic, was_delivered});
+    core.effects(channel.session->lane)
+        .push_back(Deliver{
+            channel.session->id,
+            channel.id,
+            was_delivered,
+            false,
+            holder.slot,
+            index,
+            std::move(shown)});
 }
 
 }  // namespace lvt::broker

@@ -11,4 +11,9 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
 /// `queue`: null where it is at another node. It must not await any of them.
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command);
 
+/// Puts a consumer that belongs to no queue into a free slot. It gets only what it is given below.
+Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot);
+/// Requires that the queue counts the message as unacknowledged.
+void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry);
+
 }  // namespace lvt::broker

@@ -25,6 +25,8 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
     return end < *ttl ? std::nullopt : std::optional(end);
 }
 
+namespace {
+
 /// With so much more than is ready.
 bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t bytes = 0) {
     const QueueSettings& settings = queue.entry.settings;
@@ -61,6 +63,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
 
 void QueueLimits::restore(Queue& queue) {
     queue.restore();
+    if (!queue.record.deduplication().ids().empty()) arm_deduplication(queue);
     queue.held = ReservedMessages::find(
         queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
     if (!queue.held) return;
@@ -152,6 +155,19 @@ void QueueLimits::arm_ack_timeout(Queue& queue) {
     if (const auto timeout = ack_timeout(queue)) arm(queue, core_.now.monotonic + *timeout);
 }
 
+void QueueLimits::arm_deduplication(Queue& queue) {
+    arm(queue, core_.now.monotonic + Milliseconds(DeduplicationId::kWindowMs));
+}
+
+/// While sends come, each new ID removes the expired ones from the record.
+void QueueLimits::expire_deduplication(Queue& queue) {
+    const auto ids = queue.record.deduplication().ids();
+    if (ids.empty()) return;
+    if (!ids.back().has_expired(static_cast<std::uint64_t>(core_.now.wall.count())))
+        return arm_deduplication(queue);
+    core_.commits.forget_deduplication_ids(queue, ids.back().sequence_number, core_.now.monotonic);
+}
+
 void QueueLimits::disarm(Queue& queue) {
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
 }
@@ -173,6 +189,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             arm(*queue, end);
         }
         if (queue->pending_dead_letters) dead_letters_.try_again(*queue);
+        expire_deduplication(*queue);
         if (queue->tail) {
             if (queue->tail->end() <= core_.now.monotonic)
                 queue->tail.reset();

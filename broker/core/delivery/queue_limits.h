@@ -11,6 +11,9 @@
 
 namespace lvt::broker {
 
+/// Returns the time on the message clock at which the message expires, if it ever does.
+std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queue);
+
 class QueueLimits {
 public:
     QueueLimits(CoreContext& core, Paging& paging, Requeue& returns, DeadLetters& dead_letters)
@@ -42,6 +45,8 @@ public:
     void arm(Queue& queue, Milliseconds when);
     /// Clients have its messages in hand.
     void arm_ack_timeout(Queue& queue);
+    /// Starts the timer that frees the queue's deduplication IDs after its last send.
+    void arm_deduplication(Queue& queue);
     void disarm(Queue& queue);
     std::optional<Milliseconds> next_timer() const {
         return timers_.empty() ? std::nullopt : std::optional(timers_.begin()->first);
@@ -50,6 +55,7 @@ public:
     std::vector<storage::QueueUid> run_timers();
 
 private:
+    void expire_deduplication(Queue& queue);
     std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
     /// Those whose time is up. Answers when the next ones are due.
     std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held);

@@ -4,6 +4,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/leases.h"
+#include "broker/core/delivery/queue_limits.h"
 
 #include <algorithm>
 
@@ -39,10 +40,8 @@ void MessagePicker::perform(ChannelState& channel, Pick& command) {
         reads_.erase(search.queue);
         search.at_end = true;
     } else if (!step(channel, *queue, command)) {
-        sessions_.pause(channel);
         queue->waiting_gets.push_back(key_of(channel));
-        channel.deferred.push_front(std::move(command));
-        return;
+        return sessions_.park(channel, std::move(command), ParkReason::queue);
     }
     core_.effects(channel.session->lane)
         .push_back(
@@ -86,7 +85,6 @@ void MessagePicker::deliver_wanted(
     ChannelState& channel, Queue& queue, Pick& command,
     const std::vector<QueuedMessage>& candidates, Seq end) {
     MessageSearch& search = *command.search;
-    queue.order.forget_taken_below(queue.record.settled().floor());
     Consumer* holder = nullptr;
     for (const QueuedMessage& candidate : candidates) {
         search.from = candidate.seq;

@@ -93,6 +93,34 @@ bool Publishing::publish_to(
     return true;
 }
 
+[[gnu::noinline]] void Publishing::publish_once(
+    ChannelState& channel, Queue& queue, PublishOnce& command) {
+    DeduplicatedSend& send = *command.send;
+    if (send.message) {
+        const Route route{{&queue}, {}, nullptr, false};
+        Publish publish{command.session, command.channel, false, 0, std::move(send.message), {}};
+        publish.message.mutable_get()->set_published_at_ms(core_.wall_ms());
+        count_published(core_.stats, route, channel, publish);
+        core_.output.grown_bytes += publish.message->charge();
+        if (core_.any_traced) tracer_.on_published(channel, *publish.message, route);
+        const Enqueued enqueued =
+            enqueuer_.enqueue(route.queues, std::move(publish.message), Origin::publisher);
+        if (enqueued.rejected) {
+            dead_letters_.add_rejected(enqueued);
+            return nack_publish(core_, channel, command.publish_seqno);
+        }
+    }
+    const bool stores = core_.commits.keeps(queue);
+    if (stores) {
+        const Milliseconds now = core_.now.monotonic;
+        if (send.id) core_.commits.add_deduplication_id(queue, *send.id, now);
+        if (send.forget_through > 0)
+            core_.commits.forget_deduplication_ids(queue, send.forget_through, now);
+        channel.last_ticket = core_.commits.ticket();
+    }
+    confirm_publish(core_, channel, command.publish_seqno, stores);
+}
+
 void Publishing::count_copies(SessionState& session, std::size_t queues) {
     core_.client_work.add_copies(queues);
     if (paging_.lags()) core_.client_work.fill();

@@ -37,6 +37,7 @@ public:
           transaction_buffer_(transaction_buffer) {}
 
     void publish(ChannelState& channel, Publish& command);
+    void publish_once(ChannelState& channel, Queue& queue, PublishOnce& command);
     /// False where a queue refused it. `transaction`: its commit waits for other nodes' answers; null: the publish is of none.
     bool publish_to(
         const Route& route, ChannelState& channel, Publish& command,

@@ -225,6 +225,8 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.number, item.refused);
     else if constexpr (std::is_same_v<T, PeerDetached>)
         all(item.shard, item.action, item.messages);
+    else if constexpr (std::is_same_v<T, PeerRelay>)
+        all(item.bytes);
     else if constexpr (std::is_same_v<T, ShardGot>) {
         all(item.seq);
         item_fields(item.got, archive);
@@ -400,5 +402,6 @@ template void append_peer_item(Bytes&, const LentPublish&);
 template void append_peer_item(Bytes&, const LentDeliver&);
 template void append_peer_item(Bytes&, const PeerTransaction&);
 template void append_peer_item(Bytes&, const PeerDetached&);
+template void append_peer_item(Bytes&, const PeerRelay&);
 
 }  // namespace lvt::broker

@@ -190,6 +190,11 @@ struct PeerDetached {
     std::vector<storage::TargetRun> messages;
 };
 
+/// Bytes between the SQS endpoints of two nodes. See Core::relay().
+struct PeerRelay {
+    Bytes bytes;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -204,7 +209,8 @@ using PeerItem = std::variant<
     Reply, ChannelFailed, SessionFailed, ChannelClosed, SessionClosed, ConsumerCancelled, PeerAlarm,
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
-    PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached>;
+    PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached,
+    PeerRelay>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

@@ -32,6 +32,8 @@ QueueRecord::QueueRecord(const storage::QueueState& state, Lsn as_of)
             counts_[counts.seq] = counts;
         else if (lives(message) && counts_.contains(message))
             leases_.apply(counts);
+        else if (DeduplicationRecord::is_part(counts.seq))
+            deduplication_.apply(counts);
     }
     live_ = next_seq_ - 1 - settled_.size();
     exact_ = state.live_body_bytes && live_ == state.live_messages;
@@ -93,6 +95,8 @@ void QueueRecord::apply(Lsn lsn, const storage::CountsEntry& entry) {
             counts_[entry.seq] = counts;
         else if (LeaseRecord::is_part(entry.seq) && lives(LeaseRecord::message_of(entry.seq)))
             leases_.apply(counts);
+        else if (DeduplicationRecord::is_part(entry.seq))
+            deduplication_.apply(counts);
         return;
     }
     if (lsn <= as_of_) return;
@@ -139,6 +143,7 @@ storage::QueueState QueueRecord::state(storage::QueueUid queue) const {
     state.counts.reserve(counts_.size() + 2 * leases_.all().size());
     for (const auto& [seq, counts] : counts_) state.counts.push_back(counts);
     leases_.append_to(state.counts);
+    deduplication_.append_to(state.counts);
     return state;
 }
 

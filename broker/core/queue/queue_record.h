@@ -2,6 +2,7 @@
 // restart and a replica apply the same entries, so they come to the same.
 #pragma once
 
+#include "broker/core/queue/deduplication_record.h"
 #include "broker/core/queue/lease_record.h"
 #include "broker/core/queue/seq_set.h"
 #include "storage/durable_store.h"
@@ -71,6 +72,7 @@ public:
     const Counts* find_counts(storage::Seq seq) const;
     /// Of messages that live.
     const LeaseRecord& leases() const { return leases_; }
+    const DeduplicationRecord& deduplication() const { return deduplication_; }
     /// Any of them may have been handed out.
     bool delivering() const { return delivering_; }
     /// Where not delivering(): exactly these have been.
@@ -97,6 +99,7 @@ private:
     std::map<storage::Seq, Counts> counts_;
     /// Each of its messages has counts too.
     LeaseRecord leases_;
+    DeduplicationRecord deduplication_;
 };
 
 }  // namespace lvt::broker

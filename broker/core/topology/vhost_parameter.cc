@@ -1,6 +1,6 @@
 #include "broker/core/topology/vhost_parameter.h"
 
-#include <charconv>
+#include <boost/json/parse.hpp>
 
 namespace lvt::broker {
 
@@ -18,37 +18,15 @@ std::optional<Bytes> take_part(ByteView& text) {
     return part;
 }
 
-/// Decodes and removes the JSON escape that follows a backslash. `text` must not be empty.
-char take_json_escape(ByteView& text) {
-    constexpr ByteView letters = "bfnrt";
-    constexpr ByteView controls = "\b\f\n\r\t";
-    constexpr std::size_t digits = 4;
-    const char letter = text.front();
-    text.remove_prefix(1);
-    if (const std::size_t at = letters.find(letter); at != ByteView::npos) return controls[at];
-    if (letter != 'u' || text.size() < digits) return letter;
-    // The serializer uses this form for control characters only.
-    unsigned code = 0;
-    std::from_chars(text.data(), text.data() + digits, code, 16);
-    text.remove_prefix(digits);
-    return static_cast<char>(code);
-}
-
 }  // namespace
 
 std::optional<Bytes> user_of_access_key(ByteView value) {
-    constexpr ByteView field = R"("user":")";
-    const std::size_t at = value.find(field);
-    if (at == ByteView::npos) return std::nullopt;
-    value.remove_prefix(at + field.size());
-    Bytes user;
-    while (!value.empty()) {
-        const char next = value.front();
-        value.remove_prefix(1);
-        if (next == '"') return user;
-        user += next == '\\' && !value.empty() ? take_json_escape(value) : next;
-    }
-    return std::nullopt;
+    boost::system::error_code error;
+    const boost::json::value key = boost::json::parse(value, error);
+    const auto* const user =
+        !error && key.is_object() ? key.get_object().if_contains("user") : nullptr;
+    if (!user || !user->is_string()) return std::nullopt;
+    return Bytes(user->get_string());
 }
 
 std::optional<Bytes> global_name(const VhostParameter& parameter) {

@@ -180,6 +180,8 @@ void CoreThread::carry_out(Time now) {
 }
 
 [[gnu::noinline]] void CoreThread::tell_cluster(TurnOutput& output) const {
+    if (on_relayed_)
+        for (const Relayed& relayed : output.relayed) on_relayed_(relayed);
     if (!output.peers.empty()) cluster_->send(output.peers);
     if (!output.proposals.empty()) cluster_->propose(output.proposals);
     if (output.group_stored) cluster_->group_stored(*output.group_stored);

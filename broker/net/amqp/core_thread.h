@@ -58,6 +58,10 @@ public:
     void set_on_growth(std::function<void(std::uint64_t bytes)> told) {
         on_growth_ = std::move(told);
     }
+    /// Before start(): `handle` gets TurnOutput::relayed within a turn, and must not call the core.
+    void set_on_relayed(std::function<void(const Relayed&)> handle) {
+        on_relayed_ = std::move(handle);
+    }
     /// Any thread: commands of an inner lane, a turn of their own.
     void submit_inner(std::size_t inner_lane, CommandBatch batch);
     /// For DurableStore::start(). They post; after the loop has ended they do nothing.
@@ -125,6 +129,7 @@ private:
     Lane* inline_lane_ = nullptr;
     std::vector<std::function<void(EffectBatch&)>> inner_lanes_;
     std::function<void(std::uint64_t)> on_growth_;
+    std::function<void(const Relayed&)> on_relayed_;
     std::optional<ClusterSink> cluster_;
     std::vector<std::unique_ptr<Mailbox>> mailboxes_;
     std::vector<CommandBatch>

@@ -29,6 +29,7 @@ void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId c
         out,
         PeerDetached{
             cluster::NodeId{9}, DetachedAction::discard, {{storage::QueueUid{3}, {5, 2}}}});
+    append_peer_item(out, PeerRelay{"request"});
 }
 
 /// One of each kind.
