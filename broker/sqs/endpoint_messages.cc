@@ -86,6 +86,7 @@ std::vector<amqp::Method> make_delay_exchange(const Bytes& queue) {
     exchange.type = "x-delayed-message";
     exchange.durable = true;
     exchange.arguments.add_string("x-delayed-type", "fanout");
+    exchange.arguments.add_string("x-delayed-near-queue", queue);
     amqp::QueueBind bind;
     bind.queue = queue;
     bind.exchange = exchange.exchange;

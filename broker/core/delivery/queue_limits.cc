@@ -13,7 +13,8 @@ constexpr Milliseconds kClaimReadTime{1000};
 /// A claimed message is requeued if its consumer has not attached within this time.
 constexpr Milliseconds kClaimTimeout{5000};
 
-/// Wall clock; nothing where the message stays for ever.
+}  // namespace
+
 std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queue) {
     MessageTtl ttl = queue.entry.settings.message_ttl_ms;
     if (!queue.earlier_ttls.empty()) ttl = queue.earlier_ttls.at(message.published_at_ms(), ttl);
