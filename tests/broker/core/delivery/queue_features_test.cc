@@ -69,6 +69,50 @@ TEST_P(QueueFeatures, MessagesExpireOnTimeAndNotBefore) {
     EXPECT_EQ(drain(c, "q"), Bodies{"b"});
 }
 
+TEST_P(QueueFeatures, AFullQueueRejectsTraceMessages) {
+    SimClient& c = client();
+    amqp::Table limited;
+    limited.add_int("x-max-length", 5);
+    limited.add_string("x-overflow", "reject-publish");
+    declare(c, "trace", limited);
+    declare(c, "q", {});
+    amqp::QueueBind bind;
+    bind.queue = "trace";
+    bind.exchange = "amq.rabbitmq.trace";
+    bind.routing_key = "#";
+    c.call<amqp::QueueBindOk>(1, bind);
+    ASSERT_TRUE(broker.core().set_tracing("/", true));
+    for (int i = 0; i < 100; ++i) c.publish(1, "", "q", std::to_string(i));
+    c.consume(1, "q", true);
+    EXPECT_EQ(c.take_bodies().size(), 100U);
+    EXPECT_EQ(drain(c, "trace"), (std::vector<Bytes>{"0", "1", "2", "3", "4"}));
+}
+
+TEST_P(QueueFeatures, AGetThatWaitedForTheStoreUsesTheQueueWhenItIsAnswered) {
+    amqp::Table expires;
+    expires.add_int("x-expires", 10'000);
+    SimClient& before = client();
+    declare(before, "q", expires);
+    for (const ByteView body : {"first", "second"}) before.publish(1, "", "q", body);
+    ASSERT_TRUE(before.get(1, "q"));
+    broker.restart();
+    SimClient& c = client();
+    int reads = 0;
+    broker.on_turn = [&](const TurnOutput& output) {
+        for (const StoreRequest& request : output.store) {
+            if (std::holds_alternative<ReadRequest>(request) && ++reads == 1)
+                broker.clock().advance(Milliseconds{6'000});
+        }
+    };
+    const std::optional<Received> got = c.get(1, "q");
+    broker.on_turn = nullptr;
+    ASSERT_TRUE(got && reads == 1);
+    broker.advance(Milliseconds{6'000});
+    EXPECT_EQ(broker.core().list_queues("/").size(), 1U);
+    broker.advance(Milliseconds{6'000});
+    EXPECT_TRUE(broker.core().list_queues("/").empty());
+}
+
 TEST_P(QueueFeatures, WhatExpiredBehindAnotherIsNotHandedOut) {
     SimClient& c = client();
     declare(c, "q", {});
