@@ -1,5 +1,5 @@
-// Administration: what administrators and operators ask, by HTTP or ctl. Checked and changed one after the other, answered when all of it is
-// durable.
+// Administration: operators' requests from HTTP or ctl. They are checked and applied in order, and
+// answered when their changes are durable.
 #pragma once
 
 #include "broker/core/definitions/cluster_changes.h"

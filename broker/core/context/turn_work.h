@@ -1,7 +1,7 @@
-// TurnWork: what a few octets can cause any amount of, in one turn of the core. It has room for some milliseconds of what the core does by
-// itself (it gives messages up, dead-letters them, routes what was delayed), and for as much of what clients ask for and what takes
-// long: a fanout to thousands of queues, a route through thousands of bindings. The rest is done in the turns that follow, behind
-// what has come from others meanwhile.
+// TurnWork: limits the work of one turn of the core to a few milliseconds. One instance counts the
+// core's own work, such as expiry and dead letters. Another counts expensive client commands, such
+// as a fanout to thousands of queues. The rest is done in later turns, after the input that has
+// arrived meanwhile.
 #pragma once
 
 #include <cstddef>

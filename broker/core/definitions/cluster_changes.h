@@ -1,6 +1,6 @@
-// ClusterChanges: definitions that the nodes of a cluster share. Every change goes to the metadata group first, and is made when it comes back,
-// by all nodes in the same order. A proposal is a list of commands with what they require; a node's proposals are carried out once each and
-// in their order, whatever of them the group got twice or not at all. Whoever has asked is answered when the other nodes have made the change too.
+// ClusterChanges: applies the changes of the topology that the metadata group has committed, in the
+// same order on all nodes. Each node's proposals are applied once and in their order, even if the
+// group got some twice. The client gets its reply when the other nodes have applied the change too.
 #pragma once
 
 #include "broker/core/api/cluster_entry.h"

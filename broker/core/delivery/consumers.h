@@ -1,4 +1,5 @@
-// Consumers: all subscriptions of this node, and what holds them back: windows, connections that do not read, clients that do not ack.
+// Consumers: the consumers of this node's queues, and their credit: prefetch limits, connections
+// that do not read, and the memory for unacknowledged messages.
 #pragma once
 
 #include "broker/core/context/core_context.h"

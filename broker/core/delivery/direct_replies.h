@@ -1,4 +1,4 @@
-// DirectReplies: amq.rabbitmq.reply-to. Who consumes replies, and how a reply gets there.
+// DirectReplies: the consumers of amq.rabbitmq.reply-to, and the delivery of replies to them.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,4 +1,5 @@
-// Paging: queues that outgrow their memory. What is put out of it, to the store or to pages, and what comes back.
+// Paging: moves messages out of memory when queues outgrow it, to the store or to pages, and reads
+// them back.
 #pragma once
 
 #include "broker/core/context/core_context.h"

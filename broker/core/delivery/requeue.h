@@ -1,4 +1,4 @@
-// Requeue: messages that come back to their queue from clients that had them in hand.
+// Requeue: puts unacknowledged messages back into their queue.
 #pragma once
 
 #include "broker/core/context/session_state.h"

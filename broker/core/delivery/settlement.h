@@ -1,4 +1,5 @@
-// Settlement: what clients say of messages that they have in hand: done, rejected, or to be handed out again.
+// Settlement: applies acks, rejects and nacks to the queues of this node. This includes those of
+// other nodes' clients, which arrive through remote/forwarded_sessions.
 #pragma once
 
 #include "broker/core/delivery/requeue.h"

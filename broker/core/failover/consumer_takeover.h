@@ -1,7 +1,8 @@
-// Claims: consumers that another node has served until this one came to serve their queue. Their clients see nothing of it: what they have in hand
-// stays theirs, and they acknowledge it as before.
+// ConsumerTakeover: a new leader takes over the consumers of the previous one. Their clients notice
+// nothing: they keep their unacknowledged messages and acknowledge them as before.
 //
-// The messages themselves are on the disk. Until they are read, the queue hands out nothing, and the channel waits.
+// These messages may have to be read from the store. Until then the queue delivers nothing, and the
+// channel waits.
 #pragma once
 
 #include "broker/core/context/core_context.h"

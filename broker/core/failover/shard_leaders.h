@@ -1,4 +1,9 @@
-// ShardLeaders: which node serves the queues of each shard, and what changes with it. Nodes tell each other; Shards says what this one serves.
+// ShardLeaders: tracks the leader of each shard, and runs the failover when it changes. Shards
+// reports this node's own leadership, and the other nodes announce theirs.
+//
+// In a failover, unconfirmed publishes are retried (remote/publish_retries), uncommitted acks are
+// sent again (remote/ack_barriers), consumers attach to the new leader (remote/consumer_failover),
+// and waiting commands resume (remote/leader_wait).
 #pragma once
 
 #include "broker/core/definitions/definitions.h"

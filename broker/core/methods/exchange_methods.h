@@ -1,4 +1,4 @@
-// ExchangeMethods: exchange.* and bindings. What they check, in RabbitMQ's order and words, and what they change.
+// ExchangeMethods: exchanges and bindings, with RabbitMQ's order of checks and error texts.
 #pragma once
 
 #include "broker/core/context/permission_check.h"

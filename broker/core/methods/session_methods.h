@@ -1,4 +1,4 @@
-// SessionMethods: how connections and channels begin and end: login, open, close, and what they leave behind.
+// SessionMethods: login, and the opening and closing of connections and channels.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,4 +1,5 @@
-// Tracer: the firehose. While a virtual host is traced, its amq.rabbitmq.trace hears of every message that is published and handed out.
+// Tracer: the firehose. While a virtual host is traced, a copy of each published and each delivered
+// message goes to its exchange amq.rabbitmq.trace.
 #pragma once
 
 #include "broker/core/context/core_context.h"

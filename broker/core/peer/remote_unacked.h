@@ -1,5 +1,6 @@
-// RemoteUnacked: what a client here has in hand of a replicated queue that another node serves. The next node to serve the queue is told of it, so that
-// nobody else gets these messages, and the client can still acknowledge them.
+// RemoteUnacked: the unacknowledged messages that a client of this node has from a replicated queue
+// with another leader. The next leader gets this list, so that it delivers them to no other
+// consumer and the client can still acknowledge them.
 #pragma once
 
 #include "broker/core/api/command.h"

@@ -1,6 +1,8 @@
-// AckBarriers: the node that serves a queue may be lost before its shard has agreed on an acknowledgement. So the client's node keeps which
-// messages were acknowledged, and tells each node that comes to serve the shard, until one gives a receipt. tx.commit-ok and close-ok wait for it.
-// Receipts of a queue's only node tell whether acknowledgements were lost with that node.
+// AckBarriers: makes acks survive a failover. A leader may fail before its shard has committed an
+// ack. So the client's node keeps which messages were acknowledged, and sends them to each new
+// leader until one reports that they are committed. tx.commit-ok and close-ok wait for that.
+//
+// A barrier to the only node of an unreplicated queue shows whether acks were lost with that node.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,5 +1,5 @@
-// ConsumerFailover: consumers of clients here whose queue is served by another node than before. They go on there, and their clients see nothing of it
-// but that what they had in hand may come once more, flagged redelivered.
+// ConsumerFailover: attaches the consumers of this node's clients to their queue's new leader,
+// where ConsumerTakeover receives them. They keep their unacknowledged messages.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,5 +1,9 @@
-// Guests: the sessions of other nodes' clients that want something of queues of this one. A guest is a session like any other, in a lane of its
-// own, with every right: what its client may was looked at where the client is.
+// ForwardedSessions: runs the commands that clients of other nodes send to queues of this node,
+// such as consume, get and ack, and sends the effects back.
+//
+// A forwarded session is an ordinary session in a lane of its own, so its acks are applied by
+// delivery/settlement like any others. It has all permissions, because the client's node has
+// checked them.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,6 +1,9 @@
-// PublishRetries: keeps what this node's clients publish to shards until it is committed, and
-// retries it in order at the next leader. Each publish has a number in its shard, so that a retry
-// does not enqueue it twice. This also holds while this node is the leader.
+// PublishRetries: carries publishes and their confirms through a failover. It keeps what this
+// node's clients publish to shards until it is committed, and retries it in order at the next
+// leader. The confirm waits meanwhile, and becomes a nack after kLeaderTimeout without a leader.
+//
+// Each publish has a number in its shard, so that a retry does not enqueue it twice. This also
+// holds while this node is the leader.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,4 +1,5 @@
-// RemoteAnswers: what shadows at other nodes answer, for the clients of this one; and what becomes of them when their node goes down.
+// RemoteAnswers: passes the deliveries and replies of session stubs at other nodes to the clients
+// of this node, and handles the loss of such a node.
 #pragma once
 
 #include "broker/core/context/core_context.h"

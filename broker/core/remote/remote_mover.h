@@ -1,5 +1,6 @@
-// RemoteMover: dead letters and delayed messages whose queue is at another node. The original is settled when that node has the copy, so that a crash
-// of either may double it and loses nothing; while the node is away they wait, here and in the journal.
+// RemoteMover: moves dead letters and delayed messages to queues of other nodes. The original is
+// settled when that node has the copy, so a crash may duplicate a message but loses none. While the
+// node is down, the messages wait in memory and in the journal.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,5 +1,6 @@
-// RemoteQueues: queues of other nodes as clients of this one use them: their commands go to the queue's home, to a shadow of their session there.
-// Slots, delivery indexes and consumer tags are the client's own, so they are passed on as they are.
+// RemoteQueues: forwards consume, get, ack and queue methods of this node's clients to the node
+// that has the queue. There, ForwardedSessions runs them in a stub of the client's session. Slots,
+// delivery indexes and consumer tags are the client's own, and are forwarded unchanged.
 #pragma once
 
 #include "broker/core/context/core_context.h"

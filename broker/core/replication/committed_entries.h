@@ -1,5 +1,6 @@
-// CommittedEntries: what a shard's nodes have agreed on, and this node's commits do not have yet. The shard's log has it on disk, so it can wait:
-// a message that is settled meanwhile is not written a second time.
+// CommittedEntries: the entries that Raft has committed and that this node's own commits do not
+// have yet. They can wait, because the shard's log is on disk. A message that is settled meanwhile
+// is not written a second time.
 #pragma once
 
 #include "broker/core/commit/commit_builder.h"

@@ -1,4 +1,4 @@
-// LateAcks: settles messages of replicated queues that a client has acknowledged to the node that served them before, wherever they are by now.
+// LateAcks: applies, at a shard's new leader, the acks that clients sent to the previous leader.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,5 +1,5 @@
-// ShardLeftovers: the messages that a node still has of shards that it has left. It keeps them, since it may come back, but no log tells it any
-// more when they are done with. So it asks the shard's server from time to time, and lets go of those that are settled there.
+// ShardLeftovers: the messages that a node keeps of shards that it has left, in case it rejoins. It
+// gets no log entries for them, so it asks the leader periodically and frees the settled ones.
 #pragma once
 
 #include "broker/core/context/peers.h"

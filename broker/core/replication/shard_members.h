@@ -1,4 +1,4 @@
-// How a shard's group comes to have the nodes that its place names: its leader takes one step after the other.
+// Changes the members of a shard's Raft group, one step at a time, until they match its ShardPlace.
 #pragma once
 
 #include "broker/core/api/shard_place.h"

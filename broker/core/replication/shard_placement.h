@@ -1,4 +1,5 @@
-// Which nodes are to keep which shards (ShardPlace): each node of the cluster founds one, and who leaves is replaced.
+// Places queues in shards and shards on nodes (see ShardPlace). Each node founds one shard, and a
+// node that leaves the cluster is replaced.
 #pragma once
 
 #include "broker/core/api/metadata_command.h"

@@ -1,5 +1,6 @@
-// UnsubmittedEntries: what the node that serves a shard has for its log. Most of it goes there within the turn. The pieces of a large content
-// go there a few at a time, and all that was written later waits behind them.
+// UnsubmittedEntries: the entries that a leader has not submitted to its Raft group yet. Most are
+// submitted within the turn. The pieces of a large message are submitted a few at a time, and later
+// entries wait behind them.
 #pragma once
 
 #include "broker/core/replication/shard_entry.h"
