@@ -42,6 +42,9 @@ add_library(leveret_app STATIC
     cluster/shard_founding.cc
     cluster/shard_handover.cc
     cluster/skew_watch.cc
+    cluster/stop_check.cc
+    control/recovery_control.cc
+    node/cluster_recovery.cc
     http/sqs_server.cc)
 add_library(leveret::leveret ALIAS leveret_app)
 target_include_directories(leveret_app PUBLIC

@@ -7,6 +7,7 @@
 #include "broker/app/http/management_server.h"
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
+#include "broker/app/node/cluster_recovery.h"
 #include "broker/app/node/data_directory.h"
 #include "broker/app/node/durable_storage.h"
 #include "broker/app/node/node_reset.h"
@@ -58,6 +59,8 @@ CoreOptions core_options(
     options.transaction_bytes_max = budgets.transaction_bytes_max;
     options.definition_bytes_max = budgets.definition_bytes_max;
     options.replicate = config.replicate;
+    options.leader_locator =
+        config.leader_locator.value_or(config.master_locator.value_or(options.leader_locator));
     options.shard_log_bytes_max = budgets.shard_log_bytes_max;
     return options;
 }
@@ -148,6 +151,7 @@ Result<void> Application::build() {
     Result<Budgets> budgets = measure_budgets(config);
     if (budgets.has_error()) return std::move(budgets).error();
     budgets_ = std::move(*budgets);
+    LVT_TRY(finish_cluster_recovery(config.data_dir, budgets_.store, random_, log_));
     try {
         core_ = std::make_unique<Core>(
             core_options(config, budgets_, passwords_), lanes, random_, log_);

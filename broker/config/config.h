@@ -225,6 +225,9 @@ struct Config {
     std::map<std::string, std::string> cluster_formation;
     /// Nothing: the file does not say.
     std::optional<Replicate> replicate;
+    /// queue_leader_locator takes precedence over its older name, queue_master_locator.
+    std::optional<LeaderLocator> leader_locator;
+    std::optional<LeaderLocator> master_locator;
 
     LogConfig log;
     PrometheusConfig prometheus;

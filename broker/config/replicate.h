@@ -1,4 +1,4 @@
-// cluster.replicate.
+// The values of cluster.replicate and queue_leader_locator.
 #pragma once
 
 #include <cstdint>
@@ -12,5 +12,8 @@ enum class Replicate : std::uint8_t {
     policy,   // those, and what a policy's ha-mode wants more than one copy of
     durable,  // all
 };
+
+/// RabbitMQ's queue_leader_locator decides which shard gets a new replicated queue.
+enum class LeaderLocator : std::uint8_t { client_local, balanced };
 
 }  // namespace lvt::broker

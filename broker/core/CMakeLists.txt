@@ -112,6 +112,7 @@ leveret_library(leveret_core CORE_HEADERS
         remote/detached_deliveries.cc
         remote/leader_wait.cc
         replication/late_acks.cc
+        replication/log_salvage.cc
         replication/queue_migration.cc
         replication/shard_catch_up.cc
         replication/shard_catch_up_votes.cc
@@ -126,14 +127,17 @@ leveret_library(leveret_core CORE_HEADERS
         topology/argument_rules.cc
         topology/argument_text.cc
         topology/definition_size.cc
+        topology/delay_placement.cc
         topology/policy.cc
         topology/queue_arguments.cc
         topology/queue_parameter.cc
         topology/queue_settings.cc
         topology/replicate_parameter.cc
+        topology/shard_balancer.cc
         topology/topology.cc
         topology/topology_definitions.cc
         topology/topology_errors.cc
+        topology/topology_queues.cc
         topology/users.cc
         topology/vhost_parameter.cc
         topology/virtual_host.cc

@@ -177,6 +177,40 @@ bool is_booting(const VerbContext& context) {
     return booting && booting->is_bool() && booting->get_bool();
 }
 
+/// Returns why the node would not serve its clients, or an empty string.
+std::string serving_obstacle(const VerbContext& context) {
+    const json::value* const reason = context.status.if_contains("cannot_serve");
+    return reason && reason->is_string() ? std::string(reason->get_string()) : std::string();
+}
+
+int check_leaders(VerbContext& context) {
+    const CtlOptions& options = context.options;
+    json::object args;
+    if (!options.has("across-all-vhosts")) args["vhost"] = options.vhost;
+    if (!options.args.empty()) args["queue_pattern"] = options.args.front();
+    context.banner(fmt::format(
+        "Checking whether replicated queues have a leader on node {} ...", context.node));
+    const auto queues =
+        context.client.ask("leaderless_queues", args, context.timeout(std::chrono::seconds{10}));
+    if (queues.has_error()) return complain(context, queues.error());
+    if (queues->as_array().empty())
+        return pass(
+            context,
+            fmt::format("Node {} reported all queues as having an elected leader", context.node));
+    if (options.formatter == Formatter::json) {
+        context.out << json::serialize(json::object{{"queues", *queues}, {"result", "error"}})
+                    << '\n';
+        return kExitUnavailable;
+    }
+    std::string text;
+    for (const json::value& queue : queues->as_array())
+        text += fmt::format(
+            "{}{} does not have an elected leader",
+            text.empty() ? "" : "\n",
+            std::string_view(queue.at("readable_name").as_string()));
+    return fail_check(context, text);
+}
+
 int check_running(VerbContext& context) {
     const std::string& verb = context.options.verb;
     if (verb == "node_health_check")
@@ -193,7 +227,11 @@ int check_running(VerbContext& context) {
             context.node);
         return verb == "is_running" ? pass(context, text) : fail_check(context, text);
     }
-    if (verb == "node_health_check") return pass(context, "Health check passed");
+    if (verb == "node_health_check") {
+        const std::string obstacle = serving_obstacle(context);
+        if (!obstacle.empty()) return fail_check(context, "Health check failed: " + obstacle);
+        return pass(context, "Health check passed");
+    }
     return pass(
         context, fmt::format("RabbitMQ on node {} is fully booted and running", context.node));
 }
@@ -298,8 +336,8 @@ int check_certificate_expiration(VerbContext& context) {
         const double left_s =
             one.at("not_after_s").to_number<double>() - one.at("now_s").to_number<double>();
         if (left_s > std::strtod(within.c_str(), nullptr) * seconds_in(unit)) continue;
-        expiring += fmt::format(
-            "  {} ({})\n", cell_text(one.at("file")), cell_text(one.at("subject")));
+        expiring +=
+            fmt::format("  {} ({})\n", cell_text(one.at("file")), cell_text(one.at("subject")));
     }
     if (!expiring.empty())
         return fail_check(
@@ -347,12 +385,15 @@ int run_check(VerbContext& context) {
     if (verb == "check_virtual_hosts") {
         context.banner(
             fmt::format("Checking if all vhosts are running on node {} ...", context.node));
+        if (const std::string obstacle = serving_obstacle(context); !obstacle.empty())
+            return fail_check(context, "Some virtual hosts are down: " + obstacle);
         return pass(context, fmt::format("Node {} reported all vhosts as running", context.node));
     }
     if (verb == "check_protocol_listener") return check_protocol_listener(context);
     if (verb == "check_certificate_expiration") return check_certificate_expiration(context);
     if (verb == "check_if_node_is_quorum_critical") return check_needed(context, kByQuorum);
     if (verb == "check_if_node_is_mirror_sync_critical") return check_needed(context, kByMirrors);
+    if (verb == "check_for_quorum_queues_without_an_elected_leader") return check_leaders(context);
     if (verb == "is_booting") {
         context.banner(fmt::format("Asking node {} for its boot status ...", context.node));
         if (is_booting(context))

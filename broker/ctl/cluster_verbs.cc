@@ -140,6 +140,61 @@ int run_reset(VerbContext& context) {
     return finish(context);
 }
 
+void print_recovery(std::ostream& out, const json::object& report) {
+    const auto names_of = [&](std::string_view key) {
+        json::array names;
+        for (const json::value& queue : report.at(key).as_array())
+            names.push_back(queue.at("readable_name"));
+        return names;
+    };
+    out << fmt::format(
+        "Old cluster: {}\n"
+        "Replicated queues with the messages that this node has: {}\n"
+        "Queues of this node that were not replicated: {}\n\n"
+        "Messages and definitions that only the other nodes had stored are missing, even if they\n"
+        "were confirmed. Recently acknowledged messages may be delivered again.\n",
+        cell_text(report.at("old_cluster_id")),
+        cell_text(report.at("replicated_queues")),
+        cell_text(report.at("local_queues")));
+    print_names(
+        out, "Incomplete, because this node had no full replica", names_of("incomplete_queues"));
+    print_names(out, "Empty, because only other nodes had them", names_of("missing_queues"));
+    print_names(out, "Lost nodes (reset them before they run again)", report.at("lost_nodes"));
+    print_names(out, "Other survivors (back them up, then reset)", report.at("other_survivors"));
+}
+
+/// Starts the app of the restarted broker and waits until it accepts clients.
+std::optional<ControlFailure> start_recovered(VerbContext& context) {
+    if (!await_restart(context))
+        return ControlFailure{"the broker has not restarted yet; see its log", kExitTimeout};
+    Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
+    if (client.has_error()) return ControlFailure{client.error().message, kExitUnavailable};
+    for (const char* const verb : {"start_app", "await_startup"}) {
+        const auto answer = client->ask(verb, {}, context.timeout(kDefaultTimeout));
+        if (answer.has_error()) return answer.error();
+    }
+    return std::nullopt;
+}
+
+int run_recover_cluster(VerbContext& context) {
+    const bool dry_run = context.options.has("dry-run");
+    context.banner(fmt::format(
+        "{} node {} the only member of a new cluster ...",
+        dry_run ? "Dry run of making" : "Making",
+        context.node));
+    json::object args;
+    if (dry_run) args["dry_run"] = true;
+    const auto report =
+        context.client.ask("recover_cluster", args, context.timeout(kDefaultTimeout));
+    if (report.has_error()) return refused(context, report.error());
+    if (context.options.formatter == Formatter::json)
+        context.out << json::serialize(*report) << '\n';
+    else
+        print_recovery(context.out, report->as_object());
+    const auto failure = dry_run ? std::nullopt : start_recovered(context);
+    return failure ? complain(context, *failure) : 0;
+}
+
 std::optional<ArgumentFault> check_join(const CtlOptions& options) {
     if (options.has("ram") && options.has("disc"))
         return ArgumentFault{"Bad argument. The node type must be either disc or ram.", kExitData};
@@ -151,6 +206,8 @@ std::optional<ArgumentFault> check_join(const CtlOptions& options) {
 constexpr std::string_view kJoinOptions[] = {"disc", "ram"};
 
 constexpr std::string_view kLeaveOptions[] = {"give-up-messages"};
+
+constexpr std::string_view kRecoverOptions[] = {"dry-run"};
 
 constexpr Verb kClusterVerbs[] = {
     {.name = "cluster_status",
@@ -189,6 +246,13 @@ constexpr Verb kClusterVerbs[] = {
      .help = "The node leaves its cluster and serves nobody any more",
      .run = run_cluster_change,
      .options = kLeaveOptions,
+     .without_app = true},
+    {.name = "recover_cluster",
+     .usage = "[--dry-run]",
+     .help =
+         "After the loss of a majority, makes this node a new cluster with the data that it has",
+     .run = run_recover_cluster,
+     .options = kRecoverOptions,
      .without_app = true},
     {.name = "reset",
      .help = "Instructs a RabbitMQ node to leave the cluster and return to its virgin state",

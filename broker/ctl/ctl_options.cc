@@ -49,6 +49,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"--pre-hashed-password", "pre-hashed-password", false},
     {"--format", "format", true},
     {"--skip-if-unchanged", "skip-if-unchanged", false},
+    {"--across-all-vhosts", "across-all-vhosts", false},
     {"--per-connection-delay", "per-connection-delay", true},
     {"--limit", "limit", true},
     {"--within", "within", true},

@@ -59,6 +59,7 @@ int run_environment(VerbContext& context) {
     return 0;
 }
 
+constexpr std::string_view kLeaderCheckOptions[] = {"across-all-vhosts"};
 constexpr std::string_view kCertificateOptions[] = {"within", "unit"};
 
 std::optional<ArgumentFault> check_port(const CtlOptions& options) {
@@ -148,6 +149,12 @@ constexpr Verb kVerbs[] = {
      0,
      0,
      run_check},
+    {.name = "check_for_quorum_queues_without_an_elected_leader",
+     .usage = "[--vhost <vhost>] [--across-all-vhosts] [<pattern>]",
+     .help = "Fails if a replicated queue has no leader",
+     .args_max = 1,
+     .run = run_check,
+     .options = kLeaderCheckOptions},
     {.name = "is_running",
      .help = "Asks if the broker has started",
      .run = run_check,
@@ -157,7 +164,7 @@ constexpr Verb kVerbs[] = {
      .run = run_check,
      .without_app = true},
     {"listeners", "", "Lists listeners", 0, 0, run_check},
-    {"node_health_check", "", "The same as check_running", 0, 0, run_check},
+    {"node_health_check", "", "Fails if the node cannot serve its clients", 0, 0, run_check},
 };
 
 }  // namespace

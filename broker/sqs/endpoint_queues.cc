@@ -398,9 +398,7 @@ Bytes Endpoint::made_attribute(
     if (name == "LastModifiedTimestamp") return std::to_string(notes.modified_s);
     if (name == "QueueArn") return arn_of(queue.name, caller.region);
     const broker::Exchange* const delay = queue.vhost->find_exchange(delay_exchange(queue.name));
-    if (!delay || !delay->delay_queue) return "0";
-    const broker::Queue& delayed = contents_of(*delay->delay_queue);
-    return std::to_string(delayed.order.ready() + (delayed.delayed ? delayed.delayed->size() : 0));
+    return std::to_string(delay ? delay->messages_delayed() : 0);
 }
 
 void Endpoint::carry_out(const Caller& caller, GetQueueAttributes& action, const Done& done) {

@@ -1,6 +1,7 @@
 #include "broker/app/cluster/shard_founding.h"
 
 #include "broker/core/replication/shard_placement.h"
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/management/api/node_facts.h"
 
@@ -78,6 +79,9 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     ChangeDefinitions change{old_queues.moves, {}};
     std::ranges::move(
         place_shards(shards, members, old_queues.alone, sharing_.bereaved()),
+        std::back_inserter(change.commands));
+    std::ranges::move(
+        place_missing_delay_queues(core_.topology(), wanted()),
         std::back_inserter(change.commands));
     if (wanted() != Replicate::none && is_possible(cluster_.status())) {
         const bool further = all_know_policy_ && clock_.now().monotonic >= next_further_;

@@ -1,13 +1,16 @@
 #include "broker/app/control/broker_control.h"
 
 #include "broker/app/cluster/cluster_listing.h"
+#include "broker/app/cluster/stop_check.h"
 #include "broker/app/control/admin_control.h"
 #include "broker/app/control/backup_control.h"
 #include "broker/app/control/cluster_control.h"
 #include "broker/app/control/list_control.h"
 #include "broker/app/control/operate_control.h"
 #include "broker/app/control/parameter_control.h"
+#include "broker/app/control/queue_operand.h"
 #include "broker/app/control/quorum_control.h"
+#include "broker/app/control/recovery_control.h"
 #include "broker/app/control/replica_control.h"
 #include "broker/app/node/node_reset.h"
 #include "broker/ctl/control_server.h"
@@ -95,6 +98,10 @@ public:
           lists_(core, thread.loop(), pids_, hooks.members),
           quorum_(core, thread, hooks.members, config.node_name),
           replicas_(core, thread, config.node_name, cluster_status_),
+          stop_check_(core, thread.loop(), hooks.members, config.replicate),
+          recovery_(
+              core, thread.loop(), clock, config.data_dir, log,
+              {cluster_status_, hooks.restart, hooks.members}),
           operate_(
               core, thread, watch, pids_, hooks.members, config.memory_total_bytes,
               hooks.app_stopped, {std::move(hooks.stop_app), std::move(hooks.start_app)}),
@@ -118,6 +125,9 @@ public:
             backup_.operate(verb, args, done) || parameters_.operate(verb, args, done) ||
             quorum_.operate(verb, args, done) || replicas_.operate(verb, args, done))
             return;
+        if (recovery_.operate(verb, args, done)) return;
+        if (verb == "quorum_critical") return quorum_critical(std::move(done));
+        if (verb == "leaderless_queues") return done(leaderless(args));
         if (verb == "set_log_level" || verb == "rotate_logs") return done(change_log(verb, args));
         done(answer(verb));
         if (verb == "stop" && on_stop_requested_) on_stop_requested_();
@@ -173,7 +183,6 @@ private:
         if (verb == "ping" || verb == "stop") return {true, {}, 0};
         if (verb == "status") return {status(), {}, 0};
         if (verb == "cluster_status") return {cluster_status(), {}, 0};
-        if (verb == "quorum_critical") return {quorum_critical(), {}, 0};
         if (verb == "environment") return {environment(), {}, 0};
         return ControlAnswer::refusal(fmt::format("unknown verb '{}'", verb), kUsage);
     }
@@ -188,13 +197,25 @@ private:
     }
 
     /// What would stand still without this node.
-    json::object quorum_critical() const {
+    void quorum_critical(Done done) {
         const std::vector<MemberFacts> members =
             cluster_members(cluster_status_(), config_.node_name, node_facts_());
-        return {
-            {"alone", members.size() < 2},
-            {"cluster", needs_this_node(members)},
-            {"queues", quorum_critical_queues(core_.topology())}};
+        json::object out{{"alone", members.size() < 2}, {"cluster", needs_this_node(members)}};
+        stop_check_.run(members, [out, done = std::move(done)](json::array queues) mutable {
+            out["queues"] = std::move(queues);
+            done({std::move(out), {}, 0});
+        });
+    }
+
+    ControlAnswer leaderless(const json::object& args) const {
+        const Result<QueueChoice> choice = choice_argument(args);
+        if (choice.has_error()) return ControlAnswer::refusal(choice.error().message, kData);
+        const Bytes name = text_argument(args, "vhost");
+        const auto vhost = args.contains("vhost") ? std::optional<ByteView>(name) : std::nullopt;
+        if (vhost && core_.topology().find_vhost(name) == nullptr)
+            return ControlAnswer::refusal(
+                fmt::format("Virtual host '{}' does not exist", name), kData);
+        return {leaderless_queues(core_.topology(), vhost, *choice), {}, 0};
     }
 
     json::array environment() const {
@@ -245,6 +266,7 @@ private:
             {"app_running", operate_.app_running()},
             {"booting", is_booting_()},
             {"under_maintenance", operate_.under_maintenance()},
+            {"cannot_serve", node_facts_().cannot_serve},
             {"instance", instance_},
             {"connections", core.connections},
             {"channels", core.channels},
@@ -277,6 +299,8 @@ private:
     ListControl lists_;
     QuorumControl quorum_;
     ReplicaControl replicas_;
+    StopCheck stop_check_;
+    RecoveryControl recovery_;
     OperateControl operate_;
     ClusterControl changes_;
     BackupControl backup_;

@@ -86,7 +86,7 @@ json::array leader_table(
     };
     std::map<std::string, Led> by_node;
     topology.for_each_entry([&](const QueueEntry& queue) {
-        if (!choice.has(queue) || queue.server == NodeId{}) return;
+        if (!choice.has(queue) || queue.delays_for || queue.server == NodeId{}) return;
         const ShardPlace::Member* const leader = queue.shard->find(queue.server);
         if (!leader) return;
         Led& led = by_node[leader->id == topology.node() ? node : leader->name];
@@ -167,7 +167,9 @@ ControlAnswer QuorumControl::shard_status(const json::object& args) const {
     const auto found =
         std::ranges::find(all, id_of(text_argument(args, "shard")), &ShardStatus::shard);
     if (found == all.end()) return refused_with("noproc");
-    return {status_row(node_, *found), {}, 0};
+    json::object row = status_row(node_, *found);
+    if (args.contains("stored")) row["Stored Index"] = found->stored.value();
+    return {std::move(row), {}, 0};
 }
 
 void QuorumControl::peek(const json::object& args, const ControlHandler::Done& done) {

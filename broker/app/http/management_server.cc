@@ -2,6 +2,7 @@
 
 #include "broker/app/cluster/cluster_listing.h"
 #include "broker/app/cluster/skew_watch.h"
+#include "broker/app/cluster/stop_check.h"
 #include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/api/feature_level.h"
@@ -9,6 +10,7 @@
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/api/slice_queue.h"
+#include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/recent_log.h"
 #include "broker/net/io/socket_address.h"
 #include "storage/named_thread.h"
@@ -57,6 +59,17 @@ SkewWatch::Readings clocks_of_peers(const std::optional<ClusterStatus>& cluster)
     return readings;
 }
 
+/// Returns why the cluster keeps this node from serving its clients, or an empty string.
+std::string cluster_obstacle(const ClusterStatus& cluster, const Topology& topology) {
+    if (cluster.removed) return "this node was removed from its cluster";
+    if (cluster.cluster_id.empty()) return "this node has not joined a cluster yet";
+    if (cluster.leader.empty())
+        return "this node does not reach a majority of its cluster, or the cluster's leader";
+    if (reaches_no_queue_leader(topology))
+        return "this node does not reach the leader of any replicated queue";
+    return {};
+}
+
 }  // namespace
 
 ManagementServer::ManagementServer(Parts parts)
@@ -94,6 +107,8 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [&thread, lane](CommandBatch batch) { thread.submit_inner(lane, std::move(batch)); });
     slices_ = std::make_unique<SliceQueue>(
         [&thread](std::function<void()> slice) { thread.loop().post(std::move(slice)); });
+    stop_check_ = std::make_unique<StopCheck>(
+        parts_.core, thread.loop(), hooks_.members, parts_.config.replicate);
     api_ = std::make_unique<ManagementApi>(Api{
         api_options(parts_.config),
         parts_.core,
@@ -108,7 +123,8 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         },
         [this] { return node_facts(); },
         [this] { return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts()); },
-        hooks_.members});
+        hooks_.members,
+        std::bind_front(&StopCheck::run, stop_check_.get())});
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;
     options.body_limit_key = "management.http.max_body_size";
@@ -154,6 +170,8 @@ NodeFacts ManagementServer::node_facts() const {
     facts.disk_alarm = watch_->alarm().disk;
     facts.accepts_clients = hooks_.accepts_clients();
     facts.under_maintenance = hooks_.under_maintenance();
+    if (const auto cluster = hooks_.cluster())
+        facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());
     for (const TlsCertificate& one : hooks_.certificates())
         facts.certificates.push_back({one.file.string(), one.not_after});
     for (const TlsCertificate& one : listeners_->certificates())

@@ -26,6 +26,7 @@ class ManagementApi;
 class RecentLog;
 class SkewWatch;
 class SliceQueue;
+class StopCheck;
 struct ClusterStatus;
 struct NodeFacts;
 struct ToldFacts;
@@ -106,6 +107,7 @@ private:
     Hooks hooks_;
     /// It is null if the node is not configured for a cluster.
     std::unique_ptr<SkewWatch> skew_;
+    std::unique_ptr<StopCheck> stop_check_;
     SystemRandom random_;
     std::unique_ptr<HttpListeners> listeners_;
     std::unique_ptr<AmqpCaller> caller_;

@@ -83,8 +83,6 @@ constexpr IdleKey kIdle[] = {
     {"vm_memory_high_watermark_paging_ratio", "queues page to disk by their own budget"},
     {"memory_monitor_interval", "memory is measured as it changes"},
     {"vm_memory_calculation_strategy", "anonymous memory is what counts"},
-    {"queue_master_locator", kMirrors},
-    {"queue_leader_locator", kMirrors},
     {"mirroring_sync_batch_size", kMirrors},
     {"mirroring_sync_max_throughput", kMirrors},
     {"ha-mode", kMirrors},

@@ -6,6 +6,15 @@
 namespace lvt::broker {
 namespace {
 
+Expected take_locator(const std::string& value, std::optional<LeaderLocator>& locator) {
+    std::size_t choice = 0;
+    Expected expected = parse_choice(
+        value, {"client-local", "balanced", "min-masters", "least-leaders", "random"}, choice);
+    if (expected.empty())
+        locator = choice == 0 ? LeaderLocator::client_local : LeaderLocator::balanced;
+    return expected;
+}
+
 const KeyRule kClusterKeyRules[] = {
     {"cluster.listener",
      nullptr,
@@ -47,6 +56,16 @@ const KeyRule kClusterKeyRules[] = {
          Expected expected = parse_choice(value, {"none", "quorum", "policy", "durable"}, choice);
          if (expected.empty()) d.config.replicate = kChoices[choice];
          return expected;
+     }},
+    {"queue_leader_locator",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_locator(value, d.config.leader_locator);
+     }},
+    {"queue_master_locator",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_locator(value, d.config.master_locator);
      }},
     {.pattern = "cluster.secret",
      .take =

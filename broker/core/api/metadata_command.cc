@@ -16,6 +16,8 @@ constexpr std::uint8_t kFormatVersionMax = 2;
 std::uint8_t version_of(const MetadataCommand& command) {
     if (const auto* const put = std::get_if<PutQueue>(&command); put && put->home.value() != 0)
         return 2;
+    if (const auto* const put = std::get_if<PutDelayQueue>(&command); put && put->home.value() != 0)
+        return 2;
     const auto* const gone = std::get_if<DeleteQueue>(&command);
     return gone && gone->uid.value() != 0 ? 2 : 1;
 }
@@ -166,6 +168,7 @@ void fields(Command& c, Archive& archive) {
         archive(c.name), archive(c.value);
     } else if constexpr (std::is_same_v<T, PutDelayQueue>) {
         archive(c.vhost), archive(c.exchange), archive(c.uid);
+        if (archive.version >= 2) archive(c.home);
     } else {
         static_assert(std::is_same_v<T, DeleteExchange> || std::is_same_v<T, BeginSeed>);
         if constexpr (std::is_same_v<T, DeleteExchange>) archive(c.vhost), archive(c.name);

@@ -136,11 +136,15 @@ struct DescribeVhost {
     Bytes default_queue_type;
 };
 
-/// Where an x-delayed-message exchange's messages wait; DeleteExchange takes it along.
+/// Adds a queue in which the messages of an x-delayed-message exchange wait. DeleteExchange deletes
+/// it. An exchange has at most one replicated delay queue.
 struct PutDelayQueue {
     Bytes vhost;
     Bytes exchange;
+    /// It is 0 in a proposal, and every node then assigns the same one.
     storage::QueueUid uid;
+    /// The shard that replicates the queue, or 0 if only this node knows it. Since version 2.
+    cluster::NodeId home = {};
 };
 
 /// What administrators keep at the broker under a name; it means nothing to it but for "cluster_name".

@@ -1,6 +1,7 @@
 // QueueSettings: what a queue's arguments and its policies together ask of it.
 #pragma once
 
+#include "broker/config/replicate.h"
 #include "protocol/amqp/table.h"
 
 #include <chrono>
@@ -34,6 +35,8 @@ struct QueueSettings {
     std::optional<std::uint64_t> consumer_timeout_ms;
     /// Counted returns after which a message goes to the tail; nothing: the broker's default.
     std::optional<std::uint64_t> poison_returns_max;
+    /// It counts only when the queue is created. Without one, the configuration decides.
+    std::optional<LeaderLocator> locator;
 
     /// What the queue gives up stays until it has arrived. Without reject-publish a full queue could not let it.
     bool keeps_deaths() const {

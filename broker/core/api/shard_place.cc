@@ -20,16 +20,10 @@ std::size_t ShardPlace::keepers() const {
     return static_cast<std::size_t>(std::ranges::count(members, ShardPart::keeps, &Member::part));
 }
 
-bool ShardPlace::needs(NodeId node) const {
-    if (!has(node)) return false;
-    std::size_t votes = 0;
-    std::size_t others = 0;
-    for (const Member& member : members) {
-        if (member.part == ShardPart::left || !member.votes) continue;
-        ++votes;
-        if (member.online && member.id != node) ++others;
-    }
-    return others <= votes / 2;
+std::size_t ShardPlace::voters() const {
+    return static_cast<std::size_t>(std::ranges::count_if(members, [](const Member& member) {
+        return member.part != ShardPart::left && member.votes;
+    }));
 }
 
 bool ShardPlace::change(NodeId node, ShardPart part) {

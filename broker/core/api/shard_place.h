@@ -40,13 +40,18 @@ struct ShardPlace {
     bool has(cluster::NodeId node) const;
     /// Those that keep it and are to go on.
     std::size_t keepers() const;
-    /// Without the node no majority would be there of those who vote.
-    bool needs(cluster::NodeId node) const;
+    std::size_t voters() const;
+    /// Returns true if `node` founded this shard, whose ID is `shard`, for the queues of its clients.
+    bool is_default_of(cluster::NodeId node, cluster::NodeId shard) const {
+        return members.front().id == node && has(node) && !is_further_shard(shard);
+    }
     /// False, and nothing changes: it is so already, or must not be.
     bool change(cluster::NodeId node, ShardPart part);
 
     /// All that ever were.
     std::vector<Member> members;
+    /// The number of its queues, without delay queues.
+    std::size_t queues = 0;
     /// The node that serves its queues; 0: none does.
     cluster::NodeId server;
     /// Where that is this node: monotonic; no other one serves them before. What were handed out later might be handed out twice.

@@ -31,6 +31,7 @@ std::optional<MetadataCommand> without_cluster(const MetadataCommand& command) {
     const auto* const exchange = std::get_if<PutExchange>(&command);
     if (exchange && !exchange->durable) return std::nullopt;
     MetadataCommand own = command;
+    if (auto* const delays = std::get_if<PutDelayQueue>(&own)) delays->home = {};
     if (auto* const queue = std::get_if<PutQueue>(&own)) {
         if (!queue->durable || queue->exclusive) return std::nullopt;
         queue->home = {};

@@ -9,6 +9,7 @@
 #include "broker/core/context/message_clock.h"
 #include "broker/core/context/turn_work.h"
 #include "broker/core/queue/credit.h"
+#include "broker/core/topology/shard_balancer.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
@@ -81,6 +82,7 @@ struct CoreContext {
     std::vector<ChannelKey> awaiting_leader;
     /// The monotonic time when home_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;
+    ShardBalancer balancer;
     /// What the core does by itself in this turn ...
     TurnWork work;
     /// ... and what clients ask for.

@@ -12,7 +12,8 @@ constexpr Milliseconds kTimedMessageCheckInterval{1000};
 bool may_have_timed_messages(const QueueEntry& entry) {
     if (!entry.here) {
         return entry.replica && entry.replica->count() > 0 &&
-               (entry.replica->expiring() || entry.settings.message_ttl_ms);
+               (entry.delays_for != nullptr || entry.replica->expiring() ||
+                entry.settings.message_ttl_ms);
     }
     const Queue& queue = *entry.here;
     if (queue.held || queue.claimed || !queue.earlier_ttls.empty()) return true;

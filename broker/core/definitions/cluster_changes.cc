@@ -78,6 +78,9 @@ void ClusterChanges::on_leading() {
         if (auto* const queue = std::get_if<PutQueue>(&command)) queue->home = core_.node.id;
         seed.commands.push_back(std::move(command));
     }
+    // All nodes must number new queues alike, also if this one has used uids that they never see.
+    const storage::QueueUid last_uid(core_.topology.next_queue_uid().value() - 1);
+    seed.commands.emplace_back(NoteApplied{0, {}, 0, 0, last_uid});
     (void)propose(seed, Proposal::Nothing{});
 }
 

@@ -35,6 +35,7 @@ struct KeyOf {
     Bytes operator()(const PutQueue& c) const {
         return key("queue", {c.vhost, c.name, std::to_string(c.uid.value())});
     }
+    Bytes operator()(const PutDelayQueue& c) const { return encode_metadata(c); }
     Bytes operator()(const PutBinding& c) const { return encode_metadata(c); }
     template <class Other>
     Bytes operator()(const Other&) const {
@@ -65,6 +66,8 @@ struct Inverse {
     Answer operator()(const PutLimits& c) const { return PutLimits{c.of_user, c.name, {}}; }
     Answer operator()(const PutGlobalParameter& c) const { return DeleteGlobalParameter{c.name}; }
     Answer operator()(const PutExchange& c) const { return DeleteExchange{c.vhost, c.name}; }
+    /// A replicated delay queue only goes with its exchange, which may have been declared again.
+    Answer operator()(const PutDelayQueue& c) const { return DeleteExchange{c.vhost, c.exchange}; }
     Answer operator()(const PutQueue& c) const { return DeleteQueue{c.vhost, c.name, c.uid}; }
     Answer operator()(const PutBinding& c) const {
         return DeleteBinding{
@@ -86,7 +89,8 @@ bool is_of_one_node(const MetadataCommand& command, const Topology& topology) {
     }
     const auto* const applied = std::get_if<NoteApplied>(&command);
     if (applied && applied->is_of_shard()) return true;
-    return std::holds_alternative<PutDelayQueue>(command);
+    const auto* const delays = std::get_if<PutDelayQueue>(&command);
+    return delays && delays->home == cluster::NodeId{};
 }
 
 Bytes encode_cluster_state(const Topology& topology) {
@@ -121,7 +125,7 @@ Result<std::vector<MetadataCommand>> commands_towards(ByteView state, const Topo
     }
     std::ranges::move(*wanted, std::back_inserter(out));
     // The log's marks are for the end, when all of it is there.
-    std::ranges::stable_partition(out, [](const MetadataCommand& command) {
+    std::stable_partition(out.begin(), out.end(), [](const MetadataCommand& command) {
         return !std::holds_alternative<NoteApplied>(command);
     });
     return out;

@@ -114,6 +114,17 @@ void Definitions::carry_out(DeleteExchange& command) {
     if (exchange && !exchange->predeclared) change(command, exchange->durable);
 }
 
+void Definitions::carry_out(PutDelayQueue& command) {
+    const Exchange* const exchange =
+        core_.topology.find_vhost(command.vhost)->find_exchange(command.exchange);
+    if (!exchange || !exchange->delays || exchange->replicates_delays()) return;
+    if (command.uid.value() == 0) command.uid = core_.topology.next_queue_uid();
+    change(command, true);
+    // The other delay queues now pass their messages to this one.
+    for (const auto& queue : exchange->delay_queues)
+        if (queue->here) core_.list_to_run(*queue->here);
+}
+
 void Definitions::carry_out(PutQueue& command) {
     made_ = {};
     const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
@@ -402,7 +413,7 @@ void Definitions::restore(const QueueParameterName& name, const Bytes& value) {
 }
 
 void Definitions::make_delay_queue(const Exchange& exchange, const Bytes& vhost) {
-    if (!exchange.delays || exchange.delay_queue) return;
+    if (!exchange.delays || exchange.delay_queue()) return;
     // Of a cluster's nodes each has its own.
     const storage::QueueUid uid =
         core_.clustered() ? storage::QueueUid(Topology::kPrivateQueueUid | core_.random.next())
@@ -411,7 +422,8 @@ void Definitions::make_delay_queue(const Exchange& exchange, const Bytes& vhost)
 }
 
 void Definitions::forget_delay_queue(const Exchange& exchange) {
-    if (exchange.delay_queue) dispatcher_.forget(*exchange.delay_queue->here);
+    for (const auto& queue : exchange.delay_queues)
+        if (queue->here) dispatcher_.forget(*queue->here);
 }
 
 std::vector<MetadataCommand> Definitions::defaults() {

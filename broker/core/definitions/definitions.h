@@ -64,6 +64,7 @@ private:
     void carry_out(PutLimits& command);
     void carry_out(PutExchange& command);
     void carry_out(DeleteExchange& command);
+    void carry_out(PutDelayQueue& command);
     void carry_out(PutQueue& command);
     void carry_out(DeleteQueue& command);
     void carry_out(PutBinding& command);

@@ -1,5 +1,7 @@
 #include "broker/core/definitions/proposals.h"
 
+#include "broker/core/topology/delay_placement.h"
+#include "broker/core/topology/replicate_parameter.h"
 #include "protocol/base/byte_writer.h"
 
 #include <fmt/format.h>
@@ -45,13 +47,21 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
         pending_.push_back({last_number_, core_.now.monotonic + kProposalTimeout, std::move(what)});
     };
     Bytes bytes = begin_proposal(request.require);
-    for (const MetadataCommand& command : request.commands) {
+    const auto add = [&](const MetadataCommand& command) {
         const Bytes encoded = encode_metadata(command);
         if (bytes.size() + encoded.size() + 4 > kProposalBytesMax && bytes.size() > 2) {
             // What is too large for one entry comes in several; the last one answers.
             submit(std::exchange(bytes, begin_proposal(request.require)), Proposal::Nothing{});
         }
         ByteWriter(bytes).long_string(encoded);
+    };
+    for (const MetadataCommand& command : request.commands) {
+        add(command);
+        // An exchange is replicated from its first message on.
+        const auto* const exchange = std::get_if<PutExchange>(&command);
+        if (exchange == nullptr) continue;
+        const Replicate which = replicate_in_force(core_.topology, core_.options.replicate);
+        if (const auto delays = place_delay_queue(core_.topology, which, *exchange)) add(*delays);
     }
     submit(std::move(bytes), std::move(action));
     return last_number_;

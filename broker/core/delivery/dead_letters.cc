@@ -34,7 +34,7 @@ void set_apart(Route& route, const QueueEntry& from) {
     std::erase_if(route.queues, [&](Queue* target) {
         QueueEntry& to = target->entry;
         const bool is_apart =
-            (to.replicated || from.replicated) && to.home != from.home && !target->delayed;
+            (to.replicated || (from.replicated && !target->delayed)) && to.home != from.home;
         if (is_apart) route.elsewhere.push_back(&to);
         return is_apart;
     });
@@ -141,14 +141,14 @@ RemoteMoves DeadLetters::forward(
     from.entry.vhost->route(exchange, *message, route, copy_keys(*message));
     set_apart(route, from.entry);
     const auto goes_round = [&](const QueueEntry& target) {
-        return deaths && deaths->goes_round(target.name);
+        // A delay queue has no name of its own, and what waited there is on its way again.
+        return deaths && !target.delays_for && deaths->goes_round(target.name);
     };
     const auto has_it = [&](storage::QueueUid uid) {
         return arrivals && std::ranges::find(arrivals->arrived, uid) != arrivals->arrived.end();
     };
     std::erase_if(route.queues, [&](const Queue* target) {
-        // A delay queue has no name of its own, and what waited there is on its way again.
-        return has_it(target->uid) || (!target->delayed && goes_round(target->entry));
+        return has_it(target->uid) || goes_round(target->entry);
     });
     std::erase_if(route.elsewhere, [&](const QueueEntry* target) {
         return goes_round(*target) || has_it(target->uid);
@@ -189,6 +189,7 @@ void DeadLetters::send(
     // The caller has checked that a local queue has space.
     RemoteMoves moves = put(route, copy, to.here.get(), nullptr);
     if (moves.empty()) return core_.settle(from, original.seq, *original.message);
+    if (from.delayed) from.delayed->begin_transit(*original.message);
     RemoteMove::Original sent{from.uid, original.seq, original.message, moves.size()};
     sent.sent = std::make_unique<QueuedMessage>(original);
     send_elsewhere(std::move(moves), from, std::move(sent));
@@ -213,6 +214,7 @@ void DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
         after_delay(core_.pool, *entry.message),
         nullptr,
         nullptr);
+    if (!moves.empty()) queue.delayed->begin_transit(*entry.message);
     if (!mover_.move(std::move(moves), queue, entry.seq, entry.message))
         core_.settle(queue, entry.seq, *entry.message);
 }

@@ -1,6 +1,7 @@
 #include "broker/core/delivery/dispatcher.h"
 
 #include "broker/core/context/message_counts.h"
+#include "broker/core/message/delay.h"
 #include "broker/core/message/message_copy.h"
 
 namespace lvt::broker {
@@ -11,6 +12,8 @@ namespace {
 constexpr std::uint64_t kHandOutsMax = 8192;
 /// Running a queue may ask the next one for room, and so on.
 constexpr int kRunsMax = 16;
+/// Every delayed message is due by this time, in milliseconds.
+constexpr std::uint64_t kEndOfTime = std::uint64_t{1} << 62;
 
 }  // namespace
 
@@ -145,28 +148,47 @@ void Dispatcher::open(Queue& queue) {
 }
 
 /// The queue of an x-delayed-message exchange: the messages are taken out, held back, and routed when their time has come.
-void Dispatcher::run_delayed(Queue& queue) {
+[[gnu::noinline]] void Dispatcher::run_delayed(Queue& queue) {
+    if (is_held_back(queue)) return;
     DelayedMessages& delayed = *queue.delayed;
     TurnWork& work = core_.work;
-    const std::uint64_t now = core_.wall_ms();
-    while (!work.is_over()) {
-        auto entry = queue.order.take();
-        if (!entry) break;
-        delayed.add(std::move(*entry), now);
+    // A queue of this node alone passes all its messages to the exchange's replicated queue.
+    const bool passes_on = !queue.entry.replicated && delayed.exchange().replicates_delays();
+    const std::uint64_t now = passes_on ? kEndOfTime : core_.wall_ms();
+    if (delayed.stalled && !release_due(queue, now)) return;
+    while (!work.is_over() && queue.order.has_first() && queue.is_first_agreed()) {
+        delayed.add(*queue.order.take(), now);
         work.add_delayed();
     }
     if (queue.order.wants_page_in()) paging_.request_page_in(queue);
     while (!work.is_over() && delayed.move_one(now)) work.add_delayed();
     paging_.load_page(queue, delayed.wanted_page(now));
-    while (!work.is_over()) {
-        const auto entry = delayed.take_due(now);
-        if (!entry) break;
-        dead_letters_.release_delayed(queue, *entry);
-    }
-    if (work.is_over()) return;
+    if (!release_due(queue, now)) return;
     if (const auto at = delayed.next_look(now))
         queue_limits_.arm(
             queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*at - now)));
+}
+
+bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
+    DelayedMessages& delayed = *queue.delayed;
+    while (!core_.work.is_over()) {
+        if (!delayed.has_room_in_transit()) {
+            delayed.stalled = true;
+            return false;
+        }
+        const auto entry = delayed.take_due(now);
+        if (!entry) {
+            delayed.stalled = false;
+            return true;
+        }
+        if (now != kEndOfTime) {
+            dead_letters_.release_delayed(queue, *entry);
+            continue;
+        }
+        const MessagePtr copy = with_elapsed_delay(core_.pool, *entry->message, core_.wall_ms());
+        dead_letters_.send(queue, *entry, copy, *delayed.exchange().delay_queue());
+    }
+    return false;
 }
 
 bool Dispatcher::refuses(Queue& queue, const Message& message) {

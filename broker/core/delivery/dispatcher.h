@@ -69,6 +69,8 @@ private:
     void hand_out(Queue& queue);
     void hand_out(Queue& queue, Consumer& consumer);
     void run_delayed(Queue& queue);
+    /// Returns false if the turn or the room in transit has ended before the due messages.
+    bool release_due(Queue& queue, std::uint64_t now);
     void note_behind(Queue& queue, bool behind);
 
     CoreContext& core_;

@@ -222,11 +222,12 @@ void Paging::write_pages(std::uint64_t limit, std::uint64_t head_bytes) {
     };
     for (const auto& [name, vhost] : core_.topology.vhosts()) {
         for (const auto& [exchange_name, exchange] : vhost->exchanges()) {
-            if (!exchange->delay_queue) continue;
-            DelayedMessages& delayed = *exchange->delay_queue->here->delayed;
-            while (write_page([&](storage::PageId id) {
-                return delayed.page_out(id, kDelayedPageMin, 2 * kHeadBytesMax);
-            })) {
+            for (const auto& queue : exchange->delay_queues) {
+                while (queue->here && write_page([&](storage::PageId id) {
+                           return queue->here->delayed->page_out(
+                               id, kDelayedPageMin, 2 * kHeadBytesMax);
+                       })) {
+                }
             }
         }
     }

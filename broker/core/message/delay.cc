@@ -1,5 +1,6 @@
 #include "broker/core/message/delay.h"
 
+#include "broker/core/message/message_copy.h"
 #include "protocol/amqp/properties.h"
 #include "protocol/base/byte_reader.h"
 
@@ -18,6 +19,8 @@ using amqp::TableView;
 namespace {
 
 constexpr ByteView kDelay = "x-delay";
+/// The milliseconds that a message has waited in other delay queues. Consumers do not see it.
+constexpr ByteView kElapsed = "x-delay-elapsed";
 constexpr std::int64_t kDelayMax = 1000LL * 366 * 24 * 60 * 60 * 1000;
 
 std::optional<double> floating_delay(const FieldValue& value) {
@@ -63,14 +66,35 @@ void add_negated(amqp::Table& headers, const FieldValue& value, std::int64_t del
         headers.add_int(kDelay, static_cast<std::int32_t>(-delay));
 }
 
-}  // namespace
-
-std::uint64_t delay_of(const Message& message) {
+std::uint64_t time_header(const Message& message, ByteView name) {
     const auto headers = Properties(message.properties()).headers();
     if (!headers) return 0;
-    const auto value = TableView(*headers).find(kDelay);
-    const std::int64_t delay = value ? milliseconds(*value).value_or(0) : 0;
-    return static_cast<std::uint64_t>(std::max<std::int64_t>(delay, 0));
+    const auto value = TableView(*headers).find(name);
+    const std::int64_t time = value ? milliseconds(*value).value_or(0) : 0;
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(time, 0));
+}
+
+}  // namespace
+
+std::uint64_t delay_of(const Message& message) { return time_header(message, kDelay); }
+
+std::uint64_t due_at_ms(const Message& message) {
+    const std::uint64_t delay = delay_of(message);
+    return message.published_at_ms() + delay - std::min(delay, time_header(message, kElapsed));
+}
+
+MessagePtr with_elapsed_delay(MessagePool& pool, const Message& message, std::uint64_t now_ms) {
+    const Properties before(message.properties());
+    amqp::Table headers;
+    for (const auto& [name, value] : TableView(before.headers().value_or(ByteView())))
+        if (name != kElapsed) headers.add_value(name, value);
+    const std::uint64_t waited = now_ms - std::min(now_ms, message.published_at_ms());
+    headers.add_long(kElapsed, static_cast<std::int64_t>(time_header(message, kElapsed) + waited));
+    amqp::PropertiesBuilder changed(before);
+    changed.set_headers(headers);
+    MessagePtr copy = with_properties(pool, message, changed.build());
+    if (message.hides_bcc()) copy.mutable_get()->hide_bcc();
+    return copy;
 }
 
 MessagePtr after_delay(MessagePool& pool, const Message& message) {
@@ -81,7 +105,7 @@ MessagePtr after_delay(MessagePool& pool, const Message& message) {
             const auto delay = name == kDelay ? milliseconds(value) : std::nullopt;
             if (delay)
                 add_negated(headers, value, *delay);
-            else
+            else if (name != kElapsed)
                 headers.add_value(name, value);
         }
     }

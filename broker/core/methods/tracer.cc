@@ -85,7 +85,9 @@ void Tracer::on_published(ChannelState& channel, const Message& message, const R
     for (const Queue* const queue : route.queues) {
         if (!queue->delayed) queues.emplace_back(queue->entry.name);
     }
-    for (const QueueEntry* const queue : route.elsewhere) queues.emplace_back(queue->name);
+    for (const QueueEntry* const queue : route.elsewhere) {
+        if (!queue->delays_for) queues.emplace_back(queue->name);
+    }
     add_texts(headers, "routed_queues", queues);
     trace(channel, "publish." + Bytes(message.exchange()), headers, message.body());
 }

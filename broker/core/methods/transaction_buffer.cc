@@ -13,15 +13,11 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
     std::uint64_t size = sizeof added + message.charge();
     if (!message.exchange().empty()) {
         const auto add_name = [&](const QueueEntry& queue) {
+            if (queue.delays_for != nullptr) return added.delay_queues.push_back(queue.uid);
             added.queues.push_back(queue.name);
             size += sizeof(Bytes) + queue.name.size();
         };
-        for (const Queue* const queue : route.queues) {
-            if (queue->delayed)
-                added.delay_queues.push_back(queue->uid);
-            else
-                add_name(queue->entry);
-        }
+        for (const Queue* const queue : route.queues) add_name(queue->entry);
         for (const QueueEntry* const queue : route.elsewhere) add_name(*queue);
     }
     for (const Queue* const queue : route.queues)

@@ -82,7 +82,7 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
             if (QueueEntry* const queue = vhost.find_queue(name)) route.add(*queue);
         }
         for (const storage::QueueUid uid : transacted.delay_queues) {
-            if (Queue* const queue = core_.topology.find_queue(uid)) route.queues.push_back(queue);
+            if (QueueEntry* const queue = core_.topology.find_entry(uid)) route.add(*queue);
         }
         const Message& message = *transacted.publish.message;
         if (message.exchange().empty()) {

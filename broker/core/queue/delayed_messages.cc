@@ -42,7 +42,7 @@ void DelayedMessages::add(QueuedMessage entry, std::uint64_t now) {
 }
 
 void DelayedMessages::put(QueuedMessage entry, std::uint64_t now) {
-    const std::uint64_t due = entry.message->published_at_ms() + delay_of(*entry.message);
+    const std::uint64_t due = due_at_ms(*entry.message);
     if (due < now + kSoon) {
         soon_.emplace(std::pair(due, entry.seq), std::move(entry));
         return;

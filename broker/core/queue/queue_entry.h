@@ -37,6 +37,8 @@ struct QueueEntry {
     cluster::NodeId server;
     VirtualHost* vhost = nullptr;
     Bytes name;
+    /// The exchange whose delayed messages wait in this queue. It is null for other queues.
+    Exchange* delays_for = nullptr;
     /// Durable and not exclusive: the queue itself survives a restart.
     bool persistent = false;
     bool durable = false;

@@ -51,7 +51,10 @@ void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
 }
 
 void RemoteMover::keep_move(RemoteNode& peer, RemoteMove move) {
-    if (peer.moves_bytes > kPeerMovesBytesMax) {
+    // A delay queue limits its own messages in transit, and none of them may be lost.
+    const Queue* const from =
+        move.original ? core_.topology.find_queue(move.original->queue) : nullptr;
+    if (peer.moves_bytes > kPeerMovesBytesMax && !(from && from->delayed)) {
         move.refused = true;
         return settle_move(move);
     }
@@ -109,6 +112,10 @@ void RemoteMover::settle_move(const RemoteMove& move) {
     Queue* const queue = core_.topology.find_queue(original.queue);
     // A queue that was made anew meanwhile has the message again, or another one in its place.
     if (!queue || original.began.value() < queue->served_since) return;
+    if (queue->delayed) {
+        queue->delayed->end_transit(*original.message);
+        core_.list_to_run(*queue);
+    }
     if (original.death && original.misses)
         return dead_letters_.hold(*queue, std::move(*original.death));
     if (original.sent && original.misses)

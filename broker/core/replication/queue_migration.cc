@@ -20,13 +20,6 @@ bool is_lasting(const Queue& queue) {
     return queue.durable && !queue.exclusive && !queue.auto_delete;
 }
 
-bool is_to_move(Replicate which, const QueueEntry& queue) {
-    if (queue.replicated || queue.home == NodeId{} || !is_lasting(queue)) return false;
-    if (which == Replicate::durable) return true;
-    return queue.settings.type == QueueType::quorum ||
-           (which == Replicate::policy && asks_for_copies(queue.policy));
-}
-
 /// Shards that one node founded alone and serves, by that node.
 std::map<NodeId, NodeId> open_shards(const Topology& topology) {
     std::map<NodeId, NodeId> out;
@@ -38,6 +31,13 @@ std::map<NodeId, NodeId> open_shards(const Topology& topology) {
 }
 
 }  // namespace
+
+bool is_to_move(Replicate which, const QueueEntry& queue) {
+    if (queue.replicated || queue.home == NodeId{} || !is_lasting(queue)) return false;
+    if (which == Replicate::durable) return true;
+    return queue.settings.type == QueueType::quorum ||
+           (which == Replicate::policy && asks_for_copies(queue.policy));
+}
 
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue) {
     if (which == Replicate::none || !is_lasting(queue)) return false;

@@ -14,6 +14,9 @@ namespace lvt::broker {
 /// Whether three nodes are to keep a queue that is declared so.
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue);
 
+/// Returns true if one node has the queue, and it is due to become replicated.
+bool is_to_move(Replicate which, const QueueEntry& queue);
+
 struct QueueMigration {
     /// Commands that have queues move into shards that their nodes serve alone; some at a time.
     std::vector<MetadataCommand> moves;

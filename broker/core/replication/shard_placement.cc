@@ -54,12 +54,19 @@ NodeId home_for(CoreContext& core, const PutQueue& queue) {
     if (shards.empty()) return core.node.id;
     const Replicate which = replicate_in_force(core.topology, core.options.replicate);
     if (!is_replicated(core.topology, which, queue)) return core.node.id;
+    // A declaration of a queue that exists places nothing, and must not count as if it did.
+    const VirtualHost* const vhost = core.topology.find_vhost(queue.vhost);
+    const bool is_new = vhost == nullptr || vhost->find_queue(queue.name) == nullptr;
+    if (is_new &&
+        locator_of(core.topology, queue, core.options.leader_locator) == LeaderLocator::balanced)
+        return core.balancer.choose(core.topology, [&](NodeId id, const ShardPlace& place) {
+            return is_available(core, id, place);
+        });
     const NodeId self = core.node.id;
     const auto rank = [&](const auto& shard) {
         const auto& [id, place] = shard;
         // The shard that this node founded stays its choice through restarts and failovers.
-        const bool is_own =
-            place.members.front().id == self && place.has(self) && !is_further_shard(id);
+        const bool is_own = place.is_default_of(self, id);
         // A shard that takes old queues in has a single member until it has them.
         return std::tuple(
             is_available(core, id, place), is_own, place.server == self, place.keepers());

@@ -134,9 +134,17 @@ void Exchange::choose(
     out.push_back(chosen);
 }
 
+bool Exchange::replicates_delays() const { return delay_queue() && delay_queue()->replicated; }
+
 std::uint64_t Exchange::messages_delayed() const {
-    if (!delay_queue) return 0;
-    return delay_queue->here->order.ready() + delay_queue->here->delayed->size();
+    std::uint64_t count = 0;
+    for (const auto& queue : delay_queues) {
+        if (queue->here)
+            count += queue->here->order.ready() + queue->here->delayed->size();
+        else if (queue->replica)
+            count += queue->replica->count();
+    }
+    return count;
 }
 
 bool Exchange::routes_by_key() const {

@@ -60,11 +60,17 @@ public:
     }
     /// It is an x-delayed-message exchange.
     bool delays = false;
-    /// Where such an exchange's messages wait; no client can name it.
-    std::unique_ptr<QueueEntry> delay_queue;
+    /// The queues in which its messages wait. No client can name them. The first belongs to this
+    /// node, and a replicated one is the last. A recovered or restored node may have more.
+    std::vector<std::unique_ptr<QueueEntry>> delay_queues;
+    /// Returns the queue that gets new delayed messages, or null.
+    QueueEntry* delay_queue() const {
+        return delay_queues.empty() ? nullptr : delay_queues.back().get();
+    }
+    bool replicates_delays() const;
     /// Of its definition and its bindings.
     MemoryShare memory;
-    /// How many wait there.
+    /// Counts the waiting messages that this node has, as a leader or as a follower.
     std::uint64_t messages_delayed() const;
     bool durable = false;
     bool auto_delete = false;

@@ -45,6 +45,12 @@ void read_overflow(QueueSettings& out, ByteView text) {
                                                   : Overflow::drop_head;
 }
 
+void read_locator(QueueSettings& out, ByteView text) {
+    if (text == "client-local") out.locator = LeaderLocator::client_local;
+    if (text == "balanced" || text == "min-masters" || text == "least-leaders" || text == "random")
+        out.locator = LeaderLocator::balanced;
+}
+
 constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-queue-type",
      .argument =
@@ -137,7 +143,7 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-queue-master-locator",
      .argument = {.value = kAnything, .types = QueueTypes::classic},
      .policy = {.value = kText, .what = "queue-master-locator value", .types = QueueTypes::classic},
-     .effect = kNoEffect},
+     .effect = read_locator},
     {.name = "x-queue-leader-locator",
      .argument =
          {.value = one_of({"client-local", "balanced", "random", "least-leaders"}),
@@ -147,7 +153,7 @@ constexpr QueueArgument kQueueArguments[] = {
          {.value = one_of({"client-local", "balanced"}),
           .what = "queue leader locator value",
           .types = QueueTypes::quorum},
-     .effect = kNoEffect},
+     .effect = read_locator},
     {.name = "x-delivery-limit",
      .argument = {.value = kAnything, .types = QueueTypes::quorum},
      .policy =

@@ -92,9 +92,9 @@ Result<void> Topology::apply_one(const PutVhost& command) {
 Result<void> Topology::apply_one(const DeleteVhost& command) {
     const auto found = vhosts_.find(command.name);
     if (found == vhosts_.end()) return {};
-    for (const auto& [name, queue] : found->second->queues_) queues_by_uid_.erase(queue->uid);
+    for (const auto& [name, queue] : found->second->queues_) unregister(*queue);
     for (const auto& [name, exchange] : found->second->exchanges_) {
-        if (exchange->delay_queue) queues_by_uid_.erase(exchange->delay_queue->uid);
+        for (const auto& queue : exchange->delay_queues) unregister(*queue);
     }
     vhosts_.erase(found);
     ++placement_epoch_;
@@ -129,7 +129,7 @@ Result<void> Topology::apply_one(const DeleteExchange& command) {
             destination.queue ? destination.queue->bound_from : destination.exchange->bound_from;
         from.erase(std::find(from.begin(), from.end(), exchange));
     }
-    if (exchange->delay_queue) queues_by_uid_.erase(exchange->delay_queue->uid);
+    for (const auto& queue : exchange->delay_queues) unregister(*queue);
     vhost->exchanges_.erase(vhost->exchanges_.find(command.name));
     return {};
 }
@@ -171,36 +171,11 @@ void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {
         if (entry.here) {
             entry.replica = std::make_unique<QueueRecord>(std::move(entry.here->record));
             entry.here.reset();
-        } else if (Queue* const here = make_here(entry, entry.vhost->totals)) {
+        } else if (Queue* const here = make_here(entry)) {
             if (entry.replica) here->record = std::move(*entry.replica);
             entry.replica.reset();
         }
     });
-}
-
-Queue* Topology::make_here(QueueEntry& entry, QueueTotals& totals) {
-    const bool alone = entry.home.value() == 0;
-    if (alone || entry.server == node_)
-        entry.here = std::make_unique<Queue>(entry, resident_bytes_, totals);
-    return entry.here.get();
-}
-
-Result<void> Topology::apply_one(const PutDelayQueue& command) {
-    VirtualHost* const vhost = find_vhost(command.vhost);
-    Exchange* const exchange = vhost ? vhost->find_exchange(command.exchange) : nullptr;
-    if (!exchange || !exchange->delays || exchange->delay_queue) return {};
-    auto queue = std::make_unique<QueueEntry>();
-    queue->uid = command.uid;
-    queue->vhost = vhost;
-    queue->name = command.exchange;
-    queue->durable = queue->persistent = exchange->durable;
-    Queue& here = *make_here(*queue, vhost->delayed_totals);
-    here.needs_upkeep = true;
-    here.delayed = std::make_unique<DelayedMessages>(*exchange, resident_bytes_);
-    reserve_queue_uids(command.uid);
-    queues_by_uid_[command.uid] = queue.get();
-    exchange->delay_queue = std::move(queue);
-    return {};
 }
 
 /// The node that had the queue alone serves the shard alone, so nothing changes but where its changes are written.
@@ -209,9 +184,7 @@ void Topology::move_in(QueueEntry& queue, cluster::NodeId home) {
     if (shard == shards_.end()) return;
     ++placement_epoch_;
     queue.home = home;
-    queue.replicated = true;
-    queue.shard = &shard->second;
-    queue.server = shard->second.server;
+    attach_to_shard(queue);
     if (!queue.here) return;
     queue.here->agreed_end = queue.here->order.next_seq();
     if (queue.server == node_) return;
@@ -235,11 +208,7 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     auto queue = std::make_unique<QueueEntry>();
     queue->uid = command.uid;
     queue->home = queue->server = command.home;
-    if (const auto shard = shards_.find(command.home); shard != shards_.end()) {
-        queue->replicated = true;
-        queue->shard = &shard->second;
-        queue->server = shard->second.server;
-    }
+    attach_to_shard(*queue);
     queue->vhost = vhost;
     queue->name = command.name;
     queue->durable = command.durable;
@@ -251,7 +220,7 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     queue->settings = make_queue_settings(queue->arguments, queue->policy);
     if (refresh_policy(*queue))
         queue->settings = make_queue_settings(queue->arguments, queue->policy);
-    make_here(*queue, vhost->totals);
+    make_here(*queue);
     note_placement(*queue);
     reserve_queue_uids(command.uid);
     queues_by_uid_[command.uid] = queue.get();
@@ -265,7 +234,7 @@ Result<void> Topology::apply_one(const DeleteQueue& command) {
     if (!queue || (command.uid.value() != 0 && queue->uid != command.uid)) return {};
     drop_bindings_to(queue->bound_from, Destination{queue, nullptr});
     note_placement(*queue);
-    queues_by_uid_.erase(queue->uid);
+    unregister(*queue);
     vhost->queues_.erase(vhost->queues_.find(command.name));
     return {};
 }
@@ -460,8 +429,8 @@ std::vector<MetadataCommand> Topology::commands(bool all) const {
                 exchange->auto_delete,
                 exchange->internal,
                 exchange->arguments});
-            if (!exchange->delay_queue) continue;
-            out.push_back(PutDelayQueue{vhost_name, name, exchange->delay_queue->uid});
+            for (const auto& queue : exchange->delay_queues)
+                out.push_back(PutDelayQueue{vhost_name, name, queue->uid, queue->home});
         }
         for (const auto& [name, queue] : vhost->queues()) {
             if (!queue->persistent && !all) continue;

@@ -123,7 +123,7 @@ public:
         for (const auto& [vhost_name, vhost] : vhosts_) {
             for (const auto& [name, queue] : vhost->queues()) visit(*queue);
             for (const auto& [name, exchange] : vhost->exchanges()) {
-                if (exchange->delay_queue) visit(*exchange->delay_queue);
+                for (const auto& queue : exchange->delay_queues) visit(*queue);
             }
         }
     }
@@ -185,7 +185,10 @@ private:
     void note_orphan(const Exchange& exchange);
 
     /// Makes the part of a queue that has messages and consumers, where they are here.
-    Queue* make_here(QueueEntry& entry, QueueTotals& totals);
+    Queue* make_here(QueueEntry& entry);
+    /// Does nothing unless the home of the queue is a shard.
+    void attach_to_shard(QueueEntry& queue);
+    void unregister(const QueueEntry& queue);
 
     /// 0: the broker belongs to no cluster.
     cluster::NodeId node_;

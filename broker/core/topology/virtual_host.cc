@@ -36,7 +36,7 @@ void VirtualHost::route(
     destinations_.clear();
     const auto visit = [&](const Exchange& from) {
         if (!from.routes_by_key()) out.cacheable = false;
-        if (from.delay_queue && delay_of(message) > 0) return add(from.delay_queue.get());
+        if (from.delay_queue() && delay_of(message) > 0) return add(from.delay_queue());
         const std::size_t before = destinations_.size();
         out.passed += from.compared_bindings();
         from.match(message, more_keys, route_mark_, destinations_);

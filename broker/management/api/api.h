@@ -55,6 +55,8 @@ struct NodeFacts {
     bool accepts_clients = true;
     /// Nobody is let in until `leveret ctl revive`, though all else goes on.
     bool under_maintenance = false;
+    /// Says why clients that connect would not be served. It is empty if they would be.
+    std::string cannot_serve = {};
 };
 
 struct ApiOptions {
@@ -101,6 +103,9 @@ struct Api {
     /// All members of the cluster (node_facts.h); a node without one is alone.
     std::function<std::vector<MemberFacts>()> member_facts;
     Members members;
+    /// Lists the queues that would be unavailable without this node, given the cluster's members.
+    std::function<void(std::vector<MemberFacts>, std::function<void(boost::json::array)>)>
+        critical_queues;
     /// Over HTTP.
     std::shared_ptr<AuthAttempts> attempts = std::make_shared<AuthAttempts>();
     /// What the core had counted of AMQP when it was last to be forgotten.

@@ -1,6 +1,7 @@
 // /health/checks, those of RabbitMQ 3.10 and of 4.x, and /healthchecks/node of old.
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
 
 #include <fmt/format.h>
@@ -108,41 +109,81 @@ void check_protocol(const CallPtr& call) {
         {{"missing", call->names[0]}, {"protocols", std::move(protocols)}});
 }
 
-void check_nothing(const CallPtr& call) { pass(call); }
+/// Lists the queues without a leader. The path may name a virtual host and a pattern.
+template <bool kHasVhost>
+void check_leaders(const CallPtr& call) {
+    QueueChoice choice;
+    if (call->names.size() > (kHasVhost ? 1 : 0)) {
+        Result<Regex> pattern = Regex::parse(call->names.back());
+        if (pattern.has_error()) return call->bad_request(pattern.error().message);
+        choice.queues = std::move(*pattern);
+    }
+    const auto vhost = kHasVhost ? std::optional<ByteView>(call->names.front()) : std::nullopt;
+    json::array queues = leaderless_queues(call->api.core.topology(), vhost, choice);
+    if (queues.empty()) return pass(call);
+    fail(call, "Detected quorum queues without an elected leader", {{"queues", std::move(queues)}});
+}
+
+/// A member has a metadata store once it has received the cluster's first definitions.
+void check_metadata(const CallPtr& call) {
+    const Topology& topology = call->api.core.topology();
+    if (!call->api.members.ask || topology.applied().seeded) return pass(call);
+    fail(call, "The metadata store has not yet been initialized");
+}
+
+void check_metadata_data(const CallPtr& call) {
+    if (!call->api.core.topology().vhosts().empty()) return check_metadata(call);
+    fail(call, "The metadata store has not yet been initialized: it reports no virtual hosts");
+}
+
+/// Virtual hosts do not fail one by one: all are unusable on a node that cannot serve its clients.
+void check_vhosts(const CallPtr& call) {
+    const std::string reason = call->api.node_facts().cannot_serve;
+    if (reason.empty()) return pass(call);
+    json::array names;
+    for (const Bytes& name : call->api.core.list_vhosts()) names.push_back(json_text(name));
+    fail(call, "Some virtual hosts are down: " + reason, {{"virtual-hosts", std::move(names)}});
+}
 
 /// Whether classic queues that several nodes keep would go on without this node.
 void check_mirrors(const CallPtr& call) {
-    if (call->api.member_facts().size() < 2) return pass(call, {{"reason", "single node cluster"}});
-    json::array queues;
-    for (json::value& queue : quorum_critical_queues(call->api.core.topology()))
-        if (queue.at("type") == "classic") queues.push_back(std::move(queue));
-    if (queues.empty()) return pass(call);
-    fail(
-        call,
-        "There are classic mirrored queues without online synchronised mirrors",
-        {{"queues", std::move(queues)}});
+    std::vector<MemberFacts> members = call->api.member_facts();
+    if (members.size() < 2) return pass(call, {{"reason", "single node cluster"}});
+    call->api.critical_queues(std::move(members), [call](json::array critical) {
+        json::array queues;
+        for (json::value& queue : critical)
+            if (queue.at("type") == "classic") queues.push_back(std::move(queue));
+        if (queues.empty()) return pass(call);
+        fail(
+            call,
+            "There are classic mirrored queues without online synchronised mirrors",
+            {{"queues", std::move(queues)}});
+    });
 }
 
 /// Whether there would be majorities without this node: of those who vote on the cluster's definitions, and of those who keep each queue.
 void check_quorum(const CallPtr& call) {
-    const std::vector<MemberFacts> members = call->api.member_facts();
+    std::vector<MemberFacts> members = call->api.member_facts();
     if (members.size() < 2) return pass(call, {{"reason", "single node cluster"}});
-    json::array queues = quorum_critical_queues(call->api.core.topology());
-    if (!queues.empty())
-        return fail(
+    const bool is_needed = needs_this_node(members);
+    call->api.critical_queues(std::move(members), [call, is_needed](json::array queues) {
+        if (queues.empty() && !is_needed) return pass(call);
+        const char* const subject = queues.empty()
+                                        ? "The cluster would lose its quorum"
+                                        : "There are quorum queues that would lose their quorum";
+        fail(
             call,
-            "There are quorum queues that would lose their quorum if the target node is shut down",
+            fmt::format("{} if the target node is shut down", subject),
             {{"queues", std::move(queues)}});
-    if (!needs_this_node(members)) return pass(call);
-    fail(
-        call,
-        "The cluster would lose its quorum if the target node is shut down",
-        {{"queues", json::array()}});
+    });
 }
 
 void check_service(const CallPtr& call) {
-    if (call->api.node_facts().accepts_clients) return pass(call);
-    fail(call, "the rabbit node is not currently available to serve");
+    const NodeFacts facts = call->api.node_facts();
+    if (!facts.accepts_clients)
+        return fail(call, "the rabbit node is not currently available to serve");
+    if (!facts.cannot_serve.empty()) return fail(call, facts.cannot_serve);
+    pass(call);
 }
 
 void check_connection_limit(const CallPtr& call) {
@@ -153,6 +194,8 @@ void check_node(const CallPtr& call) {
     if (!call->names.empty() && call->names[0] != call->api.options.node_name)
         return call->not_found();
     const NodeFacts facts = call->api.node_facts();
+    if (!facts.cannot_serve.empty())
+        return call->value(json::object{{"status", "failed"}, {"reason", facts.cannot_serve}});
     if (!facts.memory_alarm && !facts.disk_alarm) return pass(call);
     call->value(json::object{{"status", "failed"}, {"reason", "resource alarm(s) in effect"}});
 }
@@ -167,22 +210,33 @@ constexpr Endpoint kHealthEndpoints[] = {
      check_certificates},
     {Verb::get, "/health/checks/port-listener/{port}", kAnyone, check_port},
     {Verb::get, "/health/checks/protocol-listener/{protocol}", kAnyone, check_protocol},
-    {Verb::get, "/health/checks/virtual-hosts", kAnyone, check_nothing},
+    {Verb::get, "/health/checks/virtual-hosts", kAnyone, check_vhosts},
     {Verb::get, "/health/checks/node-is-mirror-sync-critical", kAnyone, check_mirrors},
     {Verb::get, "/health/checks/node-is-quorum-critical", kAnyone, check_quorum},
     {Verb::get, "/health/checks/ready-to-serve-clients", kAnyone, check_service},
     {Verb::get, "/health/checks/is-in-service", kAnyone, check_service},
     {Verb::get, "/health/checks/below-node-connection-limit", kAnyone, check_connection_limit},
-    {Verb::get, "/health/checks/metadata-store/initialized", kAnyone, check_nothing},
-    {Verb::get, "/health/checks/metadata-store/initialized/with-data", kAnyone, check_nothing},
+    {Verb::get, "/health/checks/metadata-store/initialized", kAnyone, check_metadata},
+    {Verb::get,
+     "/health/checks/metadata-store/initialized/with-data",
+     kAnyone,
+     check_metadata_data},
     {Verb::get,
      "/health/checks/quorum-queues-without-elected-leaders/all-vhosts",
      kAnyone,
-     check_nothing},
+     check_leaders<false>},
+    {Verb::get,
+     "/health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/{pattern}",
+     kAnyone,
+     check_leaders<false>},
     {Verb::get,
      "/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}",
      Access::vhost,
-     check_nothing},
+     check_leaders<true>},
+    {Verb::get,
+     "/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}/pattern/{pattern}",
+     Access::vhost,
+     check_leaders<true>},
     {Verb::get, "/healthchecks/node", kAnyone, check_node},
     {Verb::get, "/healthchecks/node/{node}", kAnyone, check_node},
 };

@@ -7,6 +7,7 @@
 #include "broker/management/views/api_stats.h"
 #include "broker/management/views/feature_flags.h"
 #include "broker/management/views/leader_balance.h"
+#include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/totals.h"
 
 #include <boost/json/parse.hpp>
@@ -76,6 +77,14 @@ void add_contexts(
     }
 }
 
+/// Returns when the longest-running node started, in milliseconds since 1970. No sample is older.
+std::int64_t started_at(const Api& api, const std::vector<MemberFacts>& members) {
+    std::uint64_t uptime_ms = 0;
+    for (const MemberFacts& one : members)
+        if (one.running && one.facts) uptime_ms = std::max(uptime_ms, one.facts->uptime_ms);
+    return api.clock.now().wall.count() - static_cast<std::int64_t>(uptime_ms);
+}
+
 json::object overview_json(const CallPtr& call) {
     const ApiOptions& options = call->api.options;
     json::object out{
@@ -102,17 +111,21 @@ json::object overview_json(const CallPtr& call) {
         put_user_stats(out, call->api.core, view, call->visitor.name, call->visible_vhosts());
     else
         put_broker_stats(out, call->api.core, view);
+    const std::vector<MemberFacts> members = call->api.member_facts();
+    out["started_at"] = started_at(call->api, members);
     if (call->visitor.monitor) {
         out["node"] = options.node_name;
         json::array listeners;
         json::array contexts;
-        for (const MemberFacts& one : call->api.member_facts()) {
+        for (const MemberFacts& one : members) {
             if (!one.running || !one.facts) continue;
             add_listeners(listeners, one.name, *one.facts);
             add_contexts(contexts, one.name, *one.facts, true);
         }
         out["listeners"] = std::move(listeners);
         out["contexts"] = std::move(contexts);
+        if (members.size() > 1)
+            out["replicated_queues"] = replica_summary(call->api.core.topology());
     }
     return out;
 }

@@ -40,7 +40,9 @@ leveret_test(core_shard_test
     SOURCES
         failover/shard_failover_test.cc
         replication/replicate_policy_test.cc
+        replication/shard_delay_test.cc
         replication/shard_large_message_test.cc
+        replication/shard_locator_test.cc
         replication/shard_moves_test.cc
         replication/shard_test.cc
     LIBRARIES leveret_sim_broker)

@@ -282,13 +282,22 @@ TEST_F(ConfigErrors, KeysOfTheClusterAreCheckedAndTheSecretIsNotShown) {
         "'a:b:c'");
 }
 
+TEST_F(ConfigErrors, ALocatorIsOneOfRabbitMqsValues) {
+    file("queue_master_locator = min-masters\nqueue_leader_locator = client-local\n");
+    const Config config = load();
+    EXPECT_EQ(config.master_locator, LeaderLocator::balanced);
+    EXPECT_EQ(config.leader_locator, LeaderLocator::client_local);
+    file("queue_leader_locator = nearest\n");
+    EXPECT_NE(error().find("queue_leader_locator: expected"), std::string::npos);
+}
+
 TEST_F(ConfigErrors, KeysWithoutEffectSayWhy) {
-    file("queue_master_locator = min-masters\nconsumer_timeout = 1800000\n");
+    file("mirroring_sync_batch_size = 100\nconsumer_timeout = 1800000\n");
     const Config config = load();
     ASSERT_EQ(config.warnings.size(), 2u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/r.conf:1: queue_master_locator has no effect: there are no mirrored queues here");
+        "DIR/r.conf:1: mirroring_sync_batch_size has no effect: there are no mirrored queues here");
     EXPECT_EQ(
         shown(config.warnings[1]),
         "DIR/r.conf:2: consumer_timeout has no effect: the ack timeout is off");

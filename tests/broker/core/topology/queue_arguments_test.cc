@@ -19,6 +19,7 @@ std::vector<Table> samples(ByteView name, const QueueArgument& row) {
         Table().add_long(name, 2),
         Table().add_bool(name, true),
         Table().add_string(name, "x"),
+        Table().add_string(name, "min-masters"),
         Table().add_value(name, amqp::FieldValue())};
     for (const ValueRule& rule : {row.argument.value, row.policy.value}) {
         for (const ByteView word : rule.words) {
@@ -82,6 +83,8 @@ TEST(QueueArguments, EachEffectIsAnotherChangeOfTheSettings) {
         EXPECT_EQ(!by_argument.empty(), has_effect_on_queues(row)) << row.name;
         EXPECT_EQ(!by_policy.empty(), has_effect_on_queues(row) && row.policy.value.exists())
             << row.name;
+        // Classic and quorum queues have different names for one setting.
+        if (row.name == "x-queue-master-locator") continue;
         for (const QueueSettings& made : by_argument) {
             EXPECT_EQ(std::count(seen.begin(), seen.end(), made), 0) << row.name;
         }

@@ -1,0 +1,44 @@
+#include "broker/core/topology/shard_balancer.h"
+
+#include "broker/core/topology/queue_arguments.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace lvt::broker {
+
+LeaderLocator locator_of(
+    const Topology& topology, const PutQueue& queue, LeaderLocator configured) {
+    if (const auto declared = make_queue_settings(queue.arguments, {}).locator) return *declared;
+    const Policies& policies = topology.definitions(queue.vhost).policies;
+    const auto named_by = [](const Policies::value_type* policy) {
+        return make_queue_settings({}, merge_definitions(policy, nullptr)).locator;
+    };
+    const auto* const of_quorum = find_policy(policies, PolicySubject::quorum_queue, queue.name);
+    if (declared_type(queue.arguments) == QueueType::quorum)
+        return named_by(of_quorum).value_or(configured);
+    if (const auto own = named_by(find_policy(policies, PolicySubject::classic_queue, queue.name)))
+        return *own;
+    // A policy with queue-leader-locator does not otherwise apply to classic queues.
+    if (of_quorum == nullptr || of_quorum->second.apply_to == "quorum_queues") return configured;
+    return named_by(of_quorum).value_or(configured);
+}
+
+cluster::NodeId ShardBalancer::choose(const Topology& topology, const IsAvailable& is_available) {
+    if (std::exchange(epoch_, topology.epoch()) != topology.epoch()) planned_.clear();
+    const auto cost = [&](const auto& shard) {
+        const auto& [id, place] = shard;
+        // A shard has a single member while it takes in queues that were not replicated.
+        return std::tuple(
+            !is_available(id, place),
+            place.keepers() == 1,
+            place.queues + planned_[id],
+            place.server != topology.node());
+    };
+    const cluster::NodeId chosen = std::ranges::min_element(topology.shards(), {}, cost)->first;
+    ++planned_[chosen];
+    return chosen;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,53 @@
+// The parts of Topology that give a queue its place: its shard, and its messages on this node.
+#include "broker/core/topology/topology.h"
+
+namespace lvt::broker {
+
+Queue* Topology::make_here(QueueEntry& entry) {
+    if (entry.home.value() != 0 && entry.server != node_) return nullptr;
+    const bool delays = entry.delays_for != nullptr;
+    QueueTotals& totals = delays ? entry.vhost->delayed_totals : entry.vhost->totals;
+    entry.here = std::make_unique<Queue>(entry, resident_bytes_, totals);
+    if (delays) {
+        entry.here->needs_upkeep = true;
+        entry.here->delayed = std::make_unique<DelayedMessages>(*entry.delays_for, resident_bytes_);
+    }
+    return entry.here.get();
+}
+
+void Topology::attach_to_shard(QueueEntry& queue) {
+    const auto shard = shards_.find(queue.home);
+    if (shard == shards_.end()) return;
+    queue.replicated = true;
+    queue.shard = &shard->second;
+    queue.server = shard->second.server;
+    if (queue.delays_for == nullptr) ++shard->second.queues;
+}
+
+void Topology::unregister(const QueueEntry& queue) {
+    queues_by_uid_.erase(queue.uid);
+    if (queue.replicated && queue.delays_for == nullptr) --shards_.at(queue.home).queues;
+}
+
+Result<void> Topology::apply_one(const PutDelayQueue& command) {
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    Exchange* const exchange = vhost != nullptr ? vhost->find_exchange(command.exchange) : nullptr;
+    if (exchange == nullptr || !exchange->delays || exchange->replicates_delays()) return {};
+    if (find_entry(command.uid) != nullptr) return {};
+    auto queue = std::make_unique<QueueEntry>();
+    queue->uid = command.uid;
+    queue->home = command.home;
+    queue->vhost = vhost;
+    queue->name = command.exchange;
+    queue->delays_for = exchange;
+    attach_to_shard(*queue);
+    // Even an exchange that is not durable outlives the loss of a node.
+    queue->durable = queue->persistent = exchange->durable || queue->replicated;
+    make_here(*queue);
+    reserve_queue_uids(command.uid);
+    queues_by_uid_[command.uid] = queue.get();
+    exchange->delay_queues.push_back(std::move(queue));
+    return {};
+}
+
+}  // namespace lvt::broker
