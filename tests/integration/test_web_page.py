@@ -6,6 +6,7 @@ from pika.exceptions import ConnectionClosedByBroker
 
 import leveret_broker
 from browser import Browser
+from cluster_nodes import OperateCase, connect
 from management_api import ManagementCase, quoted
 
 # What a page must never take for its own.
@@ -133,12 +134,62 @@ class Now(PageCase):
         self.assertEqual(
             ["rabbit@b blocks publishers: it is short of disk and has "
              "1.0 MiB left, less than 50 MiB.",
-             "rabbit@c is away. Its queues cannot be used until it is back."],
+             "rabbit@c is down. Queues that only this node has are "
+             "unavailable until it is back."],
             self.sentences(nodes=[node, {"name": "rabbit@c"}]))
 
         self.browser.click("dead")
         self.browser.reads("Nobody consumes this queue.")
         self.has_no_errors()
+
+
+class Charts(PageCase):
+    def test_have_no_line_before_the_broker_started(self):
+        self.open()
+        self.browser.until(lambda: self.browser.all(".plot canvas"), "charts")
+        overview = self.get("/overview?lengths_age=600&lengths_incr=5")
+        times, values = self.browser.driver.execute_async_script(
+            """import(document.querySelector('link[href$="chart.js"]').href).then(module =>
+                   arguments[2](module.columnsOf([{samples: arguments[0]}], false, arguments[1])))
+            """, overview["queue_totals"]["messages_ready_details"]["samples"],
+            overview["started_at"])
+        self.assertIsNone(values[0])
+        self.assertEqual(0, values[-1])
+        self.assertEqual([time * 1000 < overview["started_at"] for time in times[:-1]],
+                         [value is None for value in values[:-1]])
+        self.has_no_errors()
+
+
+@leveret_broker.needs_own_broker
+class Replicas(OperateCase):
+    settings = ("management.tcp.ip=127.0.0.1", "management.tcp.port=0")
+
+    def test_are_shown_and_counted_when_nodes_are_down(self):
+        home, second, third = self.cluster(replicate="durable").nodes
+        with connect(home) as connection:
+            channel = connection.channel()
+            for number in range(12):
+                channel.queue_declare(f"q{number}", durable=True)
+        page = Browser(self)
+        address = f"http://127.0.0.1:{home.broker.http_port}/"
+        page.driver.get(address)
+        page.fill("name", "guest")
+        page.fill("password", "guest")
+        page.click("Log in")
+        page.reads("3 of 3")
+        page.reads(self.name(home))
+
+        third.broker.kill()
+        page.reads("12 queues have 2 of 3 replicas and are available.")
+        page.reads(f"{self.name(third)} is down.")
+        page.click("q0")
+        page.reads("Leader")
+        page.reads(f"{self.name(third)} (down)")
+        self.assertEqual([], page.errors())
+
+        page.driver.get(f"{address}#/")
+        second.broker.kill()
+        page.reads("12 queues have 1 of 3 replicas and no leader.")
 
 
 class Queues(PageCase):

@@ -22,7 +22,8 @@ const HOLDS_SECONDS = 60;
 function ofNode(node) {
   /** @type {[string, boolean, string][]} */
   const all = [
-    ['away', !node.running, 'is away. Its queues cannot be used until it is back.'],
+    ['away', !node.running,
+      'is down. Queues that only this node has are unavailable until it is back.'],
     ['memory', node.mem_alarm, 'blocks publishers: it is short of memory and uses ' +
       `${bytes(node.mem_used)} of ${bytes(node.mem_limit)}.`],
     ['disk', node.disk_free_alarm, 'blocks publishers: it is short of disk and has ' +
@@ -31,6 +32,24 @@ function ofNode(node) {
   const about = {bad: true, subject: node.name, href: '#/nodes'};
   return all.filter(([, is]) => is).map(([kind, , text]) =>
     ({...about, key: `${kind} ${node.name}`, text: ` ${text}`}));
+}
+
+/**
+ * Describes replicated queues that lack replicas or a leader.
+ * @param {Api.ReplicaGroup} group
+ * @returns {Sentence[]}
+ */
+function ofReplicas({queues, has_leader: hasLeader, online, replicas}) {
+  if (hasLeader && online === replicas) return [];
+  const has = ` ${queues === 1 ? 'has' : 'have'} ${online} of ${counted(replicas, 'replica')}`;
+  const are = queues === 1 ? 'is' : 'are';
+  return [{
+    key: `replicas ${hasLeader} ${online} ${replicas}`,
+    bad: !hasLeader,
+    subject: counted(queues, 'queue'),
+    text: hasLeader ? `${has} and ${are} available.` : `${has} and no leader.`,
+    href: '#/queues',
+  }];
 }
 
 /**
@@ -65,7 +84,8 @@ function ofQueue(queue) {
   /** @type {(kind: string, bad: boolean, text: string) => Sentence[]} */
   const say = (kind, bad, text) => [{key: `${kind} ${href}`, bad, subject: queue.name, text, href}];
   const waiting = queue.messages_ready;
-  if (queue.state === 'down') return say('down', true, ' cannot be used: its node is away.');
+  if (queue.state === 'down')
+    return say('down', true, ' is unavailable: its node is down, or its replicas have no leader.');
   const wait = waiting === 1 ? '1 message waits' : `${number(waiting)} messages wait`;
   if (queue.paused) return say('paused', false, `: its deliveries are paused. ${wait}.`);
   if (!waiting) return [];
@@ -82,13 +102,15 @@ function ofQueue(queue) {
 
 /**
  * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
- * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[]}} facts
+ * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
+ *          replicas?: Api.ReplicaGroup[]}} facts
  * @returns {Sentence[]}
  */
-export function sentencesOf({nodes, queues, consumers}) {
+export function sentencesOf({nodes, queues, consumers, replicas = []}) {
   const ready = new Map(queues.map(one => [path(one.vhost, one.name), one.messages_ready]));
   const all = [
     ...nodes.flatMap(ofNode),
+    ...replicas.flatMap(ofReplicas),
     ...consumers.flatMap(one => ofConsumer(one, ready.get(path(one.queue.vhost, one.queue.name)))),
     ...queues.flatMap(ofQueue),
   ];

@@ -25,21 +25,26 @@ const STEPS =
   Array.from({length: 13}, (_, zeros) => [1, 2, 5].map(one => one * 10 ** zeros)).flat();
 
 /**
- * Oldest first, as seconds and values; `perSecond`: how quickly they grow.
+ * Returns seconds and values, oldest first. With `perSecond` the values are rates of growth.
+ * Values from before `since` (milliseconds) are null, so that no line is drawn for them.
  * @param {Line[]} lines
  * @param {boolean} perSecond
- * @returns {[number[], ...number[][]]}
+ * @param {number} since
+ * @returns {[number[], ...(number | null)[][]]}
  */
-function columnsOf(lines, perSecond) {
+export function columnsOf(lines, perSecond, since) {
   const first = (lines.find(line => line.samples)?.samples ?? []).slice().reverse();
   const times = first.map(one => one.timestamp / 1000);
+  const shown = perSecond ? times.slice(1) : times;
   const columns = lines.map(line => {
     const values = (line.samples ?? []).map(one => one.sample).reverse();
-    if (!perSecond) return values;
-    return values.map((value, i) =>
+    const points = !perSecond ? values : values.map((value, i) =>
       Math.max(0, (value - values[i - 1]) / (times[i] - times[i - 1]))).slice(1);
+    // The newest value is the legend's, so it stays.
+    return points.map((value, i) =>
+      (shown[i] * 1000 < since && i < points.length - 1 ? null : value));
   });
-  return [perSecond ? times.slice(1) : times, ...columns];
+  return [shown, ...columns];
 }
 
 /** @param {string} name */
@@ -77,13 +82,15 @@ function optionsOf(lines, width, point) {
 }
 
 /**
- * @param {{title: string, lines: Line[], perSecond?: boolean, children?: unknown}} props
+ * `since` is the time at which the broker started.
+ * @param {{title: string, lines: Line[], perSecond?: boolean, since?: number,
+ *          children?: unknown}} props
  */
-export function Chart({title, lines, perSecond = false, children}) {
+export function Chart({title, lines, perSecond = false, since = 0, children}) {
   const box = useRef(/** @type {HTMLElement | null} */ (null));
   const plot = useRef(/** @type {import('./plot.js').Plot | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null} */ (null));
-  const columns = columnsOf(lines, perSecond);
+  const columns = columnsOf(lines, perSecond, since);
   const latest = useRef(columns);
   latest.current = columns;
 
@@ -113,11 +120,15 @@ export function Chart({title, lines, perSecond = false, children}) {
       plot.current?.destroy();
     };
   }, []);
-  useEffect(() => plot.current?.setData(columns), [columns.map(one => one.at(-1)).join()]);
+  useEffect(() => plot.current?.setData(columns),
+    [since, columns.map(one => one.at(-1)).join()]);
 
   const at = pointed ?? columns[0].length - 1;
-  /** @param {number | undefined} value */
-  const shown = value => (perSecond ? rate(value) || '0/s' : number(value ?? 0));
+  /** @param {number | null | undefined} value */
+  const shown = value => {
+    if (value === null) return '–';
+    return perSecond ? rate(value) || '0/s' : number(value ?? 0);
+  };
   return html`<section class="card chart">
     <header><h2>${title}</h2>
       <span class="at">${pointed !== null && clock(columns[0][at] * 1000, true)}</span>

@@ -20,7 +20,7 @@ const Share = ({used, limit, bad = false, kind = '', children}) => html`
 /** @param {{node: Api.ClusterNode}} props */
 function Row({node}) {
   if (!node.running)
-    return html`<tr><th scope="row">${node.name}</th><td colspan="4" class="bad">is away</td></tr>`;
+    return html`<tr><th scope="row">${node.name}</th><td colspan="4" class="bad">is down</td></tr>`;
   return html`<tr><th scope="row">${node.name}</th>
     <${Share} used=${node.mem_used} limit=${node.mem_limit} bad=${node.mem_alarm}>
       ${bytes(node.mem_used)} of ${bytes(node.mem_limit)}<//>

@@ -23,6 +23,7 @@ const FULLEST = 12;
 // Attention is paid to so many of the fullest queues, and to so many consumers.
 const QUEUES = 100;
 const CONSUMERS = 20;
+const OVERVIEW = 'queue_totals,message_stats,started_at,replicated_queues';
 
 /**
  * @param {import('./api.js').User} user
@@ -38,12 +39,14 @@ async function load(user, {age, step}, signal) {
   const first = (count, by) => `page=1&page_size=${count}&sort=${by}&sort_reverse=true`;
   /** @type {[Api.Overview, Api.Page<Api.Queue>, Api.Page<Api.Consumer>, Api.ClusterNode[]]} */
   const [overview, queues, consumers, nodes] = await Promise.all([
-    ask(`/overview?${samples.join('&')}&columns=queue_totals,message_stats`, {signal}),
+    ask(`/overview?${samples.join('&')}&columns=${OVERVIEW}`, {signal}),
     ask(`/queues?${first(QUEUES, 'messages')}&${RECENT}&columns=${COLUMNS}`, {signal}),
     ask(`/consumers?${first(CONSUMERS, 'unacknowledged_ms')}`, {signal}),
     may(user, 'monitoring') ? ask('/nodes', {signal}) : [],
   ]);
-  const sentences = sentencesOf({nodes, queues: queues.items, consumers: consumers.items});
+  const sentences = sentencesOf({
+    nodes, queues: queues.items, consumers: consumers.items, replicas: overview.replicated_queues,
+  });
   return {overview, queues, sentences};
 }
 
@@ -75,15 +78,16 @@ export function Now({user, query}) {
   const {value, refusal} = usePolled(signal => load(user, range, signal), [range]);
   const totals = value?.overview.queue_totals;
   const stats = value?.overview.message_stats;
+  const since = value?.overview.started_at;
   return html`
     <${Trouble} refusal=${refusal}/>
     <${Attention} sentences=${value?.sentences}/>
     <div class="pair">
-      <${Chart} title="Messages in queues" lines=${[
+      <${Chart} title="Messages in queues" since=${since} lines=${[
         {label: 'ready', colour: 'amber', samples: samplesOf(totals, 'messages_ready')},
         {label: 'unacked', colour: 'blue', samples: samplesOf(totals, 'messages_unacknowledged')},
       ]}/>
-      <${Chart} title="Messages a second" perSecond=${true} lines=${[
+      <${Chart} title="Messages a second" perSecond=${true} since=${since} lines=${[
         {label: 'published', colour: 'green', samples: samplesOf(stats, 'publish')},
         {label: 'delivered', colour: 'blue', samples: samplesOf(stats, 'deliver_get')},
         {label: 'acked', colour: 'violet', samples: samplesOf(stats, 'ack')},

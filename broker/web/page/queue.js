@@ -7,7 +7,7 @@ import {Chart, samplesOf} from './chart.js';
 import {counted, duration, number} from './format.js';
 import {Facts, Trouble, act, confirmed, lack} from './parts.js';
 import {Publish} from './publish.js';
-import {RECENT} from './queue_table.js';
+import {RECENT, isReplicated} from './queue_table.js';
 
 /** @import {Polled} from './api.js' */
 /** @import * as Api from './rows.js' */
@@ -76,7 +76,9 @@ function Bindings({bindings}) {
 /** @param {Api.Queue} queue */
 const factsOf = queue => ({
   'Type': queue.type,
-  'Node': queue.node,
+  [isReplicated(queue) ? 'Leader' : 'Node']: queue.node,
+  'Replicas': isReplicated(queue) ? queue.members?.map(node =>
+    (queue.online?.includes(node) ? node : `${node} (down)`)).join(', ') : '',
   'Policy': queue.policy,
   'Operator policy': queue.operator_policy,
   'Declared by': queue.declared_by,
@@ -162,9 +164,13 @@ export function Queue({names: [vhost, name], query}) {
     usePolled(signal => ask(`${at}?${RECENT}`, {signal}), [at]);
   /** @type {Polled<Api.Binding[]>} */
   const {value: bindings} = usePolled(signal => ask(`${at}/bindings`, {signal}), [at], 30);
+  /** @type {Polled<Api.Overview>} */
+  const {value: overview} =
+    usePolled(signal => ask('/overview?columns=started_at', {signal}), [], 30);
   if (refusal?.status === 404)
     return html`<section class="card"><h1>${name}</h1>
-      <p>There is no such queue in the virtual host ${vhost}, or its node is away.</p>
+      <p>There is no such queue in the virtual host ${vhost}, or it is unavailable:
+        its node is down, or its replicas have no leader.</p>
       <a href="#/queues">All queues</a></section>`;
   /** @param {boolean} is */
   const pause = async is => {
@@ -185,6 +191,7 @@ export function Queue({names: [vhost, name], query}) {
   const line = (label, colour, from, key) =>
     ({label, colour, samples: remembered(seen, from, key, unmoved)});
   const stats = queue?.message_stats;
+  const since = overview?.started_at;
   return html`
     <${Trouble} refusal=${refusal}/>
     <header class="title"><p class="path"><a href="#/queues">Queues</a>
@@ -195,12 +202,12 @@ export function Queue({names: [vhost, name], query}) {
     ${queue?.paused && html`<${Paused} why=${lack(queue.rights, 'configure')}
       onResume=${() => pause(false)}/>`}
     <div class="pair">
-      <${Chart} title="Messages" lines=${[
+      <${Chart} title="Messages" since=${since} lines=${[
         line('ready', 'amber', queue, 'messages_ready'),
         line('unacked', 'blue', queue, 'messages_unacknowledged'),
       ]}>${queue?.oldest_message_age != null && html`<span class="dim">
         the oldest has waited ${duration(queue.oldest_message_age)}</span>`}<//>
-      <${Chart} title="Messages a second" perSecond=${true} lines=${[
+      <${Chart} title="Messages a second" perSecond=${true} since=${since} lines=${[
         line('published', 'green', stats, 'publish'),
         line('delivered', 'blue', stats, 'deliver_get'),
         line('acked', 'violet', stats, 'ack'),

@@ -10,7 +10,7 @@ import {Head, QueueName} from './parts.js';
 /** What the rows show, for the `columns` of the HTTP API. */
 export const COLUMNS = [
   'name', 'vhost', 'type', 'state', 'paused', 'consumers', 'oldest_message_age',
-  'messages', 'messages_ready',
+  'node', 'members', 'online', 'messages', 'messages_ready',
   'messages_unacknowledged', 'messages_details.avg_rate', 'message_stats.publish_details.rate',
   'message_stats.ack_details.rate', 'message_stats.deliver_get_details.avg_rate',
 ].join();
@@ -36,8 +36,27 @@ function clearsIn(queue) {
 const Count = ({value, wide}) =>
   html`<td class="${value ? '' : 'dim'} ${wide ? 'wide' : ''}">${number(value)}</td>`;
 
-/** @param {{queue: Api.Queue, chosen?: boolean, onChoose?: (is: boolean) => void}} props */
-function Row({queue, chosen, onChoose}) {
+/** @param {Api.Queue} queue */
+export const isReplicated = queue => (queue.members?.length ?? 0) > 1;
+
+/**
+ * Shows a queue's leader, and how many of its replicas are online.
+ * @param {{queue: Api.Queue}} props
+ */
+function Replicas({queue}) {
+  if (queue.state === 'down') return html`<td class="wide bad">down</td><td class="wide"></td>`;
+  const all = queue.members?.length ?? 1;
+  const online = queue.online?.length ?? 1;
+  return html`<td class="wide clip" title=${queue.node}>${queue.node}</td>
+    <td class="wide ${online < all ? 'bad' : ''}" title=${queue.members?.join(', ')}>
+      ${`${online} of ${all}`}</td>`;
+}
+
+/**
+ * @param {{queue: Api.Queue, replicas: boolean, chosen?: boolean,
+ *          onChoose?: (is: boolean) => void}} props
+ */
+function Row({queue, replicas, chosen, onChoose}) {
   const pace = clearsIn(queue);
   const stats = queue.message_stats;
   return html`<tr>
@@ -51,7 +70,8 @@ function Row({queue, chosen, onChoose}) {
     <td class="wide">${rate(stats?.ack_details?.rate)}</td>
     <td class="wide">${queue.oldest_message_age != null && duration(queue.oldest_message_age)}</td>
     <td class=${/\d/.test(pace) ? '' : 'dim'}>${pace}</td>
-    <${Count} value=${queue.consumers} wide=${true}/></tr>`;
+    <${Count} value=${queue.consumers} wide=${true}/>
+    ${replicas && html`<${Replicas} queue=${queue}/>`}</tr>`;
 }
 
 /** @param {Api.Queue} queue */
@@ -70,6 +90,7 @@ export function QueueTable({queues, rows, order, onOrder, chosen, onChoose}) {
    */
   const head = (label, by, kind = '') => html`
     <${Head} by=${by} order=${order} onOrder=${onOrder} kind=${kind}>${label}<//>`;
+  const replicas = queues?.some(isReplicated) ?? false;
   const height = 33 * (1 + Math.min(rows, queues?.length ?? rows));
   return html`<table style=${{minHeight: `${height}px`}}>
     <thead><tr>
@@ -82,9 +103,11 @@ export function QueueTable({queues, rows, order, onOrder, chosen, onChoose}) {
       ${head('Oldest', 'oldest_message_age', 'wide')}
       ${head('Clears in')}
       ${head('Consumers', 'consumers', 'wide')}
+      ${replicas && head('Leader', undefined, 'wide')}
+      ${replicas && head('Replicas', undefined, 'wide')}
     </tr></thead>
     <tbody>${queues?.map(queue => html`<${Row} key=${keyOf(queue)} queue=${queue}
-      chosen=${chosen?.has(keyOf(queue))}
+      replicas=${replicas} chosen=${chosen?.has(keyOf(queue))}
       onChoose=${onChoose && ((/** @type {boolean} */ is) =>
         onChoose(queue, is))}/>`)}</tbody></table>`;
 }

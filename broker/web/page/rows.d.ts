@@ -24,7 +24,11 @@ export type Listener = {node: string, protocol: string, ip_address: string, port
 export type Overview = {
   node: string, cluster_name: string, listeners?: Listener[],
   queue_totals?: Counters, message_stats?: Counters,
+  started_at?: number, replicated_queues?: ReplicaGroup[],
 };
+
+/** It counts the replicated queues whose replicas are in the same state. */
+export type ReplicaGroup = {queues: number, has_leader: boolean, online: number, replicas: number};
 
 /** The measurements are meaningful only while the node is `running`. */
 export type ClusterNode = {
@@ -67,6 +71,7 @@ export type Queue = {
   durable: boolean, auto_delete: boolean, exclusive: boolean, arguments: Table,
   policy?: string | null, operator_policy?: string | null, declared_by?: string, rights?: Rights,
   consumers: number, consumer_details?: Consumer[],
+  leader?: string, members?: string[], online?: string[],
   messages: number, messages_ready: number, messages_unacknowledged: number,
   oldest_message_age?: number | null, message_stats?: Counters,
 } & Counters;
