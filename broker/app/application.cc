@@ -136,7 +136,9 @@ Result<std::unique_ptr<Application>> Application::start(ApplicationOptions optio
 
 Result<void> Application::build() {
     const Config& config = options_.config;
-    const std::size_t lanes = std::max(1u, config.io_threads) + (config.sqs.is_served() ? 2 : 1);
+    // A cluster node answers the SQS requests that others forward, even without a port of its own.
+    const bool has_sqs = config.sqs.is_served() || ClusterServer::is_wanted(config);
+    const std::size_t lanes = std::max(1u, config.io_threads) + (has_sqs ? 2 : 1);
     LVT_TRY(check_data_directory(config.data_dir));
     Result<PasswordRule> passwords = PasswordRule::make(config.password_demand);
     if (passwords.has_error()) return passwords.error();
@@ -241,7 +243,7 @@ Result<void> Application::bind_listeners() {
         // With its port, where that is not everybody's.
         options_.config.node_name = cluster_->status().self;
     }
-    if (options_.config.sqs.is_served()) {
+    if (options_.config.sqs.is_served() || cluster_) {
         auto sqs = SqsServer::bind({options_.config, *core_, *core_thread_, clock_, log_});
         if (sqs.has_error()) return std::move(sqs).error();
         sqs_ = std::move(*sqs);
@@ -381,7 +383,8 @@ void Application::run() {
         core_thread_->loop().post([this] { import_definition_files(); });
     }
     management_->start(control_ || cluster_, [this](Error error) { fail(std::move(error)); });
-    if (sqs_) sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
+    if (options_.config.sqs.is_served())
+        sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
     if (!prometheus_) return;
     prometheus_->start(
         {management_->memory(),

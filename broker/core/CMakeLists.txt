@@ -1,3 +1,5 @@
+find_package(Boost 1.81 REQUIRED COMPONENTS json)
+
 # What lanes and core share: messages, commands, effects.
 leveret_library(leveret_core_types
     SOURCES api/command.cc api/effect.cc message/expiration.cc message/message.cc message/publish_check.cc
@@ -53,6 +55,7 @@ leveret_library(leveret_core CORE_HEADERS
         peer/peer_item.cc
         peer/remote_unacked.cc
         queue/cold_messages.cc
+        queue/deduplication_record.cc
         queue/delayed_messages.cc
         queue/message_tail.cc
         queue/page_codec.cc
@@ -104,6 +107,7 @@ leveret_library(leveret_core CORE_HEADERS
         message/death_headers.cc
         message/delay.cc
         methods/exchange_methods.cc
+        methods/message_picker.cc
         methods/queue_methods.cc
         methods/tracer.cc
         peer/limit_counts.cc
@@ -141,4 +145,4 @@ leveret_library(leveret_core CORE_HEADERS
         topology/users.cc
         topology/vhost_parameter.cc
         topology/virtual_host.cc
-    LIBRARIES leveret_core_types leveret_auth leveret_raft leveret_storage)
+    LIBRARIES leveret_core_types leveret_auth leveret_raft leveret_storage Boost::json)

@@ -170,8 +170,7 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
         std::any_of(action.entries.begin(), action.entries.end(), [&](const SendEntry& one) {
             return delay_of(one, notes, is_fifo(action.queue)) > 0;
         });
-    auto sending =
-        std::make_shared<Sending>(Sending{std::move(action), done, {}, {}});
+    auto sending = std::make_shared<Sending>(Sending{std::move(action), done, {}, {}});
     if (!delays || has_delay_exchange(*queue)) return send(caller, sending);
     call_amqp(
         session_,
@@ -219,8 +218,8 @@ std::optional<ApiError> Endpoint::send_one(
         envelope.deduplication_id =
             entry.deduplication_id.empty() ? sha256_of(entry.body) : entry.deduplication_id;
         const bool by_group = attribute_of(notes, "DeduplicationScope", true) == "messageGroup";
-        const auto key =
-            Deduplicator::key_of(envelope.deduplication_id + (by_group ? ' ' + entry.group_id : ""));
+        const auto key = Deduplicator::key_of(
+            envelope.deduplication_id + (by_group ? ' ' + entry.group_id : ""));
         if (const auto before = sent_.find(*target, key)) {
             sent = fifo_sent(key, before->sequence_number);
             publisher_.after(before->publish, in_leadership(queue, [=](PublishEnd end) {

@@ -10,17 +10,6 @@ bool waits_for_disk(const Queue& queue) { return queue.reading || queue.loading;
 
 }  // namespace
 
-std::optional<AbsentPart> find_absent(const QueueOrder& order, storage::Seq from) {
-    std::optional<AbsentPart> first;
-    const auto consider = [&](storage::Seq begin, storage::Seq end, const QueuePage* page) {
-        begin = std::max(begin, from);
-        if (begin < end && (!first || begin < first->from)) first = AbsentPart{begin, page};
-    };
-    consider(order.cold().from, order.cold().to, nullptr);
-    order.for_each_page([&](const QueuePage& page) { consider(page.from, page.to, &page); });
-    return first;
-}
-
 bool QueueJobs::has_work() const {
     return std::ranges::any_of(jobs_, [&](const auto& job) {
         const Queue* const queue = topology_.find_queue(job->queue());

@@ -9,16 +9,6 @@
 
 namespace lvt::broker {
 
-/// A part of a queue that is not in memory.
-struct AbsentPart {
-    /// Of its first message, or where it was asked for.
-    storage::Seq from = 0;
-    /// Null: it is cold.
-    const QueuePage* page = nullptr;
-};
-/// The first one that reaches beyond `from`. It stays so until the store or the scratch file answers.
-std::optional<AbsentPart> find_absent(const QueueOrder& order, storage::Seq from);
-
 class QueueJob {
 public:
     QueueJob(AdminId id, storage::QueueUid queue) : id_(id), queue_(queue) {}

@@ -68,7 +68,12 @@ void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, Queued
     MessagePtr shown = as_seen(core.pool, entry.message);
     const bool was_delivered = std::exchange(entry.delivered, true);
     const DeliveryIndex index = holder.unacked.push(
-        {std::move(entry), queue.uid, 0, channel.next_ordinal++, core.now.monotonic, was_delivered});
+        {std::move(entry),
+         queue.uid,
+         0,
+         channel.next_ordinal++,
+         core.now.monotonic,
+         was_delivered});
     core.effects(channel.session->lane)
         .push_back(Deliver{
             channel.session->id,

@@ -135,7 +135,7 @@ void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedM
 std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& batch) {
     std::vector<QueuedMessage> entries;
     for (LoadedBatch::Stored& stored : batch.messages) {
-        if (queue.is_settled(stored.seq)) continue;
+        if (queue.is_settled(stored.seq) || queue.order.is_taken_ahead(stored.seq)) continue;
         if (stored.message.has_error()) {
             core_.log.log(
                 LogLevel::critical,

@@ -46,6 +46,16 @@ void ColdMessages::take(const QueuedMessage& entry, Recount& recount) {
     range_.body_bytes -= body_bytes;
 }
 
+void ColdMessages::put_back(const QueuedMessage& entry) {
+    ++range_.count;
+    range_.bytes += entry.message->charge();
+    range_.body_bytes += entry.message->body().size();
+    if (entry.seq >= left_.end) return;
+    ++left_.count;
+    left_.bytes += entry.message->charge();
+    left_.body_bytes += entry.message->body().size();
+}
+
 bool ColdMessages::drop(Seq seq) {
     if (seq < left_.end) return take_out(1, left_.count, range_.count) == 0;
     --range_.count;

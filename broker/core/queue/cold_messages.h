@@ -43,6 +43,8 @@ public:
     void add(const QueuedMessage& entry);
     /// One that was read, from its front. `recount` hears of what had not been counted.
     void take(const QueuedMessage& entry, Recount& recount);
+    /// Undoes take() for a message whose seq is still within the range.
+    void put_back(const QueuedMessage& entry);
     /// One is settled unread. Its octets count until pass() misses them. False where it was not counted.
     bool drop(storage::Seq seq);
     /// Everything below was read: what was counted and did not come is not there.

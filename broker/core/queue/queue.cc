@@ -58,8 +58,10 @@ void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
     record.apply(lsn, committed);
     if (const auto* const messages = std::get_if<MessagesEntry>(&committed))
         stored.on_committed(lsn, messages->run.end());
-    else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed))
+    else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed)) {
         changes.on_committed(settled->runs, record.settled().floor());
+        order.forget_taken_below(record.settled().floor());
+    }
 }
 
 const Queue& contents_of(const QueueEntry& entry) {

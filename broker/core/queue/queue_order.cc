@@ -13,6 +13,7 @@ void QueueOrder::restore(Seq next, ColdRange cold, bool exact) {
     if (!cold.active() || cold.count == 0) return;
     ready_total_ += cold.count;
     cold_.set(cold, exact);
+    tail_from_ = cold.to;
     note_what_is_behind();
 }
 
@@ -31,11 +32,33 @@ Seq QueueOrder::enqueue(QueuedMessage&& entry) {
 
 void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
     ready_total_ += entries.size();
+    if (taken_ahead_) [[unlikely]]
+        requeue_taken_ahead(entries);
     for (const auto& entry : entries) {
         resident_.add(*entry.message);
         body_bytes_ += entry.message->body().size();
     }
     head_.merge(std::move(entries));
+}
+
+[[gnu::noinline]] void QueueOrder::requeue_taken_ahead(std::vector<QueuedMessage>& entries) {
+    std::vector<QueuedMessage> to_head;
+    std::vector<QueuedMessage> to_tail;
+    for (QueuedMessage& entry : entries) {
+        const bool is_ahead = taken_ahead_->erase_run({entry.seq, 1}) > 0 && behind_head_;
+        const bool is_cold = cold().from <= entry.seq && entry.seq < cold().to;
+        if (is_ahead && is_cold && entry.message->persistent()) {
+            cold_.put_back(entry);
+        } else if (is_ahead && entry.seq >= tail_from_) {
+            resident_.add(*entry.message);
+            body_bytes_ += entry.message->body().size();
+            to_tail.push_back(std::move(entry));
+        } else {
+            to_head.push_back(std::move(entry));
+        }
+    }
+    tail_.merge(std::move(to_tail));
+    entries = std::move(to_head);
 }
 
 std::optional<QueuedMessage> QueueOrder::take() {
@@ -75,6 +98,18 @@ std::optional<QueuedMessage> QueueOrder::take_at(Seq seq) {
     if (!entry) return std::nullopt;
     uncount(*entry);
     note_what_is_behind();
+    return entry;
+}
+
+std::optional<QueuedMessage> QueueOrder::take_ahead(const QueuedMessage& copy, Recount& recount) {
+    std::optional<QueuedMessage> entry = take_at(copy.seq);
+    if (!entry && cold().from <= copy.seq && copy.seq < cold().to) {
+        recount = take_cold(copy);
+        entry = copy;
+    }
+    if (!entry) return entry;
+    if (!taken_ahead_) taken_ahead_ = std::make_unique<SeqSet>();
+    taken_ahead_->insert_run({copy.seq, 1});
     return entry;
 }
 
@@ -127,6 +162,7 @@ bool QueueOrder::runs_low() const {
 
 void QueueOrder::swallow(const QueuedMessage& entry) {
     cold_.add(entry);
+    tail_from_ = entry.seq + 1;
     resident_.remove(*entry.message);
     body_bytes_ -= entry.message->body().size();
 }
@@ -234,6 +270,17 @@ std::vector<QueuedMessage> QueueOrder::page_in_only(
     bool found = false;
     head_.for_each([&](PagedRing& ring) { found = found || ring.shrink_page(id, chosen, rest); });
     return rest;
+}
+
+std::optional<AbsentPart> find_absent(const QueueOrder& order, storage::Seq from) {
+    std::optional<AbsentPart> first;
+    const auto consider = [&](storage::Seq begin, storage::Seq end, const QueuePage* page) {
+        begin = std::max(begin, from);
+        if (begin < end && (!first || begin < first->from)) first = AbsentPart{begin, page};
+    };
+    consider(order.cold().from, order.cold().to, nullptr);
+    order.for_each_page([&](const QueuePage& page) { consider(page.from, page.to, &page); });
+    return first;
 }
 
 }  // namespace lvt::broker

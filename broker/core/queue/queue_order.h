@@ -7,14 +7,16 @@
 //
 // Messages are taken from the head. A queue with priorities has a head for each (PriorityRings), and takes from the highest that has any.
 // New messages go to the head too while nothing is cold, else to the tail. A returned message goes back to the place its seq gives it,
-// which is always in the head: what is cold was never handed out.
+// which is always in the head: what is cold was never handed out. Only what was taken ahead of its turn may return further back.
 #pragma once
 
 #include "broker/core/queue/cold_messages.h"
 #include "broker/core/queue/priority_rings.h"
 #include "broker/core/queue/resident_bytes.h"
+#include "broker/core/queue/seq_set.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -71,6 +73,17 @@ public:
     const QueuedMessage* find_from(storage::Seq seq) const;
     /// Takes out the one of that seq, wherever it stands in memory.
     std::optional<QueuedMessage> take_at(storage::Seq seq);
+    /// Takes a message out ahead of its turn, from memory or from the cold range. `copy` is the
+    /// message as it was read. Returns nothing if it is in a page, or is not in the queue.
+    std::optional<QueuedMessage> take_ahead(const QueuedMessage& copy, Recount& recount);
+    /// A read from the store must skip such a message, because it is not ready.
+    bool is_taken_ahead(storage::Seq seq) const {
+        return taken_ahead_ && taken_ahead_->contains(seq);
+    }
+    /// All messages below `floor` are settled.
+    void forget_taken_below(storage::Seq floor) {
+        if (taken_ahead_) taken_ahead_->raise_floor(floor);
+    }
     /// Drops all that is ready. Answers how many.
     std::uint64_t purge();
 
@@ -170,6 +183,8 @@ private:
         visit(tail_);
     }
     void note_what_is_behind() { behind_head_ = cold_.active() || !tail_.empty(); }
+    /// Removes from `entries` those that belong into the cold range or the tail, and puts them there.
+    void requeue_taken_ahead(std::vector<QueuedMessage>& entries);
     /// From memory to what is cold.
     void swallow(const QueuedMessage& entry);
     void release_memory();
@@ -184,10 +199,24 @@ private:
     storage::Seq next_seq_ = 1;
     /// Every seq that was ever handed out is below.
     storage::Seq handed_out_end_ = 0;
+    /// The seqs of the tail begin here.
+    storage::Seq tail_from_ = 0;
+    /// It is null until take_ahead() is used.
+    std::unique_ptr<SeqSet> taken_ahead_;
     /// Of what is not cold.
     std::uint64_t body_bytes_ = 0;
     /// In pages, by Message::charge().
     std::uint64_t paged_bytes_ = 0;
 };
+
+/// A part of a queue that is not in memory.
+struct AbsentPart {
+    /// The seq of its first message, or the seq that was asked for if that is higher.
+    storage::Seq from = 0;
+    /// It is null if the part is cold.
+    const QueuePage* page = nullptr;
+};
+/// Returns the first part that reaches beyond `from`. It is valid until the next read ends.
+std::optional<AbsentPart> find_absent(const QueueOrder& order, storage::Seq from);
 
 }  // namespace lvt::broker

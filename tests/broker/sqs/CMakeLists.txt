@@ -13,3 +13,9 @@ leveret_test(leveret_sqs_test
         restart_test.cc
         queues/standard_queue_test.cc
     LIBRARIES leveret_sqs)
+leveret_test(sqs_cluster_test
+    SOURCES
+        cluster_simulation_test.cc
+        router_test.cc
+    LIBRARIES leveret_sqs leveret_sim_broker
+    SEEDED SqsSimulation.RequestsAtRandomNodesKeepOrderLocksAndDeduplication)

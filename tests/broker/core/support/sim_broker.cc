@@ -219,7 +219,9 @@ void SimBroker::start() {
     lanes_.clear();
     const std::size_t lanes = options_.lanes ? options_.lanes : 1;
     for (std::size_t i = 0; i < lanes; ++i) lanes_.push_back(std::make_unique<Lane>());
-    core_ = std::make_unique<Core>(options_.core, lanes, random_, log_);
+    on_inner_turn = nullptr;
+    inner_work.clear();
+    core_ = std::make_unique<Core>(options_.core, lanes + 1, random_, log_);
     proposals_.clear();
     checkpoint_wanted_ = false;
     if (options_.node.value() != 0) core_->set_node({options_.node, ++starts_});
@@ -372,6 +374,7 @@ void SimBroker::deliver(std::size_t lane, EffectBatch& batch) {
 void SimBroker::end_core_turn() {
     TurnOutput& output = core_->end_turn(clock_.now());
     if (on_turn) on_turn(output);
+    if (on_inner_turn) on_inner_turn(output);
     for (std::size_t lane = 0; lane < lanes_.size(); ++lane) {
         if (output.effects[lane].empty()) continue;
         lanes_[lane]->to_lane.push_back(std::move(output.effects[lane]));
@@ -412,6 +415,14 @@ bool SimBroker::step() {
     if (core_->has_work_left()) {
         possible.push_back([this] {
             core_->on_timer(clock_.now());
+            end_core_turn();
+        });
+    }
+    if (!inner_work.empty()) {
+        possible.push_back([this] {
+            const std::function<void()> work = std::move(inner_work.front());
+            inner_work.pop_front();
+            work();
             end_core_turn();
         });
     }

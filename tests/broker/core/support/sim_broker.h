@@ -157,6 +157,12 @@ public:
     std::function<GroupRecord()> checkpoint;
     /// Sees each turn's output before it is carried out.
     std::function<void(const TurnOutput&)> on_turn;
+    /// A test may drive one more lane, which has no sockets. A start resets the next two members.
+    LaneIndex inner_lane() const { return static_cast<LaneIndex>(lanes_.size()); }
+    /// Gets each turn's output within the turn, and must not call the core.
+    std::function<void(TurnOutput&)> on_inner_turn;
+    /// Each of these is a turn of the core.
+    std::deque<std::function<void()>> inner_work;
     storage::MemoryStore& store() { return store_; }
     ManualClock& clock() { return clock_; }
     QueueListing queue(ByteView name);

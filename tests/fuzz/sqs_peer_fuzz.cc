@@ -1,0 +1,17 @@
+// What an SQS endpoint gets from another node: it is rejected, or encodes to the same bytes.
+#include "broker/sqs/wire/peer_message.h"
+#include "protocol/base/assert.h"
+
+#include <cstddef>
+#include <cstdint>
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    const lvt::ByteView bytes(reinterpret_cast<const char*>(data), size);
+    const auto message = lvt::sqs::decode_peer_message(bytes);
+    if (!message) return 0;
+    const auto encode = [number = message->number](const auto& body) {
+        return lvt::sqs::encode_peer_message(number, body);
+    };
+    ASSERT(std::visit(encode, message->body) == bytes);
+    return 0;
+}
