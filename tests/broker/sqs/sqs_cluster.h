@@ -134,7 +134,7 @@ private:
         out.seed = options.seed;
         out.shards = true;
         out.journal_bytes_max = options.journal_bytes_max;
-        out.core.replicate = broker::Replicate::all;
+        out.core.replicate = broker::Replicate::durable;
         if (options.resident_bytes_max > 0)
             out.core.resident_bytes_max = options.resident_bytes_max;
         return out;
