@@ -1,0 +1,27 @@
+// Removes damaged tables from an open RocksDB database and keeps every block that can be read.
+#pragma once
+
+#include "protocol/base/log_sink.h"
+#include "protocol/base/result.h"
+
+#include <rocksdb/db.h>
+
+#include <functional>
+
+namespace lvt::storage {
+
+struct TableRepair {
+    rocksdb::DB& db;
+    /// Each of its keys must have been written once, because old entries are written again.
+    rocksdb::ColumnFamilyHandle* family = nullptr;
+    /// Makes all writes durable.
+    std::function<rocksdb::Status()> flush;
+    /// May be null.
+    LogSink* log = nullptr;
+};
+
+/// Verifies every table of the column family. It writes the readable entries of a damaged table
+/// again and deletes the table. Requires that no new compaction starts meanwhile.
+[[nodiscard]] Result<void> repair_tables(const TableRepair& repair);
+
+}  // namespace lvt::storage
