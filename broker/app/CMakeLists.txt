@@ -85,9 +85,9 @@ leveret_library(leveret_spdlog COLD
 add_executable(leveret
     process/background.cc
     process/doctor.cc
-    process/gathering_log.cc
     process/hidden_arguments.cc
     process/main.cc
+    process/main_loop.cc
     process/pid_file.cc
     process/rabbitmq_server.cc
     process/serve.cc
