@@ -9,6 +9,7 @@ leveret_library(leveret_storage
         chunk.cc
         crc32c.cc
         durable_file.cc
+        end_mark.cc
         journal.cc
         journal_index.cc
         journal_reader.cc
@@ -35,8 +36,11 @@ leveret_library(leveret_rocks_store
         retirement.cc
         rocks_store.cc
         rocks_store_background.cc
+        rocks_store_damage.cc
+        store_checker.cc
         store_copy.cc
         table_check.cc
+        table_repair.cc
     LIBRARIES leveret_storage)
 target_include_directories(leveret_rocks_store SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR})
 target_link_libraries(leveret_rocks_store PRIVATE ${ROCKSDB_LIBRARY})

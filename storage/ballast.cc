@@ -9,6 +9,8 @@ namespace {
 /// How many times its size has to be free before it is made, and how many times what is missing before that is taken up again.
 constexpr std::uint64_t kRoomToBegin = 4;
 constexpr std::uint64_t kRoomToRefill = 2;
+/// btrfs frees an extent only as a whole, so the file is allocated in extents of this size.
+constexpr std::uint64_t kBallastExtentBytes = 4 << 20;
 /// A start creates RocksDB's manifest, log and options, a segment and the control socket.
 constexpr std::uint64_t kInodesToStart = 12;
 constexpr std::uint64_t kSpareInodes = 2 * kInodesToStart;
@@ -85,8 +87,12 @@ bool Ballast::grow(std::uint64_t bytes) {
     const OpenMode mode = size_ == 0 ? OpenMode::create : OpenMode::existing;
     const Result<std::unique_ptr<File>> file = fs_.open(path_, mode);
     if (file.has_error()) return false;
+    Result<void> grown;
+    for (std::uint64_t size = size_; size < bytes && grown.has_value();) {
+        size = std::min(bytes, size + kBallastExtentBytes);
+        grown = (*file)->allocate(size);
+    }
     // Synced, so that it is there after a power failure, when it may be needed to start.
-    Result<void> grown = (*file)->allocate(bytes);
     if (grown.has_value()) grown = (*file)->sync();
     if (grown.has_value()) grown = fs_.sync_directory(path_.parent_path());
     if (grown.has_value()) {

@@ -2,6 +2,7 @@
 
 #include "storage/live_filter.h"
 #include "storage/patient_files.h"
+#include "storage/table_repair.h"
 
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
@@ -14,6 +15,7 @@
 #include <rocksdb/utilities/checkpoint.h>
 
 #include <array>
+#include <atomic>
 #include <cstdarg>
 #include <cstdio>
 #include <mutex>
@@ -33,10 +35,16 @@ rocksdb::Slice slice(ByteView view) {
 }
 ByteView view(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 
+bool is_missing_table(const rocksdb::Status& status) {
+    if (!status.IsPathNotFound()) return false;
+    const std::string text = status.ToString();
+    return text.find(".sst") != std::string::npos || text.find("MANIFEST-") != std::string::npos;
+}
+
 Error to_error(const rocksdb::Status& status, const Path& dir) {
     ErrorKind kind = ErrorKind::io;
     if (status.IsNoSpace()) kind = ErrorKind::no_space;
-    if (status.IsCorruption()) kind = ErrorKind::corrupt;
+    if (status.IsCorruption() || is_missing_table(status)) kind = ErrorKind::corrupt;
     return Error{kind, "the store in " + dir.string() + " fails: " + status.ToString()};
 }
 
@@ -191,6 +199,7 @@ public:
     }
 
     Result<void> compact(Space space, ByteView lower, ByteView upper) override {
+        const std::lock_guard no_repair(compaction_mutex_);
         rocksdb::CompactRangeOptions options;
         options.exclusive_manual_compaction = false;
         options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
@@ -202,6 +211,20 @@ public:
 
     void let_compact_itself(bool allowed) override {
         const std::lock_guard lock(mutex_);
+        if (!repairing_) set_auto_compactions(allowed);
+    }
+
+    std::vector<Path> tables() override;
+    Result<void> repair() override;
+    Result<void> link_to(const Path& dir) override;
+    void stop_background() override {
+        stopping_ = true;
+        rocksdb::CancelAllBackgroundWork(db_.get(), false);
+    }
+
+private:
+    /// Requires mutex_.
+    void set_auto_compactions(bool allowed) {
         if (allowed == std::exchange(compacts_itself_, allowed)) return;
         for (const Space space : {Space::messages, Space::bodies}) {
             const std::unordered_map<std::string, std::string> change{
@@ -210,11 +233,7 @@ public:
             (void)db_->SetOptions(family(space), change);
         }
     }
-
-    Result<void> link_to(const Path& dir) override;
-    void stop_background() override { rocksdb::CancelAllBackgroundWork(db_.get(), false); }
-
-private:
+    Result<void> repair_all();
     rocksdb::ColumnFamilyHandle* family(Space space) const {
         return families_[static_cast<std::size_t>(space)];
     }
@@ -228,7 +247,11 @@ private:
 
     Options options_;
     std::mutex mutex_;
-    bool compacts_itself_;  // guarded by mutex_
+    bool compacts_itself_;    // guarded by mutex_
+    bool repairing_ = false;  // guarded by mutex_
+    /// Keeps compact() and repair() apart.
+    std::mutex compaction_mutex_;
+    std::atomic<bool> stopping_{false};
     std::shared_ptr<LiveFilterFactory> message_filter_ =
         std::make_shared<LiveFilterFactory>(LiveFilterFactory::Of::messages);
     std::shared_ptr<LiveFilterFactory> body_filter_ =
@@ -244,6 +267,7 @@ private:
 rocksdb::DBOptions ChunkDbOfRocks::database_options() {
     rocksdb::DBOptions options;
     options.create_if_missing = true;
+    options.paranoid_checks = !options_.tolerates_damage;
     options.create_missing_column_families = true;
     options.atomic_flush = true;
     options.max_background_jobs = 2;
@@ -307,6 +331,40 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     }
     if (space == Space::bodies) options.compaction_filter_factory = body_filter_;
     return options;
+}
+
+std::vector<Path> ChunkDbOfRocks::tables() {
+    std::vector<rocksdb::LiveFileMetaData> live;
+    db_->GetLiveFilesMetaData(&live);
+    std::vector<Path> paths;
+    paths.reserve(live.size());
+    for (const auto& table : live) paths.push_back(Path(table.directory) / table.relative_filename);
+    return paths;
+}
+
+Result<void> ChunkDbOfRocks::repair() {
+    const std::lock_guard no_compaction(compaction_mutex_);
+    {
+        const std::lock_guard lock(mutex_);
+        set_auto_compactions(false);
+        repairing_ = true;
+    }
+    Result<void> repaired = repair_all();
+    const std::lock_guard lock(mutex_);
+    repairing_ = false;
+    return repaired;
+}
+
+Result<void> ChunkDbOfRocks::repair_all() {
+    const auto flush_all = [this] { return db_->Flush({}, families_); };
+    for (const Space space : {Space::messages, Space::bodies})
+        LVT_TRY(repair_tables({*db_, family(space), flush_all, stopping_, options_.log}));
+    for (const Space space : {Space::meta, Space::state}) {
+        const std::unique_ptr<Cursor> cursor = scan(space, {}, {});
+        for (cursor->seek({}); cursor->valid();) cursor->next();
+        LVT_TRY(cursor->status());
+    }
+    return {};
 }
 
 Result<void> ChunkDbOfRocks::link_to(const Path& dir) {

@@ -29,6 +29,8 @@ public:
         int open_tables_max = 0;
         /// Whether it may compact when it sees fit, and not only by compact().
         bool compacts_itself = true;
+        /// It opens although tables are missing or unreadable. Only repair() may follow.
+        bool tolerates_damage = false;
         /// Where it works on another file system than the machine's: a test's.
         std::shared_ptr<rocksdb::FileSystem> file_system;
         /// Must outlive it.
@@ -107,6 +109,11 @@ public:
     virtual void let_compact_itself(bool allowed) = 0;
     /// Makes a directory on the same file system with links to all of its tables, as they are together. It can be opened, and copied.
     virtual Result<void> link_to(const Path& dir) = 0;
+    /// Returns the files of all tables.
+    virtual std::vector<Path> tables() = 0;
+    /// Drops the damaged blocks of messages and bodies, and keeps the rest. It may take long.
+    /// Returns `corrupt` if a table of the other key spaces is damaged.
+    virtual Result<void> repair() = 0;
     /// Flushes and compactions that run are given up; for a quick stop.
     virtual void stop_background() = 0;
 };

@@ -28,8 +28,7 @@ public:
 
     Result<void> next() {
         Result<std::optional<ChunkMessage>> message = chunk_->next();
-        if (message.has_error()) return std::move(message).error();
-        current_ = *message;
+        current_ = message.has_value() ? *message : std::nullopt;
         if (current_) return {};
         cursor_->next();
         return open_chunk();
@@ -40,10 +39,12 @@ private:
         current_.reset();
         for (; cursor_->valid(); cursor_->next()) {
             const Result<ChunkReader> chunk = ChunkReader::open(cursor_->value(), lane_.priority);
+            // The core notices the messages that are missing with a chunk that cannot be decoded.
+            if (chunk.has_error() && chunk.error().kind == ErrorKind::corrupt) continue;
             if (chunk.has_error()) return chunk.error();
             chunk_.emplace(*chunk);
             const Result<std::optional<ChunkMessage>> message = chunk_->next();
-            if (message.has_error()) return message.error();
+            if (message.has_error()) continue;
             current_ = *message;
             if (current_) return {};
         }
@@ -68,6 +69,7 @@ Result<std::optional<Bytes>> read_body(ChunkDb& db, const BodyRef& ref, std::uin
         const std::optional<BodyRef> at = parse_body_key(cursor->key());
         if (!at || at->part != part) break;
         const Result<BodyPart> body = decode_body_part(cursor->value());
+        if (body.has_error() && body.error().kind == ErrorKind::corrupt) break;
         if (body.has_error()) return body.error();
         content.append(body->bytes);
     }
@@ -109,8 +111,7 @@ Result<ColdBatch> read_cold(
                 content = std::move(*body);
                 // It may have died since.
                 index = live();
-                if (!content && !index->is_dead(target))
-                    return content_missing(read.queue, message.seq);
+                if (!content && !index->is_dead(target)) content.emplace();
             } else {
                 content.emplace(message.content);
             }

@@ -16,7 +16,10 @@ Result<std::optional<Bytes>> load_file(Fs& fs, const Path& path, std::uint64_t b
     if (got.has_error()) return got.error();
     content.resize(*got);
     // The page cache may have what the disk has not, and count it as clean: written anew, it is synced.
-    LVT_TRY((*file)->write(0, content));
+    // A full copy-on-write file system cannot overwrite, and that must not prevent a start.
+    const Result<void> rewritten = (*file)->write(0, content);
+    if (rewritten.has_error() && rewritten.error().kind != ErrorKind::no_space)
+        return rewritten.error();
     LVT_TRY((*file)->sync());
     LVT_TRY(fs.sync_directory(path.parent_path()));
     return std::optional<Bytes>(std::move(content));

@@ -13,6 +13,8 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
 
 namespace lvt::storage {
 
@@ -67,6 +69,17 @@ struct ColdBatch {
     /// Everything stored in [from, covered) is in `messages`. covered > from unless nothing was stored in the range at all, then
     /// covered = the `to` that was asked.
     Seq covered = 0;
+    /// If this is not empty, the read has met a damaged table. It has no messages then, and
+    /// `covered` is `from`.
+    std::string damage = {};
+};
+
+struct StoreHealth {
+    /// The last commit that was appended, and the last one that is durable.
+    Lsn appended;
+    Lsn durable;
+    /// Describes the first damage that was found since the start or the last repair; empty: none.
+    std::string damage;
 };
 
 /// What the store tells. All are called from threads of the store, never from inside a call to it; the
@@ -138,6 +151,16 @@ public:
 
     /// The disk is full: nothing should come in but what makes room. Any thread.
     virtual bool is_full() const { return false; }
+    /// Frees a little reserved space for another file of the data directory. Returns false if no
+    /// reserve is left. It may block, and any thread may call it.
+    virtual bool release_reserve() { return false; }
+    /// Any thread may call it.
+    virtual StoreHealth health() const { return {}; }
+    /// Drops the damaged parts of all tables and keeps the rest. Afterwards read() omits the lost
+    /// messages. `done` is called once, on any thread.
+    virtual void repair(std::function<void(Result<void>)> done) {
+        std::exchange(done, nullptr)({});
+    }
 
     /// From here on nothing waits until a full disk has room. Before close(), if the core's thread has to end first. Any thread.
     virtual void begin_close() {}

@@ -14,13 +14,6 @@ Lsn lsn_before(Lsn lsn) { return Lsn{lsn.value() - 1}; }
 
 }  // namespace
 
-Error content_missing(QueueUid queue, Seq seq) {
-    return Error{
-        ErrorKind::corrupt,
-        "the store is damaged: the content of message " + std::to_string(seq) + " of queue " +
-            std::to_string(queue.value()) + " is missing"};
-}
-
 void merge(ColdBatch& batch, ColdBatch older) {
     const auto behind = [&](const StoredMessage& message) { return message.seq >= older.covered; };
     std::erase_if(batch.messages, behind);
@@ -109,8 +102,7 @@ Result<ColdBatch> JournalReader::read(
                 read_content(from, one.body_id, one.content_bytes);
             if (content.has_error()) return std::move(content).error();
             if (!*content && live()->is_dead({read.queue, seq})) continue;
-            if (!*content) return content_missing(read.queue, seq);
-            one.message.content = std::move(**content);
+            one.message.content = std::move(*content).value_or(Bytes());
         }
         bytes += one.content_bytes;
         batch.messages.push_back(std::move(one.message));

@@ -44,8 +44,8 @@ public:
 
     /// No message of the queue that read() can give has a seq below; nothing where it has none.
     std::optional<Seq> first(QueueUid queue) const { return index_.first(queue); }
-    /// The messages of the journal in [from, to). Settled ones may be among them. `corrupt` where a content is missing of one that
-    /// `live` does not know to be dead.
+    /// The messages of the journal in [from, to). Settled ones may be among them. A message whose content is
+    /// missing has an empty one, unless `live` knows it to be dead.
     Result<ColdBatch> read(const Sources& from, const ColdRead& read, const NewestLive& live);
     /// Octets that were read since the last call in vain: they belonged to other queues, or to messages that nobody wants. Begins
     /// anew where there are more than `limit`.
@@ -81,8 +81,5 @@ private:
 
 /// Adds what `older` has, up to where it is covered. Both begin at the same seq; what is in both counts once.
 void merge(ColdBatch& batch, ColdBatch older);
-
-/// What a read answers where a message that is alive has lost its content.
-Error content_missing(QueueUid queue, Seq seq);
 
 }  // namespace lvt::storage

@@ -16,6 +16,15 @@ using Space = ChunkDb::Space;
 
 constexpr std::string_view kFormat = "leveret data directory, format 1\n";
 
+/// Returns true if some version can have written this as the file FORMAT.
+bool names_a_format(std::string_view text) {
+    const std::string_view prefix = kFormat.substr(0, kFormat.size() - 2);
+    if (!text.starts_with(prefix)) return false;
+    text.remove_prefix(prefix.size());
+    const std::size_t digits = text.find_first_not_of("0123456789");
+    return digits != 0 && digits < text.size() && text[digits] == '\n' && text[0] != '0';
+}
+
 }  // namespace
 
 RocksStore::RocksStore(
@@ -52,6 +61,13 @@ Result<void> RocksStore::open_directory() {
         StoreCopy::clean(options_.dir);
         return ballast_.adopt();
     }
+    if (!names_a_format(**format)) {
+        return Error{
+            ErrorKind::corrupt,
+            path.string() +
+                " is damaged; delete it if this version or an earlier one wrote the "
+                "data directory"};
+    }
     return Error{
         ErrorKind::unsupported,
         "the data directory " + options_.dir.string() +
@@ -59,13 +75,15 @@ Result<void> RocksStore::open_directory() {
             (*format)->substr(0, (*format)->find('\n')) + "\", this build knows format 1"};
 }
 
-Result<void> RocksStore::open_cold() {
+Result<void> RocksStore::open_cold(bool tolerates_damage) {
     ChunkDb::Options options;
+    options.tolerates_damage = tolerates_damage;
     options.dir = options_.dir / "store";
     options.memtable_bytes = options_.memtable_bytes;
     options.cache_bytes = options_.cache_bytes;
     options.open_tables_max = options_.open_tables_max;
-    options.compacts_itself = compaction_fits(std::numeric_limits<std::uint64_t>::max());
+    options.compacts_itself =
+        !tolerates_damage && compaction_fits(std::numeric_limits<std::uint64_t>::max());
     options.file_system = rocks_files_;
     options.log = &log_;
     options.on_error = [this](Error error) {
@@ -129,7 +147,7 @@ Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
     const Result<bool> cold = ChunkDb::exists(fs_, options_.dir / "store");
     if (cold.has_error()) return cold.error();
     if (*cold) {
-        LVT_TRY(with_room([this] { return open_cold(); }));
+        LVT_TRY(open_or_repair_cold());
         (void)ballast_.count_data(cold_bytes());
         Result<std::optional<StateSnapshot>> snapshot = load_cold();
         if (snapshot.has_error()) return std::move(snapshot).error();
@@ -145,6 +163,7 @@ Result<Lsn> RocksStore::replay(RecoveryVisitor& visitor) {
         return visitor.on_commit(lsn, record);
     });
     if (last.has_error()) return last;
+    if (options_.marks_end) LVT_TRY(end_mark_.check(*last));
     appended_ = last->value();
     LVT_TRY(recovered_.recover(sources(), applied_, *last, visitor));
     return last;
@@ -185,6 +204,7 @@ Result<void> RocksStore::start(StoreEvents events) {
     retirer_ = guarded("store retirer", &RocksStore::run_retirer);
     reader_ = guarded("store reader", &RocksStore::run_reader);
     reclaimer_ = guarded("store reclaimer", &RocksStore::run_reclaimer);
+    start_checker();
     return {};
 }
 
@@ -253,6 +273,7 @@ void RocksStore::on_durable(Lsn lsn) {
         if (!reclaims_.empty()) reclaimer_wake_.notify_one();
     }
     events_.on_durable(lsn);
+    checker_.on_durable(lsn);
 }
 
 void RocksStore::read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) {
@@ -309,6 +330,7 @@ Result<void> RocksStore::close() {
     }
     if (db_ != nullptr) db_->stop_background();
     scratch_.stop();
+    checker_.stop();
     for (std::thread* thread : {&retirer_, &reader_, &reclaimer_}) {
         if (thread->joinable()) thread->join();
     }

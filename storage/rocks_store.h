@@ -6,6 +6,7 @@
 // DIR/store/    RocksDB; made when the first segment is retired, so an empty start does not wait for it
 // DIR/scratch   pages out of memory; what an earlier process left of it is removed
 // DIR/ballast   space to fall back on when the disk is full
+// DIR/last-commit  how far the journal has been durable (end_mark.h)
 // DIR/spare-inodes/  empty files that are removed when a start finds no free inodes
 #pragma once
 
@@ -14,6 +15,7 @@
 #include "storage/journal.h"
 #include "storage/large_commits.h"
 #include "storage/scratch.h"
+#include "storage/store_checker.h"
 #include "storage/store_options.h"
 
 #include <atomic>
@@ -43,6 +45,11 @@ public:
     void take_page(PageId id) override { scratch_.take(id); }
     void drop_page(PageId id) override { scratch_.drop(id); }
     bool is_full() const override;
+    bool release_reserve() override;
+    StoreHealth health() const override;
+    void repair(std::function<void(Result<void>)> done) override {
+        checker_.repair(std::move(done));
+    }
     void begin_close() override;
     Result<void> close() override;
 
@@ -64,7 +71,7 @@ private:
     };
 
     Result<void> open_directory();
-    Result<void> open_cold();
+    Result<void> open_cold(bool tolerates_damage = false);
     Result<std::optional<StateSnapshot>> load_cold();
     Result<void> load_queues(StateSnapshot& snapshot);
     Result<Lsn> replay(RecoveryVisitor& visitor);
@@ -95,6 +102,12 @@ private:
     bool compaction_fits(std::uint64_t cold_bytes);
     /// Compacts a range, waiting for space. A damaged table is logged and leaves the range as is.
     Result<void> compact(ChunkDb::Space space, ByteView lower, ByteView upper);
+
+    // rocks_store_damage.cc
+    Result<void> open_or_repair_cold();
+    void start_checker();
+    /// See StoreChecker::Parts::read_journal.
+    Result<std::optional<Lsn>> read_some(Lsn after);
     void note_damage(const Error& error);
 
     Result<void> run_reader();
@@ -119,7 +132,7 @@ private:
     std::atomic<bool> journal_waits_{false};
     std::atomic<int> chunks_wait_{0};
     std::atomic<std::uint64_t> appended_{0};
-    /// A compaction has met a damaged table. Automatic compactions would retry it forever.
+    /// Damage has been found. Automatic compactions would retry a damaged table forever.
     std::atomic<bool> damaged_{false};
 
     std::unique_ptr<ChunkDb> db_;
@@ -129,6 +142,8 @@ private:
     LargeCommits large_commits_;
     Journal journal_;
     Scratch scratch_;
+    EndMark end_mark_{fs_, options_.dir};
+    StoreChecker checker_;
 
     /// Held while commits of the journal are read for the core, or forgotten.
     std::mutex recovered_mutex_;
@@ -161,6 +176,7 @@ private:
     bool closing_ = false;
     bool stopping_ = false;
     bool failed_ = false;
+    std::string damage_;
     /// One has found no room since the reclaimer looked.
     bool compaction_failed_ = false;
     /// The retirer should make the ballast larger.

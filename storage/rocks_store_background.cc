@@ -279,12 +279,6 @@ Result<void> RocksStore::compact(Space space, ByteView lower, ByteView upper) {
     return {};
 }
 
-void RocksStore::note_damage(const Error& error) {
-    if (damaged_.exchange(true)) return;
-    log_.log(
-        LogLevel::critical, "the space of a damaged table cannot be reclaimed: {}", error.message);
-}
-
 // The reader.
 
 std::shared_ptr<const LiveIndex> RocksStore::live() const {
@@ -323,6 +317,10 @@ Result<ColdBatch> RocksStore::find(const ColdRead& read) {
             const ColdRead older{rest.queue, rest.from, recovered->covered, rest.bytes_max};
             Result<ColdBatch> stored =
                 read_cold(*db, lanes_.get(read.queue), older, [this] { return live(); });
+            if (stored.has_error() && stored.error().kind == ErrorKind::corrupt) {
+                note_damage(stored.error());
+                return ColdBatch{read.queue, read.from, {}, read.from, stored.error().message};
+            }
             if (stored.has_error()) return stored;
             merge(*recovered, std::move(*stored));
         }
@@ -444,8 +442,10 @@ Result<void> RocksStore::reclaim_messages(const std::map<QueueUid, Reclaim>& rea
             queue_key(queue->first),
             queue_key(QueueUid{queue->first.value() + 1}));
         cursor->seek(queue_key(queue->first));
-        LVT_TRY(cursor->status());
-        const bool gone = !cursor->valid() && !queue->second;
+        const Result<void> status = cursor->status();
+        if (status.has_error() && status.error().kind != ErrorKind::corrupt) return status.error();
+        if (status.has_error()) note_damage(status.error());
+        const bool gone = status.has_value() && !cursor->valid() && !queue->second;
         if (gone) {
             const Lock lock(mutex_);
             gone_.push_back(queue->first);
@@ -463,8 +463,11 @@ Result<void> RocksStore::reclaim_bodies() {
     if (worth_it) LVT_TRY(compact(Space::bodies, {}, {}));
     const auto cursor = db.scan(Space::bodies, {}, {});
     cursor->seek({});
-    if (damaged_ && cursor->status().has_error()) return {};
-    LVT_TRY(cursor->status());
+    if (const Result<void> status = cursor->status(); status.has_error()) {
+        if (status.error().kind != ErrorKind::corrupt) return status.error();
+        note_damage(status.error());
+        return {};
+    }
     // Their bodies are gone: what waits is only that their chunks are, too.
     if (worth_it || !cursor->valid()) {
         for (auto& [queue, bodies] : deleted_) bodies = false;

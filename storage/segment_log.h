@@ -22,6 +22,9 @@ struct SegmentLogOptions {
     std::function<bool()> make_room;
 };
 
+/// Returns true if `name` is "without-A-B", and A to B includes the commits `first` to `last`.
+[[nodiscard]] bool permits_loss(std::string_view name, Lsn first, Lsn last);
+
 class SegmentLog {
 public:
     struct Commit {

@@ -63,6 +63,11 @@ std::optional<std::pair<Lsn, Lsn>> parse_permission(std::string_view name) {
 
 }  // namespace
 
+bool permits_loss(std::string_view name, Lsn first, Lsn last) {
+    const auto range = parse_permission(name);
+    return range && range->first <= first && last <= range->second;
+}
+
 /// What can be read again behind a gap.
 struct SegmentLog::Behind {
     Lsn next;
@@ -83,11 +88,8 @@ Result<void> SegmentLog::repair(const Found& found, const Gap& gap, Lsn applied)
     if (first <= last) {
         const Result<std::vector<std::string>> names = fs_.list(options_.dir);
         if (names.has_error()) return names.error();
-        for (const std::string& name : *names) {
-            const auto range = parse_permission(name);
-            if (range && range->first <= first && last <= range->second)
-                permission = options_.dir / name;
-        }
+        for (const std::string& name : *names)
+            if (permits_loss(name, first, last)) permission = options_.dir / name;
         if (!permission) return describe(found, gap, *behind, first, last);
     }
     LVT_TRY(close_gap(found, gap, *behind));

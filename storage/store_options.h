@@ -1,9 +1,13 @@
 // What a store may use of the machine.
 #pragma once
 
+#include "protocol/base/clock.h"
 #include "storage/fs.h"
 
 namespace lvt::storage {
+
+/// With this file in the data directory, a start repairs tables that keep RocksDB from opening.
+inline constexpr const char* kTableLossPermission = "without-damaged-tables";
 
 struct StoreOptions {
     Path dir;
@@ -19,6 +23,13 @@ struct StoreOptions {
     std::uint64_t ballast_bytes = 64ull << 20;
     /// RocksDB's table files that are open at once; 0 = all.
     int open_tables_max = 0;
+    /// The store keeps an EndMark, so that a start notices a journal that has lost its end.
+    bool marks_end = false;
+    /// The time between two verifications of all tables; 0 disables them.
+    Milliseconds verify_interval{0};
+    /// Other nodes rely on data that this one never reads. So the first verification follows the
+    /// start at once, and each one includes the journal.
+    bool is_replica = false;
 };
 
 /// The budgets for a volume and a memory limit of these sizes; `dir` stays empty.

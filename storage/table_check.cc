@@ -11,7 +11,7 @@ Result<void> check_table(const Path& table) {
         rocksdb::VerifySstFileChecksum(rocksdb::Options(), rocksdb::EnvOptions(), table.string());
     if (status.ok()) return {};
     return Error{
-        status.IsCorruption() ? ErrorKind::corrupt : ErrorKind::io,
+        status.IsCorruption() || status.IsPathNotFound() ? ErrorKind::corrupt : ErrorKind::io,
         "table " + table.filename().string() + " fails verification: " + status.ToString()};
 }
 

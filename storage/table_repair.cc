@@ -135,6 +135,7 @@ Result<void> replace_table(const TableRepair& repair, std::uint64_t number) {
 Result<void> repair_tables(const TableRepair& repair) {
     std::vector<std::uint64_t> damaged;
     for (const LiveTable& table : idle_tables(repair)) {
+        if (repair.stopping) return repair_result(rocksdb::Status::ShutdownInProgress());
         const Result<void> checked = check_table(path_of(table));
         if (checked.has_value()) continue;
         if (checked.error().kind != ErrorKind::corrupt) return checked.error();

@@ -6,6 +6,7 @@
 
 #include <rocksdb/db.h>
 
+#include <atomic>
 #include <functional>
 
 namespace lvt::storage {
@@ -16,6 +17,8 @@ struct TableRepair {
     rocksdb::ColumnFamilyHandle* family = nullptr;
     /// Makes all writes durable.
     std::function<rocksdb::Status()> flush;
+    /// The repair ends early when this is set.
+    const std::atomic<bool>& stopping;
     /// May be null.
     LogSink* log = nullptr;
 };

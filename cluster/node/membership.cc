@@ -58,6 +58,11 @@ void Membership::persisted(std::uint64_t now_ms, std::uint64_t ticket) {
     group_.persisted(now_ms, ticket);
 }
 
+void Membership::resign(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there) {
+    now_ms_ = now_ms;
+    if (leads()) hand_over(now_ms, is_there);
+}
+
 std::uint64_t Membership::deadline_ms() const {
     return leads() ? std::min(group_.deadline_ms(), next_look_ms_) : group_.deadline_ms();
 }

@@ -58,6 +58,8 @@ public:
     [[nodiscard]] RemoveStatus remove(
         std::uint64_t now_ms, NodeId id, bool by_itself,
         const std::function<bool(NodeId)>& is_there);
+    /// Hands the leadership to another voter that answers. Does nothing on a follower.
+    void resign(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there);
     /// Whether it was a member and is none any more.
     bool is_former(NodeId id) const;
     std::set<NodeId> former() const;
