@@ -410,6 +410,13 @@ void SimBroker::end_core_turn() {
     output.clear();
 }
 
+void SimBroker::run_inner_work() {
+    const std::function<void()> work = std::move(inner_work.front());
+    inner_work.pop_front();
+    work();
+    end_core_turn();
+}
+
 bool SimBroker::step() {
     std::vector<std::function<void()>> possible;
     if (core_->has_work_left()) {
@@ -418,14 +425,7 @@ bool SimBroker::step() {
             end_core_turn();
         });
     }
-    if (!inner_work.empty()) {
-        possible.push_back([this] {
-            const std::function<void()> work = std::move(inner_work.front());
-            inner_work.pop_front();
-            work();
-            end_core_turn();
-        });
-    }
+    if (!inner_work.empty()) possible.emplace_back([this] { run_inner_work(); });
     if (checkpoint_wanted_) {
         possible.push_back([this] {
             checkpoint_wanted_ = false;

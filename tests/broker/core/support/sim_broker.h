@@ -182,6 +182,7 @@ private:
 
     void start();
     void run_timers();
+    void run_inner_work();
     /// One thing happens; false if there is nothing.
     bool step();
     void feed(SimClient& client, std::size_t bytes);
