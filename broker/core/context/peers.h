@@ -1,5 +1,5 @@
-// Peers: the other nodes of the cluster, and the streams to them: one batch a turn each way, in order. A batch waits until this node has the
-// definitions that it needs.
+// Peers: the other nodes of the cluster and the ordered streams to them, with one batch per turn in
+// each direction. A batch waits until this node has applied the definitions that it needs.
 #pragma once
 
 #include "broker/core/context/core_context.h"

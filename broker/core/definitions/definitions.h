@@ -1,5 +1,5 @@
-// Definitions: every change of what stands in the topology, with what comes with it. Connections end, consumers hear that their queue has gone,
-// settings are made anew, and the journal has it.
+// Definitions: applies a change of the topology with all its consequences. It closes connections,
+// cancels consumers, updates the settings of queues, and writes the change to the journal.
 #pragma once
 
 #include "broker/core/delivery/dispatcher.h"

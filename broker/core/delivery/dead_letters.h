@@ -1,4 +1,5 @@
-// DeadLetters: where a message goes that its queue gives up, whose delay is over, or that somebody sends elsewhere.
+// DeadLetters: routes dead letters, delayed messages that are due, and messages that an operator
+// moves.
 #pragma once
 
 #include "broker/core/context/core_context.h"

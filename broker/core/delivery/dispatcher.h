@@ -1,4 +1,5 @@
-// Dispatcher: gives queues their turn. They hand out what their consumers can take, and do what they do by themselves around it.
+// Dispatcher: runs the queues that have work. Each delivers to its consumers, and QueueLimits
+// expires and drops messages before and after that.
 #pragma once
 
 #include "broker/core/delivery/queue_limits.h"

@@ -1,5 +1,6 @@
-// Messages that clients of SQS hold until a time. The endpoint that speaks to the clients has them in hand as any consumer has, and the
-// disk knows until when: after a start, or at another node, they are held back (ReservedMessages) until the endpoint there takes them over.
+// Leases: messages that SQS clients hold until a deadline. The SQS endpoint has them unacknowledged
+// like any consumer, and the deadline is on disk. After a restart or a failover they are reserved
+// (ReservedMessages) until the endpoint takes them over.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -1,5 +1,5 @@
-// QueueLimits: what a queue does by itself. It drops what has expired or has no room, takes back what is held too long, and ends when nobody
-// uses it.
+// QueueLimits: the limits and timers of a queue. It drops expired and overflowing messages,
+// requeues overdue and reserved ones, and reports unused queues (x-expires).
 #pragma once
 
 #include "broker/core/delivery/paging.h"

@@ -1,4 +1,5 @@
-// Publishing: what becomes of a publish. Where it goes, what it asks for in its properties, and its confirm.
+// Publishing: basic.publish. It checks permissions, routes the message, and passes it to Enqueuer,
+// or to RemotePublishes if a queue is replicated or at another node.
 #pragma once
 
 #include "broker/core/context/flow_control.h"

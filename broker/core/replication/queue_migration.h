@@ -1,5 +1,6 @@
-// Queues that one node has and three are to keep: from before there were shards, or before a policy wanted copies of them. Their node founds a shard alone and
-// takes them in, which changes nothing for it nor for clients. Then the shard grows as any other.
+// Turns unreplicated queues into replicated ones. Their node founds a shard with itself as the only
+// member and migrates the queues into it, which clients do not notice. Then the shard grows like
+// any other.
 #pragma once
 
 #include "broker/core/topology/topology.h"

@@ -39,6 +39,7 @@ leveret_test(core_remote_queue_test
 leveret_test(core_shard_test
     SOURCES
         failover/shard_failover_test.cc
+        methods/large_transaction_test.cc
         replication/replicate_policy_test.cc
         replication/shard_delay_test.cc
         replication/shard_large_message_test.cc
