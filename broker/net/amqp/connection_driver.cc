@@ -1,7 +1,5 @@
 #include "broker/net/amqp/connection_driver.h"
 
-#include "broker/net/amqp/lane.h"
-
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -24,16 +22,17 @@ constexpr int kFlushRounds = 4;
 /// Of an output that does not lie together, sent at once.
 constexpr std::size_t kPiecesMax = 64;
 constexpr std::size_t kTlsRecordBytes = 16 * 1024;
-static_assert(kTlsRecordBytes <= Lane::kReadBytes);
+static_assert(kTlsRecordBytes <= LaneContext::kReadBytes);
 
 /// Retransmissions or probes without an answer before silence counts as death.
 constexpr unsigned kUnansweredMin = 3;
 
 }  // namespace
 
-ConnectionDriver::ConnectionDriver(Lane& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls)
-    : lane_(lane), id_(id), socket_(lane.loop(), fd), tls_(std::move(tls)) {
-    arm_linger(fd, lane.socket_options());
+ConnectionDriver::ConnectionDriver(
+    LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls)
+    : lane_(lane), id_(id), socket_(lane.loop, fd), tls_(std::move(tls)) {
+    arm_linger(fd, lane.socket_options);
 }
 
 ConnectionDriver::~ConnectionDriver() = default;
@@ -47,19 +46,20 @@ void ConnectionDriver::on_readable() {
     read();
 }
 
-[[gnu::flatten]] void ConnectionDriver::read() {
+void ConnectionDriver::read() {
     if (socket_.fd() < 0) return;
-    lane_.touch(*this);
-    if (gone_ || !session_->wants_read() || !lane_.reading_allowed()) return;
-    const Time now = lane_.now();
+    touch();
+    if (gone_ || !session_->wants_read() || lane_.out_of_credit) return;
+    const Time now = lane_.clock.now();
     const BodySpace body = tls_ ? BodySpace{} : session_->body_space();
     const ssize_t size = receive(body);
     if (size > 0) {
         const auto all = static_cast<std::size_t>(size);
         const std::size_t in_place = std::min(all, body.octets.size());
-        lane_.count_read(all);
+        lane_.read_bytes += all;
+        if (lane_.on_read) lane_.on_read(all);
         if (in_place > 0) session_->on_bytes({body.octets.data(), in_place}, now);
-        if (all > in_place) session_->on_bytes({lane_.read_buffer(), all - in_place}, now);
+        if (all > in_place) session_->on_bytes({lane_.read_buffer.get(), all - in_place}, now);
     } else if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)) {
         peer_has_ended_ = true;
         socket_gone(now);
@@ -68,13 +68,13 @@ void ConnectionDriver::on_readable() {
 }
 
 ssize_t ConnectionDriver::receive(const BodySpace& body) {
-    const std::size_t most = lane_.read_bytes_max();
-    if (tls_) return tls_->receive(lane_.read_buffer(), most);
-    if (body.octets.empty()) return ::recv(socket_.fd(), lane_.read_buffer(), most, 0);
+    const std::size_t most = std::min(LaneContext::kReadBytes, lane_.core.read_bytes_max());
+    if (tls_) return tls_->receive(lane_.read_buffer.get(), most);
+    if (body.octets.empty()) return ::recv(socket_.fd(), lane_.read_buffer.get(), most, 0);
     // Up to where the next frame's part of the body begins, so that this is received in its place too.
     const std::size_t behind = body.more_follows ? amqp::kFrameOverheadBytes : most;
     const std::array<iovec, 2> parts{
-        {{body.octets.data(), body.octets.size()}, {lane_.read_buffer(), behind}}};
+        {{body.octets.data(), body.octets.size()}, {lane_.read_buffer.get(), behind}}};
     return ::readv(socket_.fd(), parts.data(), parts.size());
 }
 
@@ -82,8 +82,8 @@ void ConnectionDriver::on_writable() {
     waiting_writable_ = false;
     if (tls_ && tls_->wants_write()) return read();
     if (socket_.fd() < 0) return;
-    lane_.touch(*this);
-    lane_.end_of_turn(lane_.now());
+    touch();
+    lane_.end_of_turn(lane_.clock.now());
 }
 
 bool ConnectionDriver::flush(Time now) {
@@ -107,9 +107,9 @@ bool ConnectionDriver::flush(Time now) {
             return true;
         }
         session_->consume_output(static_cast<std::size_t>(sent), now);
-        lane_.count_sent(static_cast<std::size_t>(sent));
-        if (!check_peer_at_ && lane_.socket_options().user_timeout > Milliseconds(0))
-            check_peer_at_ = now.monotonic + lane_.socket_options().user_timeout;
+        lane_.sent_bytes += static_cast<std::size_t>(sent);
+        if (!check_peer_at_ && lane_.socket_options.user_timeout > Milliseconds(0))
+            check_peer_at_ = now.monotonic + lane_.socket_options.user_timeout;
         if (session_->output_buffer().empty() && !session_->has_more_output()) return false;
     }
     return true;
@@ -130,10 +130,10 @@ ssize_t ConnectionDriver::send_output() {
         std::size_t filled = 0;
         for (std::size_t i = 0; i < count && filled < kTlsRecordBytes; ++i) {
             const ByteView part = pieces[i].substr(0, kTlsRecordBytes - filled);
-            std::memcpy(lane_.read_buffer() + filled, part.data(), part.size());
+            std::memcpy(lane_.read_buffer.get() + filled, part.data(), part.size());
             filled += part.size();
         }
-        return tls_->send({lane_.read_buffer(), filled});
+        return tls_->send({lane_.read_buffer.get(), filled});
     }
     std::array<iovec, kPiecesMax> vectors;
     for (std::size_t i = 0; i < count; ++i)
@@ -145,10 +145,10 @@ ssize_t ConnectionDriver::send_output() {
 }
 
 void ConnectionDriver::wait() {
-    if (gone_ || waiting_readable_ || !session_->wants_read() || !lane_.reading_allowed()) return;
+    if (gone_ || waiting_readable_ || !session_->wants_read() || lane_.out_of_credit) return;
     waiting_readable_ = true;
     if (tls_ && tls_->holds_input())
-        return lane_.loop().post([self = shared_from_this()] { self->on_readable(); });
+        return lane_.loop.post([self = shared_from_this()] { self->on_readable(); });
     socket_.wait_readable(shared_from_this());
     if (!tls_ || !tls_->wants_write() || waiting_writable_) return;
     socket_.wait_writable(shared_from_this());
@@ -157,26 +157,28 @@ void ConnectionDriver::wait() {
 
 void ConnectionDriver::drop(Time now) {
     if (!gone_) socket_gone(now);
-    lane_.touch(*this);
+    touch();
 }
 
-[[gnu::noinline]] void ConnectionDriver::socket_gone(Time now) {
+void ConnectionDriver::socket_gone(Time now) {
     gone_ = true;
     check_peer_at_.reset();
     close_socket();
     session_->on_socket_closed(now);
 }
 
-[[gnu::noinline]] void ConnectionDriver::close_socket() {
+void ConnectionDriver::close_socket() {
     if (socket_.fd() < 0) return;
-    prepare_close(socket_.fd(), lane_.socket_options(), peer_has_ended_);
+    prepare_close(socket_.fd(), lane_.socket_options, peer_has_ended_);
     if (tls_) tls_->say_goodbye();
     if (peer_has_ended_) return socket_.close();
     // The FIN precedes any reset, so a client that reads sees a normal end of the stream. Unread
     // input would make close() reset at once and discard the last frames.
     ::shutdown(socket_.fd(), SHUT_WR);
     for (int i = 0; i < 8; ++i)
-        if (::recv(socket_.fd(), lane_.read_buffer(), Lane::kReadBytes, MSG_DONTWAIT) <= 0) break;
+        if (::recv(socket_.fd(), lane_.read_buffer.get(), LaneContext::kReadBytes, MSG_DONTWAIT) <=
+            0)
+            break;
     socket_.close();
 }
 
@@ -195,7 +197,7 @@ std::optional<Milliseconds> ConnectionDriver::next_deadline() const {
 }
 
 void ConnectionDriver::on_timer(Time now) {
-    lane_.touch(*this);
+    touch();
     if (check_peer_at_ && *check_peer_at_ <= now.monotonic) {
         int unsent = 0;
         const bool pending =
@@ -206,7 +208,7 @@ void ConnectionDriver::on_timer(Time now) {
             return;
         }
         // Looked at again while something is on its way; else with the next send.
-        if (pending) check_peer_at_ = now.monotonic + lane_.socket_options().user_timeout / 2;
+        if (pending) check_peer_at_ = now.monotonic + lane_.socket_options.user_timeout / 2;
     }
     if (const auto deadline = session_->next_deadline(); deadline && *deadline <= now.monotonic)
         session_->on_timer(now);
@@ -221,7 +223,7 @@ bool ConnectionDriver::peer_is_silent() const {
     if (::getsockopt(socket_.fd(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
         return errno != EOPNOTSUPP;
     const Milliseconds silence(info.tcpi_last_ack_recv);
-    return silence >= lane_.socket_options().user_timeout &&
+    return silence >= lane_.socket_options.user_timeout &&
            (info.tcpi_retransmits >= kUnansweredMin || info.tcpi_probes >= kUnansweredMin);
 }
 

@@ -1,23 +1,54 @@
 // ConnectionDriver: owns one socket and its session, and moves bytes between them.
 #pragma once
 
+#include "broker/net/amqp/core_thread.h"
 #include "broker/net/io/event_loop.h"
+#include "broker/net/io/socket_options.h"
 #include "broker/net/tls/tls_stream.h"
 #include "broker/session/connection.h"
 
+#include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
+#include <vector>
 
 namespace lvt::broker {
 
-class Lane;
+class ConnectionDriver;
+
+/// The state that a lane shares with its drivers. Only the lane's thread uses it.
+struct LaneContext {
+    /// One socket read takes at most this much.
+    static constexpr std::size_t kReadBytes = 128 * 1024;
+
+    EventLoop& loop;
+    const Clock& clock;
+    const CoreThread& core;
+    SocketOptions socket_options;
+    /// Receives the size of each read. It may be empty.
+    std::function<void(std::size_t bytes)> on_read;
+    /// A driver calls this after each event of its socket.
+    std::function<void(Time)> end_of_turn;
+
+    /// All sockets of the lane read into this buffer.
+    std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBytes);
+    /// The bytes read since the last batch went to the core. They count against the lane's credit.
+    std::size_t read_bytes = 0;
+    /// The bytes sent in this turn.
+    std::size_t sent_bytes = 0;
+    /// No socket is read until the core has caught up.
+    bool out_of_credit = false;
+    /// The drivers that have something to flush or to check at the end of the turn.
+    std::vector<ConnectionDriver*> touched = {};
+};
 
 /// Lane's thread only.
 class ConnectionDriver final : public SocketEvents,
                                public std::enable_shared_from_this<ConnectionDriver> {
 public:
     /// Owns `fd` from here on; `tls` is null where nothing is encrypted.
-    ConnectionDriver(Lane& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls);
+    ConnectionDriver(LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls);
     ~ConnectionDriver() override;
 
     SessionId id() const { return id_; }
@@ -28,6 +59,10 @@ public:
     void on_readable() override;
     void on_writable() override;
 
+    /// Lists the driver in LaneContext::touched.
+    void touch() {
+        if (!std::exchange(touched, true)) lane_.touched.push_back(this);
+    }
     /// Encodes and sends what can be sent. True where more is ready than its share: flush again soon.
     bool flush(Time now);
     /// After flush(): waits for the socket as the session and the lane's credit want it.
@@ -59,7 +94,7 @@ private:
     void socket_gone(Time now);
     bool peer_is_silent() const;
 
-    Lane& lane_;
+    LaneContext& lane_;
     SessionId id_;
     WatchedSocket socket_;
     std::unique_ptr<TlsStream> tls_;

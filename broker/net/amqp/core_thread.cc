@@ -1,6 +1,5 @@
 #include "broker/net/amqp/core_thread.h"
 
-#include "broker/net/amqp/lane.h"
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
@@ -32,7 +31,7 @@ CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
 
 CoreThread::~CoreThread() { stop_and_join(); }
 
-void CoreThread::add_lane(Lane& lane) {
+void CoreThread::add_lane(LaneListener& lane) {
     ASSERT(lane.index() == lanes_.size());
     lanes_.push_back(&lane);
     mailboxes_.push_back(std::make_unique<Mailbox>());
@@ -84,7 +83,7 @@ void CoreThread::administer(AdminRequest request, std::function<void(AdminReply)
     });
 }
 
-[[gnu::noinline]] bool CoreThread::submit(LaneIndex lane, CommandBatch& batch, std::size_t bytes) {
+bool CoreThread::submit(LaneIndex lane, CommandBatch& batch, std::size_t bytes) {
     Mailbox& mailbox = *mailboxes_[lane];
     bool was_empty = false;
     bool credit = true;
@@ -179,7 +178,7 @@ void CoreThread::carry_out(Time now) {
     }
 }
 
-[[gnu::noinline]] void CoreThread::tell_cluster(TurnOutput& output) const {
+void CoreThread::tell_cluster(TurnOutput& output) const {
     if (!output.peers.empty()) cluster_->send(output.peers);
     if (!output.proposals.empty()) cluster_->propose(output.proposals);
     if (output.group_stored) cluster_->group_stored(*output.group_stored);
@@ -187,7 +186,7 @@ void CoreThread::carry_out(Time now) {
     if (!output.group_messages.empty()) cluster_->send_to_groups(output.group_messages);
 }
 
-[[gnu::noinline]] void CoreThread::perform(StoreRequest& request) {
+void CoreThread::perform(StoreRequest& request) {
     ASSERT(store_);
     struct Visitor {
         storage::DurableStore& store;

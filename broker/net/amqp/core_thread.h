@@ -19,7 +19,22 @@
 
 namespace lvt::broker {
 
-class Lane;
+/// The calls that the core's thread makes to a lane.
+class LaneListener {
+public:
+    virtual LaneIndex index() const = 0;
+    /// Whether the lane runs on the core's thread.
+    virtual bool is_inline() const = 0;
+    /// Takes the effects of a turn, and leaves the batch empty.
+    virtual void give(EffectBatch& batch) = 0;
+    /// Reports that the core has caught up after CoreThread::submit() returned false.
+    virtual void resume_reading() = 0;
+    /// Lets the inline lane act on the effects that it was given.
+    virtual void end_of_turn(Time now) = 0;
+
+protected:
+    ~LaneListener() = default;
+};
 
 class CoreThread {
 public:
@@ -33,7 +48,7 @@ public:
     /// Before start(); a broker in memory has none.
     void set_store(storage::DurableStore& store) { store_ = &store; }
     /// In the order of their index, before start().
-    void add_lane(Lane& lane);
+    void add_lane(LaneListener& lane);
     /// A lane behind all others, before start(): it has no sockets. `give` takes its effects on the core's thread, within a turn: it
     /// must not call the core. Answers its number among such lanes.
     std::size_t add_inner_lane(std::function<void(EffectBatch&)> give) {
@@ -121,8 +136,8 @@ private:
     FatalHandler on_fatal_;
     EventLoop loop_;
     LoopTimer timer_;
-    std::vector<Lane*> lanes_;
-    Lane* inline_lane_ = nullptr;
+    std::vector<LaneListener*> lanes_;
+    LaneListener* inline_lane_ = nullptr;
     std::vector<std::function<void(EffectBatch&)>> inner_lanes_;
     std::function<void(std::uint64_t)> on_growth_;
     std::optional<ClusterSink> cluster_;

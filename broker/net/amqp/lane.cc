@@ -36,8 +36,14 @@ Lane::Lane(
       log_(log),
       on_fatal_(std::move(on_fatal)),
       own_loop_(options_.on_core_thread ? nullptr : std::make_unique<EventLoop>()),
-      loop_(own_loop_ ? own_loop_.get() : &core.loop()),
-      timer_(std::make_unique<LoopTimer>(*loop_, [this] { on_timer(); })) {
+      context_{
+          own_loop_ ? *own_loop_ : core.loop(),
+          clock,
+          core,
+          options_.socket,
+          options_.on_read,
+          [this](Time now) { end_of_turn(now); }},
+      timer_(std::make_unique<LoopTimer>(context_.loop, [this] { on_timer(); })) {
     SessionOptions& session = options_.session;
     session.plain_start = connection_start(session, false, false);
     session.tls_start = connection_start(session, false, true);
@@ -73,7 +79,7 @@ void Lane::adopt(Arrival&& arrival) {
     if (is_inline()) return open_session(std::move(arrival));
     // What is posted must be copyable; it is closed with the loop if the call never runs.
     auto shared = std::make_shared<Arrival>(std::move(arrival));
-    loop_->post([this, shared] { open_session(std::move(*shared)); });
+    context_.loop.post([this, shared] { open_session(std::move(*shared)); });
 }
 
 void Lane::open_session(Arrival&& arrival) {
@@ -88,7 +94,7 @@ void Lane::open_session(Arrival&& arrival) {
     }
     const SessionId id{slot, next_epoch_++};
     auto driver = std::make_shared<ConnectionDriver>(
-        *this, id, arrival.socket.release(), std::move(arrival.tls));
+        context_, id, arrival.socket.release(), std::move(arrival.tls));
     driver->attach(std::make_unique<Connection>(
         id,
         options_.session,
@@ -106,7 +112,7 @@ void Lane::open_session(Arrival&& arrival) {
         now));
     drivers_[slot] = std::move(driver);
     connections_.fetch_add(1, std::memory_order_relaxed);
-    touch(*drivers_[slot]);
+    drivers_[slot]->touch();
     end_of_turn(now);
 }
 
@@ -121,7 +127,7 @@ void Lane::give(EffectBatch& batch) {
         was_empty = mailbox_.empty();
         append(mailbox_, batch);
     }
-    if (was_empty) loop_->post([this] { receive_effects(); });
+    if (was_empty) context_.loop.post([this] { receive_effects(); });
 }
 
 void Lane::receive_effects() {
@@ -133,18 +139,18 @@ void Lane::receive_effects() {
 }
 
 void Lane::resume_reading() {
-    loop_->post([this] {
-        out_of_credit_ = false;
+    context_.loop.post([this] {
+        context_.out_of_credit = false;
         touch_all();
     });
 }
 
 void Lane::look_again() {
-    loop_->post([this] { touch_all(); });
+    context_.loop.post([this] { touch_all(); });
 }
 
 void Lane::drop_connections(Drop which) {
-    loop_->post([this, which] {
+    context_.loop.post([this, which] {
         const Time now = clock_.now();
         for (const auto& driver : drivers_)
             if (driver && (which == Drop::all || driver->is_lingering())) driver->drop(now);
@@ -153,7 +159,7 @@ void Lane::drop_connections(Drop which) {
 }
 
 void Lane::when_empty(std::function<void()> done) {
-    loop_->post([this, done = std::move(done)] {
+    context_.loop.post([this, done = std::move(done)] {
         awaiting_empty_.push_back(done);
         notify_if_empty();
     });
@@ -165,27 +171,24 @@ void Lane::notify_if_empty() {
 }
 
 void Lane::close_all() {
-    touched_.clear();
+    context_.touched.clear();
     for (auto& driver : drivers_) {
         if (driver) driver->close_socket();
         driver.reset();
     }
 }
 
-void Lane::touch(ConnectionDriver& driver) {
-    if (std::exchange(driver.touched, true)) return;
-    touched_.push_back(&driver);
-}
-
 void Lane::touch_all() {
     for (const auto& driver : drivers_)
-        if (driver) touch(*driver);
+        if (driver) driver->touch();
     end_of_turn(clock_.now());
 }
 
 void Lane::end_of_turn(Time now) {
-    sent_bytes_ = 0;
-    const auto is_done = [&] { return commands_.empty() && incoming_.empty() && touched_.empty(); };
+    context_.sent_bytes = 0;
+    const auto is_done = [&] {
+        return commands_.empty() && incoming_.empty() && context_.touched.empty();
+    };
     for (int round = 0; round < kTurnRounds; ++round) {
         submit_commands(now);
         apply_effects(now);
@@ -195,7 +198,7 @@ void Lane::end_of_turn(Time now) {
     if (!queued_.empty()) flush_queued(now);
     if (is_done() && queued_.empty()) return;
     if (std::exchange(turn_posted_, true)) return;
-    loop_->post([this] {
+    context_.loop.post([this] {
         turn_posted_ = false;
         end_of_turn(clock_.now());
     });
@@ -203,11 +206,11 @@ void Lane::end_of_turn(Time now) {
 
 void Lane::submit_commands(Time now) {
     if (commands_.empty()) return;
-    const std::size_t bytes = std::exchange(read_bytes_, 0);
+    const std::size_t bytes = std::exchange(context_.read_bytes, 0);
     if (is_inline()) {
         core_.exchange(options_.index, commands_, now);
     } else if (!core_.submit(options_.index, commands_, bytes)) {
-        out_of_credit_ = true;
+        context_.out_of_credit = true;
     }
 }
 
@@ -216,16 +219,16 @@ void Lane::submit_commands(Time now) {
     for (std::span<LaneEffect> rest = applying_; !rest.empty();) {
         ConnectionDriver* const driver = find(session_of(rest.front()));
         rest = rest.subspan(driver ? driver->session().on_effects(rest, now) : 1);
-        if (driver) touch(*driver);
+        if (driver) driver->touch();
     }
     applying_.clear();
 }
 
 void Lane::flush_touched(Time now) {
-    flushing_.swap(touched_);
+    flushing_.swap(context_.touched);
     for (ConnectionDriver* const driver : flushing_) {
         driver->touched = false;
-        const bool waits = sent_bytes_ >= kTurnSentBytes &&
+        const bool waits = context_.sent_bytes >= kTurnSentBytes &&
                            driver->session().output_buffer().size() > kLittleBytes;
         if (driver->in_queue || waits)
             queue(*driver);
@@ -243,23 +246,23 @@ void Lane::flush(ConnectionDriver& driver, Time now) {
     if (more) queue(driver);
 }
 
-[[gnu::noinline]] void Lane::queue(ConnectionDriver& driver) {
+void Lane::queue(ConnectionDriver& driver) {
     if (std::exchange(driver.in_queue, true)) return;
     queued_.push_back(driver.id());
 }
 
 /// Once each, at most.
-[[gnu::noinline]] void Lane::flush_queued(Time now) {
+void Lane::flush_queued(Time now) {
     for (std::size_t left = queued_.size(); left > 0; --left) {
         ConnectionDriver* const driver = find(queued_.pop_front());
         if (!driver) continue;
         driver->in_queue = false;
         flush(*driver, now);
-        if (sent_bytes_ >= kTurnSentBytes) return;
+        if (context_.sent_bytes >= kTurnSentBytes) return;
     }
 }
 
-[[gnu::noinline]] void Lane::release(ConnectionDriver& driver) {
+void Lane::release(ConnectionDriver& driver) {
     driver.close_socket();
     const std::uint32_t slot = driver.id().slot;
     drivers_[slot].reset();
@@ -288,7 +291,7 @@ void Lane::on_timer() {
         if (!is_wanted) continue;
         driver->scheduled.reset();
         driver->on_timer(now);
-        touch(*driver);  // it is scheduled anew when flushed
+        driver->touch();  // it is scheduled anew when flushed
     }
     end_of_turn(now);
     if (!deadlines_.empty()) timer_->arm_at_latest(deadlines_.top().at, now.monotonic);

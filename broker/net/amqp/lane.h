@@ -11,7 +11,6 @@
 #include "protocol/base/random.h"
 #include "protocol/base/ring.h"
 
-#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -34,11 +33,8 @@ struct LaneOptions {
     std::function<void(std::size_t bytes)> on_read;
 };
 
-class Lane {
+class Lane final : public LaneListener {
 public:
-    /// One socket read takes at most this much; the buffer serves all sockets of the lane.
-    static constexpr std::size_t kReadBytes = 128 * 1024;
-
     /// All must outlive it.
     Lane(
         LaneOptions options, CoreThread& core, const Clock& clock, LogSink& log,
@@ -47,8 +43,8 @@ public:
     Lane& operator=(const Lane&) = delete;
     ~Lane();
 
-    LaneIndex index() const { return options_.index; }
-    bool is_inline() const { return options_.on_core_thread; }
+    LaneIndex index() const override { return options_.index; }
+    bool is_inline() const override { return options_.on_core_thread; }
 
     /// Starts the thread of a lane that has one.
     void start();
@@ -64,9 +60,9 @@ public:
     /// Core's thread: the connection is its own from here on.
     void adopt(Arrival&& arrival);
     /// Core's thread: what a turn produced for this lane; the batch is empty afterwards.
-    void give(EffectBatch& batch);
+    void give(EffectBatch& batch) override;
     /// Any thread: credit has come back.
-    void resume_reading();
+    void resume_reading() override;
     /// Any thread: connections that were not read may be read now (BodyBudget).
     void look_again();
     enum class Drop : std::uint8_t {
@@ -83,24 +79,7 @@ public:
     void close_all();
 
     /// Lane's thread. Every event source ends here: commands to the core, effects to the sessions, output to the sockets.
-    void end_of_turn(Time now);
-
-    // For its drivers, on the lane's thread.
-    EventLoop& loop() { return *loop_; }
-    const SocketOptions& socket_options() const { return options_.socket; }
-    Time now() const { return clock_.now(); }
-    char* read_buffer() { return read_buffer_.get(); }
-    std::size_t read_bytes_max() const { return std::min(kReadBytes, core_.read_bytes_max()); }
-    bool reading_allowed() const { return !out_of_credit_; }
-    /// `bytes` were read: they count against the credit until the core has applied what came of them.
-    void count_read(std::size_t bytes) {
-        read_bytes_ += bytes;
-        if (options_.on_read) options_.on_read(bytes);
-    }
-    /// `bytes` were sent: a turn has room for so many.
-    void count_sent(std::size_t bytes) { sent_bytes_ += bytes; }
-    /// The driver has something to flush or to check at the end of the turn.
-    void touch(ConnectionDriver& driver);
+    void end_of_turn(Time now) override;
 
 private:
     void touch_all();
@@ -133,15 +112,12 @@ private:
     LogSink& log_;
     FatalHandler on_fatal_;
     std::unique_ptr<EventLoop> own_loop_;
-    EventLoop* loop_;
+    LaneContext context_;
     std::thread thread_;
 
     SystemRandom random_;
     MessagePool pool_;
-    std::unique_ptr<char[]> read_buffer_ = std::make_unique<char[]>(kReadBytes);
     CommandBatch commands_;
-    std::size_t read_bytes_ = 0;
-    bool out_of_credit_ = false;
     bool turn_posted_ = false;
 
     std::mutex mailbox_mutex_;
@@ -154,12 +130,9 @@ private:
     std::uint32_t next_epoch_ = 1;
     std::atomic<std::size_t> connections_{0};
     std::vector<std::function<void()>> awaiting_empty_;
-    std::vector<ConnectionDriver*> touched_;
     std::vector<ConnectionDriver*> flushing_;
     /// Those with much to send; some may be gone.
     Ring<SessionId> queued_;
-    /// In this turn.
-    std::size_t sent_bytes_ = 0;
     std::priority_queue<Deadline, std::vector<Deadline>, std::greater<>> deadlines_;
     std::unique_ptr<LoopTimer> timer_;
 };
