@@ -6,6 +6,7 @@
 #include "broker/http/response_writer.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/tls/tls_stream.h"
+#include "protocol/base/owned_fd.h"
 
 #include <cstdint>
 #include <functional>
@@ -17,23 +18,18 @@ namespace lvt::http {
 
 /// The loop's thread only. It stands in one of the lists of Connections from start() to close().
 class Connection final : public broker::SocketEvents,
+                         public ListedConnection,
                          public std::enable_shared_from_this<Connection> {
 public:
-    /// So many looks in a row at who moves next to nothing are too many, where others need the memory.
-    static constexpr int kIdleLooksMax = 3;
-
     /// `tls`: null where the client speaks plainly.
     Connection(
         std::shared_ptr<Connections> server, OwnedFd socket, Peer peer,
         std::unique_ptr<broker::TlsStream> tls);
 
     void start();
-    /// At once: what is under way goes nowhere.
-    void close();
-    /// When to close() it, unless there is a later one by then.
-    std::optional<Milliseconds> deadline() const { return deadline_; }
-    /// Every now and then while it holds memory: false where it does not. Where others need it, who makes no use of it is closed.
-    bool look(bool memory_is_wanted);
+    void close() override;
+    std::optional<Milliseconds> deadline() const override { return deadline_; }
+    bool look(bool memory_is_wanted) override;
 
     void on_readable() override;
     void on_writable() override;

@@ -1,22 +1,10 @@
 #include "broker/http/connections.h"
 
-#include "broker/http/connection.h"
-
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 namespace lvt::http {
-
-namespace {
-
-constexpr int kUnsentBytesMax = 128 * 1024;
-
-}  // namespace
 
 Connections::Connections(
     broker::EventLoop& loop, const Clock& clock, ServerOptions options, Handler& handler)
@@ -27,25 +15,11 @@ Connections::Connections(
       late_ones_(loop, [this] { end_late_ones(); }),
       looks_(loop, [this] { look_at_memory(); }) {}
 
-void Connections::adopt(OwnedFd socket, Peer peer, std::unique_ptr<broker::TlsStream> tls) {
-    if (!handler) return;
-    // Parts of a long answer are not to wait until the client has acknowledged the one before. A socket of the machine itself knows no such thing.
-    const int on = 1;
-    ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    // Else the system takes megabytes for a client that does not read.
-    ::setsockopt(
-        socket.get(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentBytesMax, sizeof kUnsentBytesMax);
-    make_room();
-    std::make_shared<Connection>(
-        shared_from_this(), std::move(socket), std::move(peer), std::move(tls))
-        ->start();
-}
-
 /// A flood of strangers leaves half of the places to those who are known.
 void Connections::make_room() {
     if (strangers.size() + known.size() < options.connections_max) return;
     const bool is_flood = strangers.size() > options.connections_max / 2;
-    const std::shared_ptr<Connection> oldest =
+    const std::shared_ptr<ListedConnection> oldest =
         (is_flood || known.empty() ? strangers : known).front();
     oldest->close();
 }
@@ -61,13 +35,13 @@ void Connections::look_at_memory() {
     if (!handler) return;
     const std::uint64_t refusals = options.memory->refusals();
     if (std::exchange(refusals_seen_, refusals) != refusals)
-        wanted_looks_ = Connection::kIdleLooksMax + 1;
+        wanted_looks_ = ListedConnection::kIdleLooksMax + 1;
     const bool wanted = wanted_looks_ > 0 && wanted_looks_-- > 0;
     bool any_holds = false;
     for (List* const all : {&strangers, &known}) {
         // Who is closed leaves the list.
         for (auto at = all->begin(); at != all->end();) {
-            const std::shared_ptr<Connection> connection = *at++;
+            const std::shared_ptr<ListedConnection> connection = *at++;
             any_holds |= connection->look(wanted);
         }
     }
@@ -85,7 +59,7 @@ void Connections::end_late_ones() {
     std::optional<Milliseconds> next;
     for (List* const all : {&strangers, &known}) {
         for (auto at = all->begin(); at != all->end();) {
-            const std::shared_ptr<Connection> connection = *at++;
+            const std::shared_ptr<ListedConnection> connection = *at++;
             const std::optional<Milliseconds> deadline = connection->deadline();
             if (!deadline) continue;
             if (*deadline <= now) {

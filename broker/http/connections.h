@@ -1,25 +1,43 @@
 // Connections: the clients of one Server: how many may stay, who goes first, and what each of them has to be done with by when.
 #pragma once
 
-#include "broker/http/server.h"
+#include "broker/http/message.h"
+#include "broker/http/server_options.h"
 #include "broker/net/io/event_loop.h"
 
 #include <list>
 #include <memory>
+#include <optional>
 
 namespace lvt::http {
 
-class Connection;
+/// What Connections needs in order to enforce its limits on one connection.
+class ListedConnection {
+public:
+    /// While memory is short, a connection that stalls for this many checks in a row is closed.
+    static constexpr int kIdleLooksMax = 3;
+
+    /// Closes the socket at once, and removes the connection from its list.
+    virtual void close() = 0;
+    /// Returns the time at which the connection is to be closed, if it waits for its client.
+    virtual std::optional<Milliseconds> deadline() const = 0;
+    /// Returns whether it holds memory while it waits. If others need that, a stalled one closes.
+    virtual bool look(bool memory_is_wanted) = 0;
+
+protected:
+    ~ListedConnection() = default;
+};
 
 /// The loop's thread only. Everything that its handlers hold on to.
 class Connections : public std::enable_shared_from_this<Connections> {
 public:
-    using List = std::list<std::shared_ptr<Connection>>;
+    using List = std::list<std::shared_ptr<ListedConnection>>;
 
     Connections(
         broker::EventLoop& loop, const Clock& clock, ServerOptions options, Handler& handler);
 
-    void adopt(OwnedFd socket, Peer peer, std::unique_ptr<broker::TlsStream> tls);
+    /// Closes the oldest connection if there is no place for one more.
+    void make_room();
     void close();
 
     /// Somebody holds memory, and waits for its client.
@@ -37,7 +55,6 @@ public:
     List known;
 
 private:
-    void make_room();
     void look_at_memory();
     void end_late_ones();
 
