@@ -1,19 +1,11 @@
 #include "broker/config/network.h"
 
-#include "broker/config/values.h"
-
 #include <arpa/inet.h>
 
 #include <algorithm>
 #include <cstring>
 
 namespace lvt::broker {
-
-namespace {
-
-constexpr unsigned kMappedBits = 96;
-
-}  // namespace
 
 std::optional<AddressOctets> address_octets(const std::string& address) {
     AddressOctets octets{};
@@ -28,21 +20,6 @@ bool Network::contains(const AddressOctets& octets) const {
     if (!std::equal(octets.begin(), octets.begin() + whole, address.begin())) return false;
     const unsigned rest = prefix_bits % 8;
     return rest == 0 || ((octets[whole] ^ address[whole]) >> (8 - rest)) == 0;
-}
-
-std::string parse_network(std::string_view text, Network& out) {
-    const Expected expected = "ADDRESS or ADDRESS/BITS, such as 10.0.0.0/8";
-    const std::size_t slash = std::min(text.find('/'), text.size());
-    const std::string address(text.substr(0, slash));
-    const std::optional<AddressOctets> octets = address_octets(address);
-    if (!octets) return expected;
-    const unsigned before = address.find(':') == std::string::npos ? kMappedBits : 0;
-    std::int64_t bits = 128 - before;
-    if (slash < text.size() &&
-        !parse_integer(text.substr(slash + 1), 0, 128 - before, bits).empty())
-        return expected;
-    out = {*octets, before + static_cast<unsigned>(bits)};
-    return {};
 }
 
 bool is_in(const std::vector<Network>& networks, const std::string& address) {

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace lvt::broker {
@@ -22,9 +21,6 @@ struct Network {
 
     [[nodiscard]] bool contains(const AddressOctets& octets) const;
 };
-
-/// What was expected if the text is no range, and nothing if it was taken.
-[[nodiscard]] std::string parse_network(std::string_view text, Network& out);
 
 /// False for what is no numeric address.
 [[nodiscard]] bool is_in(const std::vector<Network>& networks, const std::string& address);

@@ -168,6 +168,23 @@ Expected parse_listen_address(std::string_view text, ListenAddress& out) {
     return {};
 }
 
+Expected parse_network(std::string_view text, Network& out) {
+    // An IPv4 address is stored as an IPv6 one, behind a prefix of this length.
+    constexpr unsigned kMappedBits = 96;
+    constexpr const char* expected = "ADDRESS or ADDRESS/BITS, such as 10.0.0.0/8";
+    const std::size_t slash = std::min(text.find('/'), text.size());
+    const std::string address(text.substr(0, slash));
+    const std::optional<AddressOctets> octets = address_octets(address);
+    if (!octets) return expected;
+    const unsigned before = address.find(':') == std::string::npos ? kMappedBits : 0;
+    std::int64_t bits = 128 - before;
+    if (slash < text.size() &&
+        !parse_integer(text.substr(slash + 1), 0, 128 - before, bits).empty())
+        return expected;
+    out = {*octets, before + static_cast<unsigned>(bits)};
+    return {};
+}
+
 Expected parse_log_level(std::string_view text, std::optional<LogLevel>& out) {
     static const std::vector<std::string_view> kNames = {
         "debug", "info", "notice", "warning", "error", "critical", "alert", "emergency", "none"};

@@ -33,6 +33,8 @@ using Expected = std::string;
 [[nodiscard]] Expected parse_timeout(std::string_view text, Milliseconds& out);
 /// PORT, ADDRESS:PORT or [ADDRESS]:PORT; the address is numeric.
 [[nodiscard]] Expected parse_listen_address(std::string_view text, ListenAddress& out);
+/// Parses a range of addresses: ADDRESS or ADDRESS/BITS.
+[[nodiscard]] Expected parse_network(std::string_view text, Network& out);
 /// debug, info, notice, warning, error, critical, alert, emergency, none (empty).
 [[nodiscard]] Expected parse_log_level(std::string_view text, std::optional<LogLevel>& out);
 
