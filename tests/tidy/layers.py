@@ -28,7 +28,8 @@ LAYERS = {
 FOLDER_FILES_MAX = 44
 
 # A lower layer defines each of these interfaces, and a higher one implements it.
-CALLBACKS = {"MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
+CALLBACKS = {"LaneListener", "ListedConnection",
+             "MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
              "ShardLog", "SocketEvents", "WaiterListener"}
 # A lower layer holds pointers to these classes, and never follows them.
 BACK_POINTERS = {"ChannelState", "Exchange", "SessionState", "VirtualHost"}
@@ -39,6 +40,7 @@ MUTUAL = [{f"broker/core/topology/{name}" for name in
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 DECLARED = re.compile(r"^(?:class|struct) (\w+);", re.M)
 DEFINED = re.compile(r"^(?:class|struct) (\w+)(?: final)?\s*(:[^{;:][^{;]*)?\{", re.M)
+NESTED = re.compile(r"^class (\w+)::\w+ \{", re.M)
 
 
 def module_of(path):
@@ -67,9 +69,17 @@ class Tree:
         own, such as core.h for core_dispatch.cc. Without one it is a component by itself."""
         stem = path.rpartition(".")[0]
         if stem + ".h" in self.texts:
-            return stem
-        owners = [one[:-2] for one in self.includes[path] if stem.startswith(one[:-2] + "_")]
-        return max(owners, key=len, default=stem)
+            return self.enclosing_header(stem + ".h")[:-2]
+        owners = [one for one in self.includes[path] if stem.startswith(one[:-2] + "_")]
+        return self.enclosing_header(max(owners, key=len))[:-2] if owners else stem
+
+    def enclosing_header(self, header):
+        """A header that defines a private nested class is part of the enclosing class."""
+        for outer in NESTED.findall(self.texts[header]):
+            for one in self.includes[header]:
+                if outer in dict(DEFINED.findall(self.texts[one])):
+                    return one
+        return header
 
 
 def misplaced_files(tree):

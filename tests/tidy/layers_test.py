@@ -50,6 +50,12 @@ class Layers(unittest.TestCase):
             "queue/b.h": including("queue/c.h"),
             "queue/c.h": "", "queue/c.cc": including("queue/a.h")})
 
+    def test_counts_a_private_implementation_class_with_its_owner(self):
+        self.assertEqual([], self.violations({
+            "queue/a.h": "class A {\n class Impl;\n};\n",
+            "queue/a.cc": including("queue/b.h"),
+            "queue/b.h": including("queue/a.h") + "class A::Impl {\n};\n"}))
+
     def test_finds_an_unknown_layer(self):
         self.assert_violation("in no layer", {"misc/a.h": ""})
 
