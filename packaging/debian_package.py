@@ -71,7 +71,7 @@ def needed_libraries(binary: Path) -> str:
 def needed_headers(targets: str) -> str:
     """The packages that CMake's targets name files of, or look up."""
     found = {"libboost1.81-dev", "libboost-json1.81-dev", "libfmt-dev",
-             "libssl-dev", "libpcre2-dev", "zlib1g-dev"}
+             "libssl-dev", "libpcre2-dev", "libre2-dev", "zlib1g-dev"}
     for path in set(re.findall(r'/usr/lib/[^;"]*\.so', targets)):
         found.add(run("dpkg", "-S", path).split(":")[0])
     return ", ".join(sorted(found))

@@ -1,4 +1,3 @@
 leveret_library(leveret_auth
-    SOURCES password_hash.cc password_rule.cc permissions.cc regex.cc
-        regex_automaton.cc regex_program.cc
-    LIBRARIES leveret_protocol OpenSSL::Crypto pcre2-8)
+    SOURCES linear_regex.cc password_hash.cc password_rule.cc permissions.cc regex.cc
+    LIBRARIES leveret_protocol OpenSSL::Crypto pcre2-8 re2)

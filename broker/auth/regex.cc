@@ -1,6 +1,6 @@
 #include "broker/auth/regex.h"
 
-#include "broker/auth/regex_automaton.h"
+#include "broker/auth/linear_regex.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <fmt/format.h>
@@ -58,16 +58,18 @@ struct Regex::Compiled {
 
     /// Tries of PCRE2 have been too many before.
     std::atomic<bool> is_costly{false};
-    std::once_flag automaton_made;
-    /// Null where there can be none.
-    std::unique_ptr<RegexAutomaton> automaton;
+    std::once_flag fallback_made;
+    /// It stays null if RE2 cannot run the pattern.
+    std::unique_ptr<LinearRegex> fallback;
 
-    RegexAutomaton* find_automaton() {
-        std::call_once(automaton_made, [this] {
-            if (auto program = make_regex_program(pattern, ignores_case))
-                automaton = std::make_unique<RegexAutomaton>(std::move(*program));
+    const LinearRegex* find_fallback() {
+        std::call_once(fallback_made, [this] {
+            // RE2 would take a reference such as \12 for an octal number.
+            std::uint32_t references = 0;
+            ::pcre2_pattern_info(code.get(), PCRE2_INFO_BACKREFMAX, &references);
+            if (references == 0) fallback = LinearRegex::compile(pattern, ignores_case);
         });
-        return automaton.get();
+        return fallback.get();
     }
 };
 
@@ -92,8 +94,9 @@ Result<Regex> Regex::parse(ByteView pattern, RegexOptions options) {
 }
 
 std::optional<bool> Regex::find_in(ByteView subject) const {
-    if (compiled_->is_costly.load(std::memory_order_relaxed))
-        return compiled_->find_automaton()->find_in(subject);
+    // The result must not depend on earlier calls, because all nodes have to agree on it.
+    if (compiled_->is_costly.load(std::memory_order_relaxed) && LinearRegex::is_exact_for(subject))
+        return compiled_->find_fallback()->find_in(subject);
     thread_local const Workplace workplace;
     ::pcre2_set_match_limit(workplace.context.get(), ways_max(subject.size()));
     const int outcome = ::pcre2_match(
@@ -110,9 +113,9 @@ std::optional<bool> Regex::find_in(ByteView subject) const {
         case PCRE2_ERROR_DEPTHLIMIT:
         case PCRE2_ERROR_HEAPLIMIT:
         case PCRE2_ERROR_NOMEMORY:
-            if (!compiled_->find_automaton()) return std::nullopt;
+            if (!compiled_->find_fallback()) return std::nullopt;
             compiled_->is_costly.store(true, std::memory_order_relaxed);
-            return compiled_->automaton->find_in(subject);
+            return compiled_->fallback->find_in(subject);
         default:  // none, or a subject that is no UTF-8 where the pattern asks for it
             return false;
     }

@@ -1,8 +1,9 @@
 // Regex: a regular expression as RabbitMQ has them (Perl's, by PCRE2), over octets. What it costs to look for one grows with the subject alone: neither
 // a pattern nor a subject can hold a thread or fill its stack.
 //
-// PCRE2 may try so many ways as the subject is long, a few times. What needs more is left to an automaton (regex_automaton.h), and to that alone from then on.
-// A pattern that no automaton can have (lookaround, references) and that needs more is not found; find_costly() tells so of most when they are set.
+// PCRE2 may backtrack a few times per byte of the subject. A search that needs more goes to RE2
+// (linear_regex.h). If RE2 cannot run the pattern (lookaround, backreferences), the search has no
+// result. find_costly() detects most such patterns when they are set.
 #pragma once
 
 #include "protocol/base/bytes.h"

@@ -1,3 +1,3 @@
 leveret_test(auth_test
-    SOURCES password_hash_test.cc password_rule_test.cc regex_automaton_test.cc regex_test.cc
+    SOURCES linear_regex_test.cc password_hash_test.cc password_rule_test.cc regex_test.cc
     LIBRARIES leveret_auth)
