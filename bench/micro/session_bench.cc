@@ -1,10 +1,10 @@
 // What a connection costs between socket and core: publishes in, deliveries and acks.
+#include "broker/session/connection.h"
+#include "protocol/amqp/method_frame.h"
+
 #include <benchmark/benchmark.h>
 
 #include <memory>
-
-#include "broker/session/connection.h"
-#include "protocol/amqp/method_frame.h"
 
 namespace lvt::broker {
 namespace {
@@ -32,12 +32,13 @@ public:
         amqp::encode_method_frame(octets, 1, consume);
         amqp::encode_method_frame(octets, 1, no_ack);
         connection_.on_bytes(octets, now_);
-        connection_.on_effect(LoginDecided{kId, true, {}}, now_);
-        connection_.on_effect(VhostOpened{kId}, now_);
+        give(LoginDecided{kId, true, {}});
+        give(VhostOpened{kId});
         commands_.clear();
         drain();
     }
 
+    void give(LaneEffect effect) { (void)connection_.on_effects({&effect, 1}, now_); }
     void confirm_select() {
         Bytes octets;
         amqp::encode_method_frame(octets, 1, amqp::ConfirmSelect{});
@@ -46,11 +47,10 @@ public:
     }
     void receive(ByteView octets) { connection_.on_bytes(octets, now_); }
     void deliver(ConsumerSlot slot, bool no_ack, DeliveryIndex index, const MessagePtr& message) {
-        connection_.on_effect(
-            Deliver{kId, ChannelId(1), false, no_ack, slot, index, message}, now_);
+        give(Deliver{kId, ChannelId(1), false, no_ack, slot, index, message});
     }
     void confirm(std::uint64_t first, std::uint64_t last) {
-        connection_.on_effect(Confirm{kId, ChannelId(1), false, first, last}, now_);
+        give(Confirm{kId, ChannelId(1), false, first, last});
     }
     void drain() {
         connection_.end_of_turn(now_);

@@ -56,9 +56,8 @@ public:
     BodySpace body_space();
     /// From the socket, in any pieces. The view is not kept.
     void on_bytes(ByteView input, Time now);
-    /// From the core, in order. Effects for other sessions must not come here.
-    void on_effect(LaneEffect&& effect, Time now) { (void)on_effects({&effect, 1}, now); }
-    /// The same for the first one, and for deliveries to the same consumer that follow it. Answers how many it has taken.
+    /// Applies the core's first effect, which must be for this session, and the deliveries to the
+    /// same consumer that follow it. Returns how many effects it has applied.
     [[nodiscard]] std::size_t on_effects(std::span<LaneEffect> effects, Time now);
     /// Encodes deliveries that wait, up to kOutputAheadBytes, sends confirms, and tells the core how much it may send.
     void end_of_turn(Time now);

@@ -1,11 +1,11 @@
 #include "protocol/amqp/frame_decoder.h"
 
+#include "protocol/amqp/octet_text.h"
+#include "protocol/base/assert.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
-
-#include "protocol/amqp/octet_text.h"
-#include "protocol/base/assert.h"
 
 namespace lvt::amqp {
 namespace {
@@ -50,10 +50,14 @@ bool in_pieces(std::uint8_t type, std::uint16_t channel) {
 
 bool known(std::uint8_t type, ByteView payload) {
     switch (static_cast<FrameType>(type)) {
-        case FrameType::method: return payload.size() >= kMethodIdsBytes;
-        case FrameType::header: return payload.size() >= kContentHeaderBytes;
-        case FrameType::body: return true;
-        case FrameType::heartbeat: return payload.empty();
+        case FrameType::method:
+            return payload.size() >= kMethodIdsBytes;
+        case FrameType::header:
+            return payload.size() >= kContentHeaderBytes;
+        case FrameType::body:
+            return true;
+        case FrameType::heartbeat:
+            return payload.empty();
     }
     return false;
 }
@@ -156,8 +160,7 @@ AmqpResult<std::optional<Frame>> FrameDecoder::next_of_body(ByteView& input) {
 AmqpResult<std::optional<Frame>> FrameDecoder::whole(ByteView frame) {
     const auto type = static_cast<std::uint8_t>(frame[0]);
     const auto channel = load_big_endian<std::uint16_t>(frame.data() + 1);
-    const ByteView payload =
-        frame.substr(kFrameHeaderBytes, frame.size() - kFrameOverheadBytes);
+    const ByteView payload = frame.substr(kFrameHeaderBytes, frame.size() - kFrameOverheadBytes);
     if (static_cast<std::uint8_t>(frame.back()) != kFrameEnd) {
         return fail(wrong_end(type, payload, payload.size(), frame.back()));
     }
@@ -174,11 +177,6 @@ AmqpResult<std::optional<Frame>> FrameDecoder::whole(ByteView frame) {
 }
 
 ProtocolHeaderDecoder::Answer ProtocolHeaderDecoder::next(ByteView& input) {
-    if (count_ == 0 && input.starts_with(kProtocolHeader)) [[likely]] {
-        input.remove_prefix(kProtocolHeader.size());
-        count_ = kProtocolHeader.size();
-        fits_ = {true, false, false};
-    }
     while (count_ < kProtocolHeader.size() && !input.empty()) {
         bool fits = false;
         for (std::size_t i = 0; i < kHeaders.size(); ++i) {

@@ -40,7 +40,7 @@ public:
         ByteView routing_key) const {
         const std::size_t size = frame_bytes(exchange.size(), routing_key.size());
         char* const size_field = to + 3;
-        to = put_prefix(to);
+        to = put_bytes(to, prefix_);
         store_big_endian(size_field, static_cast<std::uint32_t>(size - kFrameOverheadBytes));
         store_big_endian(to, delivery_tag);
         char* const flags = to + 8;
@@ -51,16 +51,6 @@ public:
     }
 
 private:
-    /// With the tags that brokers make it is too long for put_bytes(), and short enough to go without a call.
-    char* put_prefix(char* to) const {
-        constexpr std::size_t piece = 32;
-        const std::size_t size = prefix_.size();
-        if (size < piece || size > 2 * piece) return put_bytes(to, prefix_);
-        std::memcpy(to, prefix_.data(), piece);
-        std::memcpy(to + size - piece, prefix_.data() + size - piece, piece);
-        return to + size;
-    }
-
     Bytes prefix_;
 };
 

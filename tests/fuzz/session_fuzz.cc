@@ -154,7 +154,7 @@ private:
         if (consume.slot == 2) give(ConsumerCancelled{kId, consume.channel, consume.slot});
     }
 
-    void give(LaneEffect effect) { connection_->on_effect(std::move(effect), now_); }
+    void give(LaneEffect effect) { (void)connection_->on_effects({&effect, 1}, now_); }
 
     bool core_answers_;
     bool close_unanswered_ = false;

@@ -85,7 +85,7 @@ void SessionFixture::open_channel(std::uint16_t channel) {
 void SessionFixture::receive(ByteView octets) { connection->on_bytes(octets, clock.now()); }
 
 void SessionFixture::give(LaneEffect effect) {
-    connection->on_effect(std::move(effect), clock.now());
+    (void)connection->on_effects({&effect, 1}, clock.now());
 }
 
 void SessionFixture::end_of_turn() { connection->end_of_turn(clock.now()); }
