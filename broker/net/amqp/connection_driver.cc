@@ -1,5 +1,7 @@
 #include "broker/net/amqp/connection_driver.h"
 
+#include "broker/net/io/gathered_send.h"
+
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -19,8 +21,6 @@ namespace {
 /// Rounds of encoding and sending in one turn; each is one gathered write (at most 256 KB).
 constexpr int kFlushRounds = 4;
 
-/// Of an output that does not lie together, sent at once.
-constexpr std::size_t kPiecesMax = 64;
 constexpr std::size_t kTlsRecordBytes = 16 * 1024;
 static_assert(kTlsRecordBytes <= LaneContext::kReadBytes);
 
@@ -122,7 +122,7 @@ ssize_t ConnectionDriver::send_output() {
         return tls_ ? tls_->send(all)
                     : ::send(socket_.fd(), all.data(), all.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     }
-    std::array<ByteView, kPiecesMax> pieces;
+    std::array<ByteView, kGatheredPartsMax> pieces;
     const std::size_t count = output.gather(pieces);
     if (tls_) {
         // A record each, of so many octets: what must be sent again begins with the same ones.
@@ -135,13 +135,7 @@ ssize_t ConnectionDriver::send_output() {
         }
         return tls_->send({lane_.read_buffer.get(), filled});
     }
-    std::array<iovec, kPiecesMax> vectors;
-    for (std::size_t i = 0; i < count; ++i)
-        vectors[i] = {const_cast<char*>(pieces[i].data()), pieces[i].size()};
-    msghdr message{};
-    message.msg_iov = vectors.data();
-    message.msg_iovlen = count;
-    return ::sendmsg(socket_.fd(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    return send_gathered(socket_.fd(), {pieces.data(), count});
 }
 
 void ConnectionDriver::wait() {

@@ -1,5 +1,7 @@
 #include "broker/net/peer/link_stream.h"
 
+#include "broker/net/io/gathered_send.h"
+
 #include <fmt/format.h>
 #include <sys/socket.h>
 
@@ -16,8 +18,6 @@ constexpr char kFirstOctetOfTls = 0x16;
 /// Thrown away at once, at a close, and how often.
 constexpr std::size_t kUnreadLinkBytes = 4096;
 constexpr int kUnreadLinkLooks = 8;
-/// Sent at once.
-constexpr std::size_t kLinkPartsMax = 64;
 
 }  // namespace
 
@@ -75,12 +75,7 @@ ssize_t LinkStream::send(ByteView bytes) {
 }
 
 std::size_t LinkStream::send_parts(std::span<const ByteView> parts) {
-    std::array<iovec, kLinkPartsMax> vectors;
-    msghdr message{};
-    message.msg_iov = vectors.data();
-    for (const ByteView part : parts.first(std::min(parts.size(), vectors.size())))
-        vectors[message.msg_iovlen++] = {const_cast<char*>(part.data()), part.size()};
-    const ssize_t sent = ::sendmsg(fd_, &message, MSG_NOSIGNAL);
+    const ssize_t sent = send_gathered(fd_, parts);
     return sent < 0 ? 0 : static_cast<std::size_t>(sent);
 }
 
