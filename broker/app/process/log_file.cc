@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -44,15 +43,14 @@ void LogFile::reopen() {
     if (error == 0) reopening_ = false;
 }
 
-void LogFile::append(std::string_view lines, std::string_view gap) {
+void LogFile::append(std::string_view line, std::string_view gap) {
     if (reopening_) reopen();
     std::string_view line_end = torn_ ? "\n" : "";
     int error = write(line_end);
     if (error == 0) error = write(gap);
-    if (error == 0) error = write(lines);
+    if (error == 0) error = write(line);
     if (error != 0) {
-        const auto lost = static_cast<std::uint64_t>(std::ranges::count(lines, '\n'));
-        if (std::exchange(missing_, missing_ + lost) == 0)
+        if (missing_++ == 0)
             complain_(fmt::format(
                 "log.file: {}: {}; the broker goes on without it, and each line tries again",
                 path_.string(),

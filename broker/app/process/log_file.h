@@ -21,9 +21,9 @@ public:
     /// Makes its directory where there is none. The error's text has no path.
     [[nodiscard]] static Result<LogFile> open(std::filesystem::path path, Complain complain);
 
-    /// Each line ends with a newline. Those that cannot be written are counted, and dropped. `gap` goes first and is not counted: it tells of
-    /// those that are missing.
-    void append(std::string_view lines, std::string_view gap = {});
+    /// Writes one line, which ends with a newline, or counts it as missing. `gap` is a notice about
+    /// the missing lines. It is written first, and is never counted.
+    void append(std::string_view line, std::string_view gap = {});
     /// The file has been renamed, or will be: opens the path anew. Where that fails the old file goes on, and each line tries again.
     void reopen();
 

@@ -66,51 +66,64 @@ private:
     spdlog::pattern_formatter formatter_;
 };
 
-}  // namespace
+struct LogOutput {
+    LogOutput(LogLevel least, bool json) : least(least), format(json) {}
 
-/// Writes to the outputs itself, because spdlog's file sink throws when a write fails, and writes
-/// to a null pointer after a failed reopen.
-struct SpdlogSink::State {
-    struct Output {
-        Output(LogLevel least, bool json) : level(least), format(json) {}
+    const LogLevel least;
+    /// Guards the formatter and the destination.
+    std::mutex mutex;
+    LineFormat format;
+};
 
-        LogLevel level;
-        std::mutex mutex;
-        LineFormat format;  // guarded by mutex
-    };
+struct ConsoleOutput : LogOutput {
+    ConsoleOutput(LogLevel least, bool json, std::FILE* stream)
+        : LogOutput(least, json), stream(stream) {}
 
-    void write_to_console(LogLevel level, std::string_view line) {
-        const std::lock_guard lock(console->mutex);
+    void write(LogLevel level, std::string_view line) {
+        const std::lock_guard lock(mutex);
         spdlog::memory_buf_t text;
-        console->format.append(text, level, line);
-        std::fwrite(text.data(), 1, text.size(), console_stream);
-        std::fflush(console_stream);
+        format.append(text, level, line);
+        std::fwrite(text.data(), 1, text.size(), stream);
+        std::fflush(stream);
     }
 
-    void write_to_file(LogLevel level, std::string_view line) {
-        const std::lock_guard lock(file->mutex);
+    std::FILE* stream;
+};
+
+/// Replaces spdlog's file sink, which throws when a write fails, and writes to a null pointer after
+/// a failed reopen.
+struct FileOutput : LogOutput {
+    FileOutput(LogLevel least, bool json, LogFile file)
+        : LogOutput(least, json), file(std::move(file)) {}
+
+    void write(LogLevel level, std::string_view line) {
+        const std::lock_guard lock(mutex);
         spdlog::memory_buf_t gap;
-        if (const std::uint64_t missing = log_file->missing())
-            file->format.append(
+        if (const std::uint64_t missing = file.missing())
+            format.append(
                 gap, LogLevel::warning, fmt::format("{} lines are missing here", missing));
         spdlog::memory_buf_t text;
-        file->format.append(text, level, line);
-        log_file->append({text.data(), text.size()}, {gap.data(), gap.size()});
+        format.append(text, level, line);
+        file.append({text.data(), text.size()}, {gap.data(), gap.size()});
     }
 
-    bool takes(const Output& output, LogLevel level) const {
+    LogFile file;
+};
+
+}  // namespace
+
+struct SpdlogSink::State {
+    bool takes(const LogOutput& output, LogLevel level) const {
         const int least = least_level.load(std::memory_order_relaxed);
         return static_cast<int>(level) >=
-               (least == kAsConfigured ? static_cast<int>(output.level) : least);
+               (least == kAsConfigured ? static_cast<int>(output.least) : least);
     }
 
     static constexpr int kAsConfigured = -1;
     static constexpr int kNothing = static_cast<int>(LogLevel::critical) + 1;
 
-    std::optional<Output> console;
-    std::FILE* console_stream = nullptr;
-    std::optional<Output> file;
-    std::optional<LogFile> log_file;  // guarded by file->mutex
+    std::optional<ConsoleOutput> console;
+    std::optional<FileOutput> file;
     /// set_level()'s.
     std::atomic<int> least_level{kAsConfigured};
 };
@@ -118,8 +131,8 @@ struct SpdlogSink::State {
 Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
     auto state = std::make_unique<State>();
     if (config.console && config.console_level) {
-        state->console.emplace(*config.console_level, config.console_json);
-        state->console_stream = config.console_to_stdout ? stdout : stderr;
+        state->console.emplace(
+            *config.console_level, config.console_json, config.console_to_stdout ? stdout : stderr);
     }
     if (!config.file.empty() && config.file_level) {
         Result<LogFile> file = LogFile::open(config.file, complain);
@@ -130,8 +143,7 @@ Result<std::unique_ptr<SpdlogSink>> SpdlogSink::open(const LogConfig& config) {
                     "log.file: cannot write to {}: {}",
                     config.file.string(),
                     file.error().message)};
-        state->file.emplace(*config.file_level, config.file_json);
-        state->log_file = std::move(*file);
+        state->file.emplace(*config.file_level, config.file_json, std::move(*file));
     }
     return std::unique_ptr<SpdlogSink>{new SpdlogSink{std::move(state)}};
 }
@@ -141,8 +153,8 @@ SpdlogSink::~SpdlogSink() = default;
 
 void SpdlogSink::write(LogLevel level, std::string_view line) {
     if (state_->console && state_->takes(*state_->console, level))
-        state_->write_to_console(level, line);
-    if (state_->file && state_->takes(*state_->file, level)) state_->write_to_file(level, line);
+        state_->console->write(level, line);
+    if (state_->file && state_->takes(*state_->file, level)) state_->file->write(level, line);
 }
 
 bool SpdlogSink::enabled(LogLevel level) const {
@@ -157,7 +169,7 @@ void SpdlogSink::set_level(std::optional<LogLevel> level) {
 void SpdlogSink::reopen() {
     if (!state_->file) return;
     const std::lock_guard lock(state_->file->mutex);
-    state_->log_file->reopen();
+    state_->file->file.reopen();
 }
 
 }  // namespace lvt::broker

@@ -47,22 +47,6 @@ TEST_F(LogFileTest, SaysOnceThatTheVolumeIsFull) {
         "line tries again");
 }
 
-TEST_F(LogFileTest, CountsTheLinesOfABatchThatHadNoRoom) {
-    rlimit limit{};
-    ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &limit), 0);
-    const auto before = std::signal(SIGXFSZ, SIG_IGN);
-    LogFile file = open(path_);
-    const rlimit small{8, limit.rlim_max};
-    ::setrlimit(RLIMIT_FSIZE, &small);
-    file.append("one\ntwo\nthree\nfour\n");
-    file.append("five\n", "gap\n");
-    ::setrlimit(RLIMIT_FSIZE, &limit);
-    (void)std::signal(SIGXFSZ, before);
-    EXPECT_EQ(file.missing(), 3u);
-    file.append("six\n", "gap\n");
-    EXPECT_EQ(text(path_), "one\ntwo\ngap\nsix\n");
-}
-
 TEST_F(LogFileTest, GoesOnBehindALineThatWasWrittenInPart) {
     rlimit limit{};
     ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &limit), 0);
@@ -72,12 +56,12 @@ TEST_F(LogFileTest, GoesOnBehindALineThatWasWrittenInPart) {
     const rlimit small{6, limit.rlim_max};
     ::setrlimit(RLIMIT_FSIZE, &small);
     file.append("two\n");
-    file.append("three\n");
+    file.append("three\n", "gap\n");
     ::setrlimit(RLIMIT_FSIZE, &limit);
     (void)std::signal(SIGXFSZ, before);
     EXPECT_EQ(file.missing(), 2u);
-    file.append("four\n");
-    EXPECT_EQ(text(path_), "one\ntw\nfour\n");
+    file.append("four\n", "gap\n");
+    EXPECT_EQ(text(path_), "one\ntw\ngap\nfour\n");
     EXPECT_EQ(file.missing(), 0u);
     ASSERT_EQ(complaints_.size(), 2u);
     EXPECT_EQ(
