@@ -57,8 +57,11 @@ Bytes in_re2_syntax(ByteView rest) {
         const Table table = in_class ? Table(kInsideClasses) : Table(kOutsideClasses);
         const auto found = std::ranges::find_if(
             table, [rest](const Respelling& one) { return rest.starts_with(one.pcre2); });
+        const bool was_in_class = in_class;
         const bool is_kept = found == table.end();
         const std::size_t length = is_kept ? token_length(rest, in_class) : found->pcre2.size();
+        // Inside a class, RE2 would take a plain bracket for the start of a POSIX class.
+        if (was_in_class && length == 1 && rest.front() == '[') out += '\\';
         out += is_kept ? rest.substr(0, length) : found->re2;
         rest.remove_prefix(length);
     }
