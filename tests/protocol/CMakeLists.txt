@@ -5,6 +5,7 @@ leveret_test(protocol_test
         base64_test.cc
         command_assembler_test.cc
         fast_path_test.cc
+        field_codec_test.cc
         frame_decoder_test.cc
         frame_test.cc
         log_text_test.cc
