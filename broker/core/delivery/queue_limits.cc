@@ -13,7 +13,8 @@ constexpr Milliseconds kClaimReadTime{1000};
 /// A claimed message is requeued if its consumer has not attached within this time.
 constexpr Milliseconds kClaimTimeout{5000};
 
-/// Wall clock; nothing where the message stays for ever.
+}  // namespace
+
 std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queue) {
     MessageTtl ttl = queue.entry.settings.message_ttl_ms;
     if (!queue.earlier_ttls.empty()) ttl = queue.earlier_ttls.at(message.published_at_ms(), ttl);
@@ -24,6 +25,8 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
     const std::uint64_t end = message.published_at_ms() + *ttl;
     return end < *ttl ? std::nullopt : std::optional(end);
 }
+
+namespace {
 
 /// With so much more than is ready.
 bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t bytes = 0) {
@@ -61,6 +64,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
 
 void QueueLimits::restore(Queue& queue) {
     queue.restore();
+    if (!queue.record.deduplication().ids().empty()) arm_deduplication(queue);
     queue.held = ReservedMessages::find(
         queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
     if (!queue.held) return;
@@ -152,6 +156,19 @@ void QueueLimits::arm_ack_timeout(Queue& queue) {
     if (const auto timeout = ack_timeout(queue)) arm(queue, core_.now.monotonic + *timeout);
 }
 
+void QueueLimits::arm_deduplication(Queue& queue) {
+    arm(queue, core_.now.monotonic + Milliseconds(DeduplicationId::kWindowMs));
+}
+
+/// While sends come, each new ID removes the expired ones from the record.
+void QueueLimits::expire_deduplication(Queue& queue) {
+    const auto ids = queue.record.deduplication().ids();
+    if (ids.empty()) return;
+    if (!ids.back().has_expired(static_cast<std::uint64_t>(core_.now.wall.count())))
+        return arm_deduplication(queue);
+    core_.commits.forget_deduplication_ids(queue, ids.back().sequence_number, core_.now.monotonic);
+}
+
 void QueueLimits::disarm(Queue& queue) {
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
 }
@@ -173,6 +190,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             arm(*queue, end);
         }
         if (queue->pending_dead_letters) dead_letters_.try_again(*queue);
+        expire_deduplication(*queue);
         if (queue->tail) {
             if (queue->tail->end() <= core_.now.monotonic)
                 queue->tail.reset();
