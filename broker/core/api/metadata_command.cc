@@ -1,6 +1,7 @@
 #include "broker/core/api/metadata_command.h"
 
 #include "protocol/base/byte_writer.h"
+#include "protocol/base/field_codec.h"
 
 #include <fmt/format.h>
 
@@ -22,94 +23,34 @@ std::uint8_t version_of(const MetadataCommand& command) {
     return gone && gone->uid.value() != 0 ? 2 : 1;
 }
 
-/// One archive writes and one reads the fields that `fields()` names, so both agree on their order.
-class Writer {
+class CommandWriter : public FieldWriter<CommandWriter> {
 public:
-    Writer(Bytes& out, std::uint8_t version) : version(version), out_(out) {}
-    const std::uint8_t version;
-    void operator()(const Bytes& value) { out_.long_string(value); }
-    void operator()(const bool& value) { out_.u8(value); }
-    void operator()(const std::int32_t& value) { out_.u32(static_cast<std::uint32_t>(value)); }
-    void operator()(const std::uint64_t& value) { out_.u64(value); }
-    void operator()(const ShardPart& value) { out_.u8(static_cast<std::uint8_t>(value)); }
-    void operator()(const FeatureLevel& value) { out_.u8(static_cast<std::uint8_t>(value)); }
-    template <class Tag>
-    void operator()(const StrongId<Tag, std::uint64_t>& value) {
-        out_.u64(value.value());
-    }
-    void operator()(const amqp::Table& value) { out_.long_string(value.bytes()); }
-    void operator()(const std::vector<Bytes>& values) {
-        out_.u32(static_cast<std::uint32_t>(values.size()));
-        for (const Bytes& value : values) (*this)(value);
-    }
-    void operator()(const std::vector<ClusterNode>& nodes) {
-        out_.u32(static_cast<std::uint32_t>(nodes.size()));
-        for (const ClusterNode& node : nodes) (*this)(node.id), (*this)(node.starts);
-    }
-    void operator()(const std::vector<FoundShards::Shard>& shards) {
-        out_.u32(static_cast<std::uint32_t>(shards.size()));
-        for (const FoundShards::Shard& shard : shards) {
-            (*this)(shard.id);
-            out_.u32(static_cast<std::uint32_t>(shard.members.size()));
-            for (const cluster::NodeId& member : shard.members) (*this)(member);
-        }
-    }
+    CommandWriter(Bytes& out, std::uint8_t version) : FieldWriter(out), version(version) {}
+    using FieldWriter::operator();
 
-private:
-    ByteWriter out_;
+    void operator()(const amqp::Table& value) { string(value.bytes()); }
+    void operator()(const ClusterNode& node) { (*this)(node.id), (*this)(node.starts); }
+    void operator()(const FoundShards::Shard& shard) { (*this)(shard.id), (*this)(shard.members); }
+
+    const std::uint8_t version;
 };
 
-class Reader {
+class CommandReader : public FieldReader<CommandReader> {
 public:
-    Reader(ByteReader& in, std::uint8_t version) : version(version), in_(in) {}
-    const std::uint8_t version;
-    void operator()(Bytes& value) { value = Bytes(in_.long_string()); }
-    void operator()(bool& value) { value = in_.u8() != 0; }
-    void operator()(std::int32_t& value) { value = static_cast<std::int32_t>(in_.u32()); }
-    void operator()(std::uint64_t& value) { value = in_.u64(); }
-    void operator()(ShardPart& value) {
-        value = static_cast<ShardPart>(in_.u8());
-        if (value > ShardPart::left) values_ok_ = false;
-    }
-    void operator()(FeatureLevel& value) {
-        value = static_cast<FeatureLevel>(in_.u8());
-        if (value > kFeatureLevel) values_ok_ = false;
-    }
-    template <class Tag>
-    void operator()(StrongId<Tag, std::uint64_t>& value) {
-        value = StrongId<Tag, std::uint64_t>(in_.u64());
-    }
-    void operator()(amqp::Table& value) {
-        auto table = amqp::Table::decode(in_.long_string());
-        if (table.has_value())
-            value = std::move(*table);
-        else
-            values_ok_ = false;
-    }
-    void operator()(std::vector<Bytes>& values) {
-        for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left) {
-            (*this)(values.emplace_back());
-        }
-    }
-    void operator()(std::vector<ClusterNode>& nodes) {
-        for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left) {
-            ClusterNode& node = nodes.emplace_back();
-            (*this)(node.id), (*this)(node.starts);
-        }
-    }
-    void operator()(std::vector<FoundShards::Shard>& shards) {
-        for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left) {
-            FoundShards::Shard& shard = shards.emplace_back();
-            (*this)(shard.id);
-            for (std::uint32_t members = in_.u32(); members > 0 && in_.ok(); --members)
-                (*this)(shard.members.emplace_back());
-        }
-    }
-    bool ok() const { return in_.ok() && values_ok_; }
+    CommandReader(ByteView bytes, std::uint8_t version) : FieldReader(bytes), version(version) {}
+    using FieldReader::operator();
 
-private:
-    ByteReader& in_;
-    bool values_ok_ = true;
+    void operator()(ShardPart& value) { enumeration(value, ShardPart::left); }
+    void operator()(FeatureLevel& value) { enumeration(value, kFeatureLevel); }
+    void operator()(amqp::Table& value) {
+        auto table = amqp::Table::decode(string());
+        require(table.has_value());
+        if (table.has_value()) value = std::move(*table);
+    }
+    void operator()(ClusterNode& node) { (*this)(node.id), (*this)(node.starts); }
+    void operator()(FoundShards::Shard& shard) { (*this)(shard.id), (*this)(shard.members); }
+
+    const std::uint8_t version;
 };
 
 template <class Command, class Archive>
@@ -182,9 +123,9 @@ Result<MetadataCommand> decode_as(std::size_t type, std::uint8_t version, ByteRe
     } else {
         if (type != index) return decode_as<index + 1>(type, version, in);
         std::variant_alternative_t<index, MetadataVariant> command;
-        Reader archive(in, version);
+        CommandReader archive(in.rest(), version);
         fields(command, archive);
-        if (!archive.ok() || !in.done()) {
+        if (!archive.ok() || !archive.rest().empty()) {
             return Error{ErrorKind::corrupt, fmt::format("metadata command of type {}", type + 1)};
         }
         return MetadataCommand(std::move(command));
@@ -205,8 +146,9 @@ Bytes encode_metadata(const MetadataCommand& command) {
     const std::uint8_t version = version_of(command);
     out.push_back(static_cast<char>(version));
     out.push_back(static_cast<char>(command.index() + 1));
-    Writer archive(out, version);
+    CommandWriter archive(out, version);
     std::visit([&](const auto& c) { fields(c, archive); }, command);
+    archive.flush();
     return out;
 }
 

@@ -3,6 +3,7 @@
 #include "broker/core/message/message_codec.h"
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
+#include "protocol/base/field_codec.h"
 #include "protocol/base/prefetch.h"
 
 #include <fmt/format.h>
@@ -18,151 +19,72 @@ namespace {
 
 constexpr std::uint8_t kVersion = 1;
 constexpr std::size_t kHeaderBytes = 9;
-/// Room for all that stands before the message of a publish or a delivery.
-constexpr std::size_t kNumbersBytes = 64;
 
-/// One archive writes and one reads the fields that `fields()` names, so both agree on their order.
-class ItemWriter {
+class ItemWriter : public FieldWriter<ItemWriter> {
 public:
-    explicit ItemWriter(Bytes& out) : out_(out) {}
-    /// After the last field.
-    void flush() {
-        if (numbers_size_ > 0) out_.append(numbers_.data(), std::exchange(numbers_size_, 0));
-    }
+    using FieldWriter::FieldWriter;
+    using FieldWriter::operator();
 
-    void operator()(const bool& value) { number(static_cast<std::uint8_t>(value)); }
-    void operator()(const Outcome& value) { number(static_cast<std::uint8_t>(value)); }
-    void operator()(const DetachedAction& value) { number(static_cast<std::uint8_t>(value)); }
-    template <std::unsigned_integral Number>
-    void operator()(const Number& value) {
-        number(value);
-    }
-    void operator()(const amqp::ReplyCode& value) { number(static_cast<std::uint16_t>(value)); }
-    template <class Tag, class Value>
-    void operator()(const StrongId<Tag, Value>& value) {
-        (*this)(value.value());
-    }
-    void operator()(const Bytes& value) {
-        flush();
-        ByteWriter(out_).long_string(value);
-    }
-    void operator()(const SessionId& value) { number(value.slot), number(value.epoch); }
+    void operator()(const SessionId& value) { (*this)(value.slot), (*this)(value.epoch); }
     void operator()(const SlotProgress& value) {
         (*this)(value.channel), (*this)(value.slot), (*this)(value.encoded);
     }
     void operator()(const PeerShardState::End& value) { (*this)(value.queue), (*this)(value.next); }
     void operator()(const ClaimedMessage& value) {
-        (*this)(value.index), (*this)(value.seq);
-        number(static_cast<std::uint8_t>(value.state));
+        (*this)(value.index), (*this)(value.seq), (*this)(value.state);
     }
     void operator()(const storage::TargetRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
     }
     void operator()(const ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
-    template <class T>
-    void operator()(const std::vector<T>& values) {
-        number(static_cast<std::uint32_t>(values.size()));
-        for (const T& value : values) (*this)(value);
-    }
-    template <class T>
-    void operator()(const Boxed<T>& value) {
-        (*this)(*value);
-    }
     void operator()(const amqp::AmqpError& value) {
         (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
         (*this)(value.hard);
     }
     template <class M>
     void operator()(const std::unique_ptr<M>& method) {
-        flush();
-        ByteWriter out(out_);
+        ByteWriter out(flush());
         const std::size_t at = out.size();
         out.u32(0);
         amqp::encode_method(*method, out);
         out.patch_u32(at, static_cast<std::uint32_t>(out.size() - at - sizeof(std::uint32_t)));
     }
     void operator()(const MessagePtr& message) {
-        const ByteView octets = message->head_and_body();
-        number(static_cast<std::uint32_t>(kMessagePrefixBytes + octets.size()));
-        encode_message_prefix(*message, room(kMessagePrefixBytes));
-        flush();
-        out_.append(octets);
+        const ByteView bytes = message->head_and_body();
+        (*this)(static_cast<std::uint32_t>(kMessagePrefixBytes + bytes.size()));
+        encode_message_prefix(*message, reserve(kMessagePrefixBytes));
+        flush().append(bytes);
     }
-
-private:
-    template <class Number>
-    void number(Number value) {
-        store_big_endian(room(sizeof value), value);
-    }
-    char* room(std::size_t bytes) {
-        if (numbers_size_ + bytes > numbers_.size()) flush();
-        return numbers_.data() + std::exchange(numbers_size_, numbers_size_ + bytes);
-    }
-
-    Bytes& out_;
-    /// What is not in `out_` yet: to append each by itself would cost more than the message's body.
-    std::array<char, kNumbersBytes> numbers_;
-    std::size_t numbers_size_ = 0;
 };
 
-class ItemReader {
+class ItemReader : public FieldReader<ItemReader> {
 public:
-    ItemReader(ByteView bytes, MessagePool& pool) : in_(bytes), pool_(pool) {}
-    void operator()(bool& value) { value = in_.u8() != 0; }
-    void operator()(Outcome& value) {
-        value = static_cast<Outcome>(in_.u8());
-        sound_ = sound_ && value <= Outcome::discard;
-    }
-    void operator()(DetachedAction& value) {
-        value = static_cast<DetachedAction>(in_.u8());
-        sound_ = sound_ && value <= DetachedAction::discard;
-    }
-    void operator()(std::uint16_t& value) { value = in_.u16(); }
-    void operator()(std::uint32_t& value) { value = in_.u32(); }
-    void operator()(std::uint64_t& value) { value = in_.u64(); }
-    void operator()(amqp::ReplyCode& value) { value = static_cast<amqp::ReplyCode>(in_.u16()); }
-    template <class Tag, class Value>
-    void operator()(StrongId<Tag, Value>& value) {
-        Value plain{};
-        (*this)(plain);
-        value = StrongId<Tag, Value>(plain);
-    }
-    void operator()(Bytes& value) { value = Bytes(in_.long_string()); }
-    void operator()(SessionId& value) {
-        value.slot = in_.u32();
-        value.epoch = in_.u32();
-    }
+    ItemReader(ByteView bytes, MessagePool& pool) : FieldReader(bytes), pool_(pool) {}
+    using FieldReader::operator();
+
+    void operator()(Outcome& value) { enumeration(value, Outcome::discard); }
+    void operator()(DetachedAction& value) { enumeration(value, DetachedAction::discard); }
+    void operator()(amqp::ReplyCode& value) { enumeration(value, amqp::ReplyCode{UINT16_MAX}); }
+    void operator()(SessionId& value) { (*this)(value.slot), (*this)(value.epoch); }
     void operator()(SlotProgress& value) {
         (*this)(value.channel), (*this)(value.slot), (*this)(value.encoded);
     }
     void operator()(PeerShardState::End& value) { (*this)(value.queue), (*this)(value.next); }
     void operator()(ClaimedMessage& value) {
-        (*this)(value.index), (*this)(value.seq);
-        value.state = static_cast<ClaimState>(in_.u8());
-        sound_ = sound_ && value.state <= ClaimState::discarded;
+        (*this)(value.index), (*this)(value.seq), enumeration(value.state, ClaimState::discarded);
     }
     void operator()(storage::TargetRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
-        sound_ = sound_ && value.run.end() > value.run.first;
+        require(value.run.end() > value.run.first);
     }
     void operator()(ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
-    template <class T>
-    void operator()(std::vector<T>& values) {
-        values.clear();
-        for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left)
-            (*this)(values.emplace_back());
-    }
-    template <class T>
-    void operator()(Boxed<T>& value) {
-        (*this)(*value);
-    }
     void operator()(amqp::AmqpError& value) {
         (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
         (*this)(value.hard);
     }
     void operator()(std::unique_ptr<amqp::Method>& method) {
-        auto decoded = amqp::decode_method(in_.long_string());
-        sound_ = sound_ && decoded.has_value();
+        auto decoded = amqp::decode_method(string());
+        require(decoded.has_value());
         method = std::make_unique<amqp::Method>(
             decoded.has_value() ? std::move(*decoded) : amqp::Method());
     }
@@ -170,25 +92,20 @@ public:
         std::unique_ptr<amqp::Method> any;
         (*this)(any);
         auto* const consume = std::get_if<amqp::BasicConsume>(any.get());
-        sound_ = sound_ && consume;
+        require(consume != nullptr);
         method = std::make_unique<amqp::BasicConsume>(
             consume ? std::move(*consume) : amqp::BasicConsume());
     }
     void operator()(MessagePtr& message) {
-        const ByteView stored = in_.long_string();
+        const ByteView stored = string();
         if (!ok()) return;
         Result<MessagePtr> decoded = decode_message(pool_, stored);
-        sound_ = decoded.has_value();
-        if (!sound_) return;
-        message = std::move(*decoded);
+        require(decoded.has_value());
+        if (ok()) message = std::move(*decoded);
     }
-    bool ok() const { return in_.ok() && sound_; }
-    ByteView rest() const { return in_.rest(); }
 
 private:
-    ByteReader in_;
     MessagePool& pool_;
-    bool sound_ = true;
 };
 
 template <class Item, class Archive>
