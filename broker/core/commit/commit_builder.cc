@@ -403,11 +403,13 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
             });
             if (first == live_targets_.end()) break;
             const cluster::NodeId shard = shard_of(*first);
-            const auto of_shard = std::ranges::stable_partition(
-                live_targets_, [&](const Target& target) { return shard_of(target) != shard; });
-            write_to_shard(log, shard, written, pending, of_shard);
+            const auto of_shard = std::stable_partition(
+                live_targets_.begin(), live_targets_.end(), [&](const Target& target) {
+                    return shard_of(target) != shard;
+                });
+            write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
             ++replicated;
-            live_targets_.erase(of_shard.begin(), of_shard.end());
+            live_targets_.erase(of_shard, live_targets_.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
         pending.target_count = static_cast<std::uint32_t>(live_targets_.size());
@@ -486,7 +488,7 @@ void CommitBuilder::on_durable(Lsn lsn, const Topology& topology, std::vector<St
             QueueEntry* const known = queue ? &queue->entry : topology.find_entry(uid);
             if (!known || !known->unreclaimed) continue;
             if (const auto floor = known->take_reclaimable())
-                out.emplace_back(std::in_place_type<ReclaimRequest>, uid, *floor);
+                out.emplace_back(ReclaimRequest{uid, *floor});
         }
         for (const NoteApplied& mark : commit.marks) recorded_[mark.origin] = mark.number;
         durable_.ticket = commit.ticket;
