@@ -1,0 +1,22 @@
+// Settings that no source names, but that follow from the others or from the machine.
+#pragma once
+
+#include "broker/config/keys/key_rules.h"
+#include "broker/config/load/access_checks.h"
+
+#include <map>
+#include <string>
+
+namespace lvt::broker {
+
+/// Returns whether a node that has only a secret listens for peers, as a RabbitMQ node with a
+/// cookie does, so that `join_cluster` works. The data of a standalone broker stays standalone.
+[[nodiscard]] bool implies_cluster_listener(const Config& config);
+
+/// Adds the values in force for keys that no source has set, so that `leveret config` is complete.
+/// It must run last, because the checks of the other keys look at which ones are present.
+void add_values_in_force(
+    const Draft& draft, const std::map<std::string, std::string>& environment,
+    SettingMap& settings);
+
+}  // namespace lvt::broker
