@@ -122,11 +122,6 @@ private:
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);
     /// From the cluster's thread: a turn, after which clients may be let in.
     void call_core(std::function<void(Core&, Time)> action);
-    /// With few processors, clients and the links of queues are served on the core's thread.
-    bool has_sockets_on_core() const { return options_.config.io_threads == 0; }
-    /// The same as call_core(), from where the links of queues run.
-    template <class Action>
-    void feed_core(Action action);
     void forget_others(const std::vector<cluster::NodeId>& members);
     // application_listeners.cc; all but read_definition_files() run on the core's thread.
     /// Parses the files of load_definitions into definition_files_.
@@ -145,7 +140,9 @@ private:
     /// A client of the control socket that speaks AMQP.
     void take_owner(OwnedFd socket);
     void hand_over(Arrival&& arrival);
-    void wait_for_connections();
+    /// Calls `done`, on a lane's thread, once every lane has been without connections.
+    void when_lanes_empty(std::function<void()> done);
+    void drop_connections(Lane::Drop which);
     std::size_t connection_count() const;
     std::optional<ClusterStatus> cluster_status() const;
     void fail(Error error);
@@ -198,16 +195,16 @@ private:
     bool app_wanted_ = true;
     /// Between start and stop_app(); the core's thread.
     bool accepting_ = false;
-    /// Until the connections that stop_app() ends are gone.
+    /// Drops the connections that are still open some time after stop_app().
     std::unique_ptr<LoopTimer> app_timer_;
     std::function<void()> app_stopped_;
-    Milliseconds drop_connections_at_{0};
 
     mutable std::mutex mutex_;
     std::condition_variable changed_;
-    bool running_ = false;  // guarded by mutex_
-    bool failed_ = false;   // guarded by mutex_
-    bool stopped_ = false;  // guarded by mutex_
+    bool running_ = false;      // guarded by mutex_
+    bool failed_ = false;       // guarded by mutex_
+    bool stopped_ = false;      // guarded by mutex_
+    bool lanes_empty_ = false;  // guarded by mutex_
 };
 
 }  // namespace lvt::broker
