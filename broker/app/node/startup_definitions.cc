@@ -1,0 +1,102 @@
+#include "broker/app/node/startup_definitions.h"
+
+#include "broker/auth/password_hash.h"
+#include "broker/config/host/text_file.h"
+#include "broker/core/topology/topology.h"
+#include "broker/management/api/counted_json.h"
+#include "broker/management/json/definitions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace lvt::broker {
+namespace {
+
+using namespace std::string_view_literals;
+
+/// This hidden global parameter holds the digest of the files that were imported last.
+constexpr ByteView kImportedDigest = "\0imported_definitions"sv;
+
+/// Returns `path` itself, or the sorted *.json files in it if it is a directory.
+Result<std::vector<std::filesystem::path>> definition_paths(const std::filesystem::path& path) {
+    std::vector<std::filesystem::path> files;
+    std::error_code error;
+    if (!std::filesystem::is_directory(path, error)) {
+        files.push_back(path);
+        return files;
+    }
+    for (const auto& entry : std::filesystem::directory_iterator(path, error))
+        if (entry.path().extension() == ".json") files.push_back(entry.path());
+    if (error)
+        return Error{
+            ErrorKind::invalid,
+            fmt::format("load_definitions: {}: {}", path.string(), error.message())};
+    std::sort(files.begin(), files.end());
+    return files;
+}
+
+/// A file that no setting names must not replace the password that a setting names.
+void keep_default_user(const Config& config, ReadDefinitions& definitions) {
+    const bool named = std::ranges::any_of(config.settings, [](const Setting& one) {
+        return (one.key == "default_user" || one.key == "default_pass") && one.source != "default";
+    });
+    if (!config.definitions_are_unnamed || !named) return;
+    const DefaultUser& user = config.default_user;
+    for (MetadataCommand& command : definitions.commands) {
+        auto* const put = std::get_if<PutUser>(&command);
+        if (!put || put->name != user.name || verify_password(user.password, put->password_hash))
+            continue;
+        put->password_hash = hash_password(user.password, SystemRandom().bytes(4));
+        definitions.ignored.push_back(
+            fmt::format("user '{}' keeps the password of default_pass", user.name));
+    }
+}
+
+}  // namespace
+
+Result<std::deque<DefinitionFile>> read_startup_definitions(
+    const Config& config, const Topology& topology, const PasswordRule& passwords, Random& random,
+    LogSink& log) {
+    std::deque<DefinitionFile> imports;
+    const std::filesystem::path& path = config.load_definitions;
+    if (path.empty()) return imports;
+    const auto files = definition_paths(path);
+    if (files.has_error()) return files.error();
+    if (files->empty()) {
+        log.log(LogLevel::warning, "load_definitions: {} has no *.json", path.string());
+        return imports;
+    }
+    const std::uint64_t memory = definitions_memory_max(config.memory_total_bytes);
+    Bytes digest = "none";
+    for (const std::filesystem::path& file : *files) {
+        const auto text = read_text_file(file, memory / 2);
+        if (text.has_error())
+            return Error{ErrorKind::invalid, "load_definitions: " + text.error().message};
+        // The digest of the earlier files is the salt, so the last digest covers all of them.
+        if (config.definitions_skip_if_unchanged) digest = salted_sha256(*text, digest);
+        auto definitions = read_definitions_within(memory, *text, "/", random, passwords);
+        if (definitions.has_error())
+            return Error{
+                ErrorKind::invalid,
+                fmt::format("{}: {}", file.string(), definitions.error().message)};
+        keep_default_user(config, *definitions);
+        for (const std::string& line : definitions->ignored)
+            log.log(LogLevel::warning, "{}: {}", file.string(), line);
+        imports.push_back({file.string(), import_of(std::move(*definitions))});
+    }
+    const auto last = topology.global_parameters().find(kImportedDigest);
+    const bool recorded = last != topology.global_parameters().end();
+    const Bytes value = fmt::format("\"{}\"", digest);
+    if (config.definitions_skip_if_unchanged && recorded && last->second == value) {
+        log.log(LogLevel::info, "load_definitions: {} is unchanged and skipped", path.string());
+        imports.clear();
+    } else if (config.definitions_skip_if_unchanged || recorded) {
+        imports.back().import.commands.emplace_back(
+            PutGlobalParameter{Bytes(kImportedDigest), value});
+    }
+    return imports;
+}
+
+}  // namespace lvt::broker
