@@ -8,6 +8,7 @@ leveret_library(leveret_config COLD
         budgets.cc
         keys/cluster_key_rules.cc
         syntax/conf_file.cc
+        keys/core_key_rules.cc
         host/descriptor_shares.cc
         syntax/encrypted_value.cc
         keys/encryption_key_rules.cc
@@ -19,6 +20,7 @@ leveret_library(leveret_config COLD
         load/erlang_terms.cc
         load/file_settings.cc
         load/image.cc
+        load/implied_settings.cc
         keys/key_rules.cc
         load/load_config.cc
         keys/login_key_rules.cc
@@ -26,6 +28,7 @@ leveret_library(leveret_config COLD
         keys/management_key_rules.cc
         keys/nearest_key.cc
         network.cc
+        plugins.cc
         host/port_owner.cc
         keys/prometheus_key_rules.cc
         keys/security_key_rules.cc

@@ -11,6 +11,7 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/result.h"
+#include "broker/config/core_rules.h"
 
 #include <cstdint>
 #include <filesystem>
@@ -24,6 +25,9 @@ namespace lvt::broker {
 
 /// The exit code of a process whose configuration is wrong (EX_CONFIG).
 inline constexpr int kConfigExitCode = 78;
+
+/// Peers connect to this port unless cluster.listener names another one.
+inline constexpr std::uint16_t kDefaultPeerPort = 25672;
 
 /// An address to listen on. `host` is numeric; "::" means both families.
 struct ListenAddress {
@@ -103,12 +107,17 @@ struct StorageOverrides {
 struct PrometheusConfig {
     /// Nothing: no port is opened.
     std::optional<ListenAddress> listener;
+    std::optional<ListenAddress> tls_listener;
+    /// It belongs to tls_listener.
+    TlsConfig tls;
     /// Without a slash at its end.
     std::string path = "/metrics";
     /// There are the metrics of single objects, not only below /per-object.
     bool per_object = false;
     /// Only users who may watch the broker are told.
     bool login = false;
+
+    bool is_served() const { return listener || tls_listener; }
 };
 
 /// The HTTP API's listener and what it lets in.
@@ -128,6 +137,10 @@ struct ManagementConfig {
     bool no_passwords = false;
     /// Policies of operators are changed by `leveret ctl` alone.
     bool operator_policies_fixed = false;
+    /// Only `leveret ctl` adds and removes replicas.
+    bool replicas_fixed = false;
+    /// Every response carries these headers. Their names are in lower case.
+    std::map<std::string, std::string> headers;
 };
 
 /// Amazon SQS's API on the queues of one virtual host.
@@ -186,6 +199,17 @@ struct Config {
 
     /// Definitions in JSON that are imported at every start: a file, or a directory of *.json; empty: none.
     std::filesystem::path load_definitions;
+    /// The image found the file, and no setting names it. The default user is then created as
+    /// usual, and a failed import is only a warning.
+    bool definitions_are_unnamed = false;
+    bool definitions_skip_if_unchanged = false;
+    /// `rabbitmq-plugins` keeps its list there (plugins.h).
+    std::filesystem::path plugins_file;
+
+    CoreRules rules;
+    /// The HTTP API shows these labels.
+    std::map<std::string, std::string> cluster_tags;
+    std::map<std::string, std::string> node_tags;
 
     DefaultUser default_user;
     PasswordDemand password_demand;
@@ -223,6 +247,10 @@ struct Config {
 
     /// cluster_formation.* and aws.prefer_imdsv2 as given, each checked: for discovery::make_discovery(), which reads their environment variables itself.
     std::map<std::string, std::string> cluster_formation;
+    /// Only the secret asks for cluster.listener, so a blank node can start without it.
+    bool cluster_listener_is_implied = false;
+    /// It is cluster_formation.target_cluster_size_hint.
+    std::uint32_t target_cluster_size = 1;
     /// Nothing: the file does not say.
     std::optional<Replicate> replicate;
     /// queue_leader_locator takes precedence over its older name, queue_master_locator.
@@ -239,6 +267,9 @@ struct Config {
     /// Lines to log at start: keys without effect here, keys of later parts.
     std::vector<std::string> warnings;
 };
+
+/// Returns whether the node listens for peers: it has cluster.listener or peer discovery.
+[[nodiscard]] bool wants_cluster(const Config& config);
 
 /// Where load_config() looks. process_sources() fills it for the executable; an embedded broker gives `set` alone.
 struct ConfigSources {

@@ -38,7 +38,7 @@ Result<std::vector<std::filesystem::path>> definition_paths(const std::filesyste
 }
 
 /// A file that no setting names must not replace the password that a setting names.
-void keep_default_user(const Config& config, ReadDefinitions& definitions) {
+void keep_default_user(const Config& config, Random& random, ReadDefinitions& definitions) {
     const bool named = std::ranges::any_of(config.settings, [](const Setting& one) {
         return (one.key == "default_user" || one.key == "default_pass") && one.source != "default";
     });
@@ -48,7 +48,7 @@ void keep_default_user(const Config& config, ReadDefinitions& definitions) {
         auto* const put = std::get_if<PutUser>(&command);
         if (!put || put->name != user.name || verify_password(user.password, put->password_hash))
             continue;
-        put->password_hash = hash_password(user.password, SystemRandom().bytes(4));
+        put->password_hash = hash_password(user.password, random.bytes(4));
         definitions.ignored.push_back(
             fmt::format("user '{}' keeps the password of default_pass", user.name));
     }
@@ -74,14 +74,15 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
         const auto text = read_text_file(file, memory / 2);
         if (text.has_error())
             return Error{ErrorKind::invalid, "load_definitions: " + text.error().message};
-        // The digest of the earlier files is the salt, so the last digest covers all of them.
-        if (config.definitions_skip_if_unchanged) digest = salted_sha256(*text, digest);
+        // A password hash with a fixed salt is a SHA-256 digest. The chain covers all files.
+        if (config.definitions_skip_if_unchanged)
+            digest = hash_password(digest.append(hash_password(*text, "file")), "list");
         auto definitions = read_definitions_within(memory, *text, "/", random, passwords);
         if (definitions.has_error())
             return Error{
                 ErrorKind::invalid,
                 fmt::format("{}: {}", file.string(), definitions.error().message)};
-        keep_default_user(config, *definitions);
+        keep_default_user(config, random, *definitions);
         for (const std::string& line : definitions->ignored)
             log.log(LogLevel::warning, "{}: {}", file.string(), line);
         imports.push_back({file.string(), import_of(std::move(*definitions))});

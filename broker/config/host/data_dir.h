@@ -19,6 +19,11 @@ inline constexpr const char* kDataDirVariables[] = {
 /// A broker has been there.
 [[nodiscard]] bool holds_data(const std::filesystem::path& directory);
 
+/// The directory has the identity and the votes of a cluster node.
+[[nodiscard]] bool belongs_to_cluster(const std::filesystem::path& directory);
+/// While this file is in a data directory, the next start removes all data.
+inline constexpr const char* kResetMarkFile = "reset";
+
 /// This process's environment.
 [[nodiscard]] std::map<std::string, std::string> process_environment();
 

@@ -4,7 +4,7 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::string_view kErlang = "there is no Erlang runtime here";
-constexpr std::string_view kMirrors = "there are no mirrored queues here";
+constexpr std::string_view kMirrors = "cluster.replicate and policies decide what is replicated";
 constexpr std::string_view kStore = "the store is not RabbitMQ's";
 constexpr std::string_view kStatistics = "statistics are exact and cost nothing to collect";
 constexpr std::string_view kTimes = "the HTTP server has times of its own";
@@ -15,11 +15,11 @@ constexpr std::string_view kFormat = "the log's format is fixed";
 constexpr std::string_view kRotation = "files are opened again on SIGHUP: let logrotate turn them";
 constexpr std::string_view kCategory = "only connections have a level of their own";
 constexpr std::string_view kPasswords = "passwords are kept as salted SHA-256";
-constexpr std::string_view kLimits = "this limit is not enforced in this version";
 constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are served without what this is about";
 constexpr std::string_view kAmqp10 = "listeners speak AMQP 0-9-1 alone";
 constexpr std::string_view kLinks = "there are no shovels and federation links here";
-constexpr std::string_view kTypes = "every type that there is can be declared";
+constexpr std::string_view kCompression = "the HTTP API compresses if the client accepts gzip";
+constexpr std::string_view kReplicas = "a queue has three replicas, and lost ones are replaced";
 constexpr std::string_view kPartitions =
     "a minority never serves, so there is no strategy to choose";
 
@@ -42,18 +42,9 @@ constexpr IdleKey kIdle[] = {
     {"password_hashing_module", kPasswords},
     {"anonymous_login_user", "nobody logs in without a name"},
     {"anonymous_login_pass", "nobody logs in without a name"},
-    {"connection_max", kLimits},
-    {"max_connections", kLimits},
-    {"ranch_connection_max", kLimits},
-    {"cluster_queue_limit", kLimits},
-    {"cluster_exchange_limit", kLimits},
-    {"runtime_parameters.limits.*", kLimits},
+    {"runtime_parameters.limits.*", kLinks},
     {"session_max_per_connection", kAmqp10},
     {"link_max_per_session", kAmqp10},
-    {"channel_max_per_node", kLimits},
-    {"consumer_max_per_channel", kLimits},
-    {"vhost_max", kLimits},
-    {"default_limits.*", kLimits},
     {"ssl_options", "set the options one by one"},
     {"ssl_options.dh", "keys are agreed on elliptic curves"},
     {"ssl_options.dhfile", "keys are agreed on elliptic curves"},
@@ -108,8 +99,8 @@ constexpr IdleKey kIdle[] = {
     {"management.listener.ssl_opts.*", "management.listener.ssl is not true"},
     {"prometheus.tcp.*", kTimes},
     {"prometheus.filter_aggregated_queue_metrics_pattern", "all queues are counted"},
-    {"management.tcp.compress", "answers are not compressed"},
-    {"management.ssl.compress", "answers are not compressed"},
+    {"management.tcp.compress", kCompression},
+    {"management.ssl.compress", kCompression},
     {"management.ssl.idle_timeout", kTimes},
     {"management.ssl.inactivity_timeout", kTimes},
     {"management.ssl.request_timeout", kTimes},
@@ -118,6 +109,13 @@ constexpr IdleKey kIdle[] = {
     {"management.ssl.secure_renegotiate", kTlsAlways},
     {"management.ssl.honor_ecc_order", kTlsAlways},
     {"management.tcp.*", kTimes},
+    {"management.ssl.backlog", kSocket},
+    {"management.ssl.shutdown_timeout", kTimes},
+    {"management.ssl.reuse_sessions", "connections live long: sessions are not resumed"},
+    {"management.delegate_count", kErlang},
+    {"management.login_session_timeout", "the server keeps no sessions: every request logs in"},
+    {"management.require_auth_for_api_reference", "the page at /api only links to the API"},
+    {"prometheus.ssl.*", kTimes},
     {"mnesia_table_loading_retry_timeout", kStore},
     {"mnesia_table_loading_retry_limit", kStore},
     {"message_store_shutdown_timeout", kStore},
@@ -128,6 +126,8 @@ constexpr IdleKey kIdle[] = {
     {"lazy_queue_explicit_gc_run_operation_threshold", kStore},
     {"queue_explicit_gc_run_operation_threshold", kStore},
     {"classic_queue.default_version", kStore},
+    {"quorum_queue.initial_cluster_size", kReplicas},
+    {"quorum_queue.continuous_membership_reconciliation.*", kReplicas},
     {"quorum_queue.*", kStore},
     {"raft.*", kStore},
     {"vhost_restart_strategy", "a vhost cannot fail alone"},
@@ -135,8 +135,14 @@ constexpr IdleKey kIdle[] = {
     {"deprecated_features.*", "nothing is switched off"},
     {"feature_flags.*", "every feature is on"},
     {"motd_file", "there is no banner"},
-    {"queue_types.*", kTypes},
-    {"exchange_types.*", kTypes},
+    {"queue_types.stream.enabled", "there are no streams here"},
+    {"default_policies.operator.$.classic_queues.queue_version", kStore},
+    {"default_policies.operator.$.classic_queues.*", kMirrors},
+    {"default_policies.operator.$.max_in_memory_bytes", "queues page to disk by their own budget"},
+    {"default_policies.operator.$.max_in_memory_length", "queues page to disk by their own budget"},
+    {"definitions.hashing.algorithm", "files are compared by SHA-256"},
+    {"cluster_keepalive_interval", "nodes check each other at a fixed interval"},
+    {"message_interceptors.*", "only timestamps and the routing node are added to messages"},
     {"metadata_store.*", kStore},
     {"prevent_startup_if_node_was_reset", "a node that was reset starts blank"},
     {"consumer_disconnected_timeout", "consumers of a lost node are gone at once"},
@@ -181,24 +187,19 @@ constexpr std::string_view kTrust[] = {
     "ssl_options.key.$",
     "ssl_options.psk_identity"};
 constexpr std::string_view kManagement[] = {"management.*"};
-constexpr std::string_view kPrometheus[] = {"prometheus.ssl.*"};
-constexpr std::string_view kClustering[] = {
-    "cluster_keepalive_interval", "cluster_tags.*", "node_tags.*", "aws.*"};
+constexpr std::string_view kClustering[] = {"aws.*"};
 constexpr std::string_view kDefinitions[] = {"definitions.*"};
-constexpr std::string_view kDefaults[] = {"default_users.*", "default_policies.*"};
 constexpr std::string_view kProtocols[] = {
     "mqtt.*", "web_mqtt.*", "stomp.*", "web_stomp.*", "stream.*", "amqp1_0.*"};
 constexpr std::string_view kAuthentication[] = {
     "auth_cache.*", "auth_http.*", "auth_ldap.*", "auth_oauth2.*"};
-constexpr std::string_view kTracing[] = {"event_exchange.*", "message_interceptors.*"};
+constexpr std::string_view kTracing[] = {"event_exchange.*"};
 
 constexpr LaterPart kLater[] = {
     {"trust in another form", "PEM files of ssl_options are read and nothing else", kTrust},
-    {"the rest of the HTTP API", "management.tcp.* and management.ssl.* serve it", kManagement},
-    {kMetricsOverTls, "prometheus.tcp.port serves them", kPrometheus},
+    {"the rest of the HTTP API", "the web page has no OAuth 2 login", kManagement},
     {"the rest of clustering", "cluster_formation.* forms clusters", kClustering},
     {kOtherDefinitions, "only load_definitions is imported", kDefinitions},
-    {"more users and policies by default", "there is default_user", kDefaults},
     {"any other protocol", "listeners speak AMQP 0-9-1 alone", kProtocols},
     {"any other authentication", "users are those of the broker itself", kAuthentication},
     {"intercepting messages", "nothing is intercepted", kTracing},

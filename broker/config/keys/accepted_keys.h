@@ -20,8 +20,7 @@ struct LaterPart {
     std::span<const std::string_view> patterns;
 };
 
-/// Parts that more depends on than a warning.
-inline constexpr std::string_view kMetricsOverTls = "metrics over TLS";
+/// A broker that is meant to get its definitions from elsewhere creates no default user.
 inline constexpr std::string_view kOtherDefinitions = "definitions from elsewhere";
 
 [[nodiscard]] std::span<const IdleKey> idle_keys();

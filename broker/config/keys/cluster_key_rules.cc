@@ -19,6 +19,10 @@ const KeyRule kClusterKeyRules[] = {
     {"cluster.listener",
      nullptr,
      [](Draft& d, const std::string& name, const std::string& value) {
+         if (value == "none") {
+             d.config.cluster_formation.erase("cluster.listener");
+             return Expected{};
+         }
          ListenAddress parsed;
          Expected expected = parse_listen_address(value, parsed);
          if (expected.empty()) d.config.cluster_formation["cluster." + name] = value;

@@ -111,6 +111,9 @@ const KeyRule
                  return value == "local_filesystem" ? Expected{} : Expected{"local_filesystem"};
              }},
             {"definitions.local.path", nullptr, TAKE(take_path(value, d.config.load_definitions))},
+            {"definitions.skip_if_unchanged",
+             "false",
+             TAKE(parse_boolean(value, d.config.definitions_skip_if_unchanged))},
             {"loopback_users",
              nullptr,
              [](Draft& d, const std::string&, const std::string& value) {
@@ -131,6 +134,11 @@ const KeyRule
             {"cluster_name",
              nullptr,
              TAKE(take_text(value, kNameMax, d.config.server.cluster_name))},
+
+            {"cluster_tags.$",
+             nullptr,
+             TAKE(take_text(value, kNameMax, d.config.cluster_tags[name]))},
+            {"node_tags.$", nullptr, TAKE(take_text(value, kNameMax, d.config.node_tags[name]))},
 
             {"heartbeat", "60", TAKE(take_integer(value, 0, 65535, d.config.heartbeat_s))},
             {"frame_max", "131072", TAKE(take_bytes(value, 4096, 0x7fffffff, d.config.frame_max))},
@@ -234,6 +242,7 @@ std::span<const KeyRule> key_rules() {
     static const std::vector<KeyRule> kAll = [] {
         std::vector<KeyRule> all(std::begin(kRules), std::end(kRules));
         for (const KeyRule& rule : security_key_rules()) all.push_back(rule);
+        for (const KeyRule& rule : core_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : login_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : tls_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : prometheus_key_rules()) all.push_back(rule);
@@ -251,6 +260,7 @@ std::string canonical_key(std::string_view key) {
         {"vm_memory_high_watermark", "vm_memory_high_watermark.relative"},
         {"product.name", "server.product"},
         {"max_channels_per_connection", "channel_max"},
+        {"max_connections", "connection_max"},
         {"product.version", "server.version"},
         {"log.level", "log.default.level"},
         {"prometheus.listener.port", "prometheus.tcp.port"},

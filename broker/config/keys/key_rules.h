@@ -48,6 +48,7 @@ struct Draft {
     TlsDraft tls;
     TlsDraft management_tls = {.config = {.key = "management.ssl"}};
     TlsDraft sqs_tls = {.config = {.key = "sqs.ssl"}};
+    TlsDraft prometheus_tls = {.config = {.key = "prometheus.ssl"}};
     TlsDraft link_tls = {.config = {.key = "cluster.tls", .verify_peer = true}};
     std::optional<LinkTlsMode> link_tls_mode;
     DecoderSettings decoder;
@@ -70,6 +71,10 @@ struct Draft {
     int linger_timeout_s = 0;
     std::optional<std::uint16_t> prometheus_port;
     std::string prometheus_ip;
+    std::optional<std::uint16_t> prometheus_tls_port;
+    std::string prometheus_tls_ip;
+    /// It is ranch_connection_max, which counts if it is lower than connection_max.
+    CountLimit ranch_connections;
     std::optional<std::uint16_t> sqs_port;
     std::string sqs_ip;
     std::optional<std::uint16_t> sqs_tls_port;
@@ -129,6 +134,8 @@ struct KeyRule {
 [[nodiscard]] std::span<const KeyRule> encryption_key_rules();
 /// Those of the HTTP API.
 [[nodiscard]] std::span<const KeyRule> management_key_rules();
+/// Those of CoreRules.
+[[nodiscard]] std::span<const KeyRule> core_key_rules();
 /// Those of logins.
 [[nodiscard]] std::span<const KeyRule> login_key_rules();
 

@@ -3,6 +3,7 @@
 #include "broker/config/keys/takers.h"
 
 #include <limits>
+#include <algorithm>
 
 namespace lvt::broker {
 namespace {
@@ -25,6 +26,12 @@ Expected take_number(const std::string& value, std::int64_t max, T& out) {
     Expected expected = parse_integer(value, 0, max, number);
     if (expected.empty()) out = static_cast<T>(number);
     return expected;
+}
+
+Expected take_header(const std::string& value, const char* header, Draft& draft) {
+    const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' '; };
+    if (std::ranges::any_of(value, is_control)) return "one line of text";
+    return take_text(value, kPathMax, draft.config.management.headers[header]);
 }
 
 const KeyRule kManagementKeyRules[] = {
@@ -54,6 +61,36 @@ const KeyRule kManagementKeyRules[] = {
      nullptr,
      [](Draft& d, const std::string&, const std::string& value) {
          return parse_boolean(value, d.config.management.operator_policies_fixed);
+     }},
+    {"management.restrictions.quorum_queue_replica_operations.disabled",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return parse_boolean(value, d.config.management.replicas_fixed);
+     }},
+    {"management.csp.policy",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_header(value, "content-security-policy", d);
+     }},
+    {"management.hsts.policy",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_header(value, "strict-transport-security", d);
+     }},
+    {"management.headers.content_type_options",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_header(value, "x-content-type-options", d);
+     }},
+    {"management.headers.frame_options",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_header(value, "x-frame-options", d);
+     }},
+    {"management.headers.xss_protection",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_header(value, "x-xss-protection", d);
      }},
     {"management.tcp.port",
      nullptr,

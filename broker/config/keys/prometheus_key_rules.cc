@@ -48,6 +48,16 @@ const KeyRule kPrometheusKeyRules[] = {
      [](Draft& d, const std::string&, const std::string& value) {
          return take_address(value, d.prometheus_ip);
      }},
+    {"prometheus.ssl.port",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_port(value, d.prometheus_tls_port);
+     }},
+    {"prometheus.ssl.ip",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_address(value, d.prometheus_tls_ip);
+     }},
     {"prometheus.path",
      nullptr,
      [](Draft& d, const std::string&, const std::string& value) {

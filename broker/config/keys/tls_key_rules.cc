@@ -124,6 +124,7 @@ std::span<const KeyRule> tls_key_rules() {
     static const auto kAmqp = patterns_of("ssl_options");
     static const auto kHttp = patterns_of("management.ssl");
     static const auto kSqs = patterns_of("sqs.ssl");
+    static const auto kMetrics = patterns_of("prometheus.ssl");
     static const auto kLinks = patterns_of("cluster.tls");
     static const std::vector<KeyRule> kAll = [] {
         constexpr std::make_index_sequence<kKeyCount> kEach;
@@ -137,6 +138,7 @@ std::span<const KeyRule> tls_key_rules() {
         };
         add(rules_of<&Draft::management_tls>(kHttp, kEach));
         add(rules_of<&Draft::sqs_tls>(kSqs, kEach));
+        add(rules_of<&Draft::prometheus_tls>(kMetrics, kEach));
         add(rules_of<&Draft::link_tls>(kLinks, kOfLinks));
         return all;
     }();

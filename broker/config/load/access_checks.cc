@@ -12,7 +12,7 @@ namespace {
 // RabbitMQ's ports.
 constexpr std::uint16_t kManagementPort = 15672;
 constexpr std::uint16_t kManagementTlsPort = 15671;
-constexpr std::uint16_t kLinksPort = 25672;
+constexpr std::uint16_t kPrometheusPort = 15692;
 
 bool is_of_management(const Assignment& one) {
     return one.key == "management.enabled" || one.key.starts_with("management.tcp.") ||
@@ -73,14 +73,13 @@ Result<void> check_logins(Draft& draft, const SettingMap& settings) {
 Result<std::optional<Assignment>> links_listener(
     const Draft& draft, const SettingMap& settings, const std::string& encrypted_by) {
     const auto& formation = draft.config.cluster_formation;
-    const auto has = [&formation](std::string_view prefix) {
-        return std::ranges::any_of(
-            formation, [prefix](const auto& one) { return one.first.starts_with(prefix); });
-    };
     const std::optional<Assignment> nothing;
-    if (!has("cluster.listener") && !has("cluster_formation.peer_discovery_backend") &&
-        !has("cluster_formation.classic_config.nodes"))
-        return nothing;
+    if (!wants_cluster(draft.config)) return nothing;
+    if (const auto said = settings.find("cluster.listener");
+        said != settings.end() && said->second.value == "none")
+        return Error{
+            ErrorKind::invalid,
+            said->second.source + ": cluster.listener: peer discovery needs a listener"};
     if (!encrypted_by.empty() && draft.link_tls_mode.value_or(LinkTlsMode::off) == LinkTlsMode::off)
         return Error{
             ErrorKind::invalid,
@@ -89,7 +88,7 @@ Result<std::optional<Assignment>> links_listener(
                 "cluster.tls.mode = required",
                 encrypted_by)};
     if (draft.links_ip.empty()) return nothing;
-    ListenAddress bound{"::", kLinksPort};
+    ListenAddress bound{"::", kDefaultPeerPort};
     if (const auto said = formation.find("cluster.listener"); said != formation.end()) {
         const Expected fault = parse_listen_address(said->second, bound);
         ASSERT(fault.empty());
@@ -171,6 +170,28 @@ void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral)
     // Whoever looks at certificates here wants one.
     if (source_of(settings, "management.ssl.fail_if_no_peer_cert").empty())
         tls.fail_if_no_peer_cert = tls.verify_peer;
+}
+
+Result<void> finish_prometheus(Draft& draft, bool ephemeral) {
+    const auto address = [ephemeral](const std::string& ip, std::uint16_t port) {
+        const std::string everywhere = ephemeral ? "127.0.0.1" : "::";
+        return ListenAddress{ip.empty() ? everywhere : ip, port};
+    };
+    PrometheusConfig& prometheus = draft.config.prometheus;
+    prometheus.tls = finished(draft.prometheus_tls);
+    // As in RabbitMQ, TLS replaces the default port.
+    const bool over_tls = draft.prometheus_tls_port || !prometheus.tls.identity.certfile.empty();
+    if (draft.prometheus_enabled && !draft.prometheus_port && !over_tls)
+        draft.prometheus_port = ephemeral ? 0 : kPrometheusPort;
+    if (draft.prometheus_port)
+        prometheus.listener = address(draft.prometheus_ip, *draft.prometheus_port);
+    if (!over_tls) return {};
+    const std::uint16_t usual = ephemeral ? 0 : kPrometheusPort - 1;
+    prometheus.tls_listener =
+        address(draft.prometheus_tls_ip, draft.prometheus_tls_port.value_or(usual));
+    if (const std::string fault = fault_of(prometheus.tls); !fault.empty())
+        return Error{ErrorKind::invalid, fault};
+    return {};
 }
 
 Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral) {

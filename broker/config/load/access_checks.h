@@ -35,6 +35,8 @@ using SettingMap = std::map<std::string, Setting>;
 
 /// The HTTP API's listeners and what they want of their clients.
 void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral);
+/// Sets the listeners of the metrics. It fails if the TLS keys do not fit together.
+[[nodiscard]] Result<void> finish_prometheus(Draft& draft, bool ephemeral);
 /// Those of SQS's API. invalid: a key is missing or has no effect.
 [[nodiscard]] Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral);
 

@@ -40,7 +40,6 @@ public:
         memory();
         discovery();
         LVT_TRY(erlang_arguments());
-        notes();
         return std::move(out_);
     }
 
@@ -180,11 +179,6 @@ private:
             if (!one.key.empty()) assign(one.name, std::move(one.key), std::move(one.value));
             out_.warnings.push_back(std::move(one.advice));
         }
-    }
-
-    void notes() {
-        if (find("RABBITMQ_ENABLED_PLUGINS_FILE"))
-            no_effect("RABBITMQ_ENABLED_PLUGINS_FILE", "there are no plugins");
     }
 
     const std::map<std::string, std::string>& environment_;

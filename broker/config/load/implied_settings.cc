@@ -3,11 +3,13 @@
 #include "broker/config/budgets.h"
 #include "broker/config/host/data_dir.h"
 #include "cluster/discovery/registry.h"
+#include "broker/config/plugins.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
+#include <cstdlib>
 
 namespace lvt::broker {
 namespace {
@@ -87,6 +89,9 @@ void add_http_values(const Draft& draft, ValuesInForce& values) {
     values.add(
         "management.restrictions.operator_policy_changes.disabled",
         management.operator_policies_fixed);
+    values.add(
+        "management.restrictions.quorum_queue_replica_operations.disabled",
+        management.replicas_fixed);
     values.add("management.path_prefix", management.path_prefix);
     values.add("management.cors.max_age", management.cors_max_age_s);
     values.add("management.http.max_body_size", management.body_bytes_max);
@@ -116,7 +121,7 @@ void add_cluster_values(
     values.add("cluster.replicate", "durable");
     values.add("cluster.tls.mode", "off");
     if (config.link_tls.mode != LinkTlsMode::off) values.add_tls(config.link_tls.tls);
-    if (!has_discovery_keys(config)) return values.add("cluster.listener", "none");
+    if (!wants_cluster(config)) return values.add("cluster.listener", "none");
     values.add("cluster.listener", kDefaultPeerPort);
     // The proxy variables count only if a file has a proxy key, so they are left out here.
     values.add_discovery("cluster_formation", discovery::formation_settings(), {});
@@ -139,6 +144,14 @@ void add_storage_values(const Config& config, ValuesInForce& values) {
 
 }  // namespace
 
+bool wants_cluster(const Config& config) {
+    return std::ranges::any_of(config.cluster_formation, [](const auto& one) {
+        return one.first == "cluster.listener" ||
+               one.first == "cluster_formation.peer_discovery_backend" ||
+               one.first.starts_with("cluster_formation.classic_config.nodes");
+    });
+}
+
 bool implies_cluster_listener(const Config& config) {
     const auto secret = config.cluster_formation.find("cluster.secret");
     if (secret == config.cluster_formation.end() || secret->second.empty()) return false;
@@ -149,6 +162,33 @@ bool implies_cluster_listener(const Config& config) {
     std::error_code error;
     return !holds_data(config.data_dir) || belongs_to_cluster(config.data_dir) ||
            std::filesystem::exists(config.data_dir / kResetMarkFile, error);
+}
+
+void finish_deployment(Draft& draft, const SettingMap& settings, const ConfigSources& sources) {
+    Config& config = draft.config;
+    const auto is_found_file = [&](const Setting& one) {
+        return one.key == "load_definitions" && one.source == source_of(settings, one.key);
+    };
+    config.definitions_are_unnamed = !settings.contains("definitions.local.path") &&
+                                     std::ranges::any_of(sources.image_settings, is_found_file);
+
+    const auto hint = config.cluster_formation.find("cluster_formation.target_cluster_size_hint");
+    if (hint != config.cluster_formation.end())
+        config.target_cluster_size =
+            static_cast<std::uint32_t>(std::strtoul(hint->second.c_str(), nullptr, 10));
+
+    CountLimit& connections = config.rules.limits.connections;
+    if (draft.ranch_connections && (!connections || *draft.ranch_connections < *connections))
+        connections = draft.ranch_connections;
+
+    if (config.data_dir.empty()) return;
+    config.plugins_file = enabled_plugins_file(sources.environment, config.data_dir);
+    const Result<PluginNames> plugins = read_enabled_plugins(config.plugins_file);
+    if (plugins.has_error()) return config.warnings.push_back(plugins.error().message);
+    for (const std::string& name : *plugins)
+        if (const std::string_view missing = missing_without(name); !missing.empty())
+            config.warnings.push_back(fmt::format(
+                "{}: {} is not in this broker: {}", config.plugins_file.string(), name, missing));
 }
 
 void add_values_in_force(

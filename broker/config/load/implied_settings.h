@@ -13,6 +13,9 @@ namespace lvt::broker {
 /// cookie does, so that `join_cluster` works. The data of a standalone broker stays standalone.
 [[nodiscard]] bool implies_cluster_listener(const Config& config);
 
+/// Completes what deployment tools bring along: the definitions, the plugins and the cluster size.
+void finish_deployment(Draft& draft, const SettingMap& settings, const ConfigSources& sources);
+
 /// Adds the values in force for keys that no source has set, so that `leveret config` is complete.
 /// It must run last, because the checks of the other keys look at which ones are present.
 void add_values_in_force(

@@ -9,6 +9,7 @@
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
 #include "protocol/base/assert.h"
+#include "broker/config/load/implied_settings.h"
 
 #include <fmt/format.h>
 
@@ -41,6 +42,8 @@ public:
             given_.push_back({key, value, "--set", Level::set});
         LVT_TRY(assign_all());
         report_overrides();
+        stay_with_earlier_data();
+        if (environment->encrypts_links.empty()) LVT_TRY(imply_cluster_listener());
         const auto links = links_listener(draft_, settings_, environment->encrypts_links);
         if (links.has_error()) return links.error();
         if (*links) LVT_TRY(assign(**links));
@@ -110,6 +113,14 @@ private:
             LVT_TRY(assign(one));
         }
         return {};
+    }
+
+    Result<void> imply_cluster_listener() {
+        if (sources_.ephemeral || settings_.contains("cluster.listener") ||
+            !implies_cluster_listener(config()))
+            return {};
+        config().cluster_listener_is_implied = true;
+        return assign({"cluster.listener", std::to_string(kDefaultPeerPort), "default"});
     }
 
     /// Where peers dial, unless it was said: a task of Marathon at its agent's ports, a node whose name was given with a host at that host, as in RabbitMQ.
@@ -242,7 +253,7 @@ private:
              key == "data_dir" || key.starts_with("management.tcp") ||
              key.starts_with("management.ssl.") || key == "management.enabled" ||
              key == "management.listener.ssl" || key.starts_with("prometheus.tcp.") ||
-             key == "prometheus.enabled" || key.starts_with("sqs.tcp.") ||
+             key.starts_with("prometheus.ssl.") || key == "prometheus.enabled" || key.starts_with("sqs.tcp.") ||
              key.starts_with("sqs.ssl.") || key == "pid_file"))
             return {};
         displace(rule, given.level);
@@ -344,12 +355,12 @@ private:
         // RabbitMQ makes nobody either where definitions are to come.
         if (later_.contains(kOtherDefinitions) && config().load_definitions.empty())
             config().default_user.vhost.clear();
-        stay_with_earlier_data();
-        finish_prometheus();
+        finish_deployment(draft_, settings_, sources_);
         finish_management_listeners();
         finish_identity();
         finish_limits();
         finish_log();
+        add_values_in_force(draft_, sources_.environment, settings_);
         for (auto& [key, setting] : settings_) config().settings.push_back(std::move(setting));
     }
 
@@ -385,6 +396,7 @@ private:
         if (!config().tls_listeners.empty()) fault = fault_of(tls);
         if (fault.empty() && draft_.management_tls_port) fault = fault_of(http_tls);
         if (!fault.empty()) return Error{ErrorKind::invalid, fault};
+        LVT_TRY(finish_prometheus(draft_, sources_.ephemeral));
         return finish_sqs(draft_, settings_, sources_.ephemeral);
     }
 
@@ -410,18 +422,6 @@ private:
             wanted.string()));
         config().data_dir = earlier;
         said = {"data_dir", earlier.string(), "default"};
-    }
-
-    void finish_prometheus() {
-        constexpr std::uint16_t kPort = 15692;
-        const bool over_tls = later_.contains(kMetricsOverTls);
-        if (draft_.prometheus_enabled && !draft_.prometheus_port && !over_tls)
-            draft_.prometheus_port = sources_.ephemeral ? 0 : kPort;
-        if (!draft_.prometheus_port) return;
-        const std::string everywhere = sources_.ephemeral ? "127.0.0.1" : "::";
-        config().prometheus.listener = {
-            draft_.prometheus_ip.empty() ? everywhere : draft_.prometheus_ip,
-            *draft_.prometheus_port};
     }
 
     void finish_management_listeners() {

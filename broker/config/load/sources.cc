@@ -120,6 +120,11 @@ bool holds_data(const fs::path& directory) {
     return fs::exists(directory / "journal", error);
 }
 
+bool belongs_to_cluster(const fs::path& directory) {
+    std::error_code error;
+    return fs::exists(directory / "cluster", error);
+}
+
 ConfigSources process_sources(const std::optional<fs::path>& file) {
     return find_sources(process_environment(), file, "/");
 }

@@ -10,6 +10,7 @@
 #include <array>
 #include <memory>
 #include <utility>
+#include <algorithm>
 
 namespace lvt::broker {
 namespace {
@@ -79,16 +80,17 @@ const unsigned char* octets(const char* text) {
     return reinterpret_cast<const unsigned char*>(text);
 }
 
-/// Nothing where the padding is not right, which it almost never is under a wrong key.
-std::optional<Bytes> decrypt(
-    const Bytes& sealed, const std::string& passphrase, const Cipher& cipher, const Hash& hash,
-    int iterations) {
+/// Encrypts or decrypts what follows the salt and the vector in `input`. Decryption returns nothing
+/// if the padding is wrong, which it almost always is under a wrong key.
+std::optional<Bytes> run_cipher(
+    bool encrypt, const Bytes& input, const std::string& passphrase, const Cipher& cipher,
+    const Hash& hash, int iterations) {
     std::array<unsigned char, EVP_MAX_KEY_LENGTH> key{};
     const EVP_CIPHER* const method = cipher.method();
     const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> context{
         EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free};
     const std::size_t head = kSaltBytes + kVectorBytes;
-    Bytes out(sealed.size() - head, '\0');
+    Bytes out(input.size() - head + kBlockBytes, '\0');
     int size = 0;
     int rest = 0;
     auto* const to = reinterpret_cast<unsigned char*>(out.data());
@@ -97,21 +99,22 @@ std::optional<Bytes> decrypt(
         PKCS5_PBKDF2_HMAC(
             passphrase.data(),
             static_cast<int>(passphrase.size()),
-            octets(sealed.data()),
+            octets(input.data()),
             kSaltBytes,
             iterations,
             hash.method(),
             EVP_CIPHER_key_length(method),
             key.data()) == 1 &&
-        EVP_DecryptInit_ex(
-            context.get(), method, nullptr, key.data(), octets(sealed.data() + kSaltBytes)) == 1 &&
-        EVP_DecryptUpdate(
+        EVP_CipherInit_ex(
+            context.get(), method, nullptr, key.data(), octets(input.data() + kSaltBytes),
+            encrypt ? 1 : 0) == 1 &&
+        EVP_CipherUpdate(
             context.get(),
             to,
             &size,
-            octets(sealed.data() + head),
-            static_cast<int>(sealed.size() - head)) == 1 &&
-        EVP_DecryptFinal_ex(context.get(), to + size, &rest) == 1;
+            octets(input.data() + head),
+            static_cast<int>(input.size() - head)) == 1 &&
+        EVP_CipherFinal_ex(context.get(), to + size, &rest) == 1;
     ERR_clear_error();
     if (!done) return {};
     out.resize(static_cast<std::size_t>(size + rest));
@@ -202,6 +205,29 @@ std::optional<std::string> text_of_list(TermReader reader) {
     return out;
 }
 
+/// A string or an atom that does not fit its short ASCII encoding becomes a binary.
+Bytes external_term(const SecretValue& secret) {
+    const std::size_t size = secret.text.size();
+    const bool ascii = std::ranges::all_of(
+        secret.text, [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+    std::pair<Tag, int> tag_and_length_bytes{kBinary, 4};
+    if (secret.form == SecretValue::Form::string && ascii && size <= 0xFFFF)
+        tag_and_length_bytes = {kString, 2};
+    if (secret.form == SecretValue::Form::atom && size <= 0xFF)
+        tag_and_length_bytes = {kSmallUtf8Atom, 1};
+    Bytes out{static_cast<char>(kVersion), static_cast<char>(tag_and_length_bytes.first)};
+    for (int i = tag_and_length_bytes.second - 1; i >= 0; --i)
+        out += static_cast<char>(size >> (8 * i));
+    return out + secret.text;
+}
+
+SecretValue::Form form_of_term(ByteView term) {
+    const auto tag = static_cast<unsigned char>(term[1]);
+    if (tag == kBinary) return SecretValue::Form::binary;
+    const bool is_list = tag == kString || tag == kList || tag == kNil;
+    return is_list ? SecretValue::Form::string : SecretValue::Form::atom;
+}
+
 }  // namespace
 
 bool is_known_cipher(std::string_view name) { return find(kCiphers, name) != nullptr; }
@@ -234,7 +260,27 @@ std::optional<std::string> text_of_term(ByteView term) {
     }
 }
 
+Result<std::string> encrypted_value(
+    const SecretValue& secret, const DecoderSettings& settings, Random& random) {
+    const Cipher* const cipher = find(kCiphers, settings.cipher);
+    const Hash* const hash = find(kHashes, settings.hash);
+    if (!cipher || !hash) return invalid("config_entry_decoder: unknown cipher or hash");
+    Result<std::string> passphrase = passphrase_of(settings);
+    if (passphrase.has_error()) return std::move(passphrase).error();
+    const Bytes head = random.bytes(kSaltBytes + kVectorBytes);
+    const std::optional<Bytes> sealed = run_cipher(
+        true, head + external_term(secret), *passphrase, *cipher, *hash, settings.iterations);
+    if (!sealed) return invalid("OpenSSL does not provide this cipher or hash");
+    return base64_encoded(head + *sealed);
+}
+
 Result<std::string> decrypted_value(std::string_view base64, const DecoderSettings& settings) {
+    Result<SecretValue> secret = decrypted_secret(base64, settings);
+    if (secret.has_error()) return std::move(secret).error();
+    return std::move(secret->text);
+}
+
+Result<SecretValue> decrypted_secret(std::string_view base64, const DecoderSettings& settings) {
     const Cipher* const cipher = find(kCiphers, settings.cipher);
     const Hash* const hash = find(kHashes, settings.hash);
     if (!cipher || !hash) return invalid("config_entry_decoder: unknown cipher or hash");
@@ -245,13 +291,13 @@ Result<std::string> decrypted_value(std::string_view base64, const DecoderSettin
         sealed->size() % kBlockBytes != 0)
         return invalid("what follows 'encrypted:' is no such value");
     const std::optional<Bytes> term =
-        decrypt(*sealed, *passphrase, *cipher, *hash, settings.iterations);
+        run_cipher(false, *sealed, *passphrase, *cipher, *hash, settings.iterations);
     std::optional<std::string> text = term ? text_of_term(*term) : std::nullopt;
     if (!text)
         return invalid(
             "it cannot be decrypted: config_entry_decoder's passphrase, cipher, hash or "
             "iterations are not those that it was encrypted with");
-    return std::move(*text);
+    return SecretValue{std::move(*text), form_of_term(*term)};
 }
 
 }  // namespace lvt::broker

@@ -9,6 +9,7 @@
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
+#include "protocol/base/random.h"
 
 #include <filesystem>
 #include <optional>
@@ -36,6 +37,21 @@ struct DecoderSettings {
 /// The text of `base64` (without the prefix), octets or UTF-8. ErrorKind::invalid: why not, in words that tell neither text nor passphrase.
 [[nodiscard]] Result<std::string> decrypted_value(
     std::string_view base64, const DecoderSettings& settings);
+
+/// A string, and the kind of Erlang term that holds it.
+struct SecretValue {
+    enum class Form { binary, string, atom };
+
+    std::string text;
+    Form form = Form::binary;
+};
+
+/// It works like decrypted_value(), and also returns the form.
+[[nodiscard]] Result<SecretValue> decrypted_secret(
+    std::string_view base64, const DecoderSettings& settings);
+/// Returns the Base64 text without the prefix. `random` provides the salt and the vector.
+[[nodiscard]] Result<std::string> encrypted_value(
+    const SecretValue& secret, const DecoderSettings& settings, Random& random);
 
 /// The text of a term in Erlang's external format; nothing: it is no text. Characters become UTF-8.
 [[nodiscard]] std::optional<std::string> text_of_term(ByteView term);

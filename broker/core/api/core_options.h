@@ -5,6 +5,7 @@
 #include "cluster/raft/types.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
+#include "broker/config/core_rules.h"
 
 #include <cstdint>
 #include <optional>
@@ -54,6 +55,8 @@ struct CoreOptions {
     Bytes default_read = ".*";
     /// Users who may come from loopback only.
     std::set<Bytes> loopback_users = {"guest"};
+
+    CoreRules rules;
 
     /// Close-ok only when everything of the channel is durable.
     bool close_barrier = true;
