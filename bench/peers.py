@@ -163,16 +163,32 @@ class Floor(OwnBroker):
         return [self.binary, str(self.port), str(self.folder / "synced")], {}
 
 
+def rabbitmq_server_in(place):
+    """Finds the start script in a conda prefix, an unpacked release or a directory of scripts."""
+    root = pathlib.Path(place).absolute()
+    candidates = [root / "lib/rabbitmq/sbin/rabbitmq-server", root / "sbin/rabbitmq-server",
+                  root / "rabbitmq-server", root]
+    return next((str(one) for one in candidates if one.is_file()), None)
+
+
+def path_with_erlang_of(server):
+    """Returns PATH, with the Erlang in front that conda installs beside RabbitMQ."""
+    beside = [one / "bin" for one in pathlib.Path(server).parents[:4] if (one / "bin/erl").exists()]
+    return os.pathsep.join([*map(str, beside[:1]), os.environ["PATH"]])
+
+
 class RabbitMq(OwnBroker):
-    def __init__(self, tls=False):
+    def __init__(self, tls=False, server=RABBITMQ):
         super().__init__("rabbitmq", tls)
+        self.server = server
 
     def command(self):
         settings = {"listeners.tcp.1": f"127.0.0.1:{self.port}", **self.tls_settings}
         (self.folder / "rabbitmq.conf").write_text(
             "".join(f"{key} = {value}\n" for key, value in settings.items()))
         (self.folder / "plugins").write_text("[].\n")
-        return [RABBITMQ], {
+        return [self.server], {
+            "PATH": path_with_erlang_of(self.server),
             "HOME": str(self.folder),
             "RABBITMQ_NODENAME": f"compare{self.port}@localhost",
             "RABBITMQ_MNESIA_BASE": str(self.folder / "mnesia"),

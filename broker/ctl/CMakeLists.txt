@@ -12,16 +12,20 @@ leveret_library(leveret_ctl COLD
         control_socket.cc
         ctl_output.cc
         definition_verbs.cc
+        diagnostic_verbs.cc
         drain_verb.cc
+        encryption_verbs.cc
+        eval_verb.cc
         list_verbs.cc
         message_verbs.cc
-        missing_plugins.cc
         node_status.cc
         node_verbs.cc
         operate_verbs.cc
+        plugin_verbs.cc
         quorum_verbs.cc
         route_verb.cc
         run_ctl.cc
+        script_verbs.cc
         target_node.cc
         verb.cc
         wait_verbs.cc

@@ -108,9 +108,10 @@ struct Endpoint {
     std::string protocol;
 };
 
-std::vector<Endpoint> endpoints(VerbContext& context) {
+/// Returns the AMQP listeners, or those under another key of the status.
+std::vector<Endpoint> endpoints(VerbContext& context, const char* key = "listeners") {
     std::vector<Endpoint> out;
-    const json::value& listeners = context.status["listeners"];
+    const json::value& listeners = context.status[key];
     if (!listeners.is_array()) return out;
     for (const json::value& row : listeners.get_array()) {
         const json::object* const object = row.if_object();
@@ -121,6 +122,13 @@ std::vector<Endpoint> endpoints(VerbContext& context) {
              cell_text(object->at("port")),
              protocol ? cell_text(*protocol) : "amqp"});
     }
+    return out;
+}
+
+/// Returns the listeners of AMQP, HTTP, the metrics and the cluster.
+std::vector<Endpoint> all_endpoints(VerbContext& context) {
+    std::vector<Endpoint> out = endpoints(context);
+    for (Endpoint& one : endpoints(context, "other_listeners")) out.push_back(std::move(one));
     return out;
 }
 
@@ -257,7 +265,7 @@ int check_port_listener(VerbContext& context) {
     const std::string& port = context.options.args.front();
     context.banner(fmt::format(
         "Asking node {} if there's an active listener on port {} ...", context.node, port));
-    for (const Endpoint& endpoint : endpoints(context))
+    for (const Endpoint& endpoint : all_endpoints(context))
         if (endpoint.port == port)
             return pass(
                 context,
@@ -277,6 +285,7 @@ bool names_protocol(std::string_view asked, const std::string& protocol) {
         return asked == "amqp/ssl" || asked == "amqps" || asked == "amqp091/ssl" ||
                asked == "amqp/tls";
     }
+    if (asked == "prometheus") return protocol == "http/prometheus";
     return asked == protocol || (protocol == "amqp" && asked == "amqp091");
 }
 
@@ -288,7 +297,7 @@ int check_protocol_listener(VerbContext& context) {
         protocol));
     std::string found;
     bool serves = false;
-    for (const Endpoint& endpoint : endpoints(context)) {
+    for (const Endpoint& endpoint : all_endpoints(context)) {
         serves = serves || names_protocol(protocol, endpoint.protocol);
         if (found.find(endpoint.protocol) == std::string::npos)
             found.append(found.empty() ? "" : ", ").append(endpoint.protocol);

@@ -88,7 +88,7 @@ int refused(VerbContext& context, const ControlFailure& failure) {
     return failure.exit_code;
 }
 
-/// forget_cluster_node, forget_cluster, join_cluster, leave_cluster: one change of who belongs to the cluster.
+/// forget_cluster_node, forget_cluster and leave_cluster change the members of the cluster.
 int run_cluster_change(VerbContext& context) {
     const CtlOptions& options = context.options;
     json::object args;
@@ -98,9 +98,6 @@ int run_cluster_change(VerbContext& context) {
         context.banner(fmt::format("Declaring cluster {} dead ...", options.args.front()));
     else if (options.verb == "forget_cluster_node")
         context.banner(fmt::format("Removing node {} from the cluster", options.args.front()));
-    else if (options.verb == "join_cluster")
-        context.banner(
-            fmt::format("Clustering node {} with {}", context.node, options.args.front()));
     else
         context.banner(fmt::format("Node {} leaves its cluster ...", context.node));
     const auto answer = context.client.ask(options.verb, args, context.timeout(kDefaultTimeout));
@@ -195,6 +192,29 @@ int run_recover_cluster(VerbContext& context) {
     return failure ? complain(context, *failure) : 0;
 }
 
+int run_join_cluster(VerbContext& context) {
+    const json::object args{{"node", context.options.args.front()}};
+    const auto timeout = context.timeout(kDefaultTimeout);
+    context.banner(
+        fmt::format("Clustering node {} with {}", context.node, context.options.args.front()));
+    auto answer = context.client.ask("join_cluster", args, timeout);
+    if (answer.has_value() && answer->is_object() && answer->get_object().contains("reset_first")) {
+        context.banner("The node is alone and has no queues. It is reset, and takes the users and "
+                       "definitions of the cluster.");
+        if (const auto reset = context.client.ask("reset", {}, timeout); reset.has_error())
+            return refused(context, reset.error());
+        if (!await_restart(context))
+            return complain(context, {"the broker has not come back after its reset", kExitTimeout});
+        Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
+        if (client.has_error()) return complain(context, {client.error().message, kExitUnavailable});
+        answer = client->ask("join_cluster", args, timeout);
+    }
+    if (answer.has_error()) return refused(context, answer.error());
+    if (!answer->is_string()) return finish(context);
+    print_message(context.out, std::string(answer->get_string()), context.options);
+    return 0;
+}
+
 std::optional<ArgumentFault> check_join(const CtlOptions& options) {
     if (options.has("ram") && options.has("disc"))
         return ArgumentFault{"Bad argument. The node type must be either disc or ram.", kExitData};
@@ -236,7 +256,7 @@ constexpr Verb kClusterVerbs[] = {
      .help = "Instructs the node to become a member of the cluster that the specified node is in",
      .args_min = 1,
      .args_max = 1,
-     .run = run_cluster_change,
+     .run = run_join_cluster,
      .options = kJoinOptions,
      .check = check_join,
      .without_app = true,

@@ -3,11 +3,13 @@
 #include "broker/config/config.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/load/environment.h"
+#include "broker/config/plugins.h"
 
 #include <CLI/CLI.hpp>
 
 #include <charconv>
 #include <cmath>
+#include <span>
 
 namespace lvt::broker {
 namespace {
@@ -60,7 +62,32 @@ constexpr VerbOption kVerbOptions[] = {
     {"--vhost-pattern", "vhost-pattern", true},
     {"--queue-pattern", "queue-pattern", true},
     {"--errors-only", "errors-only", false},
+    {"--cipher", "cipher", true},
+    {"--hash", "hash", true},
+    {"--iterations", "iterations", true},
+    {"-N,--number", "number", true},
+    {"-d,--duration", "duration", true},
+    {"--wait", "wait", false},
+    {"--no-wait", "no-wait", false},
+    {"--opt-in,--experimental", "opt-in", false},
 };
+
+/// rabbitmq-plugins has these instead, and gives -e another meaning.
+constexpr VerbOption kPluginOptions[] = {
+    {"--online", "online", false},
+    {"--offline", "offline", false},
+    {"--all", "all", false},
+    {"-m,--minimal", "minimal", false},
+    {"-v,--verbose", "verbose", false},
+    {"-E,--enabled", "enabled", false},
+    {"-e,--implicitly-enabled", "implicitly-enabled", false},
+    {"--enabled-plugins-file", "enabled-plugins-file", true},
+};
+
+std::span<const VerbOption> options_of_program(const char* argv0) {
+    if (program_name(argv0) == "rabbitmq-plugins") return kPluginOptions;
+    return kVerbOptions;
+}
 
 std::optional<Milliseconds> timeout_of(const std::string& text) {
     if (text == "infinity") return kNoTimeout;
@@ -148,6 +175,9 @@ void take_configuration(const std::string& data_dir, const std::string& node, Ct
     else
         options.data_dir =
             config.has_value() ? config->data_dir : default_data_dir(sources.environment);
+    options.plugins_file = enabled_plugins_file(sources.environment, options.data_dir);
+    if (options.has("enabled-plugins-file"))
+        options.plugins_file = options.given.at("enabled-plugins-file");
     if (node.empty() && config.has_value())
         options.node = config->node_name;
     else
@@ -177,7 +207,7 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
     app.add_flag("--no-table-headers", no_headers);
     std::map<std::string, std::string> values;
     std::map<std::string, bool> flags;
-    for (const VerbOption& option : kVerbOptions) {
+    for (const VerbOption& option : options_of_program(argv[0])) {
         if (option.takes_value)
             app.add_option(option.flags, values[option.name]);
         else

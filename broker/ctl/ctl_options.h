@@ -25,6 +25,8 @@ struct CtlOptions {
     std::string verb;     // empty: none
     std::vector<std::string> args;
     std::filesystem::path data_dir;
+    /// `rabbitmq-plugins` keeps its list there.
+    std::filesystem::path plugins_file;
     /// What -n says, completed; else what the environment says. For messages while no broker answers.
     std::string node;
     /// Whether -n was there. The broker that answers must then be that node (target_node.h).

@@ -1,6 +1,7 @@
 #include "broker/ctl/node_status.h"
 
 #include "broker/ctl/ctl_output.h"
+#include "broker/config/plugins.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
@@ -49,6 +50,8 @@ json::object rabbitmq_status(const json::object& status) {
              {"protocol", get(row.get_object(), "protocol")},
              {"purpose", listener_purpose(text(row.get_object(), "protocol"))}});
     }
+    json::array plugins;
+    for (const BuiltInPlugin& one : built_in_plugins()) plugins.emplace_back(one.name);
     json::object out{
         {"pid", get(status, "pid")},
         {"os", "Linux"},
@@ -59,7 +62,7 @@ json::object rabbitmq_status(const json::object& status) {
         {"product_version", get(status, "version")},
         {"node_name", get(status, "node")},
         {"data_directory", get(status, "data_dir")},
-        {"active_plugins", json::array{}},
+        {"active_plugins", std::move(plugins)},
         {"alarms", rows(status, "alarms")},
         {"memory", {{"strategy", "anonymous"}, {"total", {{"rss", get(status, "memory_bytes")}}}}},
         {"vm_memory_high_watermark_limit", get(status, "memory_limit_bytes")},

@@ -200,6 +200,7 @@ int run_upgrade_step(VerbContext& context) {
     return finish(context);
 }
 
+constexpr std::string_view kFlagOptions[] = {"opt-in"};
 constexpr std::string_view kFlagColumns[] = {
     "name", "state", "stability", "provided_by", "desc", "doc_url"};
 constexpr std::string_view kGlobalParameterColumns[] = {"name", "value"};
@@ -249,6 +250,7 @@ constexpr Verb kNodeVerbs[] = {
      .args_min = 1,
      .args_max = 1,
      .run = run_enable_feature_flag,
+     .options = kFlagOptions,
      .check = check_no_empty_word},
     {.name = "list_feature_flags",
      .usage = "[<column> ...]",

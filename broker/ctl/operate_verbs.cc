@@ -115,19 +115,25 @@ std::vector<std::string> pids_to_close(const CtlOptions& options, const json::va
     if (!rows.is_array()) return pids;
     for (const json::value& row : rows.get_array()) {
         if (!row.is_object() || (limit > 0 && pids.size() == limit)) break;
-        if (!options.has("global") && cell_text(row.get_object().at("vhost")) != options.vhost)
-            continue;
-        pids.push_back(cell_text(row.get_object().at("pid")));
+        const bool chosen =
+            options.verb == "close_all_user_connections"
+                ? cell_text(row.at("user")) == options.args.front()
+                : options.has("global") || cell_text(row.at("vhost")) == options.vhost;
+        if (chosen) pids.push_back(cell_text(row.at("pid")));
     }
     return pids;
 }
 
 int run_close_all_connections(VerbContext& context) {
     const CtlOptions& options = context.options;
-    const std::string& reason = options.args.front();
+    const bool of_user = options.verb == "close_all_user_connections";
+    const std::string& reason = options.args.back();
     const std::int64_t limit = number_of(options, "limit");
     const std::int64_t delay_ms = number_of(options, "per-connection-delay");
-    if (options.has("global"))
+    if (of_user)
+        context.banner(fmt::format(
+            "Closing connections of user {}, reason: {}...", options.args.front(), reason));
+    else if (options.has("global"))
         context.banner(fmt::format(
             "Closing all connections to node {} (across all vhosts), reason: {}...",
             context.node,
@@ -142,7 +148,7 @@ int run_close_all_connections(VerbContext& context) {
     const Asked rows = ask_to_operate(
         context,
         "list_connections",
-        {{"columns", json::array{"pid", "vhost"}}, {"local", options.has("global")}});
+        {{"columns", json::array{"pid", of_user ? "user" : "vhost"}}, {"local", options.has("global")}});
     if (rows.exit_code != 0) return rows.exit_code;
     const std::vector<std::string> pids = pids_to_close(options, rows.value);
     const std::size_t at_once = delay_ms > 0 ? 1 : kClosesPerRequest;
@@ -287,11 +293,6 @@ int run_list_hashes(VerbContext& context) {
     return 0;
 }
 
-int run_eval(VerbContext& context) {
-    context.err << "Error:\neval is not supported: the broker has no Erlang runtime\n";
-    return kExitUnavailable;
-}
-
 constexpr std::string_view kDeleteQueueOptions[] = {"if-empty", "if-unused"};
 constexpr std::string_view kBackupOptions[] = {"allow-incomplete"};
 constexpr std::string_view kCloseAllOptions[] = {"global", "limit", "per-connection-delay"};
@@ -326,6 +327,12 @@ constexpr Verb kOperateVerbs[] = {
      .run = run_close_all_connections,
      .options = kCloseAllOptions,
      .check = check_close_all},
+    {.name = "close_all_user_connections",
+     .usage = "<username> <explanation>",
+     .help = "Closes all connections of a user, on all nodes",
+     .args_min = 2,
+     .args_max = 2,
+     .run = run_close_all_connections},
     {.name = "trace_on",
      .usage = "[--vhost <vhost>]",
      .help = "Starts message tracing",
@@ -367,12 +374,6 @@ constexpr Verb kOperateVerbs[] = {
     {.name = "list_hashes",
      .help = "Lists hash functions supported by encoding commands",
      .run = run_list_hashes,
-     .without_app = true},
-    {.name = "eval",
-     .usage = "<expression>",
-     .help = "Not supported: the broker has no Erlang runtime",
-     .args_max = 1000,
-     .run = run_eval,
      .without_app = true},
 };
 

@@ -1,7 +1,7 @@
 #include "broker/ctl/run_ctl.h"
 
 #include "broker/ctl/ctl_output.h"
-#include "broker/ctl/missing_plugins.h"
+#include "broker/ctl/plugin_verbs.h"
 #include "broker/ctl/target_node.h"
 #include "broker/ctl/verb.h"
 
@@ -24,7 +24,7 @@ void print_usage(std::ostream& out, const std::string& program) {
         << program
         << " [--data-dir <dir>] [--node <node>] [--timeout <timeout>] [--quiet] [--silent] "
            "<command> [<command options>]\n\nAvailable commands:\n\n";
-    for (const Verb& verb : verbs()) out << fmt::format("   {:<38}{}\n", verb.name, verb.help);
+    for (const Verb& verb : verbs()) out << fmt::format("   {:<37} {}\n", verb.name, verb.help);
     out << fmt::format(
         "\nUse '{} help <command>' to learn more about a specific command\n", program);
 }
@@ -101,6 +101,10 @@ std::size_t edits(std::string_view a, std::string_view b) {
 }
 
 int unknown_verb(std::ostream& err, const CtlOptions& options) {
+    if (const std::string_view why = why_absent(options.verb); !why.empty()) {
+        err << fmt::format("Error:\n{} does not exist in this broker: {}\n", options.verb, why);
+        return kExitUsage;
+    }
     err << fmt::format("\nCommand '{}' not found. \n", options.verb);
     const Verb* nearest = nullptr;
     std::size_t fewest = options.verb.size() / 3 + 1;
@@ -187,48 +191,6 @@ int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, 
     if (stopped && !verb.without_app) return app_is("stopped", err, options, verb);
     if (!stopped && verb.wants_app_stopped) return app_is("running", err, options, verb);
     return options.dry_run ? skip_for_dry_run(options, out) : verb.run(context);
-}
-
-/// rabbitmq-plugins: what RabbitMQ has as plugins is part of the broker here or not there. Scripts that turn some on or off go on.
-int run_plugins(const CtlOptions& options, std::ostream& out, std::ostream& err) {
-    const bool json = options.formatter == Formatter::json;
-    const std::string named = fmt::format("{}", fmt::join(options.args, "\n"));
-    if (options.verb == "list") {
-        if (json)
-            out << "{\"format\":\"normal\",\"plugins\":[]}\n";
-        else if (!options.no_banner())
-            out << fmt::format(
-                "Listing plugins with pattern \"{}\" ...\n",
-                options.args.empty() ? ".*" : options.args.front());
-        return 0;
-    }
-    if (options.verb == "enable" || options.verb == "set") {
-        for (const std::string& plugin : options.args)
-            if (const std::string_view what = missing_without(plugin); !what.empty())
-                err << fmt::format("Warning: {} is not in this broker: {}\n", plugin, what);
-    }
-    if (options.verb == "enable" || options.verb == "disable") {
-        if (options.no_banner()) return 0;
-        out << fmt::format(
-            "{} plugins on node {}:\n{}\n\nnothing to do.\n",
-            options.verb == "enable" ? "Enabling" : "Disabling",
-            options.node,
-            named);
-        return 0;
-    }
-    if (options.verb == "set") {
-        if (!options.no_banner()) out << "nothing to do.\n";
-        return 0;
-    }
-    if (options.verb == "is_enabled") {
-        err << fmt::format(
-            "Error:\nPlugin {} is not enabled on node {}. Enabled plugins and dependencies: \n",
-            named,
-            options.node);
-        return kExitUnavailable;
-    }
-    err << fmt::format("\nCommand '{}' not found. \n", options.verb);
-    return kExitUsage;
 }
 
 }  // namespace

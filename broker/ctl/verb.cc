@@ -60,6 +60,7 @@ int run_environment(VerbContext& context) {
 }
 
 constexpr std::string_view kLeaderCheckOptions[] = {"across-all-vhosts"};
+constexpr std::string_view kShutdownOptions[] = {"wait", "no-wait"};
 constexpr std::string_view kCertificateOptions[] = {"within", "unit"};
 
 std::optional<ArgumentFault> check_port(const CtlOptions& options) {
@@ -88,10 +89,11 @@ constexpr Verb kVerbs[] = {
      .run = run_stop,
      .without_app = true},
     {.name = "shutdown",
-     .usage = "[--wait]",
+     .usage = "[--wait | --no-wait]",
      .help = "The same as stop",
      .args_max = 1,
      .run = run_stop,
+     .options = kShutdownOptions,
      .without_app = true},
     {.name = "environment",
      .help = "Displays every setting and its source",
@@ -211,6 +213,10 @@ std::span<const Verb> verbs() {
               drain_verbs(),
               route_verbs(),
               message_verbs(),
+              diagnostic_verbs(),
+              encryption_verbs(),
+              eval_verbs(),
+              script_verbs(),
               quorum_verbs()})
             gathered.insert(gathered.end(), part.begin(), part.end());
         return gathered;
@@ -251,6 +257,7 @@ int run_stop(VerbContext& context) {
             : fmt::format("Stopping and halting node {} ...", context.node));
     const auto answer = context.client.ask("stop", {}, context.timeout(kDefaultTimeout));
     if (answer.has_error()) return complain(context, answer.error());
+    if (context.options.has("no-wait")) return 0;
     if (shutdown) context.banner(fmt::format("Waiting for PID {} to terminate", pid));
     if (!context.client.wait_until_gone(context.timeout(kNoTimeout)))
         return complain(

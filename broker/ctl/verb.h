@@ -83,7 +83,13 @@ struct Verb {
 [[nodiscard]] std::span<const Verb> route_verbs();
 [[nodiscard]] std::span<const Verb> message_verbs();
 [[nodiscard]] std::span<const Verb> quorum_verbs();
+[[nodiscard]] std::span<const Verb> diagnostic_verbs();
+[[nodiscard]] std::span<const Verb> encryption_verbs();
+[[nodiscard]] std::span<const Verb> eval_verbs();
+[[nodiscard]] std::span<const Verb> script_verbs();
 [[nodiscard]] const Verb* find_verb(std::string_view name);
+/// Returns why the broker lacks this verb of RabbitMQ, or an empty string for any other word.
+[[nodiscard]] std::string_view why_absent(std::string_view verb);
 
 // By kind; each runs one verb.
 int run_listing(VerbContext& context);  // list_...

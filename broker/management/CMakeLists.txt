@@ -38,6 +38,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/log_controller.cc
         api/management_api.cc
         views/members.cc
+        views/memory_breakdown.cc
         controllers/message_controller.cc
         json/message_json.cc
         controllers/node_controller.cc
@@ -54,6 +55,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         views/route_preview.cc
         api/row_order.cc
         views/session_columns.cc
+        controllers/replica_controller.cc
         controllers/session_controller.cc
         api/session_fields.cc
         api/shape.cc

@@ -32,6 +32,14 @@ bool extend_last(CommandBatch& commands, const Settle& settle) {
 // Consumers.
 
 AmqpResult<void> Channel::consume(amqp::BasicConsume&& method) {
+    if (const auto limit = session_.options.consumers_per_channel_max;
+        limit && slot_by_tag_.size() >= *limit) {
+        return AmqpError{
+            ReplyCode::not_allowed,
+            fmt::format("reached maximum ({}) of consumers per channel", *limit),
+            amqp::BasicConsume::kClassId,
+            amqp::BasicConsume::kMethodId};
+    }
     if (method.consumer_tag.empty()) {
         method.consumer_tag = "amq.ctag-" + session_.random.name();
     } else if (slot_by_tag_.contains(method.consumer_tag)) {

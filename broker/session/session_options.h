@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <vector>
+#include <optional>
 
 namespace lvt::broker {
 
@@ -35,6 +36,8 @@ struct SessionOptions {
     std::uint16_t channel_max = 2047;
     std::uint32_t frame_max = 131'072;
     std::uint16_t heartbeat_s = 60;
+    /// An empty value means that there is no limit.
+    std::optional<std::uint64_t> consumers_per_channel_max;
     /// Of frames before connection.tune-ok.
     std::uint32_t initial_frame_max = amqp::kFrameMaxLowest;
     /// Octets of a body; a larger one costs the channel (406).

@@ -74,6 +74,7 @@ spec:
         runAsGroup: 999
         fsGroup: 999
         runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -85,6 +86,10 @@ spec:
       containers:
         - name: leveret
           image: leveret
+          # With the pod's settings, these meet the `restricted` pod security level.
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           args:
             - rabbitmq-server
             - --set

@@ -99,6 +99,17 @@ class DeploymentTest(unittest.TestCase):
         for probe in ("livenessProbe", "readinessProbe"):
             self.assertEqual("rabbitmq-diagnostics", container[probe]["exec"]["command"][0])
 
+    def test_stateful_set_meets_the_restricted_level(self):
+        parts = yaml.safe_load_all((EXAMPLES / "statefulset.yaml").read_text())
+        pod = next(one for one in parts if one["kind"] == "StatefulSet")["spec"]["template"]["spec"]
+        self.assertTrue(pod["securityContext"]["runAsNonRoot"])
+        self.assertNotEqual(0, pod["securityContext"]["runAsUser"])
+        self.assertEqual({"type": "RuntimeDefault"}, pod["securityContext"]["seccompProfile"])
+        self.assertEqual([{"name", "configMap"}], [set(one) for one in pod["volumes"]])
+        for container in pod["containers"]:
+            self.assertEqual({"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+                             container["securityContext"])
+
     def test_marathon_group(self):
         group = json.loads((EXAMPLES / "marathon-group.json").read_text())
         app = group["apps"][0]

@@ -17,6 +17,7 @@
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/net/io/event_loop.h"
+#include "broker/app/control/diagnostic_control.h"
 
 #include <boost/json.hpp>
 #include <unistd.h>
@@ -67,6 +68,7 @@ constexpr std::string_view kForMembers[] = {
     "retry_messages",
     "pause_queue",
     "resume_queue",
+    "message_size_stats",
     "quorum_status",
     "peek",
     "shard_status",
@@ -79,7 +81,7 @@ class BrokerControl::Handler final : public ControlHandler {
 public:
     Handler(
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, LogSink& log,
+        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
         ControlHooks hooks)
         : config_(config),
           core_(core),
@@ -94,6 +96,8 @@ public:
           set_log_level_(std::move(hooks.set_log_level)),
           rotate_logs_(std::move(hooks.rotate_logs)),
           is_booting_(std::move(hooks.is_booting)),
+          suspend_listeners_(std::move(hooks.suspend_listeners)),
+          diagnostics_(core, log, hooks.members),
           pids_(PidNames::of_process(config.node_name, clock.now().wall)),
           lists_(core, thread.loop(), pids_, hooks.members),
           quorum_(core, thread, hooks.members, config.node_name),
@@ -117,7 +121,7 @@ public:
               PasswordRule::make(config.password_demand).value()),
           parameters_(
               core, thread,
-              config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name) {}
+              config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name, config.server.version) {}
 
     void control(const std::string& verb, const json::object& args, Done done) override {
         if (lists_.list(verb, args, done) || operate_.operate(verb, args, done) ||
@@ -128,6 +132,7 @@ public:
         if (recovery_.operate(verb, args, done)) return;
         if (verb == "quorum_critical") return quorum_critical(std::move(done));
         if (verb == "leaderless_queues") return done(leaderless(args));
+        if (diagnostics_.operate(verb, args, done)) return;
         if (verb == "set_log_level" || verb == "rotate_logs") return done(change_log(verb, args));
         done(answer(verb));
         if (verb == "stop" && on_stop_requested_) on_stop_requested_();
@@ -181,8 +186,14 @@ private:
 
     ControlAnswer answer(const std::string& verb) const {
         if (verb == "ping" || verb == "stop") return {true, {}, 0};
-        if (verb == "status") return {status(), {}, 0};
+        if (verb == "status") return {detailed_status(), {}, 0};
         if (verb == "cluster_status") return {cluster_status(), {}, 0};
+        if (verb == "cluster_size") return {cluster_size(), {}, 0};
+        if (verb == "suspend_listeners" || verb == "resume_listeners") {
+            const Result<void> changed = suspend_listeners_(verb == "suspend_listeners");
+            if (changed.has_value()) return {true, {}, 0};
+            return ControlAnswer::refusal(changed.error().message, kNotHere);
+        }
         if (verb == "environment") return {environment(), {}, 0};
         return ControlAnswer::refusal(fmt::format("unknown verb '{}'", verb), kUsage);
     }
@@ -216,6 +227,31 @@ private:
             return ControlAnswer::refusal(
                 fmt::format("Virtual host '{}' does not exist", name), kData);
         return {leaderless_queues(core_.topology(), vhost, *choice), {}, 0};
+    }
+
+    json::object cluster_size() const {
+        const auto online = std::ranges::count_if(
+            cluster_members(cluster_status_(), config_.node_name, node_facts_()),
+            &MemberFacts::running);
+        const std::uint32_t target = config_.target_cluster_size;
+        return {{"online", online}, {"target", target}, {"reached", online >= target}};
+    }
+
+    /// Adds the fields of the status that only single checks read.
+    json::object detailed_status() const {
+        json::array others;
+        for (const ListeningAt& one : node_facts_().listeners)
+            if (!one.protocol.starts_with("amqp"))
+                others.push_back(json::object{
+                    {"host", one.address}, {"port", one.port}, {"protocol", one.protocol}});
+        const LogConfig& log = config_.log;
+        const std::string console = log.console_to_stdout ? "<stdout>" : "<stderr>";
+        json::object out = status();
+        out["other_listeners"] = std::move(others);
+        out["log_location"] = log.file.empty() ? console : log.file.string();
+        out["vhosts"] = core_.topology().vhosts().size();
+        out["metadata_initialized"] = !cluster_status_() || core_.topology().applied().seeded;
+        return out;
     }
 
     json::array environment() const {
@@ -295,6 +331,8 @@ private:
     std::function<void(std::optional<LogLevel>)> set_log_level_;
     std::function<void()> rotate_logs_;
     std::function<bool()> is_booting_;
+    std::function<Result<void>(bool)> suspend_listeners_;
+    DiagnosticControl diagnostics_;
     const PidNames pids_;
     ListControl lists_;
     QuorumControl quorum_;
@@ -325,7 +363,7 @@ void BrokerControl::answer_member(
 
 Result<std::unique_ptr<BrokerControl>> BrokerControl::open(
     const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-    ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, LogSink& log,
+    ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
     ControlHooks hooks) {
     std::unique_ptr<BrokerControl> control(new BrokerControl);
     auto speaks_http = std::move(hooks.speaks_http);

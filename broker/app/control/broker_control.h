@@ -14,6 +14,7 @@
 #include "broker/net/tls/tls_context.h"
 #include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"
+#include "broker/management/views/recent_log.h"
 
 #include <functional>
 #include <memory>
@@ -52,6 +53,8 @@ struct ControlHooks {
     std::function<void()> rotate_logs;
     /// True while the files of load_definitions are being imported.
     std::function<bool()> is_booting;
+    /// Closes the AMQP listeners or opens them again. Open connections are not affected.
+    std::function<Result<void>(bool suspended)> suspend_listeners;
 };
 
 class BrokerControl {
@@ -59,7 +62,7 @@ public:
     /// Binds the control socket in the data directory; it is served from then on, and answers while the core's loop runs. All must outlive it.
     [[nodiscard]] static Result<std::unique_ptr<BrokerControl>> open(
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, LogSink& log,
+        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
         ControlHooks hooks);
     /// The names that it gives to connections and channels.
     const PidNames& pids() const;

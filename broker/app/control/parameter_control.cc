@@ -83,7 +83,7 @@ bool ParameterControl::list(
     const Topology& topology = core_.topology();
     json::array rows;
     if (verb == "list_feature_flags") {
-        for (const FeatureFlag& one : kFeatureFlags)
+        for (const FeatureFlag& one : feature_flags(version_))
             rows.push_back(json::object{
                 {"name", one.name},
                 {"state", "enabled"},

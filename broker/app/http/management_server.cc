@@ -14,7 +14,10 @@
 #include "broker/management/views/recent_log.h"
 #include "broker/net/io/socket_address.h"
 #include "storage/named_thread.h"
+#include "broker/app/control/quorum_control.h"
+#include "broker/app/control/replica_control.h"
 
+#include <boost/json/parse.hpp>
 #include <unistd.h>
 
 #include <algorithm>
@@ -44,7 +47,23 @@ ApiOptions api_options(const Config& config) {
     options.path_prefix = config.management.path_prefix;
     options.cors_origins = config.management.cors_origins;
     options.cors_max_age_s = config.management.cors_max_age_s;
+    options.replicas_fixed = config.management.replicas_fixed;
+    options.headers = config.management.headers;
+    options.cluster_tags = config.cluster_tags;
+    options.node_tags = config.node_tags;
+    options.effective_config = format_settings(config, false);
+    options.target_cluster_size = config.target_cluster_size;
+    options.connections_max = config.rules.limits.connections;
     return options;
+}
+
+/// Passes the answer to a verb of `rabbitmq-queues` on to the HTTP API.
+ControlHandler::Done as_control_done(Api::ReplicaDone done) {
+    return [done = std::move(done)](ControlAnswer answer) {
+        boost::system::error_code error;
+        if (!answer.serialized.empty()) answer.value = boost::json::parse(answer.serialized, error);
+        done(std::move(answer.value), answer.error);
+    };
 }
 
 SkewWatch::Readings clocks_of_peers(const std::optional<ClusterStatus>& cluster) {
@@ -109,6 +128,9 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [&thread](std::function<void()> slice) { thread.loop().post(std::move(slice)); });
     stop_check_ = std::make_unique<StopCheck>(
         parts_.core, thread.loop(), hooks_.members, parts_.config.replicate);
+    const std::string& node = parts_.config.node_name;
+    quorum_ = std::make_unique<QuorumControl>(parts_.core, thread, hooks_.members, node);
+    replicas_ = std::make_unique<ReplicaControl>(parts_.core, thread, node, hooks_.cluster);
     api_ = std::make_unique<ManagementApi>(Api{
         api_options(parts_.config),
         parts_.core,
@@ -124,6 +146,10 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [this] { return node_facts(); },
         [this] { return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts()); },
         hooks_.members,
+        [this](const std::string& verb, const boost::json::object& args, Api::ReplicaDone done) {
+            ControlHandler::Done answer = as_control_done(std::move(done));
+            if (!quorum_->operate(verb, args, answer)) replicas_->operate(verb, args, answer);
+        },
         std::bind_front(&StopCheck::run, stop_check_.get())});
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;
@@ -169,6 +195,7 @@ NodeFacts ManagementServer::node_facts() const {
     facts.memory_alarm = watch_->alarm().memory;
     facts.disk_alarm = watch_->alarm().disk;
     facts.accepts_clients = hooks_.accepts_clients();
+    facts.listeners_suspended = hooks_.listeners_suspended();
     facts.under_maintenance = hooks_.under_maintenance();
     if (const auto cluster = hooks_.cluster())
         facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());

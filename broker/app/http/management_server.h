@@ -23,7 +23,9 @@ namespace lvt::broker {
 
 class AmqpCaller;
 class ManagementApi;
+class QuorumControl;
 class RecentLog;
+class ReplicaControl;
 class SkewWatch;
 class SliceQueue;
 class StopCheck;
@@ -65,6 +67,7 @@ public:
         /// Nothing where there is no cluster.
         std::function<std::optional<ClusterStatus>()> cluster;
         Members members;
+        std::function<bool()> listeners_suspended;
     };
 
     /// Binds where the configuration says so. The error's text names the key.
@@ -108,6 +111,8 @@ private:
     /// It is null if the node is not configured for a cluster.
     std::unique_ptr<SkewWatch> skew_;
     std::unique_ptr<StopCheck> stop_check_;
+    std::unique_ptr<QuorumControl> quorum_;
+    std::unique_ptr<ReplicaControl> replicas_;
     SystemRandom random_;
     std::unique_ptr<HttpListeners> listeners_;
     std::unique_ptr<AmqpCaller> caller_;

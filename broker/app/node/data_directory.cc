@@ -17,7 +17,8 @@ namespace {
 namespace fs = std::filesystem;
 
 /// Empty where this process may do there what a broker does; or there is nothing.
-std::string fault_at(const fs::path& path) {
+/// `missing` is the data directory if it has to be created below `path`, and otherwise empty.
+std::string fault_at(const fs::path& path, const fs::path& missing = {}) {
     struct stat status {};
     const bool seen = ::stat(path.c_str(), &status) == 0;
     if (!seen && errno == ENOENT) return {};
@@ -26,7 +27,13 @@ std::string fault_at(const fs::path& path) {
     const int reason = errno;
     std::string text = fmt::format("cannot write to {}: {}", path.string(), std::strerror(reason));
     const uid_t self = ::geteuid();
-    if (seen && reason == EACCES && status.st_uid != self)
+    if (reason == EACCES && !missing.empty())
+        text += fmt::format(
+            ". {0} does not exist: create it for this user (sudo install -d -o {1} {0}), or name "
+            "another directory with --data-dir",
+            missing.string(),
+            self);
+    else if (seen && reason == EACCES && status.st_uid != self)
         text += fmt::format(
             ". It belongs to user {}, and this process runs as {}: start it as the owner, or "
             "change the owner (chown -R)",
@@ -44,7 +51,9 @@ Result<void> check_data_directory(const fs::path& directory) {
     std::error_code error;
     while (!fs::exists(there, error) && !error && there.has_relative_path())
         there = there.parent_path();
-    std::string fault = fault_at(there);
+    // An error means that a parent cannot be searched, so the directory may well exist.
+    const bool is_missing = there != fs::absolute(directory) && !error;
+    std::string fault = fault_at(there, is_missing ? directory : fs::path());
     for (const char* const part : {"lock", "journal", "store"})
         if (fault.empty()) fault = fault_at(directory / part);
     if (fault.empty()) return {};

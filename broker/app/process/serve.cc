@@ -26,7 +26,23 @@ int complain(const Error& error) {
     return error.kind == ErrorKind::invalid ? kConfigExitCode : kFailedExitCode;
 }
 
-void announce(const Application& application) {
+/// Counts the plugins that RabbitMQ would run for the HTTP API and the metrics. Testcontainers for
+/// Rust waits for the count of RabbitMQ's management image, which is four.
+int count_plugins(const Config& config) {
+    const bool management = config.management.listener || config.management.tls_listener;
+    const int own = (management ? 1 : 0) + (config.prometheus.is_served() ? 1 : 0);
+    // Both depend on rabbitmq_management_agent and rabbitmq_web_dispatch.
+    return own > 0 ? own + 2 : 0;
+}
+
+void announce(const Application& application, LogSink& log) {
+    // Testcontainers and start scripts wait for these lines of RabbitMQ's log.
+    for (const auto& listener : application.listeners())
+        log.log(
+            LogLevel::info,
+            "started {} listener on {}",
+            listener->tls() ? "TLS (SSL)" : "TCP",
+            listener->name());
     std::string text;
     for (const auto& listener : application.listeners())
         text += fmt::format(
@@ -39,7 +55,8 @@ void announce(const Application& application) {
         text += fmt::format("listening cluster://{}\n", name);
     for (const std::string& url : application.http_listeners())
         text += fmt::format("listening {}\n", url);
-    text += "Server startup complete; 0 plugins started.\n";
+    text += fmt::format(
+        "Server startup complete; {} plugins started.\n", count_plugins(application.config()));
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
     notify_service_manager("READY=1");
@@ -90,7 +107,7 @@ Ended serve_once(
     if (application.has_error()) return {complain(application.error())};
     background.release_caller();
 
-    main_loop.wait_for_stop([&application] { announce(**application); });
+    main_loop.wait_for_stop([&] { announce(**application, recent_log); });
     if (!restart) notify_service_manager("STOPPING=1");
     (*application)->stop();
     if ((*application)->failed()) return {exit_code.load()};
@@ -116,7 +133,6 @@ int run_serve(const ConfigArguments& arguments) {
         if (const std::optional<int> code = background.begin()) return *code;
     Result<Config> config = load_process_config(arguments);
     if (config.has_error()) return complain(config.error());
-    config->log.console_to_stdout = false;
     Result<std::unique_ptr<SpdlogSink>> log = SpdlogSink::open(config->log);
     if (log.has_error()) return complain(log.error());
     const SystemClock clock;
@@ -131,6 +147,10 @@ int run_serve(const ConfigArguments& arguments) {
         const Ended ended =
             serve_once(*config, **log, recent_log, app_stopped, main_loop, background);
         if (!ended.restart) return ended.exit_code;
+        // A reset makes a standalone node blank, and a blank node with a secret listens for peers.
+        if (wants_cluster(*config)) continue;
+        Result<Config> again = load_process_config(arguments);
+        if (again.has_value() && again->cluster_listener_is_implied) config = std::move(again);
     }
 }
 

@@ -31,7 +31,7 @@ struct ConfigArguments {
 /// code: 0 after a clean stop, kConfigExitCode where the configuration is wrong or an address cannot be bound, 1 where the broker failed.
 ///
 /// Standard output carries one "listening amqp://ADDRESS:PORT" line a listener and then the line that tools wait for,
-/// "Server startup complete; 0 plugins started.", and nothing else; the log goes to standard error.
+/// "Server startup complete; N plugins started.". The log goes to standard error by default.
 [[nodiscard]] int run_serve(const ConfigArguments& arguments);
 
 }  // namespace lvt::broker

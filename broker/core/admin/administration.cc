@@ -9,6 +9,7 @@
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/vhost_parameter.h"
+#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 
@@ -91,6 +92,10 @@ void Administration::make_own(MetadataCommand& command) {
 void Administration::administer(AdminId id, ChangeDefinitions& request) {
     const bool is_too_early = core_.clustered() && !core_.all_replicate_by_policy &&
                               std::erase_if(request.commands, makes_policy_decide) > 0;
+    const CoreRules& rules = core_.options.rules;
+    if (Bytes text = exceeded_limit(core_.topology, rules.limits, request.commands); !text.empty())
+        return answer(id, {AdminOutcome::invalid, std::move(text), 0});
+    add_vhost_defaults(core_.topology, rules.vhost_defaults, core_.random, request.commands);
     add_deleted_access_keys(core_.topology, request.commands);
     if (request.is_import) {
         imports_.push_back(std::make_unique<Import>(core_.topology, id, std::move(request)));

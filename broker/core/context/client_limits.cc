@@ -8,6 +8,23 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
+namespace {
+
+/// Counts the open connections and channels of this node's clients.
+LimitCounts::OfUser count_on_node(Sessions& sessions) {
+    LimitCounts::OfUser count;
+    for (const auto& lane : sessions.all()) {
+        for (const auto& session : lane) {
+            if (!session || session->internal || !session->vhost || session->closing) continue;
+            ++count.connections;
+            count.channels += session->channels.size();
+        }
+    }
+    return count;
+}
+
+}  // namespace
+
 /// Of this node's clients. Only what has limits is counted.
 LimitCounts ClientLimits::own_counts() {
     if (std::exchange(changed_, false)) {
@@ -72,6 +89,14 @@ void ClientLimits::tell_peers() {
 
 Done ClientLimits::check_connection(const SessionState& session, const VirtualHost& vhost) {
     if (session.internal) return {};
+    // The statistics give an upper bound, so the exact count is rarely needed.
+    const CountLimit of_node = core_.options.rules.limits.connections;
+    if (of_node && !session.owner && core_.stats.connections.open() >= *of_node &&
+        count_on_node(sessions_).connections >= *of_node) {
+        return AmqpError{
+            ReplyCode::not_allowed,
+            fmt::format("connection refused: node connection limit ({}) is reached", *of_node)};
+    }
     const auto of_vhost =
         find_limit(core_.topology.definitions(vhost.name()).limits, "max-connections");
     if (of_vhost && count_connections(vhost.name()) >= *of_vhost) {
@@ -97,6 +122,20 @@ Done ClientLimits::check_connection(const SessionState& session, const VirtualHo
 }
 
 Done ClientLimits::check_channel(const SessionState& session) {
+    const CountLimit of_node = core_.options.rules.limits.channels;
+    if (of_node && !session.internal && !session.owner && core_.stats.channels.open() >= *of_node &&
+        count_on_node(sessions_).channels >= *of_node) {
+        return AmqpError{
+            ReplyCode::not_allowed,
+            fmt::format(
+                "number of channels opened on node '{}' has reached the maximum allowed limit of "
+                "({})",
+                core_.options.rules.node_name,
+                *of_node),
+            0,
+            0,
+            true};
+    }
     const User* const user = core_.topology.find_user(session.user);
     if (!user || user->limits.empty() || session.internal) return {};
     const auto limit = find_limit(user->limits, "max-channels");
@@ -113,8 +152,9 @@ Done ClientLimits::check_channel(const SessionState& session) {
         true};
 }
 
-bool channels_limited(const Topology& topology, const SessionState& session) {
-    const User* const user = topology.find_user(session.user);
+bool channels_limited(const CoreContext& core, const SessionState& session) {
+    if (core.options.rules.limits.channels) return true;
+    const User* const user = core.topology.find_user(session.user);
     return user && find_limit(user->limits, "max-channels").has_value();
 }
 

@@ -11,7 +11,7 @@ class Peers;
 class Sessions;
 
 /// The lane is to ask before it opens a channel.
-bool channels_limited(const Topology& topology, const SessionState& session);
+bool channels_limited(const CoreContext& core, const SessionState& session);
 
 class ClientLimits {
 public:

@@ -8,6 +8,7 @@
 #include "broker/core/delivery/consumers.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/remote/consumer_failover.h"
+#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 
@@ -101,7 +102,7 @@ void Definitions::carry_out(PutLimits& command) {
         for (auto& session : lane) {
             if (!session || session->user != command.name) continue;
             core_.effects(session->lane)
-                .push_back(LimitChannels{session->id, channels_limited(core_.topology, *session)});
+                .push_back(LimitChannels{session->id, channels_limited(core_, *session)});
         }
     }
 }
@@ -428,7 +429,7 @@ void Definitions::forget_delay_queue(const Exchange& exchange) {
 
 std::vector<MetadataCommand> Definitions::defaults() {
     const CoreOptions& o = core_.options;
-    return {
+    std::vector<MetadataCommand> commands{
         PutVhost{o.default_vhost},
         DescribeVhost{o.default_vhost, "Default virtual host", {}, {}},
         PutUser{
@@ -437,6 +438,8 @@ std::vector<MetadataCommand> Definitions::defaults() {
             o.default_user_tags},
         PutPermissions{
             o.default_user, o.default_vhost, o.default_configure, o.default_write, o.default_read}};
+    add_vhost_defaults(core_.topology, o.rules.vhost_defaults, core_.random, commands);
+    return commands;
 }
 
 }  // namespace lvt::broker

@@ -6,6 +6,7 @@
 #include "broker/core/topology/argument_rules.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/topology_errors.h"
+#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 
@@ -53,6 +54,9 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
     if (fed.has_error()) return fed;
     Done valid = check_exchange_arguments(method);
     if (valid.has_error()) return valid;
+    Done allowed = check_new_exchange(
+        core_.topology, core_.options.rules.limits, vhost.name(), name, method.type);
+    if (allowed.has_error()) return allowed;
     Done room = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, exchange_size(name, method.arguments));
     if (room.has_error()) return room;

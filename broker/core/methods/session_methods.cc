@@ -102,7 +102,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     session->channel_max = request.channel_max;
     session->frame_max = request.frame_max;
     session->heartbeat_s = request.heartbeat_s;
-    if (channels_limited(core_.topology, *session))
+    if (channels_limited(core_, *session))
         core_.effects(lane).push_back(LimitChannels{session->id, true});
     core_.effects(lane).push_back(VhostOpened{session->id});
 }

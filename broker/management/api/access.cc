@@ -3,6 +3,7 @@
 #include "broker/http/path.h"
 #include "broker/management/api/http_login.h"
 #include "broker/management/api/management_api.h"
+#include "protocol/base/base64.h"
 
 #include <algorithm>
 
@@ -129,6 +130,15 @@ void take_login_of_query(http::Request& request) {
     const auto login = query.find("auth");
     if (!login || !request.header("authorization").empty()) return;
     request.headers.emplace_back("authorization", "Basic " + std::string(*login));
+}
+
+void take_login_of_form(http::Request& request) {
+    const http::Query form("?" + request.body);
+    const auto user = form.find("username");
+    if (!user) return;
+    std::erase_if(request.headers, [](const auto& one) { return one.first == "authorization"; });
+    const std::string login = std::string(*user).append(":").append(form.text("password"));
+    request.headers.emplace_back("authorization", "Basic " + base64_encoded(login));
 }
 
 http::Headers cors_headers(const ApiOptions& options, const http::Request& request) {

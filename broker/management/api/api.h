@@ -14,11 +14,16 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 
+#include <boost/json/object.hpp>
+#include <boost/json/value.hpp>
+
 #include <functional>
 #include <memory>
 #include <set>
 #include <string>
 #include <vector>
+#include <map>
+#include <optional>
 
 namespace lvt::broker {
 
@@ -55,6 +60,8 @@ struct NodeFacts {
     bool accepts_clients = true;
     /// Nobody is let in until `leveret ctl revive`, though all else goes on.
     bool under_maintenance = false;
+    /// `leveret ctl suspend_listeners` has closed the AMQP listeners.
+    bool listeners_suspended = false;
     /// Says why clients that connect would not be served. It is empty if they would be.
     std::string cannot_serve = {};
 };
@@ -79,6 +86,16 @@ struct ApiOptions {
     /// Origins whose pages may call; "*" stands for all.
     std::vector<std::string> cors_origins;
     unsigned cors_max_age_s = 1800;
+    /// Replicas are not added or removed by HTTP.
+    bool replicas_fixed = false;
+    /// Every response carries these headers, in place of others with their names.
+    std::map<std::string, std::string> headers;
+    std::map<std::string, std::string> cluster_tags;
+    std::map<std::string, std::string> node_tags;
+    /// It is the output of `leveret config`, in which secrets are masked.
+    std::string effective_config;
+    std::uint32_t target_cluster_size = 1;
+    std::optional<std::uint64_t> connections_max;
 };
 
 /// Logins since they were last forgotten.
@@ -103,6 +120,10 @@ struct Api {
     /// All members of the cluster (node_facts.h); a node without one is alone.
     std::function<std::vector<MemberFacts>()> member_facts;
     Members members;
+    /// Runs a verb of `rabbitmq-queues`. `done` gets its result, or else an error text.
+    using ReplicaDone = std::function<void(boost::json::value result, const std::string& error)>;
+    std::function<void(const std::string& verb, const boost::json::object& args, ReplicaDone done)>
+        operate_replicas;
     /// Lists the queues that would be unavailable without this node, given the cluster's members.
     std::function<void(std::vector<MemberFacts>, std::function<void(boost::json::array)>)>
         critical_queues;

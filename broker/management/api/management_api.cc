@@ -96,6 +96,20 @@ http::Respond with_headers(http::Respond respond, http::Headers headers, bool pa
     };
 }
 
+/// Applies management.hsts.policy, management.csp.policy and management.headers.*.
+http::Respond with_configured_headers(http::Respond respond, const ApiOptions& options) {
+    if (options.headers.empty()) return respond;
+    return [respond = std::move(respond), headers = options.headers](http::MakeResponse make) {
+        respond([make = std::move(make), headers] {
+            http::Response response = make();
+            std::erase_if(
+                response.headers, [&](const auto& one) { return headers.contains(one.first); });
+            response.headers.insert(response.headers.end(), headers.begin(), headers.end());
+            return response;
+        });
+    };
+}
+
 }  // namespace
 
 ManagementApi::ManagementApi(Api api) : api_(std::move(api)) {
@@ -103,6 +117,7 @@ ManagementApi::ManagementApi(Api api) : api_(std::move(api)) {
          {node_endpoints(),
           health_endpoints(),
           log_endpoints(),
+          replica_endpoints(),
           queue_endpoints(),
           message_endpoints(),
           exchange_endpoints(),
@@ -137,7 +152,7 @@ http::Respond ManagementApi::with_policy(
 }
 
 void ManagementApi::admit(http::Request head, std::function<void()> proceed, http::Respond refuse) {
-    refuse = with_policy(head, std::move(refuse));
+    refuse = with_policy(head, with_configured_headers(std::move(refuse), api_.options));
     auto found = find(head, refuse);
     if (!found) return;
     auto call = std::make_shared<Call>(api_, std::move(head), std::move(refuse));
@@ -193,6 +208,7 @@ bool ManagementApi::show_page(const http::Request& request, const http::Respond&
 }
 
 void ManagementApi::handle(http::Request request, http::Respond respond) {
+    respond = with_configured_headers(std::move(respond), api_.options);
     if (show_page(request, respond)) return;
     respond = with_policy(request, std::move(respond));
     auto found = find(request, respond);
@@ -204,6 +220,7 @@ void ManagementApi::handle(http::Request request, http::Respond respond) {
     if (request.verb == http::Verb::head) request.verb = http::Verb::get;
 
     const Endpoint& endpoint = *found->choice->endpoint;
+    if (endpoint.body == Body::login_form) take_login_of_form(request);
     RequestJson body;
     if (request.verb != http::Verb::get && endpoint.body == Body::object)
         body = read_request_json(request.body, request.memory);

@@ -27,6 +27,7 @@ enum class Access : unsigned char {
 /// What a body holds: parsed before the call runs.
 enum class Body : unsigned char {
     object,
+    login_form,   // URL-encoded, with `username` and `password`
     definitions,  // of the whole broker, or of the virtual host that the path names
 };
 
@@ -51,6 +52,7 @@ std::span<const Endpoint> permission_endpoints();
 std::span<const Endpoint> policy_endpoints();
 std::span<const Endpoint> queue_endpoints();
 std::span<const Endpoint> message_endpoints();
+std::span<const Endpoint> replica_endpoints();
 std::span<const Endpoint> session_endpoints();
 std::span<const Endpoint> user_endpoints();
 std::span<const Endpoint> vhost_endpoints();
@@ -107,6 +109,9 @@ bool authorise(const CallPtr& call, Access access);
 
 /// A browser that saves a file sends no headers of a page's: RabbitMQ's page puts the login into the address, as `auth`.
 void take_login_of_query(http::Request& request);
+
+/// Turns the body of a login form into an Authorization header.
+void take_login_of_form(http::Request& request);
 
 /// Headers that let pages of other origins see the answer; see ApiOptions::cors_origins.
 http::Headers cors_headers(const ApiOptions& options, const http::Request& request);

@@ -197,6 +197,13 @@ constexpr Field<QueueEntry> kQueueFields[] = {
     {"durable"},
     {"auto_delete"},
     {"exclusive"},
+    {"internal internal_owner storage_version",
+     [](json::object& out, const QueueEntry& q, const Context&) {
+         out["internal"] = false;
+         out["internal_owner"] = false;
+         // Tools look for classic queues that still have RabbitMQ's first storage format.
+         if (q.settings.type == QueueType::classic) out["storage_version"] = 2;
+     }},
     {"arguments",
      [](json::object& out, const QueueEntry& q, const Context&) {
          out["arguments"] = json_of(q.arguments);

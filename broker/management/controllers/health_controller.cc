@@ -3,11 +3,13 @@
 #include "broker/management/api/node_facts.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
+#include "broker/core/topology/topology.h"
 
 #include <fmt/format.h>
 
 #include <charconv>
 #include <optional>
+#include <algorithm>
 
 namespace lvt::broker {
 
@@ -186,8 +188,33 @@ void check_service(const CallPtr& call) {
     pass(call);
 }
 
+void check_ready_for_clients(const CallPtr& call) {
+    if (call->api.node_facts().listeners_suspended)
+        return fail(call, "the client listeners are suspended");
+    const auto limit = call->api.options.connections_max;
+    if (limit && call->api.core.object_totals().connections >= *limit)
+        return fail(call, "node connection limit is reached");
+    check_service(call);
+}
+
 void check_connection_limit(const CallPtr& call) {
-    pass(call, {{"current", call->api.core.object_totals().connections}, {"limit", "infinity"}});
+    const std::uint64_t current = call->api.core.object_totals().connections;
+    const auto limit = call->api.options.connections_max;
+    json::object counts{{"current", current}, {"limit", "infinity"}};
+    if (limit) counts["limit"] = *limit;
+    if (!limit || current < *limit) return pass(call, std::move(counts));
+    fail(call, "node connection limit is reached", std::move(counts));
+}
+
+/// The startup probe of RabbitMQ's cluster operator asks this, without a login.
+void check_cluster_size(const CallPtr& call) {
+    const auto online = std::ranges::count_if(call->api.member_facts(), &MemberFacts::running);
+    const std::uint32_t target = call->api.options.target_cluster_size;
+    if (online >= target) return pass(call);
+    fail(
+        call,
+        fmt::format("target cluster size not reached: {} of {} nodes are online", online, target),
+        {{"online", online}, {"target", target}});
 }
 
 void check_node(const CallPtr& call) {
@@ -213,7 +240,8 @@ constexpr Endpoint kHealthEndpoints[] = {
     {Verb::get, "/health/checks/virtual-hosts", kAnyone, check_vhosts},
     {Verb::get, "/health/checks/node-is-mirror-sync-critical", kAnyone, check_mirrors},
     {Verb::get, "/health/checks/node-is-quorum-critical", kAnyone, check_quorum},
-    {Verb::get, "/health/checks/ready-to-serve-clients", kAnyone, check_service},
+    {Verb::get, "/health/checks/ready-to-serve-clients", kAnyone, check_ready_for_clients},
+    {Verb::get, "/health/checks/reached-target-cluster-size", Access::open, check_cluster_size},
     {Verb::get, "/health/checks/is-in-service", kAnyone, check_service},
     {Verb::get, "/health/checks/below-node-connection-limit", kAnyone, check_connection_limit},
     {Verb::get, "/health/checks/metadata-store/initialized", kAnyone, check_metadata},

@@ -9,9 +9,12 @@
 #include "broker/management/views/leader_balance.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/totals.h"
+#include "broker/config/plugins.h"
+#include "broker/management/views/memory_breakdown.h"
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
+#include <openssl/crypto.h>
 
 #include <algorithm>
 
@@ -85,6 +88,23 @@ std::int64_t started_at(const Api& api, const std::vector<MemberFacts>& members)
     return api.clock.now().wall.count() - static_cast<std::int64_t>(uptime_ms);
 }
 
+json::object tags_object(const std::map<std::string, std::string>& tags) {
+    json::object out;
+    for (const auto& [name, value] : tags) out[name] = json_text(value);
+    return out;
+}
+
+/// The global parameter of that name, which RabbitMQ's exports have, overrides the configuration.
+json::value cluster_tags(const Api& api) {
+    const auto& parameters = api.core.topology().global_parameters();
+    if (const auto found = parameters.find(ByteView("cluster_tags")); found != parameters.end()) {
+        boost::system::error_code error;
+        json::value tags = json::parse(found->second, error);
+        if (tags.is_object()) return tags;
+    }
+    return tags_object(api.options.cluster_tags);
+}
+
 json::object overview_json(const CallPtr& call) {
     const ApiOptions& options = call->api.options;
     json::object out{
@@ -100,6 +120,10 @@ json::object overview_json(const CallPtr& call) {
         {"product_name", options.product},
         {"rabbitmq_version", options.version},
         {"cluster_name", json_text(cluster_name(call->api.core.topology(), options.cluster_name))},
+        {"cluster_tags", cluster_tags(call->api)},
+        {"node_tags", tags_object(options.node_tags)},
+        {"is_op_policy_updating_enabled", !options.operator_policies_fixed},
+        {"crypto_lib_version", OpenSSL_version(OPENSSL_VERSION)},
         {"erlang_version", "none"},
         {"erlang_full_version", "none"},
         {"release_series_support_status", "supported"},
@@ -215,42 +239,9 @@ void put_foreign_counts(json::object& out, const StatsView& view) {
     out["cluster_links"] = json::array();
 }
 
-json::object memory_json(const NodeFacts& facts) {
-    json::object out;
-    for (const char* const name :
-         {"connection_readers",
-          "connection_writers",
-          "connection_channels",
-          "connection_other",
-          "queue_procs",
-          "queue_slave_procs",
-          "quorum_queue_procs",
-          "quorum_queue_dlx_procs",
-          "stream_queue_procs",
-          "stream_queue_replica_reader_procs",
-          "stream_queue_coordinator_procs",
-          "plugins",
-          "metadata_store",
-          "metrics",
-          "mgmt_db",
-          "mnesia",
-          "quorum_ets",
-          "metadata_store_ets",
-          "other_ets",
-          "binary",
-          "msg_index",
-          "code",
-          "atom",
-          "other_system",
-          "allocated_unused",
-          "reserved_unallocated"})
-        out[name] = 0;
-    out["other_proc"] = facts.memory_bytes;
-    out["strategy"] = "rss";
-    out["total"] = json::object{
-        {"erlang", facts.memory_bytes},
-        {"rss", facts.memory_bytes},
-        {"allocated", facts.memory_bytes}};
+json::array plugin_names() {
+    json::array out;
+    for (const BuiltInPlugin& one : built_in_plugins()) out.emplace_back(one.name);
     return out;
 }
 
@@ -300,7 +291,7 @@ json::object told_node_json(
         {"applications",
          json::array{json::object{
              {"name", "rabbit"}, {"description", facts.product}, {"version", facts.version}}}},
-        {"enabled_plugins", json::array{"rabbitmq_management"}},
+        {"enabled_plugins", plugin_names()},
         {"mem_calculation_strategy", "rss"}};
     put_unremembered(out, "mem_used", facts.memory_bytes, view);
     put_unremembered(out, "fd_used", std::max<std::uint64_t>(1, facts.files_open), view);
@@ -331,7 +322,7 @@ json::object node_json(const Call& call) {
     out["config_files"] = node_texts(options.config_files);
     out["net_ticktime"] = 60;
     for (auto& [name, value] : all.at("churn_rates").as_object()) out[name] = std::move(value);
-    if (call.query.flag("memory")) out["memory"] = memory_json(facts);
+    if (call.query.flag("memory")) out["memory"] = memory_breakdown(facts.memory_bytes, &call.api.core);
     // Of Erlang's texts; RabbitMQ says so of a node that does not answer.
     if (call.query.flag("binary")) out["binary"] = "not_available";
     return out;
@@ -369,13 +360,31 @@ void get_node(const CallPtr& call) {
     call->object(member_json(*call, *member));
 }
 
+template <bool Relative>
 void get_node_memory(const CallPtr& call) {
     const std::optional<MemberFacts> member = member_named(call);
     if (!member) return call->not_found();
-    if (member->itself) return call->object({{"memory", memory_json(call->api.node_facts())}});
-    if (!member->facts) return call->object({{"memory", "not_available"}});
-    call->object({{"memory", memory_json(*member->facts)}});
+    if (!member->itself && !member->facts) return call->object({{"memory", "not_available"}});
+    const json::object bytes =
+        member->itself ? memory_breakdown(call->api.node_facts().memory_bytes, &call->api.core)
+                       : memory_breakdown(member->facts->memory_bytes, nullptr);
+    call->object({{"memory", Relative ? as_percentages(bytes) : bytes}});
 }
+
+/// The broker has no tables of Erlang's, so the answer is RabbitMQ's for a filter without a match.
+void get_ets_memory(const CallPtr& call) {
+    if (!member_named(call)) return call->not_found();
+    call->object({{"ets_tables_memory", "no_tables"}});
+}
+
+void get_effective_config(const CallPtr& call) {
+    call->respond([text = call->api.options.effective_config] {
+        return http::Response{200, {}, "text/plain; charset=utf-8", text};
+    });
+}
+
+/// The broker runs no shovels and no federation links.
+void list_links(const CallPtr& call) { call->list({}); }
 
 void list_extensions(const CallPtr& call) {
     call->value(json::array{json::object{{"javascript", "dispatcher.js"}}});
@@ -387,7 +396,7 @@ void get_auth(const CallPtr& call) {
 
 void list_feature_flags(const CallPtr& call) {
     std::vector<json::object> rows;
-    for (const FeatureFlag& one : kFeatureFlags)
+    for (const FeatureFlag& one : feature_flags(call->api.options.version))
         rows.push_back(
             {{"name", one.name},
              {"desc", one.description},
@@ -454,7 +463,16 @@ constexpr Endpoint kNodeEndpoints[] = {
     {Verb::get, "/overview", Access::manager, get_overview},
     {Verb::get, "/nodes", Access::monitor, list_nodes},
     {Verb::get, "/nodes/{node}", Access::monitor, get_node},
-    {Verb::get, "/nodes/{node}/memory", Access::monitor, get_node_memory},
+    {Verb::get, "/nodes/{node}/memory", Access::monitor, get_node_memory<false>},
+    {Verb::get, "/nodes/{node}/memory/relative", Access::monitor, get_node_memory<true>},
+    {Verb::get, "/nodes/{node}/memory/ets", Access::monitor, get_ets_memory},
+    {Verb::get, "/nodes/{node}/memory/ets/{filter}", Access::monitor, get_ets_memory},
+    {Verb::get, "/nodes/{node}/memory/ets/relative/{filter}", Access::monitor, get_ets_memory},
+    {Verb::get, "/config/effective", Access::administrator, get_effective_config},
+    {Verb::get, "/shovels", Access::monitor, list_links},
+    {Verb::get, "/shovels/{vhost}", Access::monitor, list_links},
+    {Verb::get, "/federation-links", Access::monitor, list_links},
+    {Verb::get, "/federation-links/{vhost}", Access::monitor, list_links},
     {Verb::get, "/version", Access::open, get_version},
     {Verb::get, "/deprecated-features", Access::manager, list_deprecated_features},
     {Verb::get, "/deprecated-features/used", Access::manager, list_deprecated_features},

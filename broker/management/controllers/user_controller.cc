@@ -49,8 +49,12 @@ void who_am_i(const CallPtr& call) {
     call->object(
         {{"name", json_text(call->visitor.name)},
          {"tags", tags_json(call->visitor.tags)},
+         {"is_internal_user", true},
          {"administrator", call->visitor.administrator}});
 }
+
+/// It sets no cookie, because every request carries its own login.
+void confirm_login(const CallPtr& call) { call->value("ok"); }
 
 void list_users(const CallPtr& call) {
     std::vector<json::object> rows;
@@ -186,6 +190,7 @@ void delete_user_limit(const CallPtr& call) {
 
 constexpr Endpoint kUserEndpoints[] = {
     {Verb::get, "/whoami", Access::manager, who_am_i},
+    {Verb::post, "/login", Access::manager, confirm_login, Body::login_form},
     {Verb::get, "/auth/hash_password/{password}", Access::administrator, get_password_hash},
     {Verb::get, "/users", Access::administrator, list_users},
     {Verb::get,

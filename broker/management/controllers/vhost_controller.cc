@@ -5,6 +5,8 @@
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/api_stats.h"
+#include "broker/management/api/node_facts.h"
+#include <algorithm>
 
 namespace lvt::broker {
 
@@ -96,6 +98,15 @@ void delete_vhost(const CallPtr& call) {
     call->remove(DeleteVhost{call->names[0]});
 }
 
+/// A virtual host runs wherever its node does, so only the node is checked.
+void start_vhost(const CallPtr& call) {
+    const auto members = call->api.member_facts();
+    const auto member = std::ranges::find(members, call->names[1], &MemberFacts::name);
+    if (member == members.end()) return call->not_found();
+    if (!member->running) return call->fail(503, "service_unavailable", "the node is down");
+    call->done(204);
+}
+
 void list_limits(const CallPtr& call) {
     std::vector<json::object> rows;
     for (const Bytes& name : call->visible_vhosts()) {
@@ -158,6 +169,7 @@ constexpr Endpoint kVhostEndpoints[] = {
     {Verb::get, "/vhosts/{vhost}", Access::administrator, get_vhost},
     {Verb::put, "/vhosts/{name}", Access::administrator, put_vhost},
     {Verb::del, "/vhosts/{name}", Access::administrator, delete_vhost},
+    {Verb::post, "/vhosts/{vhost}/start/{node}", Access::administrator, start_vhost},
     {Verb::get, "/vhost-limits", Access::manager, list_limits},
     {Verb::get, "/vhost-limits/{vhost}", Access::visible_vhost, list_limits},
     {Verb::put, "/vhost-limits/{vhost}/{limit}", Access::administrator, put_limit},
