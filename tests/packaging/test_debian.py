@@ -16,9 +16,8 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "packaging"))
 import debian_package  # noqa: E402
 
 PACKAGES = Path(os.environ["PACKAGES"])
-# As the unit's User=, StateDirectory= and ExecStart= do.
+# As the unit's User= and ExecStart= do. The package has created the data directory.
 SERVE = """
-mkdir -p /var/lib/leveret && chown leveret /var/lib/leveret
 start() {
     setpriv --reuid=leveret --regid=leveret --clear-groups \\
         leveret serve >/tmp/out 2>/tmp/log &
