@@ -9,6 +9,7 @@
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
 #include "storage/posix_fs.h"
+#include "broker/config/host/data_dir.h"
 
 #include <sys/stat.h>
 #include <sys/timex.h>
@@ -54,9 +55,11 @@ std::vector<Port> ports_of(const Config& config) {
     add("management.tcp.port", config.management.listener);
     add("management.ssl.port", config.management.tls_listener);
     add("prometheus.tcp.port", config.prometheus.listener);
+    add("prometheus.ssl.port", config.prometheus.tls_listener);
     add("sqs.tcp.port", config.sqs.listener);
     add("sqs.ssl.port", config.sqs.tls_listener);
-    if (ClusterServer::is_wanted(config)) {
+    // A blank node starts without a listener that only its secret asks for.
+    if (wants_cluster(config) && (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {
         ListenAddress peers{"::", ClusterServer::kPeerPort};
         const auto given = config.cluster_formation.find("cluster.listener");
         if (given == config.cluster_formation.end() ||

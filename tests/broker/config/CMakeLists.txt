@@ -10,6 +10,7 @@ if(TARGET leveret_config)
             syntax/erlang_parser_test.cc
             load/erlang_terms_test.cc
             load/image_test.cc
+            load/implied_settings_test.cc
             load/load_config_test.cc
             host/machine_test.cc
             host/port_owner_test.cc

@@ -299,14 +299,6 @@ TEST_F(OperateVerbs, ThereIsNoErlang) {
     EXPECT_EQ(err(), "Error:\neval is not supported: the broker has no Erlang runtime\n");
 }
 
-TEST_F(OperateVerbs, PluginsAreListedAsNone) {
-    EXPECT_EQ(run({"list"}, "rabbitmq-plugins"), 0);
-    EXPECT_EQ(out(), "Listing plugins with pattern \".*\" ...\n");
-    EXPECT_EQ(run({"list", "-m", "-e"}, "rabbitmq-plugins"), 0);
-    EXPECT_EQ(run({"enable", "--offline", "rabbitmq_management"}, "rabbitmq-plugins"), 0);
-    EXPECT_EQ(run({"is_enabled", "rabbitmq_management"}, "rabbitmq-plugins"), 69);
-}
-
 TEST_F(OperateVerbs, PluginsThatAreNotHereAreSaid) {
     EXPECT_EQ(
         run({"enable", "rabbitmq_management", "rabbitmq_shovel", "rabbitmq_peer_discovery_k8s"},

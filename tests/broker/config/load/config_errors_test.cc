@@ -237,7 +237,7 @@ TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
 
 TEST_F(ConfigErrors, KeysOfEveryLaterPartAreKnown) {
     file(
-        "prometheus.ssl.port = 15691\ncluster_tags.region = a\n"
+        "management.oauth_enabled = true\ntrust_store.directory = a\n"
         "definitions.https.url = h\nmqtt.listeners.tcp.1 = 1883\nauth_ldap.servers.1 = l\n");
     EXPECT_EQ(load().warnings.size(), 5u);
 }
@@ -297,7 +297,7 @@ TEST_F(ConfigErrors, KeysWithoutEffectSayWhy) {
     ASSERT_EQ(config.warnings.size(), 2u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/r.conf:1: mirroring_sync_batch_size has no effect: there are no mirrored queues here");
+        "DIR/r.conf:1: mirroring_sync_batch_size has no effect: cluster.replicate and policies decide what is replicated");
     EXPECT_EQ(
         shown(config.warnings[1]),
         "DIR/r.conf:2: consumer_timeout has no effect: the ack timeout is off");
