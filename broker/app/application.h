@@ -39,6 +39,7 @@ class ManagementServer;
 class MemberReplacement;
 struct Members;
 class PrometheusServer;
+class FailureResponse;
 class ShardFounding;
 class SqsServer;
 
@@ -175,6 +176,7 @@ private:
     std::unique_ptr<ClusterServer> cluster_;
     /// The same.
     std::unique_ptr<ShardFounding> founding_;
+    std::unique_ptr<FailureResponse> failures_;
     std::unique_ptr<MemberReplacement> replacement_;
     std::unique_ptr<BrokerControl> control_;
     std::size_t next_lane_ = 0;

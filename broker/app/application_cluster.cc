@@ -1,6 +1,7 @@
 // The application as a node of a cluster: what core and metadata group tell each other, and when clients are let in.
 #include "broker/app/application.h"
 #include "broker/app/cluster/cluster_server.h"
+#include "broker/app/cluster/failure_response.h"
 #include "broker/app/cluster/member_replacement.h"
 #include "broker/app/cluster/shard_founding.h"
 #include "broker/app/control/broker_control.h"
@@ -26,6 +27,7 @@ Result<void> Application::check_definitions() const {
 void Application::call_core(std::function<void(Core&, Time)> action) {
     core_thread_->call([this, action = std::move(action)](Core& core, Time now) {
         action(core, now);
+        if (core.topology().supports(kFeatureLevel)) cluster_->require_level(kFeatureLevel);
         open_if_ready();
     });
 }
@@ -33,6 +35,9 @@ void Application::call_core(std::function<void(Core&, Time)> action) {
 void Application::connect_core() {
     replacement_ = std::make_unique<MemberReplacement>(
         options_.config.data_dir, *core_, *core_thread_, *cluster_, log_);
+    failures_ = std::make_unique<FailureResponse>(*core_, *core_thread_, *cluster_, clock_, log_);
+    // No thread runs yet, so the first greetings already meet the recovered level.
+    if (core_->topology().supports(kFeatureLevel)) cluster_->require_level(kFeatureLevel);
     core_thread_->set_cluster(
         {[this](std::vector<PeerBatch>& batches) { send_batches(batches); },
          [this](std::vector<ProposalRequest>& proposals) {
@@ -83,6 +88,10 @@ void Application::start_cluster() {
             begin_run(alive);
         });
     };
+    hooks.on_members_lost = [this](std::vector<ClusterNode> lost) {
+        core_thread_->loop().post(
+            [this, lost = std::move(lost)] { failures_->delete_queues_of(lost); });
+    };
     hooks.on_removed = [this] {
         // Its clients are told to go, and nobody else comes.
         core_thread_->loop().post([this] {
@@ -96,6 +105,7 @@ void Application::start_cluster() {
         core_thread_->loop().post([this] {
             tell_facts(false);
             founding_->look();
+            failures_->check_links();
             if (joined_) replacement_->check();
             open_if_ready();
         });
@@ -106,8 +116,11 @@ void Application::start_cluster() {
 }
 
 void Application::tell_facts(bool at_once) {
-    if (cluster_ && management_)
-        cluster_->set_facts(encode_node_facts(management_->told_facts()), at_once);
+    if (!cluster_ || !management_) return;
+    ToldFacts facts = management_->told_facts();
+    const ClusterStatus status = cluster_->status();
+    for (const cluster::NodeId id : status.links) facts.links.push_back(id.value());
+    cluster_->set_facts(encode_node_facts(facts), at_once);
 }
 
 void Application::add_queue_link_hooks(ClusterHooks& hooks) {

@@ -41,7 +41,9 @@ Channel* Connection::hearing_channel(ChannelId id) const {
     const Deliver& first = std::get<Deliver>(effects.front());
     const auto address = std::tuple(first.session, first.channel, first.slot);
     Channel* const channel = hearing_channel(first.channel);
-    const bool is_wanted = channel && channel->wants(first);
+    // After connection.close the core requeues such deliveries as if they had never been sent.
+    const bool is_taken_back = state_ != State::running && !first.no_ack;
+    const bool is_wanted = channel && !is_taken_back && channel->wants(first);
     std::size_t count = 0;
     for (; count < effects.size(); ++count) {
         auto* const deliver = std::get_if<Deliver>(&effects[count]);

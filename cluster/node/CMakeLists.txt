@@ -9,6 +9,8 @@ leveret_library(leveret_cluster_node COLD
         formation_message.cc
         formation_view.cc
         formation_vote.cc
+        link_comparison.cc
+        lost_members.cc
         membership.cc
         membership_leave.cc
         node_state.cc

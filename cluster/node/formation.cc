@@ -207,12 +207,13 @@ Hello Formation::hello(bool answer) const {
     Hello out;
     out.answer = answer;
     out.terms = terms();
+    out.facts = options_.first_facts;
     // Told once it is durable.
     if (state_.cluster && settled_ticket_ == 0) {
         out.cluster = state_.cluster;
         out.leader = leader_;
         out.members = state_.book;
-        out.facts = facts_;
+        if (!facts_.empty()) out.facts = facts_;
         for (const NodeId id : members_)
             if (id != state_.id && is_heard(id)) out.heard.push_back(id);
     }
@@ -258,6 +259,7 @@ void Formation::on(std::uint64_t now_ms, std::uint64_t link, const Peer& from, c
         }
     }
     if (!body.answer) {
+        seen.greeted_ms = now_ms;
         reply(link, hello(true));
         // A newcomer is asked at once.
         if (!known) next_hello_ms_ = now_ms;
@@ -356,6 +358,8 @@ void Formation::ask_to_join(std::uint64_t now_ms, const Seen& member) {
                   "cluster {} is there and has no majority: this node joins when one of {} is back",
                   to_text(member.cluster->cluster),
                   absent));
+    // The leader admits only nodes whose greeting it has seen.
+    if (!seen_.contains(to.id)) send({0, to.host, to.port}, hello(false));
     send({0, to.host, to.port}, Join{member.cluster->cluster});
 }
 

@@ -31,6 +31,8 @@ struct FormationOptions {
     std::vector<Peer> rejoin_members;
     /// The discovery service keeps marks: a cluster is one as soon as its mark is there.
     bool marks = false;
+    /// Greetings carry this in place of the facts while the node has none, as before it joins.
+    Bytes first_facts;
     /// Of candidates without a port.
     std::uint16_t default_port = 25672;
     /// Listings that may fail in a row; 0: any number.
@@ -152,6 +154,11 @@ public:
     bool is_fresh(NodeId id) const;
     /// Whether anything came from the node lately.
     bool is_heard(NodeId id) const;
+    /// Returns whether connections work in both directions: the node has answered lately, and has
+    /// also greeted on a connection of its own.
+    bool is_linked(NodeId id) const;
+    /// Returns whether the node has said that it stops, or its host refuses connections.
+    bool has_ended(NodeId id) const;
     /// Whom it said that it heard, where it said so lately.
     std::optional<std::vector<NodeId>> heard_by(NodeId id) const;
     /// What it said of itself last; empty: nothing.
@@ -177,6 +184,8 @@ private:
         std::uint64_t heard_ms = 0;
         /// 0: it has asked, not answered.
         std::uint64_t answered_ms = 0;
+        /// The time of its last greeting that was not an answer.
+        std::uint64_t greeted_ms = 0;
         /// With this start.
         bool gone = false;
     };

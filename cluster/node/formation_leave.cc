@@ -87,6 +87,19 @@ bool Formation::is_heard(NodeId id) const {
                                seen->second.heard_ms + member_window_ms() >= now_ms_);
 }
 
+bool Formation::is_linked(NodeId id) const {
+    if (id == state_.id) return true;
+    const auto seen = seen_.find(id);
+    if (seen == seen_.end()) return false;
+    const std::uint64_t last_ms = std::min(seen->second.answered_ms, seen->second.greeted_ms);
+    return last_ms != 0 && last_ms + options_.fresh_ms >= now_ms_;
+}
+
+bool Formation::has_ended(NodeId id) const {
+    const auto seen = seen_.find(id);
+    return seen != seen_.end() && seen->second.heard_ms == 0;
+}
+
 std::optional<std::vector<NodeId>> Formation::heard_by(NodeId id) const {
     const auto seen = seen_.find(id);
     const bool ours = seen != seen_.end() && seen->second.cluster && state_.cluster &&

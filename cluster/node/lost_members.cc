@@ -9,7 +9,8 @@ bool is_unheard_by_majority(
     const LostMembers::Member& member, const std::vector<LostMembers::Member>& others) {
     std::size_t deaf = member.heard ? 0 : 1;
     for (const LostMembers::Member& other : others) {
-        if (other.id != member.id && other.hears && std::ranges::count(*other.hears, member.id) == 0)
+        if (other.id != member.id && other.hears &&
+            std::ranges::count(*other.hears, member.id) == 0)
             ++deaf;
     }
     return 2 * deaf > others.size() + 1;

@@ -123,7 +123,11 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
             },
             [this](const std::string& host, std::uint16_t port) {
                 queue_links_->on_refused(host, port);
-                if (formation_->on_refused(host, port)) publish_status();
+                if (formation_->on_refused(host, port)) {
+                    // The leader learns at once that this node has lost the member too.
+                    formation_->greet_soon(now_ms());
+                    publish_status();
+                }
                 on_probe_refused(host, port);
             },
             [this](std::uint64_t link) { queue_links_->on_drained(link); }},
@@ -157,6 +161,7 @@ cluster::Peer ClusterServer::Node::identity(const cluster::NodeState& state) con
 Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
     cluster::FormationOptions options;
     options.self = identity(state);
+    options.first_facts = VersionGate::level_notice();
     LVT_TRY(recall_predecessor(state, options));
     const discovery::StringMap environment = process_environment();
     Result<discovery::Settings> settings = discovery::Settings::resolve(
@@ -275,13 +280,7 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
         return inquiries_->on_question(link, frame.payload);
     if (frame.type == cluster::FrameType::answer) return inquiries_->on_answer(link, frame.payload);
     if (frame.type == cluster::FrameType::formation) {
-        const auto message = cluster::decode_formation(frame.payload);
-        const auto [host, port] = transport_->dialled(link);
-        if (message.has_value() && stop_if_superseded(*message)) return;
-        if (message.has_value())
-            formation_->receive(now_ms(), {link, host, port}, *message);
-        else
-            log_.log(LogLevel::warning, "cluster: {}", message.error().message);
+        on_formation_frame(link, frame.payload);
     } else if (membership_ && frame.type == cluster::FrameType::proposal) {
         membership_->submit(now_ms(), {std::move(frame.payload)});
     } else if (membership_) {
@@ -292,6 +291,22 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
             membership_->receive(now_ms(), std::move(*message));
     }
     serve();
+}
+
+void ClusterServer::Node::on_formation_frame(std::uint64_t link, ByteView payload) {
+    const auto message = cluster::decode_formation(payload);
+    if (message.has_error())
+        return log_.log(LogLevel::warning, "cluster: {}", message.error().message);
+    if (stop_if_superseded(*message)) return;
+    if (const auto* const hello = std::get_if<cluster::Hello>(&message->body)) {
+        const cluster::NodeId id = message->from.id;
+        versions_.on_hello(message->from, *hello);
+        // An outdated member counts as down. A blank or removed node is told why it is refused.
+        if (versions_.is_too_old(id) && membership_ && membership_->configuration().role_of(id))
+            return;
+    }
+    const auto [host, port] = transport_->dialled(link);
+    formation_->receive(now_ms(), {link, host, port}, *message);
 }
 
 void ClusterServer::Node::serve() {
@@ -351,19 +366,23 @@ bool ClusterServer::Node::serve_formation() {
         discovery_->keep_mark(cluster::ClusterMark::of(*formation_->state().cluster).text());
     if (out.settled && !membership_) make_membership();
     for (const auto& [link, peer] : out.joins) {
-        if (membership_) membership_->admit(now_ms(), link, peer);
+        if (auto refusal = versions_.refuse_join(peer.id))
+            formation_->answer_join(link, std::move(*refusal));
+        else if (membership_)
+            membership_->admit(now_ms(), link, peer);
     }
     if (out.book_changed && membership_)
         for (const cluster::Peer& one : formation_->state().book) membership_->note(now_ms(), one);
     if (out.settled || out.book_changed) publish_status();
     serve_departures(out);
-    return !out.record.empty() || out.settled;
+    return !out.record.empty() || out.settled || !out.joins.empty();
 }
 
 void ClusterServer::Node::send(
     cluster::NodeId to, cluster::FrameType type, storage::Spread message) {
     const std::optional<cluster::Peer> peer = formation_->peer(to);
-    if (peer) transport_->send(peer->host, peer->port, type, std::move(message));
+    if (peer && !versions_.is_too_old(to))
+        transport_->send(peer->host, peer->port, type, std::move(message));
 }
 
 void ClusterServer::Node::publish_status() {
@@ -381,6 +400,7 @@ void ClusterServer::Node::publish_status() {
         if (const auto leader = formation_->peer(membership_->leader())) out.leader = leader->name;
         for (const cluster::NodeId id : membership_->members()) {
             if (id != state.id) out.others.push_back(id);
+            if (formation_->is_linked(id)) out.links.push_back(id);
             const auto peer = formation_->peer(id);
             const auto role = membership_->configuration().role_of(id);
             out.nodes.push_back(

@@ -3,6 +3,7 @@
 
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/cluster/discovery_thread.h"
+#include "broker/app/cluster/version_gate.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/name_resolver.h"
 #include "broker/net/peer/peer_inquiries.h"
@@ -12,6 +13,7 @@
 #include "cluster/node/cleanup.h"
 #include "cluster/node/departures.h"
 #include "cluster/node/formation.h"
+#include "cluster/node/lost_members.h"
 #include "cluster/node/membership.h"
 #include "cluster/node/proposals.h"
 #include "cluster/node/state_file.h"
@@ -61,6 +63,8 @@ public:
     void dissolve(Done done);
     void begin_formation();
     void set_facts(const std::string& facts, bool at_once);
+    void require_level(FeatureLevel level) { versions_.require(level); }  // any thread
+    void hand_leadership_to(cluster::NodeId heir);
 
 private:
     Result<void> bind(const std::string& wanted);
@@ -69,6 +73,7 @@ private:
     void begin();
     void on_listed(const discovery::DiscoveryResult<DiscoveryThread::Listing>& result);
     void on_frame(std::uint64_t link, cluster::LinkFrame frame);
+    void on_formation_frame(std::uint64_t link, ByteView payload);
     /// Carries out what the machines want until they want nothing.
     void serve();
     bool serve_formation();
@@ -105,6 +110,7 @@ private:
     void serve_departures(cluster::FormationOutput& out);
     void mark_cluster(const cluster::ClusterMark& mark);
     void look_around();
+    void report_lost_members();
     void ask_leader(cluster::NodeId node);
     void on_cleanup_list(discovery::DiscoveryResult<discovery::PeerList> result);
     bool is_there(cluster::NodeId id) const;
@@ -156,6 +162,12 @@ private:
     std::unique_ptr<DiscoveryThread> discovery_;
     cluster::Departures departures_;
     std::optional<cluster::Cleanup> cleanup_;
+    VersionGate versions_{log_};
+    cluster::LostMembers lost_members_;
+    /// The members in the last report of report_lost_members().
+    std::vector<cluster::NodeId> reported_lost_;
+    std::uint64_t next_lost_check_ms_ = 0;
+    std::uint64_t next_lost_report_ms_ = 0;
     /// Nothing is done until begin_formation() or join().
     bool idle_ = false;
     bool begun_ = false;

@@ -14,6 +14,7 @@ using Kind = ClusterOutcome::Kind;
 constexpr std::uint64_t kDepartureMs = 15'000;
 constexpr std::uint64_t kJoinMs = 30'000;
 constexpr std::uint64_t kLookIntervalMs = 1000;
+constexpr std::uint64_t kLostCheckIntervalMs = 50;
 
 Kind kind_of(cluster::Departed how) {
     switch (how) {
@@ -67,6 +68,16 @@ void ClusterServer::Node::set_facts(const std::string& facts, bool at_once) {
     formation_->set_facts(facts);
     if (!at_once) return;
     formation_->greet_soon(now_ms());
+    serve();
+}
+
+void ClusterServer::Node::hand_leadership_to(cluster::NodeId heir) {
+    if (!membership_ || !membership_->leads()) return;
+    log_.log(
+        LogLevel::warning,
+        "cluster: node {} reaches members that this node does not, and is asked to lead",
+        to_text(heir));
+    membership_->hand_over(now_ms(), [heir](cluster::NodeId id) { return id == heir; });
     serve();
 }
 
@@ -246,12 +257,34 @@ void ClusterServer::Node::on_removed() {
     publish_status();
 }
 
+/// Followers keep track too, so that a new leader need not start counting.
+void ClusterServer::Node::report_lost_members() {
+    const std::uint64_t now = now_ms();
+    if (now < next_lost_check_ms_) return;
+    next_lost_check_ms_ = now + kLostCheckIntervalMs;
+    std::vector<cluster::LostMembers::Member> others;
+    for (const cluster::NodeId id : membership_->members()) {
+        if (id == formation_->self().id) continue;
+        others.push_back({id, is_there(id), formation_->has_ended(id), formation_->heard_by(id)});
+    }
+    std::vector<cluster::NodeId> lost = lost_members_.update(now, others);
+    if (!membership_->leads_all_members()) lost.clear();
+    if (lost == reported_lost_ && now < next_lost_report_ms_) return;
+    reported_lost_ = std::move(lost);
+    next_lost_report_ms_ = now + kLookIntervalMs;
+    std::vector<ClusterNode> processes;
+    for (const cluster::NodeId id : reported_lost_)
+        if (const auto peer = formation_->peer(id)) processes.push_back({id, peer->starts});
+    if (!processes.empty() && hooks_.on_members_lost) hooks_.on_members_lost(std::move(processes));
+}
+
 /// Every second: who is there, who shall go, who has been gone for long.
 void ClusterServer::Node::look_around() {
     const std::uint64_t now = now_ms();
     if (joining_ && now >= joining_->ends_ms) end_join(Kind::offline);
     if (!membership_) return;
     departures_.tick(now, [this](cluster::NodeId node) { ask_leader(node); });
+    report_lost_members();
     if (now < next_look_ms_) return;
     next_look_ms_ = now + kLookIntervalMs;
     if (hooks_.wants_facts) hooks_.wants_facts();

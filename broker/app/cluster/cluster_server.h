@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/config/config.h"
+#include "broker/core/api/feature_level.h"
 #include "broker/core/core.h"
 #include "broker/net/io/event_loop.h"
 #include "cluster/discovery/discovery_error.h"
@@ -38,6 +39,8 @@ struct ClusterStatus {
     std::size_t nodes_wanted = 0;
     /// The members but this node.
     std::vector<cluster::NodeId> others;
+    /// The members to which connections work in both directions, including this node.
+    std::vector<cluster::NodeId> links;
     /// See Membership::leads_all_members().
     bool leads_all_members = false;
     /// The node was removed from its cluster.
@@ -96,6 +99,8 @@ struct ClusterHooks {
     std::function<void(cluster::NodeId peer, std::uint64_t stream, SharedBytes batch)> on_batch;
     /// Once: the node is a member, and has been told all that was agreed on before. Others that are alive, as far as those know whom it hears.
     std::function<void(std::vector<ClusterNode> alive)> on_caught_up;
+    /// On the leader, when a majority loses a process and every second after that.
+    std::function<void(std::vector<ClusterNode> lost)> on_members_lost;
     /// Once, also where it was removed before the start: the node is no member any more.
     std::function<void()> on_removed;
     /// Another member asks; `respond` is called once, on any thread.
@@ -187,6 +192,10 @@ public:
     void begin();
     /// What the others are told of this node: with the next greeting, or at once.
     void set_facts(std::string facts, bool at_once);
+    /// Refuses nodes that do not understand `level`.
+    void require_level(FeatureLevel level);
+    /// Asks `heir` to lead the metadata group, if this node leads it and `heir` is a voter.
+    void hand_over(cluster::NodeId heir);
 
 private:
     class Node;

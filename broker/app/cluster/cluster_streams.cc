@@ -25,6 +25,7 @@ void ClusterServer::Node::make_queue_links() {
     hooks.streams.on_farewell = [this](cluster::NodeId peer) {
         loop_.post([this, peer] {
             formation_->on_farewell(peer);
+            formation_->greet_soon(now_ms());
             publish_status();
         });
     };
@@ -43,8 +44,10 @@ void ClusterServer::Node::make_queue_links() {
 
 void ClusterServer::Node::serve_streams() {
     std::vector<cluster::Peer> peers;
-    for (const cluster::NodeId id : membership_->members())
-        if (const auto peer = formation_->peer(id)) peers.push_back(*peer);
+    for (const cluster::NodeId id : membership_->members()) {
+        const auto peer = formation_->peer(id);
+        if (peer && !versions_.is_too_old(id)) peers.push_back(*peer);
+    }
     if (peers == stream_peers_) return;
     stream_peers_ = peers;
     queue_links_->set_peers(std::move(peers));

@@ -96,6 +96,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (declare.queue.starts_with(kReplyTo)) {
         if (const auto done = replies_.declare(channel, method)) return *done;
     }
+    const QueueEntry* const known = vhost.find_queue(declare.queue);
+    if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     if (method.passive) return look(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     declare = with_default_type(std::move(declare), core_.topology.definitions(vhost.name()));
@@ -164,7 +166,13 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
     Done same = check_equivalent(*queue, method, session.vhost->name());
     if (same.has_error()) return same;
-    if (!queue->here) return remote_.declare(channel, *queue, method.no_wait);
+    if (!queue->here) {
+        Done asked = remote_.declare(channel, *queue, method.no_wait);
+        // If the queue ends with its node before the answer comes, the method creates it again.
+        if (!queue->persistent && !asked.has_error())
+            channel.remote->again = perform_again(channel, method);
+        return asked;
+    }
     ++core_.stats.queues_declared;
     queue_limits_.touch(*queue->here);
     channel.last_queue = method.queue;
@@ -199,6 +207,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
         sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
         return {};
     }
+    if (!entry->here && remote_.wait_for_deletion(channel, *entry, method)) return {};
     if (is_locked(*entry, session)) return locked(*entry);
     if (!entry->here) return remote_.remove(channel, *entry, method);
     const Queue& queue = *entry->here;

@@ -13,6 +13,19 @@ namespace {
 
 /// Between two looks at those that wait.
 constexpr Milliseconds kLook{250};
+constexpr Milliseconds kDeletionRetry{50};
+
+bool reaches_majority(const Peers& peers, const Topology& topology) {
+    std::size_t members = 1;
+    std::size_t reachable = 1;
+    for (const auto& [id, peer] : peers.all()) {
+        // The list also has shards, and keeps nodes that were removed.
+        if (topology.shards().contains(id)) continue;
+        if (peer->up || topology.applied().marks.contains(id)) ++members;
+        if (peer->up) ++reachable;
+    }
+    return 2 * reachable > members;
+}
 
 }  // namespace
 
@@ -70,6 +83,16 @@ bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& comman
     return true;
 }
 
+bool LeaderWait::wait_for_deletion(
+    ChannelState& channel, const QueueEntry& queue, const amqp::Method& method) {
+    if (queue.persistent || queue.here || peers_.reachable_home(queue)) return false;
+    if (channel.server_given_up || sessions_.is_guest(*channel.session)) return false;
+    if (!reaches_majority(peers_, core_.topology)) return false;
+    wait(channel, perform_again(channel, method));
+    if (!retry_at_) retry_at_ = core_.now.monotonic + kDeletionRetry;
+    return true;
+}
+
 void LeaderWait::wake() {
     if (core_.awaiting_leader.empty()) return;
     for (const ChannelKey& key : std::exchange(core_.awaiting_leader, {})) {
@@ -85,6 +108,10 @@ void LeaderWait::wake() {
 }
 
 void LeaderWait::on_timer() {
+    if (retry_at_ && *retry_at_ <= core_.now.monotonic) {
+        retry_at_.reset();
+        wakes_ = true;
+    }
     if (std::exchange(wakes_, false)) wake();
     std::vector<ChannelKey>& waiting = core_.awaiting_leader;
     const auto late =
@@ -111,7 +138,7 @@ void LeaderWait::on_timer() {
 std::optional<Milliseconds> LeaderWait::next_deadline() const {
     if (core_.awaiting_leader.empty() && !sessions_.oldest_close(ParkReason::leader))
         return std::nullopt;
-    return wakes_ ? core_.now.monotonic : core_.now.monotonic + kLook;
+    return wakes_ ? core_.now.monotonic : retry_at_.value_or(core_.now.monotonic + kLook);
 }
 
 }  // namespace lvt::broker

@@ -36,6 +36,10 @@ public:
     bool wait_with_commit(ChannelState& channel);
     /// True where the connection's end waits: it would take publishes along.
     bool wait_with_close(SessionState& session, CloseSession& command);
+    /// Returns true, and parks `method`, if the cluster is about to delete `queue` because it is
+    /// exclusive or non-durable and its node is down. The method then finds the name free.
+    bool wait_for_deletion(
+        ChannelState& channel, const QueueEntry& queue, const amqp::Method& method);
 
     /// Somebody serves what nobody did.
     void wake();
@@ -55,6 +59,8 @@ private:
     ForwardedSessions& forwarded_sessions_;
     PublishRetries& retries_;
     bool wakes_ = false;
+    /// When the methods that wait for a deletion run again.
+    std::optional<Milliseconds> retry_at_;
 };
 
 }  // namespace lvt::broker

@@ -121,12 +121,12 @@ void ShardCatchUp::go_on() {
 
 bool ShardCatchUp::go_on(const Asker& asker, const PeerAsksShard& asked) {
     if (!asker.is_there()) return true;
-    if (!core_.commits.durable(asker.ticket) || shards_.is_behind(asked.shard)) return false;
+    if (!core_.commits.durable(asker.ticket)) return false;
     PeerShardState state;
     state.shard = asked.shard;
     state.index = core_.commits.recorded(asked.shard);
     if (state.index < asked.index) {
-        shards_.hurry_records(asked.shard);
+        if (!shards_.is_behind(asked.shard)) shards_.hurry_records(asked.shard);
         return false;
     }
     storage::RecordWriter said;

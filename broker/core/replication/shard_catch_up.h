@@ -3,6 +3,7 @@
 // what has come once need not come again, whatever breaks off.
 //
 // Where nobody serves the shard, any member answers: the one that is behind may have the longest log, so that no other one can be elected.
+// A member that is behind itself answers too, if its records reach the start of the asker's log.
 #pragma once
 
 #include "broker/core/peer/remote_peers.h"

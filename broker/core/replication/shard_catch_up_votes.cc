@@ -1,6 +1,6 @@
-// How a member that is still copying a shard's queues takes part in the shard's Raft group.
+// How a member that cannot apply a shard's log takes part in the shard's Raft group.
 //
-// It votes by its log. It is also a candidate of last resort: its log may be the longest of the
+// A member that is still copying the queues votes by its log. It is also a candidate of last resort: its log may be the longest of the
 // remaining majority, so that no other member can win. As the leader it serves nothing. It commits
 // its log, which gives the others complete records, and then hands the leadership over.
 #include "broker/core/replication/shards.h"
@@ -32,6 +32,29 @@ bool Shards::admits_while_behind(Shard& shard, const cluster::Message& message) 
     // and may need this member to commit its first entry.
     const bool is_served = core_.topology.shards().at(shard.id).server != cluster::NodeId{};
     return !grows_log || !is_served || shard.group.log().bytes() <= kBytesWhileBehind;
+}
+
+bool Shards::is_backed_up(const Shard& shard, const cluster::Message& message) const {
+    // A copying member has a limit of its own, and any other one stops only for metadata.
+    if (shard.is_behind() || shard.seen >= shard.committed) return false;
+    if (shard.group.log().bytes() <= 2 * core_.options.shard_log_bytes_max) return false;
+    // A new leader may need this member to commit its first entry.
+    if (core_.topology.shards().at(shard.id).server == cluster::NodeId{}) return false;
+    const auto* const append = std::get_if<cluster::AppendEntries>(&message.body);
+    return append ? !append->entries.empty()
+                  : std::holds_alternative<cluster::InstallSnapshot>(message.body);
+}
+
+void Shards::save_log(Shard& shard, const cluster::Snapshot& snapshot) {
+    // The leader may have been the only other member with the end of this log. One leader wrote
+    // all entries of a term in order, so those before a snapshot of that term are committed.
+    const cluster::LogStore& log = shard.group.log();
+    if (!shard.is_behind() && log.last() < snapshot.index &&
+        log.term_of(log.last()) == snapshot.term) {
+        shard.committed = std::max(shard.committed, log.last());
+        apply(shard);
+    }
+    write_all_agreed(shard);
 }
 
 std::uint64_t Shards::next_tick_ms(const Shard& shard) const {

@@ -191,9 +191,9 @@ void Shards::receive(cluster::Message message) {
     const auto found = shards_.find(NodeId{message.group.value()});
     if (found == shards_.end() || is_out(found->first)) return;
     if (found->second->is_behind() && !admits_while_behind(*found->second, message)) return;
-    // It takes the place of the log, where that may be.
-    if (std::holds_alternative<cluster::InstallSnapshot>(message.body))
-        write_all_agreed(*found->second);
+    if (is_backed_up(*found->second, message)) return;
+    if (const auto* const install = std::get_if<cluster::InstallSnapshot>(&message.body))
+        save_log(*found->second, install->snapshot);
     found->second->group.receive(now_ms(*found->second), std::move(message));
     serve(*found->second);
 }

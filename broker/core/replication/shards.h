@@ -174,6 +174,11 @@ private:
     static Milliseconds monotonic_of(const Shard& shard, std::uint64_t group_ms);
     /// Returns false if the member must drop the message. Requires that the member is behind.
     bool admits_while_behind(Shard& shard, const cluster::Message& message);
+    /// Returns true if the member must drop the message, because its log is full of entries that
+    /// wait for metadata.
+    bool is_backed_up(const Shard& shard, const cluster::Message& message) const;
+    /// Writes what is known to be committed into the records, before a snapshot replaces the log.
+    void save_log(Shard& shard, const cluster::Snapshot& snapshot);
     /// Returns the group's time at which its timer is due.
     std::uint64_t next_tick_ms(const Shard& shard) const;
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);

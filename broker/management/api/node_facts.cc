@@ -70,6 +70,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"clock", facts.clock_ms},
         {"product", facts.product},
         {"version", facts.version},
+        {"links", json::array(facts.links.begin(), facts.links.end())},
         {"feature_level", facts.feature_level},
         {"knows_shards", facts.knows_shards},
         {"replicates_by_policy", facts.replicates_by_policy}};
@@ -103,6 +104,12 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     out.clock_ms = number(*from, "clock");
     out.product = fact_text(*from, "product");
     out.version = fact_text(*from, "version");
+    if (const json::value* const links = from->if_contains("links"); links && links->is_array()) {
+        for (const json::value& one : links->get_array()) {
+            const auto id = one.to_number<std::uint64_t>(error);
+            if (!error) out.links.push_back(id);
+        }
+    }
     out.feature_level = number(*from, "feature_level");
     out.knows_shards = is_set(*from, "knows_shards");
     out.replicates_by_policy = is_set(*from, "replicates_by_policy");

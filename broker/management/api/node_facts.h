@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -21,6 +22,8 @@ struct ToldFacts : NodeFacts {
     std::uint64_t feature_level = 0;
     /// Its system clock, in milliseconds since 1970; 0 if its version does not report it.
     std::uint64_t clock_ms = 0;
+    /// The ids of the members to which its connections work in both directions, and its own.
+    std::vector<std::uint64_t> links = {};
 };
 
 /// A member of the cluster, as this node knows it.
