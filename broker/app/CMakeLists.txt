@@ -42,6 +42,8 @@ add_library(leveret_app STATIC
     cluster/shard_founding.cc
     cluster/shard_handover.cc
     cluster/skew_watch.cc
+    cluster/failure_response.cc
+    cluster/version_gate.cc
     cluster/stop_check.cc
     control/recovery_control.cc
     node/cluster_recovery.cc

@@ -50,9 +50,20 @@ void CoreState::write_clean_stop() {
         return;
     }
     shards_.resign();
+    // A rejected message is still in its queue until its dead letter has arrived.
+    const auto in_transit = mover_.unsettled_originals();
     core_.topology.for_each_queue([&](const Queue& queue) {
-        if (queue.persistent)
-            core_.commits.add_delivered_at_stop(queue.uid, queue.returned().all_runs());
+        if (!queue.persistent) return;
+        SeqSet delivered = queue.returned();
+        if (const auto found = in_transit.find(queue.uid); found != in_transit.end()) {
+            for (const storage::SeqRun& run : found->second.all_runs()) delivered.insert_run(run);
+        }
+        if (queue.pending_dead_letters) {
+            queue.pending_dead_letters->for_each([&](const QueuedMessage& entry) {
+                if (entry.delivered) delivered.insert(entry.seq);
+            });
+        }
+        core_.commits.add_delivered_at_stop(queue.uid, delivered.all_runs());
     });
     stop_ticket_ = core_.commits.ticket();
     shards_.on_built(core_.commits.build(core_.output.store, core_.topology));

@@ -39,6 +39,11 @@ public:
         if (waiting_.empty()) return std::nullopt;
         return waiting_.begin()->first;
     }
+    /// Calls visit(const QueuedMessage&) for each message.
+    template <class Visit>
+    void for_each(Visit&& visit) const {
+        for (const auto& [due, death] : waiting_) visit(death.entry);
+    }
 
     void hold(PendingDeadLetter death, Milliseconds now) {
         bytes_ += death.entry.message->charge();

@@ -44,6 +44,20 @@ void RemoteMover::on_moved_here(Ticket ticket) {
     forward_move(std::move(move));
 }
 
+std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
+    std::map<storage::QueueUid, SeqSet> out;
+    const auto add = [&](const RemoteMove& move) {
+        if (move.original) out[move.original->queue].insert(move.original->seq);
+    };
+    std::ranges::for_each(moved_here_, add);
+    for (const auto& [id, peer] : peers_.all()) {
+        std::ranges::for_each(peer->moves, add);
+        for (const AwaitedPublish& awaited : peer->awaited)
+            if (const auto* const move = std::get_if<RemoteMove>(&awaited.what)) add(*move);
+    }
+    return out;
+}
+
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
     peer.outgoing.queues = move.queues;
     send_publish(peer, move.copy, true);

@@ -6,6 +6,10 @@
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 #include "broker/core/delivery/dead_letters.h"
+#include "broker/core/queue/seq_set.h"
+
+#include <deque>
+#include <map>
 
 namespace lvt::broker {
 
@@ -33,6 +37,9 @@ public:
     void finish_move(RemoteMove& move);
     /// Waiter::MovedHere.
     void on_moved_here(Ticket ticket);
+    /// Returns the originals whose copies have not arrived yet. They return to their queues if the
+    /// broker stops now.
+    std::map<storage::QueueUid, SeqSet> unsettled_originals() const;
 
 private:
     void move_to(cluster::NodeId node, RemoteMove move);

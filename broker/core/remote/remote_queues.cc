@@ -111,6 +111,11 @@ Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool 
     return asked;
 }
 
+bool RemoteQueues::wait_for_deletion(
+    ChannelState& channel, const QueueEntry& queue, const amqp::Method& method) {
+    return leader_wait_.wait_for_deletion(channel, queue, method);
+}
+
 Done RemoteQueues::purge(ChannelState& channel, const QueueEntry& queue, bool silent) {
     amqp::QueuePurge purge;
     purge.queue = queue.name;

@@ -33,6 +33,9 @@ public:
     Done remove(ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method);
     Done get(ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method);
     Done consume(ChannelState& channel, const QueueEntry& queue, const Consume& command);
+    /// See LeaderWait::wait_for_deletion().
+    bool wait_for_deletion(
+        ChannelState& channel, const QueueEntry& queue, const amqp::Method& method);
     /// Opens the channel's stub at the queue's node. Returns null if that node is unreachable.
     RemoteChannel::Place* reach(ChannelState& channel, const QueueEntry& queue);
 
