@@ -38,6 +38,7 @@ leveret_test(core_remote_queue_test
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_test
     SOURCES
+        failover/node_loss_test.cc
         failover/shard_failover_test.cc
         replication/replicate_policy_test.cc
         replication/shard_delay_test.cc
@@ -48,10 +49,11 @@ leveret_test(core_shard_test
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_simulation_test
     SOURCES
+        failover/differential_test.cc
         failover/shard_simulation_test.cc
         support/shard_clients.cc
     LIBRARIES leveret_sim_broker
-    SEEDED ShardSimulation.KeepsItsPromises)
+    SEEDED ShardSimulation.KeepsItsPromises Differential.AClusterWithFailoversAnswersLikeASingleNode)
 leveret_test(core_unit_test
     SOURCES
         api/stats_history_test.cc

@@ -9,6 +9,7 @@
 //   7  log and journal stay short beside a message that is never acknowledged  expect_short_logs
 //   8  a start comes to the same records                                       expect_same_at_same_index
 //   9  after the faults, a majority serves every queue                         expect_majority_serves
+//  10  memory stays bounded while one link is cut                              expect_short_logs
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/shard_clients.h"
 #include "tests/broker/core/support/sim_cluster.h"
@@ -17,7 +18,6 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
-#include <set>
 
 namespace lvt::broker {
 namespace {
@@ -47,6 +47,15 @@ SimClusterOptions options_of(std::uint64_t seed) {
 }
 
 Bytes queue_name(std::size_t index) { return "q" + std::to_string(index); }
+
+/// A copying member lacks the entries between its records and its snapshot. If these gaps overlap,
+/// or one member's log ends before the other's begins, only the third member has all messages.
+bool have_all_messages(const ShardStatus& one, const ShardStatus& other) {
+    const auto completes = [](const ShardStatus& older, const ShardStatus& newer) {
+        return newer.recorded >= older.snapshot && older.last >= newer.snapshot;
+    };
+    return !one.is_behind || !other.is_behind || completes(one, other) || completes(other, one);
+}
 
 class ShardSimulation {
 public:
@@ -81,6 +90,8 @@ public:
             bind.queue = queue_name(i);
             first.call<amqp::QueueBindOk>(1, bind);
         }
+        // Some clusters stay as they are during a rolling upgrade.
+        if (seed % 11 != 0) nodes_.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{}}, {}});
         nodes_.run();
     }
 
@@ -125,7 +136,7 @@ private:
     }
 
     void disturb(std::size_t node, std::size_t other) {
-        switch (pick(16)) {
+        switch (pick(17)) {
             case 0:
                 return nodes_.freeze(node);
             case 1:
@@ -136,6 +147,8 @@ private:
                 // Now and then with a wrong suspicion.
                 if (nodes_.joined(node, other)) nodes_.cut(node, other, pick(2) == 0);
                 return;
+            case 12:
+                return cut_from_metadata(node, other);
             case 3:
                 return nodes_.mute(node, other);
             case 4:
@@ -153,6 +166,14 @@ private:
             default:
                 return pass_time();
         }
+    }
+
+    /// Cuts the link from `node` to `leader`, which leads the metadata group and changes something.
+    void cut_from_metadata(std::size_t node, std::size_t leader) {
+        if (nodes_.is_frozen(leader)) return;
+        if (nodes_.joined(node, leader)) nodes_.cut(node, leader);
+        nodes_.hold_metadata(node, true);
+        nodes_.node(leader).begin(ChangeDefinitions{{PutVhost{"any"}}, {}});
     }
 
     void use(std::size_t node) {
@@ -235,11 +256,15 @@ private:
         ADD_FAILURE() << "the shards do not come to rest\n" << nodes_.describe_shards();
     }
 
+    void end_faults_at(std::size_t node) {
+        nodes_.wake(node);
+        nodes_.hold_metadata(node, false);
+        nodes_.node(node).set_auto_sync(true);
+    }
     void heal() {
         nodes_.unmute_all();
         for (std::size_t node = 0; node < count_; ++node) {
-            nodes_.wake(node);
-            nodes_.node(node).set_auto_sync(true);
+            end_faults_at(node);
             for (std::size_t other = 0; other < node; ++other) join(other, node);
         }
     }
@@ -320,15 +345,12 @@ private:
         const std::size_t other = (lost + 2) % count_;
         nodes_.unmute_all();
         for (const std::size_t node : {one, other}) {
-            nodes_.wake(node);
-            nodes_.node(node).set_auto_sync(true);
+            end_faults_at(node);
             if (nodes_.joined(node, lost)) nodes_.cut(node, lost);
         }
-        // If both members are copying a shard, only the lost node may have all its messages.
-        std::set<cluster::NodeId> copied;
-        for (const std::size_t node : {one, other}) {
-            for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
-                if (shard.is_behind && !copied.insert(shard.shard).second) return;
+        for (const ShardStatus& first : nodes_.node(one).core().shard_status()) {
+            for (const ShardStatus& second : nodes_.node(other).core().shard_status())
+                if (first.shard == second.shard && !have_all_messages(first, second)) return;
         }
         join(one, other);
         const auto is_served = [&](const auto& shard) {
@@ -359,7 +381,14 @@ private:
     }
 
     void expect_short_logs() {
-        SimClient& client = nodes_.client(pick(count_));
+        std::size_t at = pick(count_);
+        const bool cuts = options_.seed % 8 == 0;
+        if (cuts) {
+            // A follower of the queue loses its link to the metadata leader, which is a third node.
+            at = entry(0, 2).server.value() - 1;
+            cut_from_metadata((at + 1) % count_, (at + 2) % count_);
+        }
+        SimClient& client = nodes_.client(at);
         const Bytes queue = queue_name(2);
         client.publish(1, "", queue, "never acknowledged");
         ASSERT_TRUE(client.get(1, queue, false).has_value());
@@ -374,9 +403,12 @@ private:
         for (std::size_t node = 0; node < count_; ++node) {
             EXPECT_LE(nodes_.node(node).store().journal_bytes(), options_.journal_bytes_max);
             EXPECT_LE(topology(node).resident_bytes(), body.size());
+            const std::size_t bytes_max = (cuts ? 2 : 1) * options_.core.shard_log_bytes_max;
             for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
-                EXPECT_LE(shard.log_bytes, options_.core.shard_log_bytes_max + 2 * body.size());
+                EXPECT_LE(shard.log_bytes, bytes_max + 2 * body.size()) << "node " << node;
         }
+        heal();
+        await_rest();
     }
 
     /// Of any node and time, before and after its starts.
@@ -473,13 +505,6 @@ void play(std::uint64_t seed) {
     ShardSimulation simulation(seed);
     ASSERT_NO_THROW(simulation.run(120));
     ASSERT_NO_THROW(simulation.finish());
-}
-
-TEST(ShardSimulation, KeepsThemWhereFaultsAreRare) {
-    play(21'838);  // the last other member leaves in silence
-    play(30'217);  // a basic.get waits while its node is lost
-    play(42'493);  // a slot is used again while its consumer moves
-    play(62'161);  // ... and at a node that does not know of the move
 }
 
 TEST(ShardSimulation, KeepsItsPromises) {

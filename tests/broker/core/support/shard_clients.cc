@@ -142,8 +142,6 @@ void ShardClient::on_confirm(std::uint64_t tag, bool multiple, bool acked) {
 /// Most messages are acknowledged or rejected at once, some later, some never.
 void ShardClient::on_message(
     const Asked& asked, const Bytes& body, std::uint64_t tag, bool redelivered) {
-    // AMQP has a client discard all methods that arrive after its connection.close.
-    if (closes_connection_) return;
     held_.emplace_back(tag, ShardLedger::Copy{asked.queue, std::stoull(body)});
     ledger_.deliver(held_.back().second, redelivered, asked.moment);
     while (!closing_ && !held_.empty() && random_() % 5 > 0) {

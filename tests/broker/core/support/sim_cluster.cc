@@ -252,6 +252,7 @@ void SimCluster::collect(std::size_t index) {
         if (from.sides.contains(to) && !muted_.contains({index, to}))
             packets_.push_back({index, to, std::move(message.bytes).join()});
     }
+    if (from.metadata_held) return;
     for (ProposalRequest& one : std::exchange(from.broker->proposals_, {})) {
         log_.push_back(
             {log_.size() + 1, from.id, from.broker->starts(), one.number, std::move(one.command)});
@@ -278,7 +279,7 @@ bool SimCluster::step() {
         Node& node = nodes_[to];
         if (node.frozen) continue;
         possible.push_back([&node] { return node.broker->step(); });
-        if (node.told < log_.size()) {
+        if (node.told < log_.size() && !node.metadata_held) {
             possible.push_back([this, &node] {
                 node.broker->core().on_committed({log_[node.told++]}, node.broker->clock().now());
                 node.broker->end_core_turn();

@@ -65,6 +65,8 @@ public:
     /// What the stream carries in this direction waits on its way.
     void stall(std::size_t from, std::size_t to) { stalled_.emplace(from, to); }
     void unstall_all() { stalled_.clear(); }
+    /// While `held`, the node has no link to the metadata leader: its log and its proposals wait.
+    void hold_metadata(std::size_t index, bool held) { nodes_[index].metadata_held = held; }
     /// How often a link was cut and its stream went on.
     std::size_t links_lost() const { return links_lost_; }
     /// A new stream begins.
@@ -104,6 +106,7 @@ private:
         /// By the other node.
         std::map<std::size_t, Side> sides;
         bool frozen = false;
+        bool metadata_held = false;
     };
 
     bool step();

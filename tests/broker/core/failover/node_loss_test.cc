@@ -1,0 +1,220 @@
+// What remains for clients when a node or a link is lost for good.
+#include "broker/core/definitions/lost_queues.h"
+#include "broker/core/topology/topology.h"
+#include "tests/broker/core/support/remote_queue_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+/// Node 0 is the one that is lost, and node 1 has the client.
+class NodeLossTest : public RemoteQueueTest {
+protected:
+    static SimClusterOptions three_nodes() {
+        SimClusterOptions out = options(3);
+        out.shards = out.exact_timers = true;
+        out.core.replicate = Replicate::durable;
+        out.core.shard_log_bytes_max = 2000;
+        return out;
+    }
+    static amqp::QueueDeclare transient(ByteView name, bool exclusive = false) {
+        amqp::QueueDeclare declare;
+        declare.queue = name;
+        declare.exclusive = exclusive;
+        return declare;
+    }
+    void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
+    const Topology& topology(std::size_t node) { return nodes.node(node).core().topology(); }
+    const QueueEntry* find(std::size_t node, ByteView queue) {
+        return topology(node).find_vhost("/")->find_queue(queue);
+    }
+    /// Returns what the metadata leader proposes when it has lost the first process of node 0.
+    ChangeDefinitions deletion() {
+        return {delete_transient_queues(topology(2), {cluster::NodeId(1), 1}), {}};
+    }
+    bool is_copying(std::size_t node) {
+        return std::ranges::any_of(nodes.node(node).core().shard_status(), &ShardStatus::is_behind);
+    }
+    std::vector<Bytes> rest(ByteView queue) {
+        SimClient& reader = nodes.client(2);
+        reader.consume(1, queue, true);
+        pass(100);
+        return reader.take_bodies();
+    }
+
+    SimCluster nodes{three_nodes()};
+    SimClient& home = nodes.client(0);
+    SimClient& client = nodes.client(1);
+};
+
+INSTANTIATE_TEST_SUITE_P(
+    Modes, NodeLossTest, testing::Values(RemoteMode{0, 1}, RemoteMode{3, 5, 20}), name_of_mode);
+
+TEST_P(NodeLossTest, ADeclareWaitsUntilTheQueueOfADeadNodeIsDeleted) {
+    home.declare_queue(1, "durable");
+    home.call<amqp::QueueDeclareOk>(1, transient("shared"));
+    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
+    bind(home, "shared", "amq.fanout");
+    nodes.crash(0);
+    client.send(1, transient("shared"));
+    client.send(1, transient("own", true));
+    pass(1000);
+    EXPECT_TRUE(client.take_all().empty());
+    nodes.node(2).begin(deletion());
+    pass(100);
+    client.expect<amqp::QueueDeclareOk>();
+    client.expect<amqp::QueueDeclareOk>();
+    EXPECT_EQ(find(2, "own")->home, cluster::NodeId(2));
+    EXPECT_TRUE(find(2, "shared")->bound_from.empty());
+    EXPECT_NE(find(2, "durable"), nullptr);
+}
+
+TEST_P(NodeLossTest, ADeclareThatTheDeadNodeHasNotAnsweredCreatesTheQueueAgain) {
+    home.call<amqp::QueueDeclareOk>(1, transient("shared"));
+    nodes.stall(0, 1);
+    client.send(1, transient("shared"));
+    EXPECT_TRUE(client.take_all().empty());
+    nodes.crash(0);
+    nodes.node(2).begin(deletion());
+    pass(100);
+    client.expect<amqp::QueueDeclareOk>();
+    EXPECT_EQ(find(2, "shared")->home, cluster::NodeId(2));
+}
+
+TEST_P(NodeLossTest, ADeclareFailsIfOnlyItsOwnNodeHasLostTheQueuesNode) {
+    home.call<amqp::QueueDeclareOk>(1, transient("shared"));
+    nodes.cut(0, 1);
+    client.send(1, transient("shared"));
+    pass(15'500);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
+}
+
+TEST_P(NodeLossTest, ALateDeletionSparesNewerQueuesOfTheSameName) {
+    home.call<amqp::QueueDeclareOk>(1, transient("shared"));
+    ChangeDefinitions late = deletion();
+    nodes.crash(0);
+    nodes.join(0, 1);
+    nodes.join(0, 2);
+    nodes.node(0).core().on_joined(nodes.node(0).clock().now());
+    nodes.node(0).end_turn();
+    nodes.client(0).call<amqp::QueueDeclareOk>(1, transient("shared"));
+    EXPECT_TRUE(deletion().commands.empty());
+    nodes.node(2).begin(std::move(late));
+    nodes.run();
+    EXPECT_NE(find(2, "shared"), nullptr);
+}
+
+TEST_P(NodeLossTest, ANodeThatWasOnlyCutOffCancelsTheConsumersOfItsDeletedQueues) {
+    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
+    home.consume(1, "own");
+    nodes.cut(0, 1);
+    nodes.cut(0, 2);
+    nodes.hold_metadata(0, true);
+    nodes.node(2).begin(deletion());
+    EXPECT_TRUE(home.take_all().empty());
+    nodes.hold_metadata(0, false);
+    home.expect<amqp::BasicCancel>();
+    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
+}
+
+TEST_P(NodeLossTest, TwoCopyingMembersThatHaveAllMessagesBetweenThemServeTheQueue) {
+    home.declare_queue(1, "q");
+    confirm_mode(home);
+    const cluster::NodeId shard = find(0, "q")->home;
+    // Each member is away for 200 messages, and gets a snapshot but none of them when it returns.
+    nodes.crash(2);
+    for (const std::size_t returning : {2u, 1u}) {
+        const int first = returning == 2 ? 0 : 200;
+        for (const int offset : {0, 100}) {
+            publish_numbers(home, "q", first + offset, 100);
+            nodes.run();
+        }
+        // Node 1 does not know yet that its last entries are committed.
+        if (returning == 2) nodes.crash(1);
+        nodes.node(0).begin(ShortenShardLog{shard});
+        nodes.stall(returning, 0);
+        nodes.join(0, returning);
+        pass(200);
+    }
+    ASSERT_EQ(confirms(home), std::pair(400ul, 0ul));
+    ASSERT_TRUE(is_copying(1) && is_copying(2));
+    nodes.crash(0);
+    nodes.unstall_all();
+    nodes.join(1, 2);
+    pass(8000);
+    EXPECT_EQ(rest("q"), numbers(0, 400));
+}
+
+TEST_P(NodeLossTest, AGetThatWaitsWhileItsNodeIsLostTakesNoMessage) {
+    home.declare_queue(1, "q");
+    publish_numbers(home, "q", 0, 3);
+    pass(300);
+    // The leader's lease runs out, so the get has to wait there.
+    nodes.mute(1, 0);
+    nodes.mute(2, 0);
+    pass(300);
+    amqp::BasicGet get;
+    get.queue = "q";
+    get.no_ack = true;
+    client.send(1, get);
+    EXPECT_TRUE(client.take_all().empty());
+    nodes.crash(1);
+    nodes.unmute_all();
+    pass(2000);
+    EXPECT_EQ(rest("q"), numbers(0, 3));
+}
+
+TEST_P(NodeLossTest, AConsumerSlotIsUsedAgainAtALeaderThatHasMissedItsSuccessor) {
+    home.declare_queue(1, "q");
+    home.declare_queue(1, "at-home", false);
+    EXPECT_FALSE(client.get(1, "at-home"));
+    client.consume(1, "q", true);
+    nodes.freeze(0);
+    pass(2000);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    amqp::BasicConsume consume;
+    consume.queue = "at-home";
+    consume.no_ack = true;
+    client.send(1, consume);
+    nodes.run();
+    nodes.wake(0);
+    client.expect<amqp::BasicConsumeOk>();
+    home.publish(1, "", "at-home", "arrives");
+    EXPECT_EQ(client.take_bodies(), std::vector<Bytes>{"arrives"});
+}
+
+TEST_P(NodeLossTest, AStopFlagsARejectedMessageWhoseDeadLetterIsOnItsWay) {
+    SimClient& owner = cluster.client(0);
+    cluster.client(1).declare_queue(1, "dead");
+    amqp::Table arguments;
+    arguments.add_string("x-dead-letter-exchange", "");
+    arguments.add_string("x-dead-letter-routing-key", "dead");
+    declare(owner, "work", arguments);
+    publish_numbers(owner, "work", 0, 2);
+    ASSERT_TRUE(owner.get(1, "work", false));
+    cluster.stall(0, 1);
+    owner.nack(1, 1, false, false);
+    cluster.run();
+    cluster.stop(0);
+    SimClient& reader = cluster.client(0);
+    for (const bool redelivered : {true, false}) {
+        const Received got = reader.get(1, "work").value_or(Received{});
+        EXPECT_EQ(std::get<amqp::BasicGetOk>(got.method).redelivered, redelivered) << got.body;
+    }
+}
+
+TEST_P(NodeLossTest, NoDeliveryFollowsTheClientsConnectionClose) {
+    home.declare_queue(1, "q");
+    client.consume(1, "q");
+    nodes.stall(0, 1);
+    publish_numbers(home, "q", 0, 1);
+    pass(100);
+    client.send(0, amqp::ConnectionClose{});
+    nodes.run();
+    nodes.unstall_all();
+    pass(100);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("q"), numbers(0, 1));
+}
+
+}  // namespace
+}  // namespace lvt::broker
