@@ -12,6 +12,7 @@
 //  10  memory stays bounded while one link is cut                              expect_short_logs
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/shard_clients.h"
+#include "tests/broker/core/support/shard_states.h"
 #include "tests/broker/core/support/sim_cluster.h"
 #include "tests/storage/seeds.h"
 
@@ -47,15 +48,6 @@ SimClusterOptions options_of(std::uint64_t seed) {
 }
 
 Bytes queue_name(std::size_t index) { return "q" + std::to_string(index); }
-
-/// A copying member lacks the entries between its records and its snapshot. If these gaps overlap,
-/// or one member's log ends before the other's begins, only the third member has all messages.
-bool have_all_messages(const ShardStatus& one, const ShardStatus& other) {
-    const auto completes = [](const ShardStatus& older, const ShardStatus& newer) {
-        return newer.recorded >= older.snapshot && older.last >= newer.snapshot;
-    };
-    return !one.is_behind || !other.is_behind || completes(one, other) || completes(other, one);
-}
 
 class ShardSimulation {
 public:
@@ -224,34 +216,10 @@ private:
         }
     }
 
-    /// Each shard has a server that all know, and its members have all of its log in their records.
-    bool is_at_rest() {
-        std::map<cluster::NodeId, cluster::LogIndex> ends;
-        for (std::size_t node = 0; node < count_; ++node) {
-            for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
-                if (ends.emplace(shard.shard, shard.last).first->second != shard.recorded ||
-                    shard.last != shard.recorded)
-                    return false;
-            for (const auto& [id, place] : topology(node).shards()) {
-                if (place.server == cluster::NodeId{} ||
-                    place.server != topology(0).shards().at(id).server)
-                    return false;
-                if (place.server != cluster::NodeId(node + 1)) continue;
-                const auto changes = [](const ShardPlace::Member& member) {
-                    return member.part == ShardPart::leaves ||
-                           member.votes != (member.part == ShardPart::keeps);
-                };
-                if (std::ranges::any_of(place.members, changes) ||
-                    place.surely_until <= nodes_.node(node).clock().now().monotonic)
-                    return false;
-            }
-        }
-        return true;
-    }
     void await_rest() {
         for (int looks = 0; looks < 100; ++looks) {
             nodes_.advance(Milliseconds{250});
-            if (is_at_rest()) return;
+            if (is_at_rest(nodes_, count_)) return;
         }
         ADD_FAILURE() << "the shards do not come to rest\n" << nodes_.describe_shards();
     }
