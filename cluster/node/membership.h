@@ -58,6 +58,8 @@ public:
     [[nodiscard]] RemoveStatus remove(
         std::uint64_t now_ms, NodeId id, bool by_itself,
         const std::function<bool(NodeId)>& is_there);
+    /// Asks the next voter for which `is_there` returns true to lead. This node must be the leader.
+    void hand_over(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there);
     /// Whether it was a member and is none any more.
     bool is_former(NodeId id) const;
     std::set<NodeId> former() const;
@@ -94,7 +96,6 @@ private:
     Bytes encode(ByteView state) const;
     void note_progress();
     void apply_change(const Configuration& next);
-    void hand_over(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there);
 
     RaftGroup group_;
     const NodeId self_;

@@ -28,6 +28,11 @@ def fails():
     raise ValueError("as it should")
 
 
+@app.task
+def leaves_mark(name):
+    (marks / name).touch()
+
+
 @app.task(acks_late=True, bind=True)
 def outlives_its_worker(self, name):
     """The first run leaves a mark and waits to be killed, the second leaves another."""

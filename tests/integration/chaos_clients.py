@@ -60,6 +60,7 @@ class Ledger:
         self.seen = collections.defaultdict(collections.Counter)
         self._last = {}  # queue, publisher -> number of the last one that was not redelivered
         self._rejected = set()  # queue, message: not seen there since
+        self._excused = set()  # queue, message: it may come again without the flag
         self._first = {}  # queue, message -> the subscription that got it without the flag
         self._answered = {}  # queue, message -> when its ack was answered
         self._unsent = {}  # queue -> how many messages may come back unsent, and until when
@@ -90,6 +91,7 @@ class Ledger:
         with self._lock:
             self.counts["redelivered" if redelivered else "delivered"] += 1
             self._rejected.discard((queue, message))
+            redelivered = redelivered or (queue, message) in self._excused
             again = self.seen[queue][message] > 0
             reader = queue
             if queue == SINGLE:
@@ -141,6 +143,12 @@ class Ledger:
         with self._lock:
             self.counts["rejected"] += 1
             self._rejected.add((queue, message))
+
+    def excuse_rejected(self):
+        """When version 0.2.0 or earlier stops, a rejected message whose dead letter is on its way
+        to another node returns to its queue without the flag redelivered."""
+        with self._lock:
+            self._excused |= self._rejected
 
     def bury(self, queue, message):
         """It may come twice."""

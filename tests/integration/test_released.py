@@ -10,7 +10,8 @@ import node_network
 import released
 import released_contents
 from cluster_chaos import NODES, Round
-from leveret_broker import Broker, needs_own_broker
+from cluster_nodes import Cluster, await_true, connect
+from leveret_broker import LEVERET, Broker, needs_own_broker
 
 
 class ReleasedCase(unittest.TestCase):
@@ -80,6 +81,43 @@ class ReleasedClusterTest(ReleasedCase):
         self.assertEqual([], released_contents.changes(release.cluster_expected, survivor.broker))
 
 
+@needs_own_broker
+class EarlierVersionTest(ReleasedCase):
+    def test_it_cannot_return_once_all_members_are_upgraded(self):
+        scratch = self.scratch()
+        binary = released.Release("e45d485").binary(scratch)
+        if not binary:
+            self.skipTest("version 0.2.0 does not run here")
+        cluster = Cluster(scratch, 4, hint=3, replicate=None)
+        self.addCleanup(cluster.close)
+        *members, newcomer = cluster.nodes
+        cluster.discovery.pop()
+        cluster.start(members)
+        await_true(lambda: any("its features are enabled" in node.log() for node in members),
+                   members[0].log)
+        for node in members:
+            node.await_ready()
+        # This change follows the new level, and is answered when all members have applied it.
+        with connect(members[0]) as connection:
+            connection.channel().queue_declare("q", durable=True)
+
+        newcomer.binary = binary
+        cluster.start([newcomer])
+        newcomer.await_log("upgrade this node first")
+        self.assertEqual(3, len(members[0].status()["disk_nodes"]))
+
+        self.assertEqual(0, members[0].stop())
+        members[0].binary = binary
+        cluster.start([members[0]])
+        self.assertNotEqual(0, members[0].broker.process.wait())
+        self.assertIn("metadata command type", members[0].log())
+
+        newcomer.stop()
+        newcomer.binary = members[0].binary = LEVERET
+        cluster.start([newcomer, members[0]])
+        cluster.await_members(4)
+
+
 class Upgrade(Round):
     """Nodes of an older binary are stopped, and started with this one."""
 
@@ -103,6 +141,7 @@ class Upgrade(Round):
         code = node.process.wait()
         if code != 0:
             raise AssertionError(f"node {node.number} ended with {code}")
+        self.ledger.excuse_rejected()
         node.binary = None
         self.launch(node)
 
