@@ -58,8 +58,8 @@ public:
     [[nodiscard]] RemoveStatus remove(
         std::uint64_t now_ms, NodeId id, bool by_itself,
         const std::function<bool(NodeId)>& is_there);
-    /// Asks the next voter for which `is_there` returns true to lead. This node must be the leader.
-    void hand_over(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there);
+    /// Hands the leadership to another voter that answers. Does nothing on a follower.
+    void resign(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there);
     /// Whether it was a member and is none any more.
     bool is_former(NodeId id) const;
     std::set<NodeId> former() const;
@@ -96,6 +96,7 @@ private:
     Bytes encode(ByteView state) const;
     void note_progress();
     void apply_change(const Configuration& next);
+    void hand_over(std::uint64_t now_ms, const std::function<bool(NodeId)>& is_there);
 
     RaftGroup group_;
     const NodeId self_;

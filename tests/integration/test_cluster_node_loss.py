@@ -135,12 +135,15 @@ class CutLinkTest(OperateCase):
         cluster.await_whole()
         cluster.declare()
         cluster.await_three_copies()
-        name = cluster.nodes[0].status()["leveret"]["leader"]
-        leader, = (node for node in cluster.nodes if node.status()["leveret"]["self"] == name)
+
+        def leader_at(asked):
+            name = asked.status()["leveret"]["leader"]
+            return next((node for node in cluster.nodes if f"@{node.host}:" in name), None)
+
+        leader = leader_at(cluster.nodes[0])
         follower, third = (node for node in cluster.nodes if node is not leader)
         network.cut(leader.number, follower.number)
-        until(lambda: follower.status()["leveret"]["leader"] == third.status()["leveret"]["self"],
-              "the node that reaches both others leads")
+        until(lambda: leader_at(follower) is third, "the node that reaches both others leads")
 
         def serves(node):
             try:

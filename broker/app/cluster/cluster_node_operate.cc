@@ -77,7 +77,7 @@ void ClusterServer::Node::hand_leadership_to(cluster::NodeId heir) {
         LogLevel::warning,
         "cluster: node {} reaches members that this node does not, and is asked to lead",
         to_text(heir));
-    membership_->hand_over(now_ms(), [heir](cluster::NodeId id) { return id == heir; });
+    membership_->resign(now_ms(), [heir](cluster::NodeId id) { return id == heir; });
     serve();
 }
 
