@@ -1,6 +1,7 @@
 #include "broker/app/application.h"
 
 #include "broker/app/cluster/cluster_server.h"
+#include "broker/app/cluster/failure_response.h"
 #include "broker/app/cluster/member_replacement.h"
 #include "broker/app/cluster/shard_founding.h"
 #include "broker/app/control/broker_control.h"

@@ -101,6 +101,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definition_check.cc
         definitions/definitions.cc
         definitions/import_check.cc
+        definitions/lost_queues.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc

@@ -11,6 +11,9 @@ namespace lvt::broker {
 
 namespace {
 
+/// A stream ends if more of its batches wait for this node's metadata to catch up.
+constexpr std::uint64_t kHeldBytesMax = std::uint64_t{64} << 20;
+
 bool is_awaited(const RemoteNode& peer, std::uint64_t index) {
     return peer.applied_index && *peer.applied_index >= peer.overdue_index &&
            *peer.applied_index < index;
@@ -80,6 +83,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.told_index = peer.needed_index = peer.overdue_index = 0;
     peer.applied_index.reset();
     peer.held.clear();
+    peer.held_bytes = 0;
     peer.fault.reset();
     peer.received = peer.settled = 0;
     peer.ticket = {};
@@ -104,7 +108,10 @@ void Peers::relay(cluster::NodeId id, Bytes bytes) {
 Result<void> Peers::on_batch(cluster::NodeId id, ByteView bytes) {
     RemoteNode& peer = of(id);
     if (!peer.up) return {};
+    if (peer.held_bytes > kHeldBytesMax)
+        peer.fault = Error{ErrorKind::invalid, "it needs definitions that do not reach this node"};
     if (!peer.fault && !peer.held.empty()) {
+        peer.held_bytes += bytes.size();
         peer.held.emplace_back(bytes);
         return {};
     }
@@ -184,6 +191,7 @@ void Peers::go_on_with_held() {
                peer->needed_index <= core_.topology.applied().index) {
             const Bytes bytes = std::move(peer->held.front());
             peer->held.pop_front();
+            if (!has_begun) peer->held_bytes -= bytes.size();
             PeerBatchReader rest(bytes, core_.pool);
             Result<void> taken = has_begun ? take_items(*peer, rest) : take_batch(*peer, bytes);
             if (taken.has_error()) peer->fault = std::move(taken).error();

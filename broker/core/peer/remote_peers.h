@@ -138,6 +138,7 @@ struct RemoteNode {
     std::uint64_t told_index = 0;
     /// Batches that wait for this node to have all up to `needed_index`; the first is the rest of one that has begun.
     std::deque<Bytes> held;
+    /// The size of these, without the first.
     std::uint64_t held_bytes = 0;
     std::uint64_t needed_index = 0;
     /// Of that log, as it has said last. Nothing: it is of a version that does not say.
