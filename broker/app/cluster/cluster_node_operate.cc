@@ -123,9 +123,9 @@ void ClusterServer::Node::join(const std::string& target, Done done) {
     if (removed_) return done({Kind::other_cluster});
     if (formation_->is_self(*candidate)) return done({Kind::itself});
     if (formation_->state().cluster) {
-        const auto [host, port] = formation_->dialled_at(*candidate);
+        const auto address = formation_->dialled_at(*candidate);
         const bool member = std::ranges::any_of(formation_->state().book, [&](const auto& one) {
-            return (one.host == host && one.port == port) || one.name == target;
+            return (one.host == address.first && one.port == address.second) || one.name == target;
         });
         return done({member ? Kind::already_member : Kind::other_cluster});
     }
