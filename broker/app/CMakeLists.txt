@@ -22,11 +22,13 @@ add_library(leveret_app STATIC
     control/control_thread.cc
     node/data_directory.cc
     cluster/discovery_thread.cc
+    node/startup_definitions.cc
     node/unreplicated_messages.cc
     cluster/member_replacement.cc
     node/set_aside.cc
     control/owner_request.cc
     http/http_listeners.cc
+    control/diagnostic_control.cc
     control/list_control.cc
     node/node_reset.cc
     http/management_server.cc

@@ -18,6 +18,7 @@
 #include "protocol/base/assert.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
+#include "broker/core/topology/configured_rules.h"
 
 #include <fcntl.h>
 
@@ -40,7 +41,7 @@ CoreOptions core_options(
     else
         options.default_pass.clear();
     // Definitions bring their own.
-    if (config.load_definitions.empty())
+    if (config.load_definitions.empty() || config.definitions_are_unnamed)
         options.default_vhost = config.default_user.vhost;
     else
         options.default_vhost.clear();
@@ -49,6 +50,8 @@ CoreOptions core_options(
     options.default_write = config.default_user.write;
     options.default_read = config.default_user.read;
     options.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
+    options.rules = config.rules;
+    options.rules.node_name = config.node_name;
     options.close_barrier = config.close_barrier;
     options.slow_start_window = config.slow_start.enabled ? config.slow_start.initial_window : 0;
     options.slow_start_interval = config.slow_start.interval;
@@ -73,6 +76,7 @@ SessionOptions session_options(const Config& config) {
     options.cluster_name =
         config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
     options.channel_max = config.channel_max;
+    options.consumers_per_channel_max = config.rules.limits.consumers_per_channel;
     options.frame_max = config.frame_max;
     options.heartbeat_s = config.heartbeat_s;
     options.initial_frame_max = config.initial_frame_max;
@@ -150,6 +154,8 @@ Result<void> Application::build() {
             "default_pass: {}: where '{}' is made now, it cannot log in with a password",
             fault,
             config.default_user.name);
+    if (Bytes fault = fault_in_vhost_defaults(config.rules.vhost_defaults); !fault.empty())
+        return Error{ErrorKind::invalid, std::move(fault)};
     LVT_TRY(finish_reset(config.data_dir, log_));
     Result<Budgets> budgets = measure_budgets(config);
     if (budgets.has_error()) return std::move(budgets).error();
@@ -173,7 +179,8 @@ Result<void> Application::build() {
              [this] { return prometheus_listener(); },
              [this] { return certificates(); },
              [this] { return cluster_status(); },
-             members()});
+             members(),
+             [this] { return suspended_; }});
         const auto on_sqs_request = [this](std::size_t bytes) {
             watch_->wake();
             watch_->count_read(bytes);
@@ -229,21 +236,13 @@ Result<void> Application::make_entrance() {
 }
 
 Result<void> Application::bind_listeners() {
+    LVT_TRY(open_cluster());
     LVT_TRY(bind(options_.config.listeners, false));
     LVT_TRY(bind(options_.config.tls_listeners, true));
     Result<std::unique_ptr<ManagementServer>> management = ManagementServer::bind(
         {options_.config, *core_, *core_thread_, http_loop_, clock_, *options_.log, listeners_});
     if (management.has_error()) return management.error();
     management_ = std::move(*management);
-    if (ClusterServer::is_wanted(options_.config)) {
-        auto cluster = ClusterServer::open(options_.config, clock_, log_);
-        if (cluster.has_error()) return std::move(cluster).error();
-        cluster_ = std::move(*cluster);
-        founding_ = std::make_unique<ShardFounding>(
-            options_.config, *core_, *core_thread_, *cluster_, random_, clock_, log_);
-        // With its port, where that is not everybody's.
-        options_.config.node_name = cluster_->status().self;
-    }
     if (options_.config.sqs.is_served() || cluster_) {
         auto sqs = SqsServer::bind({options_.config, *core_, *core_thread_, clock_, log_});
         if (sqs.has_error()) return std::move(sqs).error();
@@ -333,7 +332,7 @@ Result<void> Application::open_control() {
         clock_,
         *watch_,
         listeners_,
-        log_,
+        *options_.log,
         ControlHooks{
             options_.on_stop_requested,
             [this](std::function<void()> done) { stop_app(std::move(done)); },
@@ -352,7 +351,8 @@ Result<void> Application::open_control() {
             options_.rotate_logs,
             [this] {
                 return definitions_ == Definitions::importing || !definition_files_.empty();
-            }});
+            },
+            [this](bool suspended) { return suspend_listeners(suspended); }});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);
     return {};

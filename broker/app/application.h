@@ -14,6 +14,7 @@
 #include "broker/session/body_budget.h"
 #include "protocol/base/random.h"
 #include "storage/durable_store.h"
+#include "broker/app/node/startup_definitions.h"
 
 #include <condition_variable>
 #include <deque>
@@ -99,6 +100,7 @@ private:
     Result<void> make_entrance();
     std::vector<TlsCertificate> certificates() const;
     Result<void> bind_listeners();
+    Result<void> open_cluster();
     Result<void> bind(const std::vector<ListenAddress>& addresses, bool tls);
     Result<void> open_control();
     void make_lanes();
@@ -129,6 +131,11 @@ private:
     Result<void> read_definition_files();
     /// Imports the files one after the other, then opens the ports.
     void import_definition_files();
+    /// Logs the fault of a file that no setting names, and returns any other as an error.
+    Result<void> judge_import_fault(Error fault);
+    Result<void> suspend_listeners(bool suspended);
+    /// Binds the AMQP ports again and accepts clients. If one fails, all stay closed.
+    Result<void> reopen_listeners();
     /// Opens a node without a cluster.
     void open_alone();
     /// Continues the start once the node is a member and the cluster has its first definitions.
@@ -184,10 +191,6 @@ private:
     bool joined_ = false;
     /// By peer: the stream that the core knows of.
     std::map<cluster::NodeId, std::uint64_t> streams_;
-    struct DefinitionFile {
-        std::string path;
-        ChangeDefinitions import;
-    };
     /// The files of load_definitions that wait for their import, in order.
     std::deque<DefinitionFile> definition_files_;
     enum class Definitions : std::uint8_t { waiting, importing, imported };
@@ -197,6 +200,8 @@ private:
     bool app_wanted_ = true;
     /// Between start and stop_app(); the core's thread.
     bool accepting_ = false;
+    /// `leveret ctl suspend_listeners` has closed the AMQP listeners.
+    bool suspended_ = false;
     /// Drops the connections that are still open some time after stop_app().
     std::unique_ptr<LoopTimer> app_timer_;
     std::function<void()> app_stopped_;

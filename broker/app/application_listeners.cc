@@ -6,58 +6,25 @@
 #include "broker/app/http/management_server.h"
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
-#include "broker/config/host/text_file.h"
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/counted_json.h"
 #include "broker/management/json/definitions.h"
+#include "broker/config/host/data_dir.h"
 
-#include <algorithm>
+#include <utility>
 
 namespace lvt::broker {
 
-namespace {
-
-/// Returns `path` itself, or the sorted *.json files in it if it is a directory.
-Result<std::vector<std::filesystem::path>> definition_paths(const std::filesystem::path& path) {
-    std::vector<std::filesystem::path> files;
-    std::error_code error;
-    if (!std::filesystem::is_directory(path, error)) {
-        files.push_back(path);
-        return files;
-    }
-    for (const auto& entry : std::filesystem::directory_iterator(path, error))
-        if (entry.path().extension() == ".json") files.push_back(entry.path());
-    if (error)
-        return Error{
-            ErrorKind::invalid,
-            fmt::format("load_definitions: {}: {}", path.string(), error.message())};
-    std::sort(files.begin(), files.end());
-    return files;
+Result<void> Application::read_definition_files() {
+    auto files =
+        read_startup_definitions(options_.config, core_->topology(), passwords_, random_, log_);
+    if (files.has_error()) return judge_import_fault(std::move(files).error());
+    definition_files_ = std::move(*files);
+    return {};
 }
 
-}  // namespace
-
-Result<void> Application::read_definition_files() {
-    const std::filesystem::path& path = options_.config.load_definitions;
-    if (path.empty()) return {};
-    const auto files = definition_paths(path);
-    if (files.has_error()) return files.error();
-    if (files->empty())
-        log_.log(LogLevel::warning, "load_definitions: {} has no *.json", path.string());
-    const std::uint64_t memory = definitions_memory_max(options_.config.memory_total_bytes);
-    for (const std::filesystem::path& file : *files) {
-        const auto text = read_text_file(file, memory / 2);
-        if (text.has_error())
-            return Error{ErrorKind::invalid, "load_definitions: " + text.error().message};
-        auto definitions = read_definitions_within(memory, *text, "/", random_, passwords_);
-        if (definitions.has_error())
-            return Error{
-                ErrorKind::invalid,
-                fmt::format("{}: {}", file.string(), definitions.error().message)};
-        for (const std::string& line : definitions->ignored)
-            log_.log(LogLevel::warning, "{}: {}", file.string(), line);
-        definition_files_.push_back({file.string(), import_of(std::move(*definitions))});
-    }
+Result<void> Application::judge_import_fault(Error fault) {
+    if (!options_.config.definitions_are_unnamed) return fault;
+    log_.log(LogLevel::warning, "{}; no setting names this file, so it is skipped", fault.message);
     return {};
 }
 
@@ -78,7 +45,10 @@ void Application::import_definition_files() {
                 log_.log(LogLevel::warning, "{}: {}", path, line);
             const std::string fault = fault_of_import(reply);
             if (fault.empty()) return import_definition_files();
-            fail({ErrorKind::invalid, fmt::format("{}: {}", path, fault)});
+            const Result<void> judged =
+                judge_import_fault({ErrorKind::invalid, fmt::format("{}: {}", path, fault)});
+            if (judged.has_error()) return fail(judged.error());
+            import_definition_files();
         });
 }
 
@@ -110,6 +80,53 @@ void Application::open_to_clients() {
     }
     accept_connections();
     if (options_.on_ready) options_.on_ready();
+}
+
+Result<void> Application::suspend_listeners(bool suspended) {
+    if (!accepting_) return Error{ErrorKind::invalid, "the node does not accept clients now"};
+    if (suspended == suspended_) return {};
+    if (suspended) {
+        for (const auto& listener : listeners_) listener->close();
+        suspended_ = true;
+    } else {
+        LVT_TRY(reopen_listeners());
+    }
+    log_.log(LogLevel::warning, "the AMQP listeners are {}", suspended ? "suspended" : "resumed");
+    return {};
+}
+
+Result<void> Application::reopen_listeners() {
+    for (const auto& listener : listeners_) {
+        Result<void> opened = listener->reopen();
+        if (opened.has_value()) continue;
+        for (const auto& one : listeners_) one->close();
+        return opened;
+    }
+    suspended_ = false;
+    accept_connections();
+    return {};
+}
+
+Result<void> Application::open_cluster() {
+    Config& config = options_.config;
+    if (!wants_cluster(config)) return {};
+    auto cluster = ClusterServer::open(config, clock_, log_);
+    if (cluster.has_error()) {
+        // Several brokers with a cookie may share a machine, and only one of them gets the port.
+        const bool optional = config.cluster_listener_is_implied &&
+                              !belongs_to_cluster(config.data_dir) &&
+                              cluster.error().message.starts_with("cluster.listener: ");
+        if (!optional) return std::move(cluster).error();
+        log_.log(LogLevel::warning, "{}; the node stays standalone", cluster.error().message);
+        config.cluster_formation.erase("cluster.listener");
+        return {};
+    }
+    cluster_ = std::move(*cluster);
+    founding_ = std::make_unique<ShardFounding>(
+        config, *core_, *core_thread_, *cluster_, random_, clock_, log_);
+    // The name includes the peer port unless that is the default one.
+    config.node_name = cluster_->status().self;
+    return {};
 }
 
 std::string Application::prometheus_listener() const {

@@ -74,13 +74,7 @@ Result<void> Application::start_app() {
     }
     // The end of the import opens the ports.
     if (definitions_ != Definitions::imported) return {};
-    for (const auto& listener : listeners_) {
-        Result<void> opened = listener->reopen();
-        if (opened.has_value()) continue;
-        for (const auto& one : listeners_) one->close();
-        return opened;
-    }
-    accept_connections();
+    LVT_TRY(reopen_listeners());
     if (!std::exchange(opened_, true) && options_.on_ready) options_.on_ready();
     log_.log(LogLevel::info, "start_app: connections are accepted again");
     return {};

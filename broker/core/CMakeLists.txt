@@ -77,6 +77,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/committed_entries.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
+        topology/configured_rules.cc
         topology/consistent_hash.cc
         topology/exchange.cc
         topology/topic_trie.cc
@@ -132,6 +133,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/argument_rules.cc
         topology/argument_text.cc
         topology/definition_size.cc
+        message/message_stamps.cc
         topology/delay_placement.cc
         topology/policy.cc
         topology/queue_arguments.cc

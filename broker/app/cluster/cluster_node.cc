@@ -114,10 +114,13 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
                 resolver_->resolve(host, std::move(done));
             },
             [this](std::uint64_t link) {
+                if (end_join_check(link, ClusterOutcome::Kind::alone))
+                    return transport_->drop(link, "the target of join_cluster has answered");
                 if (inquiries_->owns(link)) return inquiries_->on_open(link);
                 queue_links_->on_open(link);
             },
             [this](std::uint64_t link) {
+                if (end_join_check(link, ClusterOutcome::Kind::offline)) return;
                 if (inquiries_->owns(link)) return inquiries_->on_closed(link);
                 queue_links_->on_closed(link);
             },

@@ -23,6 +23,7 @@
 #include <optional>
 #include <set>
 #include <thread>
+#include <map>
 
 namespace lvt::broker {
 
@@ -114,6 +115,8 @@ private:
     void ask_leader(cluster::NodeId node);
     void on_cleanup_list(discovery::DiscoveryResult<discovery::PeerList> result);
     bool is_there(cluster::NodeId id) const;
+    /// Answers the join that dialled this link, if there is one, and returns whether there was.
+    bool end_join_check(std::uint64_t link, ClusterOutcome::Kind kind);
     void end_join(ClusterOutcome::Kind kind);
     void on_removed();
     void publish_status();
@@ -178,6 +181,8 @@ private:
         bool was_idle = false;
     };
     std::optional<Joining> joining_;
+    /// A cluster of one node checks by these links that a target answers before it is reset.
+    std::map<std::uint64_t, Done> join_checks_;
     std::uint64_t next_look_ms_ = 0;
     LoopTimer timer_;
     bool serving_ = false;

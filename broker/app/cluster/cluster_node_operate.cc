@@ -127,13 +127,22 @@ void ClusterServer::Node::join(const std::string& target, Done done) {
         const bool member = std::ranges::any_of(formation_->state().book, [&](const auto& one) {
             return (one.host == address.first && one.port == address.second) || one.name == target;
         });
-        return done({member ? Kind::already_member : Kind::other_cluster});
+        if (member) return done({Kind::already_member});
+        if (!membership_ || membership_->members().size() > 1) return done({Kind::other_cluster});
+        join_checks_.emplace(transport_->open(host, port), std::move(done));
+        return;
     }
     if (joining_) end_join(Kind::offline);
     joining_ = Joining{std::move(done), now_ms() + kJoinMs, idle_};
     const auto [host, port] = formation_->dialled_at(*candidate);
     formation_->join(now_ms(), host, port);
     begin_formation();
+}
+
+bool ClusterServer::Node::end_join_check(std::uint64_t link, Kind kind) {
+    const auto check = join_checks_.extract(link);
+    if (check) check.mapped()({kind});
+    return !check.empty();
 }
 
 void ClusterServer::Node::end_join(Kind kind) {

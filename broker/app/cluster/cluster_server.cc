@@ -4,13 +4,7 @@
 
 namespace lvt::broker {
 
-bool ClusterServer::is_wanted(const Config& config) {
-    for (const auto& [key, value] : config.cluster_formation)
-        if (key == "cluster.listener" || key == "cluster_formation.peer_discovery_backend" ||
-            key.starts_with("cluster_formation.classic_config.nodes"))
-            return true;
-    return false;
-}
+bool ClusterServer::is_wanted(const Config& config) { return wants_cluster(config); }
 
 Result<std::unique_ptr<ClusterServer>> ClusterServer::open(
     const Config& config, const Clock& clock, LogSink& log) {

@@ -53,6 +53,7 @@ struct ClusterOutcome {
         done,
         already_member,  // of that cluster
         other_cluster,   // belongs to one, so cannot join
+        alone,           // is a cluster of its own, and could join the target after a reset
         unknown_node,    // no member is called so
         running,         // the member answers, so has to leave by itself
         minority,        // of the members that would remain no majority answers
@@ -121,7 +122,7 @@ struct StreamBatch {
 class ClusterServer {
 public:
     /// Where peers connect, unless `cluster.listener` says otherwise.
-    static constexpr std::uint16_t kPeerPort = 25672;
+    static constexpr std::uint16_t kPeerPort = kDefaultPeerPort;
 
     /// Whether the configuration wants a cluster: `cluster.listener` or a mechanism of discovery is set.
     [[nodiscard]] static bool is_wanted(const Config& config);

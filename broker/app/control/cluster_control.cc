@@ -31,8 +31,7 @@ ControlAnswer term(std::string_view tag, std::string_view words) {
 ControlAnswer no_cluster() {
     return ControlAnswer::refusal(
         "this node has no cluster.listener and no mechanism of peer discovery, so it cannot be in "
-        "a "
-        "cluster",
+        "a cluster. A node with a cookie gets a listener when it starts blank or is reset",
         kUnavailable);
 }
 
@@ -79,6 +78,10 @@ ControlAnswer answer_of_join(Kind kind, const std::string& self, const std::stri
         case Kind::bad_name:
             return ControlAnswer::refusal(
                 fmt::format("'{}' is neither NODE@HOST nor HOST:PORT", target), kClusterData);
+        case Kind::alone:
+            return term(
+                "inconsistent_cluster",
+                "This node has queues of its own. Reset it first: its data is given up by that.");
         case Kind::other_cluster:
             return term(
                 "inconsistent_cluster",
@@ -168,6 +171,9 @@ void ClusterControl::join(const std::string& target, ControlHandler::Done done) 
     if (hooks_.app_running())
         return done(ControlAnswer::refusal("the app must be stopped first", kClusterUsage));
     cluster->join(target, then([this, target, done = std::move(done)](Kind kind) {
+                      // RabbitMQ resets a joining node. Here that happens only if no queue is lost.
+                      if (kind == Kind::alone && core_.status().queues == 0)
+                          return done({json::object{{"reset_first", true}}, {}, 0});
                       done(answer_of_join(kind, node_, target));
                   }));
 }

@@ -9,7 +9,7 @@
 namespace lvt::broker {
 
 /// Returns a copy of the message with the stamps of `rules`. `now_ms` is the wall clock.
-MessagePtr with_stamps(
+[[gnu::noinline]] MessagePtr with_stamps(
     MessagePool& pool, const Message& message, const CoreRules& rules, std::int64_t now_ms);
 
 }  // namespace lvt::broker

@@ -12,6 +12,7 @@
 #include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/remote_publishes.h"
 #include "protocol/amqp/properties.h"
+#include "broker/core/message/message_stamps.h"
 
 namespace lvt::broker {
 
@@ -36,6 +37,8 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         return flow_control_.hold_back(channel, command);
     if (channel.session->moves_in()) [[unlikely]]
         return move_in(channel, command);
+    if (const CoreRules& rules = core_.options.rules; rules.stamps.any()) [[unlikely]]
+        command.message = with_stamps(core_.pool, *command.message, rules, core_.now.wall.count());
     const Properties properties(command.message->properties());
     if (properties.has(amqp::property::kHeaders | amqp::property::kReplyTo) &&
         !rewrite(channel, command))

@@ -12,6 +12,7 @@
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology_errors.h"
+#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 
@@ -130,6 +131,9 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     const Bytes& name = method.queue;
     Done limit = check_queue_limit(core_.topology, vhost, name);
     if (limit.has_error()) return limit;
+    Done allowed = check_new_queue(
+        core_.topology, core_.options.rules.limits, name, declared_type(method.arguments));
+    if (allowed.has_error()) return allowed;
     Done room = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, queue_size(name, method.arguments));
     if (room.has_error()) return room;
