@@ -14,11 +14,11 @@
 #include "broker/app/node/node_reset.h"
 #include "broker/config/host/descriptor_shares.h"
 #include "broker/config/host/machine.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/management/json/global_parameters.h"
 #include "protocol/base/assert.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
-#include "broker/core/topology/configured_rules.h"
 
 #include <fcntl.h>
 
@@ -349,9 +349,7 @@ Result<void> Application::open_control() {
             options_.app_stopped,
             options_.set_log_level,
             options_.rotate_logs,
-            [this] {
-                return definitions_ == Definitions::importing || !definition_files_.empty();
-            },
+            [this] { return definitions_ == Definitions::importing || !definition_files_.empty(); },
             [this](bool suspended) { return suspend_listeners(suspended); }});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);

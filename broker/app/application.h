@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/app/node/resource_watch.h"
+#include "broker/app/node/startup_definitions.h"
 #include "broker/auth/password_rule.h"
 #include "broker/config/budgets.h"
 #include "broker/config/config.h"
@@ -14,7 +15,6 @@
 #include "broker/session/body_budget.h"
 #include "protocol/base/random.h"
 #include "storage/durable_store.h"
-#include "broker/app/node/startup_definitions.h"
 
 #include <condition_variable>
 #include <deque>

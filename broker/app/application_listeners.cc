@@ -6,9 +6,9 @@
 #include "broker/app/http/management_server.h"
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
+#include "broker/config/host/data_dir.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/definitions.h"
-#include "broker/config/host/data_dir.h"
 
 #include <utility>
 

@@ -4,6 +4,7 @@
 // docs/configuration.md lists every key.
 #pragma once
 
+#include "broker/config/core_rules.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/network.h"
 #include "broker/config/replicate.h"
@@ -11,7 +12,6 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/result.h"
-#include "broker/config/core_rules.h"
 
 #include <cstdint>
 #include <filesystem>

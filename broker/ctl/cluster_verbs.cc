@@ -199,14 +199,17 @@ int run_join_cluster(VerbContext& context) {
         fmt::format("Clustering node {} with {}", context.node, context.options.args.front()));
     auto answer = context.client.ask("join_cluster", args, timeout);
     if (answer.has_value() && answer->is_object() && answer->get_object().contains("reset_first")) {
-        context.banner("The node is alone and has no queues. It is reset, and takes the users and "
-                       "definitions of the cluster.");
+        context.banner(
+            "The node is alone and has no queues. It is reset, and takes the users and "
+            "definitions of the cluster.");
         if (const auto reset = context.client.ask("reset", {}, timeout); reset.has_error())
             return refused(context, reset.error());
         if (!await_restart(context))
-            return complain(context, {"the broker has not come back after its reset", kExitTimeout});
+            return complain(
+                context, {"the broker has not come back after its reset", kExitTimeout});
         Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
-        if (client.has_error()) return complain(context, {client.error().message, kExitUnavailable});
+        if (client.has_error())
+            return complain(context, {client.error().message, kExitUnavailable});
         answer = client->ask("join_cluster", args, timeout);
     }
     if (answer.has_error()) return refused(context, answer.error());

@@ -51,8 +51,8 @@ bool is_call(const ErlangTerm& term) {
 
 /// Returns the string in `"a"`, `<<"a">>` or `list_to_binary("a")`.
 std::optional<std::string> string_argument(const ErlangTerm& term) {
-    const bool converts = is_call(term) && term.items[0].text == "list_to_binary" &&
-                          term.items[1].items.size() == 1;
+    const bool converts =
+        is_call(term) && term.items[0].text == "list_to_binary" && term.items[1].items.size() == 1;
     const ErlangTerm& value = converts ? term.items[1].items.front() : term;
     if (value.kind != ErlangTerm::Kind::text) return std::nullopt;
     return value.text;
@@ -125,9 +125,7 @@ std::optional<EvalResult> evaluate_call(VerbContext& context, const ErlangTerm& 
             "rabbit_nodes:all()",
             "rabbit_mnesia:cluster_nodes(all)"}))
         return eval_nodes(context, "disk_nodes");
-    if (is({"rabbit:is_running()",
-            "rabbit:is_booted()",
-            "rabbit_nodes:is_running(node(),rabbit)"}))
+    if (is({"rabbit:is_running()", "rabbit:is_booted()", "rabbit_nodes:is_running(node(),rabbit)"}))
         return fmt::format(
             "{}", status["app_running"] == json::value(true) && status["booting"] != true);
     if (is({"os:getpid()"})) return fmt::format("\"{}\"", cell_text(status["pid"]));
@@ -146,8 +144,7 @@ int run_eval(VerbContext& context) {
         term.has_value() && is_call(*term) ? evaluate_call(context, *term) : std::nullopt;
     if (!value)
         return complain(
-            context,
-            {"eval is not supported: the broker has no Erlang runtime", kExitUnavailable});
+            context, {"eval is not supported: the broker has no Erlang runtime", kExitUnavailable});
     if (value->has_error()) return complain(context, value->error());
     context.out << **value << '\n';
     return 0;

@@ -1,7 +1,7 @@
 #include "broker/ctl/node_status.h"
 
-#include "broker/ctl/ctl_output.h"
 #include "broker/config/plugins.h"
+#include "broker/ctl/ctl_output.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>

@@ -148,7 +148,8 @@ int run_close_all_connections(VerbContext& context) {
     const Asked rows = ask_to_operate(
         context,
         "list_connections",
-        {{"columns", json::array{"pid", of_user ? "user" : "vhost"}}, {"local", options.has("global")}});
+        {{"columns", json::array{"pid", of_user ? "user" : "vhost"}},
+         {"local", options.has("global")}});
     if (rows.exit_code != 0) return rows.exit_code;
     const std::vector<std::string> pids = pids_to_close(options, rows.value);
     const std::size_t at_once = delay_ms > 0 ? 1 : kClosesPerRequest;

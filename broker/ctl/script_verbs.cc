@@ -111,7 +111,8 @@ int run_force_boot(const CtlOptions& options, std::ostream& out, std::ostream&) 
 
 int run_restart_vhost(VerbContext& context) {
     const std::string& name = context.options.vhost;
-    context.banner(fmt::format("Trying to restart vhost '{}' on node '{}' ...", name, context.node));
+    context.banner(
+        fmt::format("Trying to restart vhost '{}' on node '{}' ...", name, context.node));
     const auto exists =
         context.client.ask("list_policies", {{"vhost", name}}, context.timeout(kDefaultTimeout));
     if (exists.has_error()) return complain(context, exists.error());
@@ -206,7 +207,8 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"consume_event_stream", "bind a queue to the exchange amq.rabbitmq.event"},
     {"reset_stats_db", "there is no statistics database: the figures are exact"},
     {"autocomplete", "the package installs completions for bash and zsh"},
-    {"clear_auth_backend_cache add_uaa_key add_signing_key", "users are those of the broker itself"},
+    {"clear_auth_backend_cache add_uaa_key add_signing_key",
+     "users are those of the broker itself"},
     {"shovel_status restart_shovel delete_shovel federation_status restart_federation_link",
      "there are no shovels and federation links"},
     {"stream_status coordinator_status add_replica delete_replica restart_stream "

@@ -8,8 +8,8 @@
 
 #include <cstdint>
 #include <memory>
-#include <vector>
 #include <optional>
+#include <vector>
 
 namespace lvt::broker {
 

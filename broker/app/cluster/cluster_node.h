@@ -20,10 +20,10 @@
 #include "storage/posix_fs.h"
 
 #include <deque>
+#include <map>
 #include <optional>
 #include <set>
 #include <thread>
-#include <map>
 
 namespace lvt::broker {
 

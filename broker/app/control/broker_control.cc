@@ -5,6 +5,7 @@
 #include "broker/app/control/admin_control.h"
 #include "broker/app/control/backup_control.h"
 #include "broker/app/control/cluster_control.h"
+#include "broker/app/control/diagnostic_control.h"
 #include "broker/app/control/list_control.h"
 #include "broker/app/control/operate_control.h"
 #include "broker/app/control/parameter_control.h"
@@ -17,7 +18,6 @@
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/net/io/event_loop.h"
-#include "broker/app/control/diagnostic_control.h"
 
 #include <boost/json.hpp>
 #include <unistd.h>
@@ -81,8 +81,8 @@ class BrokerControl::Handler final : public ControlHandler {
 public:
     Handler(
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
-        ControlHooks hooks)
+        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners,
+        RecentLog& log, ControlHooks hooks)
         : config_(config),
           core_(core),
           thread_(thread),
@@ -121,7 +121,8 @@ public:
               PasswordRule::make(config.password_demand).value()),
           parameters_(
               core, thread,
-              config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name, config.server.version) {}
+              config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name,
+              config.server.version) {}
 
     void control(const std::string& verb, const json::object& args, Done done) override {
         if (lists_.list(verb, args, done) || operate_.operate(verb, args, done) ||

@@ -9,12 +9,12 @@
 #include "broker/management/api/node_facts.h"
 #include "broker/management/views/members.h"
 #include "broker/management/views/pid_names.h"
+#include "broker/management/views/recent_log.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/amqp/core_thread.h"
 #include "broker/net/tls/tls_context.h"
 #include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"
-#include "broker/management/views/recent_log.h"
 
 #include <functional>
 #include <memory>
@@ -62,8 +62,8 @@ public:
     /// Binds the control socket in the data directory; it is served from then on, and answers while the core's loop runs. All must outlive it.
     [[nodiscard]] static Result<std::unique_ptr<BrokerControl>> open(
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
-        ControlHooks hooks);
+        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners,
+        RecentLog& log, ControlHooks hooks);
     /// The names that it gives to connections and channels.
     const PidNames& pids() const;
     /// As `leveret ctl stop_app`.

@@ -19,7 +19,8 @@ namespace json = boost::json;
 namespace {
 
 std::uint64_t count_field(const json::value& from, std::string_view key, std::uint64_t fallback) {
-    const json::value* const value = from.is_object() ? from.get_object().if_contains(key) : nullptr;
+    const json::value* const value =
+        from.is_object() ? from.get_object().if_contains(key) : nullptr;
     if (!value) return fallback;
     boost::system::error_code error;
     const auto count = value->to_number<std::uint64_t>(error);

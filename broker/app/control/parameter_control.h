@@ -17,8 +17,12 @@ namespace lvt::broker {
 class ParameterControl {
 public:
     /// All must outlive it and what it has begun. `cluster_name`: the one that holds as long as nobody has set another.
-    ParameterControl(const Core& core, CoreThread& thread, std::string cluster_name, std::string version)
-        : core_(core), thread_(thread), cluster_name_(std::move(cluster_name)), version_(std::move(version)) {}
+    ParameterControl(
+        const Core& core, CoreThread& thread, std::string cluster_name, std::string version)
+        : core_(core),
+          thread_(thread),
+          cluster_name_(std::move(cluster_name)),
+          version_(std::move(version)) {}
 
     /// `args` as AdminControl::administer() has them. False, and nothing is called: no such verb.
     bool operate(

@@ -3,6 +3,8 @@
 #include "broker/app/cluster/cluster_listing.h"
 #include "broker/app/cluster/skew_watch.h"
 #include "broker/app/cluster/stop_check.h"
+#include "broker/app/control/quorum_control.h"
+#include "broker/app/control/replica_control.h"
 #include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/api/feature_level.h"
@@ -14,8 +16,6 @@
 #include "broker/management/views/recent_log.h"
 #include "broker/net/io/socket_address.h"
 #include "storage/named_thread.h"
-#include "broker/app/control/quorum_control.h"
-#include "broker/app/control/replica_control.h"
 
 #include <boost/json/parse.hpp>
 #include <unistd.h>

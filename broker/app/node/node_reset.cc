@@ -1,7 +1,7 @@
 #include "broker/app/node/node_reset.h"
 
-#include "storage/posix_fs.h"
 #include "broker/config/host/data_dir.h"
+#include "storage/posix_fs.h"
 
 namespace lvt::broker {
 namespace {

@@ -3,13 +3,13 @@
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/node/data_directory.h"
 #include "broker/client/server_greeting.h"
+#include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/values.h"
 #include "broker/ctl/control_client.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
 #include "storage/posix_fs.h"
-#include "broker/config/host/data_dir.h"
 
 #include <sys/stat.h>
 #include <sys/timex.h>
@@ -59,7 +59,8 @@ std::vector<Port> ports_of(const Config& config) {
     add("sqs.tcp.port", config.sqs.listener);
     add("sqs.ssl.port", config.sqs.tls_listener);
     // A blank node starts without a listener that only its secret asks for.
-    if (wants_cluster(config) && (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {
+    if (wants_cluster(config) &&
+        (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {
         ListenAddress peers{"::", ClusterServer::kPeerPort};
         const auto given = config.cluster_formation.find("cluster.listener");
         if (given == config.cluster_formation.end() ||

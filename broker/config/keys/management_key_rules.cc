@@ -2,8 +2,8 @@
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
 
-#include <limits>
 #include <algorithm>
+#include <limits>
 
 namespace lvt::broker {
 namespace {

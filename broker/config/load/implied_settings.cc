@@ -2,14 +2,14 @@
 
 #include "broker/config/budgets.h"
 #include "broker/config/host/data_dir.h"
-#include "cluster/discovery/registry.h"
 #include "broker/config/plugins.h"
+#include "cluster/discovery/registry.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <utility>
 #include <cstdlib>
+#include <utility>
 
 namespace lvt::broker {
 namespace {

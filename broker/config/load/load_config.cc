@@ -6,10 +6,10 @@
 #include "broker/config/load/access_checks.h"
 #include "broker/config/load/environment.h"
 #include "broker/config/load/file_settings.h"
+#include "broker/config/load/implied_settings.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
 #include "protocol/base/assert.h"
-#include "broker/config/load/implied_settings.h"
 
 #include <fmt/format.h>
 
@@ -253,8 +253,8 @@ private:
              key == "data_dir" || key.starts_with("management.tcp") ||
              key.starts_with("management.ssl.") || key == "management.enabled" ||
              key == "management.listener.ssl" || key.starts_with("prometheus.tcp.") ||
-             key.starts_with("prometheus.ssl.") || key == "prometheus.enabled" || key.starts_with("sqs.tcp.") ||
-             key.starts_with("sqs.ssl.") || key == "pid_file"))
+             key.starts_with("prometheus.ssl.") || key == "prometheus.enabled" ||
+             key.starts_with("sqs.tcp.") || key.starts_with("sqs.ssl.") || key == "pid_file"))
             return {};
         displace(rule, given.level);
         const Expected expected = rule.take(draft_, name, given.value);

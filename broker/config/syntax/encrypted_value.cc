@@ -7,10 +7,10 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <utility>
-#include <algorithm>
 
 namespace lvt::broker {
 namespace {
@@ -94,27 +94,30 @@ std::optional<Bytes> run_cipher(
     int size = 0;
     int rest = 0;
     auto* const to = reinterpret_cast<unsigned char*>(out.data());
-    const bool done =
-        context &&
-        PKCS5_PBKDF2_HMAC(
-            passphrase.data(),
-            static_cast<int>(passphrase.size()),
-            octets(input.data()),
-            kSaltBytes,
-            iterations,
-            hash.method(),
-            EVP_CIPHER_key_length(method),
-            key.data()) == 1 &&
-        EVP_CipherInit_ex(
-            context.get(), method, nullptr, key.data(), octets(input.data() + kSaltBytes),
-            encrypt ? 1 : 0) == 1 &&
-        EVP_CipherUpdate(
-            context.get(),
-            to,
-            &size,
-            octets(input.data() + head),
-            static_cast<int>(input.size() - head)) == 1 &&
-        EVP_CipherFinal_ex(context.get(), to + size, &rest) == 1;
+    const bool done = context &&
+                      PKCS5_PBKDF2_HMAC(
+                          passphrase.data(),
+                          static_cast<int>(passphrase.size()),
+                          octets(input.data()),
+                          kSaltBytes,
+                          iterations,
+                          hash.method(),
+                          EVP_CIPHER_key_length(method),
+                          key.data()) == 1 &&
+                      EVP_CipherInit_ex(
+                          context.get(),
+                          method,
+                          nullptr,
+                          key.data(),
+                          octets(input.data() + kSaltBytes),
+                          encrypt ? 1 : 0) == 1 &&
+                      EVP_CipherUpdate(
+                          context.get(),
+                          to,
+                          &size,
+                          octets(input.data() + head),
+                          static_cast<int>(input.size() - head)) == 1 &&
+                      EVP_CipherFinal_ex(context.get(), to + size, &rest) == 1;
     ERR_clear_error();
     if (!done) return {};
     out.resize(static_cast<std::size_t>(size + rest));

@@ -8,8 +8,8 @@
 #pragma once
 
 #include "protocol/base/bytes.h"
-#include "protocol/base/result.h"
 #include "protocol/base/random.h"
+#include "protocol/base/result.h"
 
 #include <filesystem>
 #include <optional>

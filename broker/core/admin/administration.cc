@@ -6,10 +6,10 @@
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/vhost_parameter.h"
-#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 

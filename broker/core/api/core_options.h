@@ -1,11 +1,11 @@
 // What the core is told when it starts.
 #pragma once
 
+#include "broker/config/core_rules.h"
 #include "broker/config/replicate.h"
 #include "cluster/raft/types.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
-#include "broker/config/core_rules.h"
 
 #include <cstdint>
 #include <optional>

@@ -4,9 +4,9 @@
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/topology_errors.h"
-#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 

@@ -7,12 +7,12 @@
 #include "broker/core/delivery/enqueuer.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/message_copy.h"
+#include "broker/core/message/message_stamps.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/transaction_buffer.h"
 #include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/remote_publishes.h"
 #include "protocol/amqp/properties.h"
-#include "broker/core/message/message_stamps.h"
 
 namespace lvt::broker {
 

@@ -9,10 +9,10 @@
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology_errors.h"
-#include "broker/core/topology/configured_rules.h"
 
 namespace lvt::broker {
 

@@ -18,12 +18,12 @@
 #include <boost/json/value.hpp>
 
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
-#include <map>
-#include <optional>
 
 namespace lvt::broker {
 

@@ -1,15 +1,15 @@
 // /health/checks, those of RabbitMQ 3.10 and of 4.x, and /healthchecks/node of old.
+#include "broker/core/topology/topology.h"
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
-#include "broker/core/topology/topology.h"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <optional>
-#include <algorithm>
 
 namespace lvt::broker {
 

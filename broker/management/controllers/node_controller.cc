@@ -1,4 +1,5 @@
 // /overview, /nodes and what the API says of itself.
+#include "broker/config/plugins.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
@@ -7,10 +8,9 @@
 #include "broker/management/views/api_stats.h"
 #include "broker/management/views/feature_flags.h"
 #include "broker/management/views/leader_balance.h"
+#include "broker/management/views/memory_breakdown.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/totals.h"
-#include "broker/config/plugins.h"
-#include "broker/management/views/memory_breakdown.h"
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
@@ -322,7 +322,8 @@ json::object node_json(const Call& call) {
     out["config_files"] = node_texts(options.config_files);
     out["net_ticktime"] = 60;
     for (auto& [name, value] : all.at("churn_rates").as_object()) out[name] = std::move(value);
-    if (call.query.flag("memory")) out["memory"] = memory_breakdown(facts.memory_bytes, &call.api.core);
+    if (call.query.flag("memory"))
+        out["memory"] = memory_breakdown(facts.memory_bytes, &call.api.core);
     // Of Erlang's texts; RabbitMQ says so of a node that does not answer.
     if (call.query.flag("binary")) out["binary"] = "not_available";
     return out;

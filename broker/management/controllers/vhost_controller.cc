@@ -2,10 +2,11 @@
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/api/management_api.h"
+#include "broker/management/api/node_facts.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/api_stats.h"
-#include "broker/management/api/node_facts.h"
+
 #include <algorithm>
 
 namespace lvt::broker {

@@ -9,7 +9,9 @@ namespace {
 
 class ToolVerbs : public RunCtl {
 protected:
-    int plugins(std::vector<std::string> words) { return run(std::move(words), "rabbitmq-plugins"); }
+    int plugins(std::vector<std::string> words) {
+        return run(std::move(words), "rabbitmq-plugins");
+    }
     std::string first_line() const { return out().substr(0, out().find('\n')); }
 };
 
@@ -48,7 +50,8 @@ TEST_F(ToolVerbs, EvalAnswersKnownCallsAndRefusesTheRest) {
     EXPECT_EQ(run({"eval", "node()."}), 0);
     EXPECT_EQ(out(), "rabbit@h\n");
     EXPECT_EQ(
-        run({"eval",
+        run(
+            {"eval",
              R"x(rabbit_access_control:check_user_pass_login(<<"a">>, list_to_binary("(\")")).)x"}),
         0);
     EXPECT_EQ(json::serialize(answers_.requests.back().second), R"x({"args":["a","(\")"]})x");
@@ -73,7 +76,8 @@ TEST_F(ToolVerbs, EncodedValuesKeepTheirForm) {
 
 TEST_F(ToolVerbs, AbsentVerbsSayWhy) {
     EXPECT_EQ(run({"observer"}), 64);
-    EXPECT_EQ(err(), "Error:\nobserver does not exist in this broker: there is no Erlang runtime\n");
+    EXPECT_EQ(
+        err(), "Error:\nobserver does not exist in this broker: there is no Erlang runtime\n");
     for (const Verb& verb : verbs()) EXPECT_EQ(why_absent(verb.name), "") << verb.name;
     EXPECT_EQ(run({"force_boot"}), 0);
 }

@@ -297,7 +297,8 @@ TEST_F(ConfigErrors, KeysWithoutEffectSayWhy) {
     ASSERT_EQ(config.warnings.size(), 2u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/r.conf:1: mirroring_sync_batch_size has no effect: cluster.replicate and policies decide what is replicated");
+        "DIR/r.conf:1: mirroring_sync_batch_size has no effect: cluster.replicate and policies "
+        "decide what is replicated");
     EXPECT_EQ(
         shown(config.warnings[1]),
         "DIR/r.conf:2: consumer_timeout has no effect: the ack timeout is off");
