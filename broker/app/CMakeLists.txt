@@ -39,6 +39,7 @@ add_library(leveret_app STATIC
     control/queue_operand.cc
     control/quorum_control.cc
     control/replica_control.cc
+    control/replica_requests.cc
     node/durable_storage.cc
     node/resource_watch.cc
     cluster/shard_founding.cc

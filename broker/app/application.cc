@@ -5,6 +5,7 @@
 #include "broker/app/cluster/member_replacement.h"
 #include "broker/app/cluster/shard_founding.h"
 #include "broker/app/control/broker_control.h"
+#include "broker/app/control/replica_requests.h"
 #include "broker/app/http/management_server.h"
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
@@ -180,7 +181,10 @@ Result<void> Application::build() {
              [this] { return certificates(); },
              [this] { return cluster_status(); },
              members(),
-             [this] { return suspended_; }});
+             [this] { return suspended_; },
+             make_replica_requests(*core_, *core_thread_, members(), config.node_name, [this] {
+                 return cluster_status();
+             })});
         const auto on_sqs_request = [this](std::size_t bytes) {
             watch_->wake();
             watch_->count_read(bytes);

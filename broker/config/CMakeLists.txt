@@ -28,7 +28,7 @@ leveret_library(leveret_config COLD
         keys/management_key_rules.cc
         keys/nearest_key.cc
         network.cc
-        plugins.cc
+        load/plugins.cc
         host/port_owner.cc
         keys/prometheus_key_rules.cc
         keys/security_key_rules.cc

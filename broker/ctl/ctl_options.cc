@@ -3,7 +3,7 @@
 #include "broker/config/config.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/load/environment.h"
-#include "broker/config/plugins.h"
+#include "broker/config/load/plugins.h"
 
 #include <CLI/CLI.hpp>
 

@@ -1,6 +1,6 @@
 #include "broker/ctl/node_status.h"
 
-#include "broker/config/plugins.h"
+#include "broker/config/load/plugins.h"
 #include "broker/ctl/ctl_output.h"
 
 #include <boost/json/array.hpp>

@@ -3,7 +3,7 @@
 #include "broker/ctl/plugin_verbs.h"
 
 #include "broker/auth/regex.h"
-#include "broker/config/plugins.h"
+#include "broker/config/load/plugins.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 

@@ -4,6 +4,7 @@
 #include "cluster/discovery/node_name.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace lvt::broker {
 namespace {

@@ -3,8 +3,6 @@
 #include "broker/app/cluster/cluster_listing.h"
 #include "broker/app/cluster/skew_watch.h"
 #include "broker/app/cluster/stop_check.h"
-#include "broker/app/control/quorum_control.h"
-#include "broker/app/control/replica_control.h"
 #include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/api/feature_level.h"
@@ -17,7 +15,6 @@
 #include "broker/net/io/socket_address.h"
 #include "storage/named_thread.h"
 
-#include <boost/json/parse.hpp>
 #include <unistd.h>
 
 #include <algorithm>
@@ -55,15 +52,6 @@ ApiOptions api_options(const Config& config) {
     options.target_cluster_size = config.target_cluster_size;
     options.connections_max = config.rules.limits.connections;
     return options;
-}
-
-/// Passes the answer to a verb of `rabbitmq-queues` on to the HTTP API.
-ControlHandler::Done as_control_done(Api::ReplicaDone done) {
-    return [done = std::move(done)](ControlAnswer answer) {
-        boost::system::error_code error;
-        if (!answer.serialized.empty()) answer.value = boost::json::parse(answer.serialized, error);
-        done(std::move(answer.value), answer.error);
-    };
 }
 
 SkewWatch::Readings clocks_of_peers(const std::optional<ClusterStatus>& cluster) {
@@ -128,9 +116,6 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [&thread](std::function<void()> slice) { thread.loop().post(std::move(slice)); });
     stop_check_ = std::make_unique<StopCheck>(
         parts_.core, thread.loop(), hooks_.members, parts_.config.replicate);
-    const std::string& node = parts_.config.node_name;
-    quorum_ = std::make_unique<QuorumControl>(parts_.core, thread, hooks_.members, node);
-    replicas_ = std::make_unique<ReplicaControl>(parts_.core, thread, node, hooks_.cluster);
     api_ = std::make_unique<ManagementApi>(Api{
         api_options(parts_.config),
         parts_.core,
@@ -146,10 +131,7 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [this] { return node_facts(); },
         [this] { return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts()); },
         hooks_.members,
-        [this](const std::string& verb, const boost::json::object& args, Api::ReplicaDone done) {
-            ControlHandler::Done answer = as_control_done(std::move(done));
-            if (!quorum_->operate(verb, args, answer)) replicas_->operate(verb, args, answer);
-        },
+        hooks_.operate_replicas,
         std::bind_front(&StopCheck::run, stop_check_.get())});
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;

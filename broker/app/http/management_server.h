@@ -23,9 +23,7 @@ namespace lvt::broker {
 
 class AmqpCaller;
 class ManagementApi;
-class QuorumControl;
 class RecentLog;
-class ReplicaControl;
 class SkewWatch;
 class SliceQueue;
 class StopCheck;
@@ -68,6 +66,7 @@ public:
         std::function<std::optional<ClusterStatus>()> cluster;
         Members members;
         std::function<bool()> listeners_suspended;
+        ReplicaRequests operate_replicas;
     };
 
     /// Binds where the configuration says so. The error's text names the key.
@@ -111,8 +110,6 @@ private:
     /// It is null if the node is not configured for a cluster.
     std::unique_ptr<SkewWatch> skew_;
     std::unique_ptr<StopCheck> stop_check_;
-    std::unique_ptr<QuorumControl> quorum_;
-    std::unique_ptr<ReplicaControl> replicas_;
     SystemRandom random_;
     std::unique_ptr<HttpListeners> listeners_;
     std::unique_ptr<AmqpCaller> caller_;

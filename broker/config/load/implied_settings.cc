@@ -2,7 +2,7 @@
 
 #include "broker/config/budgets.h"
 #include "broker/config/host/data_dir.h"
-#include "broker/config/plugins.h"
+#include "broker/config/load/plugins.h"
 #include "cluster/discovery/registry.h"
 
 #include <fmt/format.h>

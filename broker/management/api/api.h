@@ -14,9 +14,6 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 
-#include <boost/json/object.hpp>
-#include <boost/json/value.hpp>
-
 #include <functional>
 #include <map>
 #include <memory>
@@ -120,10 +117,7 @@ struct Api {
     /// All members of the cluster (node_facts.h); a node without one is alone.
     std::function<std::vector<MemberFacts>()> member_facts;
     Members members;
-    /// Runs a verb of `rabbitmq-queues`. `done` gets its result, or else an error text.
-    using ReplicaDone = std::function<void(boost::json::value result, const std::string& error)>;
-    std::function<void(const std::string& verb, const boost::json::object& args, ReplicaDone done)>
-        operate_replicas;
+    ReplicaRequests operate_replicas;
     /// Lists the queues that would be unavailable without this node, given the cluster's members.
     std::function<void(std::vector<MemberFacts>, std::function<void(boost::json::array)>)>
         critical_queues;

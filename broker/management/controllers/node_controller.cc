@@ -1,5 +1,5 @@
 // /overview, /nodes and what the API says of itself.
-#include "broker/config/plugins.h"
+#include "broker/config/load/plugins.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"

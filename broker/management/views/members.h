@@ -52,6 +52,12 @@ struct Members {
     }
 };
 
+/// It gets the result of a request about replicas, or else an error text.
+using ReplicaDone = std::function<void(boost::json::value result, const std::string& error)>;
+/// It runs a verb of `rabbitmq-queues`, with the arguments of the control socket.
+using ReplicaRequests =
+    std::function<void(const std::string& verb, const boost::json::object& args, ReplicaDone done)>;
+
 /// A request of the HTTP API that a user has made at another member.
 struct MemberRequest {
     /// "GET", "PUT", "POST", "DELETE".

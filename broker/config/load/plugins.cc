@@ -1,4 +1,4 @@
-#include "broker/config/plugins.h"
+#include "broker/config/load/plugins.h"
 
 #include "broker/config/host/text_file.h"
 #include "broker/config/load/image.h"

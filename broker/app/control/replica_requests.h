@@ -1,0 +1,16 @@
+// Gives the HTTP API the verbs of `rabbitmq-queues`, also on a broker without a control socket.
+#pragma once
+
+#include "broker/app/control/replica_control.h"
+#include "broker/management/views/members.h"
+
+#include <string>
+
+namespace lvt::broker {
+
+/// The result runs on the core's thread. `core` and `thread` must outlive it.
+[[nodiscard]] ReplicaRequests make_replica_requests(
+    const Core& core, CoreThread& thread, const Members& members, const std::string& node,
+    ReplicaControl::Cluster cluster);
+
+}  // namespace lvt::broker
