@@ -4,7 +4,6 @@
 #include "cluster/discovery/node_name.h"
 
 #include <algorithm>
-#include <tuple>
 
 namespace lvt::broker {
 namespace {
@@ -130,7 +129,7 @@ void ClusterServer::Node::join(const std::string& target, Done done) {
         });
         if (member) return done({Kind::already_member});
         if (!membership_ || membership_->members().size() > 1) return done({Kind::other_cluster});
-        join_checks_.emplace(transport_->open(host, port), std::move(done));
+        join_checks_.emplace(transport_->open(address.first, address.second), std::move(done));
         return;
     }
     if (joining_) end_join(Kind::offline);
