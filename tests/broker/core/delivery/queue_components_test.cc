@@ -123,9 +123,10 @@ TEST(QueueLimits, AFullQueueDropsItsHeadOrRefuses) {
     EXPECT_TRUE(rooms.turn().empty());
     EXPECT_EQ(QueueRooms::ready(drops), (Bodies{"2", "3"}));
     const MessagePtr next = MessageBuilder::build(rooms.core.pool, {"", "", "\0\0", 1}, "3");
-    EXPECT_EQ(rooms.dispatcher.find({&drops, &refuses}, *next)->front(), &refuses);
+    EXPECT_FALSE(rooms.dispatcher.refuses(drops, *next));
+    EXPECT_TRUE(rooms.dispatcher.refuses(refuses, *next));
     rooms.consume(refuses);
-    EXPECT_FALSE(rooms.dispatcher.find({&drops, &refuses}, *next));
+    EXPECT_FALSE(rooms.dispatcher.refuses(refuses, *next));
 }
 
 TEST(QueueLimits, TellsWhichQueueNobodyUses) {
