@@ -1,4 +1,4 @@
-// QueueMethods: queue.declare, delete and purge. What they check, in RabbitMQ's order and words, and what they change.
+// QueueMethods: queue.declare, delete and purge, with RabbitMQ's order of checks and error texts.
 #pragma once
 
 #include "broker/core/definitions/cluster_changes.h"

@@ -1,5 +1,5 @@
-// LeaderWait: channels whose next command is about a replicated queue that nobody serves just now. It is carried out when somebody does: the
-// nodes that keep the queue elect another one within a second.
+// LeaderWait: parks the commands for a replicated queue while its shard has no leader. They resume
+// when a leader is elected, which takes about a second, and fail after kLeaderTimeout.
 #pragma once
 
 #include "broker/core/context/flow_control.h"

@@ -1,7 +1,7 @@
-// Shards: queues that several nodes keep. A shard is a replicated log (cluster/raft) of what becomes of its queues' messages. The node that leads it
-// serves the queues as if they were its own; what it would write of them into its next commit is an entry of the log instead. Once that is
-// agreed on, every member puts it into a commit of its own and into its records. So a follower is a recovery that never ends, and a node that
-// comes to lead makes its queues as a start does.
+// Shards: the Raft logs of replicated queues. The leader of a shard runs its queues like local
+// ones, but writes their changes to the shard's log. When Raft has committed an entry, every member
+// adds it to a commit of its own and to its queue records. So a follower works like a continuous
+// recovery, and a new leader builds its queues as a restart does.
 #pragma once
 
 #include "broker/core/api/shard_status.h"

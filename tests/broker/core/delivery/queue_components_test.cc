@@ -123,8 +123,10 @@ TEST(QueueLimits, AFullQueueDropsItsHeadOrRefuses) {
     EXPECT_TRUE(rooms.turn().empty());
     EXPECT_EQ(QueueRooms::ready(drops), (Bodies{"2", "3"}));
     const MessagePtr next = MessageBuilder::build(rooms.core.pool, {"", "", "\0\0", 1}, "3");
-    EXPECT_FALSE(rooms.dispatcher.refuses(drops, *next));
-    EXPECT_TRUE(rooms.dispatcher.refuses(refuses, *next));
+    const std::vector<Queue*> both{&drops, &refuses};
+    const Enqueued enqueued = rooms.enqueuer.enqueue(both, MessagePtr(next), Origin::publisher);
+    EXPECT_EQ(enqueued.rejected_by, std::vector<Queue*>{&refuses});
+    EXPECT_EQ(QueueRooms::ready(refuses), (Bodies{"1", "2"}));
     rooms.consume(refuses);
     EXPECT_FALSE(rooms.dispatcher.refuses(refuses, *next));
 }
