@@ -22,11 +22,13 @@ add_library(leveret_app STATIC
     control/control_thread.cc
     node/data_directory.cc
     cluster/discovery_thread.cc
+    node/startup_definitions.cc
     node/unreplicated_messages.cc
     cluster/member_replacement.cc
     node/set_aside.cc
     control/owner_request.cc
     http/http_listeners.cc
+    control/diagnostic_control.cc
     control/list_control.cc
     node/node_reset.cc
     http/management_server.cc
@@ -37,11 +39,14 @@ add_library(leveret_app STATIC
     control/queue_operand.cc
     control/quorum_control.cc
     control/replica_control.cc
+    control/replica_requests.cc
     node/durable_storage.cc
     node/resource_watch.cc
     cluster/shard_founding.cc
     cluster/shard_handover.cc
     cluster/skew_watch.cc
+    cluster/failure_response.cc
+    cluster/version_gate.cc
     cluster/stop_check.cc
     control/recovery_control.cc
     node/cluster_recovery.cc

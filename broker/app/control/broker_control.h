@@ -9,6 +9,7 @@
 #include "broker/management/api/node_facts.h"
 #include "broker/management/views/members.h"
 #include "broker/management/views/pid_names.h"
+#include "broker/management/views/recent_log.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/amqp/core_thread.h"
 #include "broker/net/tls/tls_context.h"
@@ -52,6 +53,8 @@ struct ControlHooks {
     std::function<void()> rotate_logs;
     /// True while the files of load_definitions are being imported.
     std::function<bool()> is_booting;
+    /// Closes the AMQP listeners or opens them again. Open connections are not affected.
+    std::function<Result<void>(bool suspended)> suspend_listeners;
 };
 
 class BrokerControl {
@@ -59,8 +62,8 @@ public:
     /// Binds the control socket in the data directory; it is served from then on, and answers while the core's loop runs. All must outlive it.
     [[nodiscard]] static Result<std::unique_ptr<BrokerControl>> open(
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, LogSink& log,
-        ControlHooks hooks);
+        ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners,
+        RecentLog& log, ControlHooks hooks);
     /// The names that it gives to connections and channels.
     const PidNames& pids() const;
     /// As `leveret ctl stop_app`.

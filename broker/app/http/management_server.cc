@@ -44,6 +44,13 @@ ApiOptions api_options(const Config& config) {
     options.path_prefix = config.management.path_prefix;
     options.cors_origins = config.management.cors_origins;
     options.cors_max_age_s = config.management.cors_max_age_s;
+    options.replicas_fixed = config.management.replicas_fixed;
+    options.headers = config.management.headers;
+    options.cluster_tags = config.cluster_tags;
+    options.node_tags = config.node_tags;
+    options.effective_config = format_settings(config, false);
+    options.target_cluster_size = config.target_cluster_size;
+    options.connections_max = config.rules.limits.connections;
     return options;
 }
 
@@ -124,6 +131,7 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [this] { return node_facts(); },
         [this] { return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts()); },
         hooks_.members,
+        hooks_.operate_replicas,
         std::bind_front(&StopCheck::run, stop_check_.get())});
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;
@@ -169,6 +177,7 @@ NodeFacts ManagementServer::node_facts() const {
     facts.memory_alarm = watch_->alarm().memory;
     facts.disk_alarm = watch_->alarm().disk;
     facts.accepts_clients = hooks_.accepts_clients();
+    facts.listeners_suspended = hooks_.listeners_suspended();
     facts.under_maintenance = hooks_.under_maintenance();
     if (const auto cluster = hooks_.cluster())
         facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());

@@ -65,6 +65,8 @@ public:
         /// Nothing where there is no cluster.
         std::function<std::optional<ClusterStatus>()> cluster;
         Members members;
+        std::function<bool()> listeners_suspended;
+        ReplicaRequests operate_replicas;
     };
 
     /// Binds where the configuration says so. The error's text names the key.

@@ -9,6 +9,7 @@
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology_errors.h"
@@ -96,6 +97,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (declare.queue.starts_with(kReplyTo)) {
         if (const auto done = replies_.declare(channel, method)) return *done;
     }
+    const QueueEntry* const known = vhost.find_queue(declare.queue);
+    if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     if (method.passive) return look(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     declare = with_default_type(std::move(declare), core_.topology.definitions(vhost.name()));
@@ -128,6 +131,9 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     const Bytes& name = method.queue;
     Done limit = check_queue_limit(core_.topology, vhost, name);
     if (limit.has_error()) return limit;
+    Done allowed = check_new_queue(
+        core_.topology, core_.options.rules.limits, name, declared_type(method.arguments));
+    if (allowed.has_error()) return allowed;
     Done room = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, queue_size(name, method.arguments));
     if (room.has_error()) return room;
@@ -164,7 +170,13 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
     Done same = check_equivalent(*queue, method, session.vhost->name());
     if (same.has_error()) return same;
-    if (!queue->here) return remote_.declare(channel, *queue, method.no_wait);
+    if (!queue->here) {
+        Done asked = remote_.declare(channel, *queue, method.no_wait);
+        // If the queue ends with its node before the answer comes, the method creates it again.
+        if (!queue->persistent && !asked.has_error())
+            channel.remote->again = perform_again(channel, method);
+        return asked;
+    }
     ++core_.stats.queues_declared;
     queue_limits_.touch(*queue->here);
     channel.last_queue = method.queue;
@@ -199,6 +211,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
         sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
         return {};
     }
+    if (!entry->here && remote_.wait_for_deletion(channel, *entry, method)) return {};
     if (is_locked(*entry, session)) return locked(*entry);
     if (!entry->here) return remote_.remove(channel, *entry, method);
     const Queue& queue = *entry->here;

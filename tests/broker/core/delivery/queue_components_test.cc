@@ -123,9 +123,12 @@ TEST(QueueLimits, AFullQueueDropsItsHeadOrRefuses) {
     EXPECT_TRUE(rooms.turn().empty());
     EXPECT_EQ(QueueRooms::ready(drops), (Bodies{"2", "3"}));
     const MessagePtr next = MessageBuilder::build(rooms.core.pool, {"", "", "\0\0", 1}, "3");
-    EXPECT_EQ(rooms.dispatcher.find({&drops, &refuses}, *next)->front(), &refuses);
+    const std::vector<Queue*> both{&drops, &refuses};
+    const Enqueued enqueued = rooms.enqueuer.enqueue(both, MessagePtr(next), Origin::publisher);
+    EXPECT_EQ(enqueued.rejected_by, std::vector<Queue*>{&refuses});
+    EXPECT_EQ(QueueRooms::ready(refuses), (Bodies{"1", "2"}));
     rooms.consume(refuses);
-    EXPECT_FALSE(rooms.dispatcher.find({&drops, &refuses}, *next));
+    EXPECT_FALSE(rooms.dispatcher.refuses(refuses, *next));
 }
 
 TEST(QueueLimits, TellsWhichQueueNobodyUses) {
