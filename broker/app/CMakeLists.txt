@@ -27,7 +27,7 @@ add_library(leveret_app STATIC
     cluster/member_replacement.cc
     node/set_aside.cc
     control/owner_request.cc
-    http/http_listeners.cc
+    http/http_service.cc
     control/diagnostic_control.cc
     control/list_control.cc
     node/node_reset.cc

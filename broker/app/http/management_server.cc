@@ -13,7 +13,6 @@
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/recent_log.h"
 #include "broker/net/io/socket_address.h"
-#include "storage/named_thread.h"
 
 #include <unistd.h>
 
@@ -89,11 +88,11 @@ ManagementServer::ManagementServer(Parts parts)
 Result<std::unique_ptr<ManagementServer>> ManagementServer::bind(Parts parts) {
     std::unique_ptr<ManagementServer> server(new ManagementServer(parts));
     const ManagementConfig& config = parts.config.management;
-    auto listeners = HttpListeners::bind(
+    auto service = HttpService::bind(
         {parts.config, parts.loop, parts.clock, parts.log},
         {"management", config.listener, config.tls_listener, config.tls});
-    if (listeners.has_error()) return std::move(listeners).error();
-    server->listeners_ = std::move(*listeners);
+    if (service.has_error()) return std::move(service).error();
+    server->service_ = std::move(*service);
     return server;
 }
 
@@ -140,8 +139,8 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
     // All strangers together leave half of it to those who are known.
     options.unasked_body_bytes_max = std::min<std::uint64_t>(
         options.unasked_body_bytes_max, memory_->limit_bytes() / 2 / options.connections_max);
-    server_ = std::make_unique<http::Server>(parts_.loop, parts_.clock, options, *api_);
-    owners_server_ = std::make_unique<http::Server>(parts_.loop, parts_.clock, options, *api_);
+    service_->add_server(options, *api_);
+    owners_server_ = &service_->add_server(options, *api_);
 }
 
 ToldFacts ManagementServer::told_facts() const {
@@ -157,7 +156,7 @@ NodeFacts ManagementServer::node_facts() const {
     for (const auto& listener : parts_.amqp_listeners)
         facts.listeners.push_back(
             listening_at(listener->name(), listener->tls() ? "amqp/ssl" : "amqp"));
-    for (const auto& listener : listeners_->all())
+    for (const auto& listener : service_->all())
         facts.listeners.push_back(
             listening_at(listener->name(), listener->tls() ? "https" : "http"));
     if (const std::string name = hooks_.prometheus_listener(); !name.empty())
@@ -183,28 +182,14 @@ NodeFacts ManagementServer::node_facts() const {
         facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());
     for (const TlsCertificate& one : hooks_.certificates())
         facts.certificates.push_back({one.file.string(), one.not_after});
-    for (const TlsCertificate& one : listeners_->certificates())
+    for (const TlsCertificate& one : service_->certificates())
         facts.certificates.push_back({one.file.string(), one.not_after});
     return facts;
 }
 
-void ManagementServer::start(bool otherwise, FatalHandler on_fatal) {
-    if (listeners_->empty() && !otherwise) return;
-    listeners_->start([this](Arrival arrival) { adopt(std::move(arrival)); }, on_fatal);
-    thread_ = named_thread("http", [this, on_fatal = std::move(on_fatal)] {
-        run_guarded(parts_.loop, on_fatal);
-        listeners_->close();
-        server_->close();
-        owners_server_->close();
-    });
-}
-
-void ManagementServer::adopt(Arrival arrival) {
-    const SocketEnd& remote = arrival.remote;
-    server_->adopt(
-        std::move(arrival.socket),
-        {host_and_port(remote.address, remote.port), remote.loopback, false},
-        std::move(arrival.tls));
+void ManagementServer::start(bool otherwise, const FatalHandler& on_fatal) {
+    if (service_->empty() && !otherwise) return;
+    service_->start("http", on_fatal);
 }
 
 void ManagementServer::adopt_owner(OwnedFd socket) {
@@ -226,16 +211,14 @@ void ManagementServer::answer_member(
         });
 }
 
-Result<void> ManagementServer::open_ports() { return listeners_->open_ports(); }
+Result<void> ManagementServer::open_ports() { return service_->open_ports(); }
 
-void ManagementServer::close_listeners() { listeners_->close_soon(); }
+void ManagementServer::close_listeners() { service_->close_soon(); }
 
 void ManagementServer::stop() {
-    if (listeners_) listeners_->stop();
-    parts_.loop.stop();
-    if (thread_.joinable()) thread_.join();
+    if (service_) service_->stop();
 }
 
-std::vector<std::string> ManagementServer::urls() const { return listeners_->urls("http"); }
+std::vector<std::string> ManagementServer::urls() const { return service_->urls("http"); }
 
 }  // namespace lvt::broker

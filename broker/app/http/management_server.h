@@ -1,7 +1,7 @@
 // ManagementServer: the HTTP API on a thread of its own, between its listener and the core. TLS handshakes come before it, on another.
 #pragma once
 
-#include "broker/app/http/http_listeners.h"
+#include "broker/app/http/http_service.h"
 #include "broker/app/node/resource_watch.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
@@ -16,7 +16,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 namespace lvt::broker {
@@ -36,7 +35,6 @@ struct ToldFacts;
 namespace lvt::http {
 
 class MemoryBudget;
-class Server;
 
 }  // namespace lvt::http
 
@@ -77,13 +75,13 @@ public:
     /// Before the core's thread starts: the API acts as a client on the core's inner lane.
     void open(ResourceWatch& watch, Hooks hooks);
     /// Starts the thread and accepts; nothing where nobody can come: by no listener, and not `otherwise` (the control socket, members).
-    void start(bool otherwise, FatalHandler on_fatal);
+    void start(bool otherwise, const FatalHandler& on_fatal);
     /// Any thread: serves who has come by the control socket and may do everything.
     void adopt_owner(OwnedFd socket);
     /// Any thread: a request that another member's user has made there, about this node alone. `done` is called on the server's thread.
     void answer_member(
         MemberRequest request, std::function<void(unsigned status, std::string body)> done);
-    /// See HttpListeners::open_ports().
+    /// See HttpService::open_ports().
     [[nodiscard]] Result<void> open_ports();
     /// Any thread: nothing is accepted any more.
     void close_listeners();
@@ -101,7 +99,6 @@ public:
 private:
     explicit ManagementServer(Parts parts);
     NodeFacts node_facts() const;
-    void adopt(Arrival arrival);
 
     Parts parts_;
     Milliseconds started_;
@@ -111,15 +108,14 @@ private:
     std::unique_ptr<SkewWatch> skew_;
     std::unique_ptr<StopCheck> stop_check_;
     SystemRandom random_;
-    std::unique_ptr<HttpListeners> listeners_;
     std::unique_ptr<AmqpCaller> caller_;
     std::unique_ptr<SliceQueue> slices_;
     std::shared_ptr<http::MemoryBudget> memory_;
     std::unique_ptr<ManagementApi> api_;
-    std::unique_ptr<http::Server> server_;
     /// Of the control socket: strangers do not take its places.
-    std::unique_ptr<http::Server> owners_server_;
-    std::thread thread_;
+    http::Server* owners_server_ = nullptr;
+    /// It is the last member, so that its connections end before their handler.
+    std::unique_ptr<HttpService> service_;
 };
 
 }  // namespace lvt::broker

@@ -1,7 +1,6 @@
 #include "broker/app/http/prometheus_server.h"
 
 #include "broker/app/cluster/cluster_server.h"
-#include "broker/config/host/descriptor_shares.h"
 #include "broker/config/host/machine.h"
 #include "broker/http/parted_answer.h"
 #include "broker/http/path.h"
@@ -9,8 +8,6 @@
 #include "broker/management/api/http_login.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/metrics/scrape.h"
-#include "broker/net/io/socket_address.h"
-#include "storage/named_thread.h"
 
 #include <algorithm>
 #include <atomic>
@@ -194,48 +191,28 @@ PrometheusServer::~PrometheusServer() { stop(); }
 
 Result<std::unique_ptr<PrometheusServer>> PrometheusServer::bind(
     const Config& config, const Clock& clock, LogSink& log) {
-    const ListenAddress& wanted = *config.prometheus.listener;
     std::unique_ptr<PrometheusServer> server(new PrometheusServer);
-    Result<std::shared_ptr<Listener>> listener = Listener::bind(
-        {.host = wanted.host,
-         .port = wanted.port,
-         .descriptors_end = descriptor_shares(open_files_max()).http_end},
-        server->loop_,
-        clock,
-        log);
-    if (listener.has_error())
-        return Error{
-            ErrorKind::invalid, fmt::format("prometheus.tcp.port: {}", listener.error().message)};
-    server->listener_ = std::move(*listener);
+    auto service = HttpService::bind(
+        {config, server->loop_, clock, log},
+        {"prometheus", config.prometheus.listener, {}, {}, false});
+    if (service.has_error()) return std::move(service).error();
+    server->service_ = std::move(*service);
     return server;
 }
 
-void PrometheusServer::start(Parts parts, FatalHandler on_fatal) {
+void PrometheusServer::start(Parts parts, const FatalHandler& on_fatal) {
     http::ServerOptions options;
     options.memory = parts.memory;
-    const Clock& clock = parts.clock;
     handler_ = std::make_unique<Handler>(std::move(parts));
     constexpr std::size_t kConnectionsMax = 64;
     options.connections_max = kConnectionsMax;
     options.body_bytes_max = 0;
-    server_ = std::make_unique<http::Server>(loop_, clock, options, *handler_);
-    loop_.post([this] {
-        listener_->start([this](int fd) {
-            const SocketEnd remote = listener_->accepted_from();
-            server_->adopt(
-                OwnedFd(fd), {host_and_port(remote.address, remote.port), remote.loopback, false});
-        });
-    });
-    thread_ = named_thread("prometheus", [this, on_fatal = std::move(on_fatal)] {
-        run_guarded(loop_, on_fatal);
-        listener_->close();
-        server_->close();
-    });
+    service_->add_server(options, *handler_);
+    service_->start("prometheus", on_fatal);
 }
 
 void PrometheusServer::stop() {
-    loop_.stop();
-    if (thread_.joinable()) thread_.join();
+    if (service_) service_->stop();
 }
 
 }  // namespace lvt::broker

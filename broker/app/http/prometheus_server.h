@@ -1,23 +1,21 @@
 // PrometheusServer: metrics for Prometheus over HTTP, on a thread of its own, between its listener and the core.
 #pragma once
 
+#include "broker/app/http/http_service.h"
 #include "broker/app/node/resource_watch.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
 #include "broker/management/views/pid_names.h"
-#include "broker/net/accept/listener.h"
 #include "broker/net/amqp/core_thread.h"
 
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 
 namespace lvt::http {
 
 class MemoryBudget;
-class Server;
 
 }  // namespace lvt::http
 
@@ -51,11 +49,11 @@ public:
     PrometheusServer& operator=(const PrometheusServer&) = delete;
 
     /// Starts the thread and accepts.
-    void start(Parts parts, FatalHandler on_fatal);
+    void start(Parts parts, const FatalHandler& on_fatal);
     /// Any thread: ends it at once.
     void stop();
     /// "127.0.0.1:15692".
-    const std::string& name() const { return listener_->name(); }
+    const std::string& name() const { return service_->all().front()->name(); }
 
 private:
     class Handler;
@@ -63,10 +61,9 @@ private:
     PrometheusServer();
 
     EventLoop loop_;
-    std::shared_ptr<Listener> listener_;
     std::unique_ptr<Handler> handler_;
-    std::unique_ptr<http::Server> server_;
-    std::thread thread_;
+    /// It is the last member, so that its connections end before their handler.
+    std::unique_ptr<HttpService> service_;
 };
 
 }  // namespace lvt::broker

@@ -3,9 +3,7 @@
 #include "broker/config/budgets.h"
 #include "broker/http/server.h"
 #include "broker/net/io/socket_address.h"
-#include "broker/net/tls/tls_stream.h"
 #include "broker/sqs/handler.h"
-#include "storage/named_thread.h"
 
 #include <poll.h>
 
@@ -25,11 +23,11 @@ constexpr std::uint64_t kSqsBodyBytesMax = 6 * 1024 * 1024 + 64 * 1024;
 Result<std::unique_ptr<SqsServer>> SqsServer::bind(Parts parts) {
     const SqsConfig& config = parts.config.sqs;
     std::unique_ptr<SqsServer> server(new SqsServer(parts));
-    auto listeners = HttpListeners::bind(
+    auto service = HttpService::bind(
         {parts.config, server->loop_, parts.clock, parts.log},
         {"sqs", config.listener, config.tls_listener, config.tls});
-    if (listeners.has_error()) return std::move(listeners).error();
-    server->listeners_ = std::move(*listeners);
+    if (service.has_error()) return std::move(service).error();
+    server->service_ = std::move(*service);
     return server;
 }
 
@@ -110,29 +108,19 @@ void SqsServer::arm() {
     timer_->arm_at_latest(*deadline, parts_.clock.now().monotonic);
 }
 
-void SqsServer::start(std::shared_ptr<http::MemoryBudget> memory, FatalHandler on_fatal) {
+void SqsServer::start(std::shared_ptr<http::MemoryBudget> memory, const FatalHandler& on_fatal) {
     http::ServerOptions options;
     options.memory = std::move(memory);
     options.connections_max = kSqsConnectionsMax;
     options.body_bytes_max = kSqsBodyBytesMax;
-    server_ = std::make_unique<http::Server>(loop_, parts_.clock, options, *handler_);
-    listeners_->start([this](Arrival arrival) { adopt(std::move(arrival)); }, on_fatal);
-    thread_ = named_thread("sqs", [this, on_fatal = std::move(on_fatal)] {
-        run_guarded(loop_, on_fatal);
-        listeners_->close();
-        server_->close();
-    });
+    service_->add_server(options, *handler_);
+    service_->start("sqs", on_fatal, std::bind_front(&SqsServer::note_client, this));
 }
 
-void SqsServer::adopt(Arrival arrival) {
-    const SocketEnd& remote = arrival.remote;
-    const int fd = arrival.socket.get();
-    const std::string name = host_and_port(remote.address, remote.port);
-    // The descriptor's last owner has gone.
-    sockets_.erase(std::exchange(peers_[fd], name));
-    sockets_[name] = fd;
-    server_->adopt(
-        std::move(arrival.socket), {name, remote.loopback, false}, std::move(arrival.tls));
+void SqsServer::note_client(int fd, const std::string& peer) {
+    // The previous client with this descriptor has disconnected.
+    sockets_.erase(std::exchange(peers_[fd], peer));
+    sockets_[peer] = fd;
 }
 
 /// The server owns the socket and may have closed it: then the descriptor leads to nobody, or to another client.
@@ -147,15 +135,13 @@ std::function<bool()> SqsServer::watch(const std::string& peer) const {
     };
 }
 
-void SqsServer::close_listeners() { listeners_->close_soon(); }
+void SqsServer::close_listeners() { service_->close_soon(); }
 
 void SqsServer::stop() {
-    if (listeners_) listeners_->stop();
-    loop_.stop();
-    if (thread_.joinable()) thread_.join();
+    if (service_) service_->stop();
     timer_.reset();
 }
 
-std::vector<std::string> SqsServer::urls() const { return listeners_->urls("sqs"); }
+std::vector<std::string> SqsServer::urls() const { return service_->urls("sqs"); }
 
 }  // namespace lvt::broker

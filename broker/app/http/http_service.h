@@ -1,7 +1,9 @@
-// HttpListeners: where clients of one of the broker's HTTP servers come in, with and without TLS. Handshakes are made on a thread of their own.
+// HttpService: the listeners, thread and connections of one HTTP port pair (plain and TLS). The
+// HTTP API, the SQS API and the metrics each have one. TLS handshakes run on a second thread.
 #pragma once
 
 #include "broker/config/config.h"
+#include "broker/http/server.h"
 #include "broker/net/accept/admission_control.h"
 #include "broker/net/accept/handshake_thread.h"
 #include "broker/net/accept/listener.h"
@@ -12,13 +14,14 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace lvt::broker {
 
-class HttpListeners {
+class HttpService {
 public:
-    /// All must outlive it. `loop` is the server's.
+    /// All of these must outlive the service. Its thread runs `loop`.
     struct Parts {
         const Config& config;
         EventLoop& loop;
@@ -26,30 +29,36 @@ public:
         LogSink& log;
     };
     struct Places {
-        /// What the keys of the ports begin with, for the texts of errors: "management".
+        /// The configuration keys of the ports start with this word, for example "management".
         const char* keys;
         std::optional<ListenAddress> plain;
         std::optional<ListenAddress> tls;
-        /// Of `tls`.
         const TlsConfig& tls_config;
+        /// The ports open only after load_definitions has been imported.
+        bool waits_for_definitions = true;
     };
 
     /// The error's text names the key.
-    [[nodiscard]] static Result<std::unique_ptr<HttpListeners>> bind(
+    [[nodiscard]] static Result<std::unique_ptr<HttpService>> bind(
         Parts parts, const Places& places);
-    HttpListeners(const HttpListeners&) = delete;
-    HttpListeners& operator=(const HttpListeners&) = delete;
+    /// Calls stop().
+    ~HttpService();
+    HttpService(const HttpService&) = delete;
+    HttpService& operator=(const HttpService&) = delete;
 
-    /// Accepts when the loop runs. `arrived`: on its thread.
-    void start(std::function<void(Arrival)> arrived, const FatalHandler& on_fatal);
+    /// Adds a server before start(). The first one gets the listeners' clients; the caller passes
+    /// sockets to any other. `handler` must outlive the service.
+    http::Server& add_server(const http::ServerOptions& options, http::Handler& handler);
+    /// Starts the thread. It calls `on_client` with the socket and name of each accepted client.
+    void start(
+        const char* thread_name, const FatalHandler& on_fatal,
+        std::function<void(int fd, const std::string& peer)> on_client = nullptr);
     /// Opens the ports that refuse connections until load_definitions is imported, as those of a
     /// node without a cluster do. Does nothing for other ports, or after a close. Any thread.
     [[nodiscard]] Result<void> open_ports();
-    /// The loop's thread.
-    void close();
-    /// Any thread: nothing is accepted any more, and handshakes under way are given up.
+    /// Stops accepting, and abandons the handshakes in progress. Any thread may call it.
     void close_soon();
-    /// Ends the thread of handshakes; before the loop ends.
+    /// Closes all connections, and joins the threads.
     void stop();
 
     bool empty() const { return listeners_.empty(); }
@@ -60,10 +69,12 @@ public:
     std::vector<std::string> urls(std::string_view scheme) const;
 
 private:
-    explicit HttpListeners(Parts parts);
+    HttpService(Parts parts, bool waits_for_definitions);
     Result<void> bind(const char* keys, const std::optional<ListenAddress>& address, bool tls);
     void accept(const Listener& listener, int fd);
     void accept_soon();
+    void adopt(Arrival arrival);
+    void close();
 
     const Parts parts_;
     /// The ports are bound, but do not listen before open_ports().
@@ -75,9 +86,11 @@ private:
     std::shared_ptr<TlsContext> tls_;
     /// Connections of one source under way through their handshake.
     AdmissionControl admission_;
-    std::function<void(Arrival)> arrived_;
+    std::function<void(int, const std::string&)> on_client_;
+    std::vector<std::unique_ptr<http::Server>> servers_;
     /// Null before start(), and where there is no TLS.
     std::unique_ptr<HandshakeThread> handshakes_;
+    std::thread thread_;
 };
 
 }  // namespace lvt::broker
