@@ -1,5 +1,5 @@
 """A stop waits for nobody outside: not for DNS servers, discovery services or
-other nodes that do not answer."""
+other nodes that do not answer. Signals and the end of the input cause one."""
 
 import os
 import signal
@@ -13,7 +13,7 @@ import pika
 from chaos_clients import AMQP_PORT, BROKEN
 from cluster_nodes import await_true
 from discovered_cluster import DiscoveryCase
-from leveret_broker import needs_own_broker
+from leveret_broker import LEVERET, needs_own_broker, spawn
 
 # Every wait for something silent is longer than this.
 GIVE_UP_S = 60
@@ -138,6 +138,45 @@ class StopTest(DiscoveryCase):
 
         await_true(connected, lambda: node.log())
         return connection[0]
+
+
+@needs_own_broker
+class ReasonsToStopTest(unittest.TestCase):
+    def serve(self, stdin):
+        process = spawn(
+            [LEVERET, "serve", "--isolated", "--ephemeral",
+             "--until-stdin-ends"],
+            stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        self.enterContext(process)
+        self.addCleanup(process.kill)
+        return process
+
+    def serve_on_a_pipe(self):
+        reading, writing = os.pipe()
+        reader = self.enterContext(open(reading, "rb"))
+        writer = self.enterContext(open(writing, "wb", buffering=0))
+        process = self.serve(reader)
+        writer.write(b"ignored\n")
+        self.assertTrue(any(b"startup complete" in line
+                            for line in process.stdout))
+        return process, reader, writer
+
+    def test_the_end_of_a_pipe_that_stays_blocking(self):
+        process, reader, writer = self.serve_on_a_pipe()
+        self.assertTrue(os.get_blocking(reader.fileno()))
+        writer.close()
+        self.assertEqual(0, process.wait(GIVE_UP_S))
+
+    def test_the_end_of_a_file(self):
+        for path in (os.devnull, __file__):
+            with self.subTest(path), open(path, "rb") as file:
+                self.assertEqual(0, self.serve(file).wait(GIVE_UP_S))
+
+    def test_an_interrupt_after_a_hangup(self):
+        process, _, _ = self.serve_on_a_pipe()
+        process.send_signal(signal.SIGHUP)
+        process.send_signal(signal.SIGINT)
+        self.assertEqual(0, process.wait(GIVE_UP_S))
 
 
 if __name__ == "__main__":
