@@ -77,6 +77,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/committed_entries.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
+        topology/configured_rules.cc
         topology/consistent_hash.cc
         topology/exchange.cc
         topology/topic_trie.cc
@@ -101,6 +102,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definition_check.cc
         definitions/definitions.cc
         definitions/import_check.cc
+        definitions/lost_queues.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc
@@ -131,6 +133,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/argument_rules.cc
         topology/argument_text.cc
         topology/definition_size.cc
+        message/message_stamps.cc
         topology/delay_placement.cc
         topology/policy.cc
         topology/queue_arguments.cc

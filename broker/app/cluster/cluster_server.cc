@@ -4,13 +4,7 @@
 
 namespace lvt::broker {
 
-bool ClusterServer::is_wanted(const Config& config) {
-    for (const auto& [key, value] : config.cluster_formation)
-        if (key == "cluster.listener" || key == "cluster_formation.peer_discovery_backend" ||
-            key.starts_with("cluster_formation.classic_config.nodes"))
-            return true;
-    return false;
-}
+bool ClusterServer::is_wanted(const Config& config) { return wants_cluster(config); }
 
 Result<std::unique_ptr<ClusterServer>> ClusterServer::open(
     const Config& config, const Clock& clock, LogSink& log) {
@@ -92,6 +86,10 @@ void ClusterServer::set_facts(std::string facts, bool at_once) {
     node_->post([node = node_.get(), facts = std::move(facts), at_once] {
         node->set_facts(facts, at_once);
     });
+}
+void ClusterServer::require_level(FeatureLevel level) { node_->require_level(level); }
+void ClusterServer::hand_over(cluster::NodeId heir) {
+    node_->post([node = node_.get(), heir] { node->hand_leadership_to(heir); });
 }
 
 }  // namespace lvt::broker

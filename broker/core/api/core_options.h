@@ -1,6 +1,7 @@
 // What the core is told when it starts.
 #pragma once
 
+#include "broker/config/core_rules.h"
 #include "broker/config/replicate.h"
 #include "cluster/raft/types.h"
 #include "protocol/base/bytes.h"
@@ -54,6 +55,8 @@ struct CoreOptions {
     Bytes default_read = ".*";
     /// Users who may come from loopback only.
     std::set<Bytes> loopback_users = {"guest"};
+
+    CoreRules rules;
 
     /// Close-ok only when everything of the channel is durable.
     bool close_barrier = true;

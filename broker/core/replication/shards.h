@@ -1,7 +1,7 @@
-// Shards: queues that several nodes keep. A shard is a replicated log (cluster/raft) of what becomes of its queues' messages. The node that leads it
-// serves the queues as if they were its own; what it would write of them into its next commit is an entry of the log instead. Once that is
-// agreed on, every member puts it into a commit of its own and into its records. So a follower is a recovery that never ends, and a node that
-// comes to lead makes its queues as a start does.
+// Shards: the Raft logs of replicated queues. The leader of a shard runs its queues like local
+// ones, but writes their changes to the shard's log. When Raft has committed an entry, every member
+// adds it to a commit of its own and to its queue records. So a follower works like a continuous
+// recovery, and a new leader builds its queues as a restart does.
 #pragma once
 
 #include "broker/core/api/shard_status.h"
@@ -174,6 +174,11 @@ private:
     static Milliseconds monotonic_of(const Shard& shard, std::uint64_t group_ms);
     /// Returns false if the member must drop the message. Requires that the member is behind.
     bool admits_while_behind(Shard& shard, const cluster::Message& message);
+    /// Returns true if the member must drop the message, because its log is full of entries that
+    /// wait for metadata.
+    bool is_backed_up(const Shard& shard, const cluster::Message& message) const;
+    /// Writes what is known to be committed into the records, before a snapshot replaces the log.
+    void save_log(Shard& shard, const cluster::Snapshot& snapshot);
     /// Returns the group's time at which its timer is due.
     std::uint64_t next_tick_ms(const Shard& shard) const;
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);
