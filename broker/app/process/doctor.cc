@@ -21,7 +21,7 @@
 namespace lvt::broker {
 namespace {
 
-using Kind = Finding::Kind;
+using FindingKind = Finding::Kind;
 
 /// With fewer, a few hundred clients and RocksDB's files are in each other's way.
 constexpr std::uint64_t kOpenFilesAdvised = 4096;
@@ -78,28 +78,30 @@ Finding examine_port(const Port& port) {
     const ListenerOptions options{
         .host = port.address.host, .port = port.address.port, .late = true};
     const auto listener = Listener::bind(options, loop, clock, log);
-    if (listener.has_value()) return {Kind::ok, fmt::format("port {} is free", port.address.port)};
+    if (listener.has_value())
+        return {FindingKind::ok, fmt::format("port {} is free", port.address.port)};
     std::string text = listener.error().message;
     if (port.amqp)
         if (const Result<Bytes> server = server_greeting(port.address.port); server.has_value())
             text += fmt::format(". It answers as {}", *server);
-    return {Kind::problem, fmt::format("{}. Stop it, or set another port ({})", text, port.key)};
+    return {
+        FindingKind::problem, fmt::format("{}. Stop it, or set another port ({})", text, port.key)};
 }
 
 Finding examine_data_directory(const Config& config) {
     if (const Result<void> writable = check_data_directory(config.data_dir); writable.has_error())
-        return {Kind::problem, writable.error().message};
+        return {FindingKind::problem, writable.error().message};
     const Result<Volume> volume = volume_of(config.data_dir);
-    if (volume.has_error()) return {Kind::problem, volume.error().message};
+    if (volume.has_error()) return {FindingKind::problem, volume.error().message};
     const std::string text = fmt::format(
         "data directory {}: {:.1f} GB are free",
         config.data_dir.string(),
         static_cast<double>(volume->free_bytes) / kBytesOfGigabyte);
     if (storage::PosixFs().free_inodes(config.data_dir) == 0u)
-        return {Kind::problem, text + ", but no inodes: delete other files on its volume"};
-    if (volume->free_bytes >= config.disk_free_limit_bytes) return {Kind::ok, text};
+        return {FindingKind::problem, text + ", but no inodes: delete other files on its volume"};
+    if (volume->free_bytes >= config.disk_free_limit_bytes) return {FindingKind::ok, text};
     return {
-        Kind::problem,
+        FindingKind::problem,
         text + fmt::format(
                    ", less than disk_free_limit ({} bytes): publishers will be blocked",
                    config.disk_free_limit_bytes)};
@@ -114,34 +116,35 @@ Finding examine_clock(const Config& config) {
         if (::stat(path.c_str(), &status) != 0) continue;
         if (std::chrono::seconds{status.st_mtim.tv_sec} > now + kClockTolerance)
             return {
-                Kind::problem,
+                FindingKind::problem,
                 fmt::format(
                     "the clock is behind: {} was written later than now. Messages expire too late",
                     path.string())};
     }
     timex kernel{};
     if (::adjtimex(&kernel) == TIME_ERROR && (kernel.status & STA_UNSYNC))
-        return {Kind::warning, "the clock is not synchronized (timedatectl says more)"};
-    return {Kind::ok, "the clock is synchronized"};
+        return {FindingKind::warning, "the clock is not synchronized (timedatectl says more)"};
+    return {FindingKind::ok, "the clock is synchronized"};
 }
 
 Finding examine_open_files() {
     const std::uint64_t most = open_files_max();
     const std::string text = fmt::format("{} files and connections may be open", most);
-    if (most >= kOpenFilesAdvised) return {Kind::ok, text};
-    return {Kind::warning, text + ": raise ulimit -n, or LimitNOFILE= of systemd"};
+    if (most >= kOpenFilesAdvised) return {FindingKind::ok, text};
+    return {FindingKind::warning, text + ": raise ulimit -n, or LimitNOFILE= of systemd"};
 }
 
 }  // namespace
 
 std::vector<Finding> examine(const Config& config) {
     std::vector<Finding> findings;
-    for (const std::string& warning : config.warnings) findings.push_back({Kind::warning, warning});
+    for (const std::string& warning : config.warnings)
+        findings.push_back({FindingKind::warning, warning});
     const bool runs =
         !config.data_dir.empty() && ControlClient::connect(config.data_dir).has_value();
     if (runs)
         findings.push_back(
-            {Kind::ok,
+            {FindingKind::ok,
              fmt::format("a broker runs on {}: it has its ports", config.data_dir.string())});
     else
         for (const Port& port : ports_of(config))
@@ -159,7 +162,7 @@ int report(const std::vector<Finding>& findings) {
                 .c_str(),
             stdout);
     return std::any_of(findings.begin(), findings.end(), [](const Finding& one) {
-        return one.kind == Kind::problem;
+        return one.kind == FindingKind::problem;
     });
 }
 
