@@ -1,5 +1,5 @@
-// Peers: the other nodes of the cluster, and the streams to them: one batch a turn each way, in order. A batch waits until this node has the
-// definitions that it needs.
+// Peers: the other nodes of the cluster and the ordered streams to them, with one batch per turn in
+// each direction. A batch waits until this node has applied the definitions that it needs.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -42,6 +42,8 @@ public:
     /// An error has ended the stream.
     Result<void> on_batch(cluster::NodeId id, ByteView bytes);
     void go_on_with_held();
+    /// See Core::relay().
+    void relay(cluster::NodeId id, Bytes bytes);
 
     /// The node hears how far this one has applied the metadata group's log.
     void tell_applied(RemoteNode& peer) const;

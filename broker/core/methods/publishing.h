@@ -1,4 +1,5 @@
-// Publishing: what becomes of a publish. Where it goes, what it asks for in its properties, and its confirm.
+// Publishing: basic.publish. It checks permissions, routes the message, and passes it to Enqueuer,
+// or to RemotePublishes if a queue is replicated or at another node.
 #pragma once
 
 #include "broker/core/context/flow_control.h"
@@ -37,6 +38,7 @@ public:
           transaction_buffer_(transaction_buffer) {}
 
     void publish(ChannelState& channel, Publish& command);
+    void publish_once(ChannelState& channel, Queue& queue, PublishOnce& command);
     /// False where a queue refused it. `transaction`: its commit waits for other nodes' answers; null: the publish is of none.
     bool publish_to(
         const Route& route, ChannelState& channel, Publish& command,
