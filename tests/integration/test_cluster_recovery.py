@@ -105,6 +105,16 @@ class Checks(FailingCluster):
         hung.broker.process.send_signal(signal.SIGCONT)
         self.ctl(home, "await_online_quorum_plus_one")
 
+        # A replica that has missed more than the log holds is online before it has the messages.
+        hung.broker.kill()
+        self.fill(self.channel(home), "q", [bytes(500_000)] * 60)
+        cluster.start([hung])
+        self.ctl(home, "await_online_quorum_plus_one")
+        rows = json.loads(self.ctl(home, "-q", "quorum_status", "q", "--formatter", "json"))
+        self.assertEqual(["follower", "follower", "leader"],
+                         sorted(row["Raft State"] for row in rows))
+        self.assertIn("copies the queues of shard", hung.log())
+
     def test_a_node_without_a_cluster_is_not_healthy(self):
         cluster = Cluster(self.directory, 3, 3)
         self.addCleanup(cluster.close)
