@@ -169,8 +169,10 @@ TEST_P(ShardDelayTest, MessagesForANodeThatIsDownWaitWithinTheMemoryLimit) {
     bind(owner, "q", "later");
     isolate(2);
     constexpr int kCount = 400;
-    publish_confirmed(0, 0, kCount, 3000, 20'000);
-    nodes.advance(Milliseconds{5000});
+    // What is due within one second is always in memory, so the times are spread.
+    for (int first = 0; first < kCount; first += 40)
+        publish_confirmed(0, first, 40, 3000 + first * 25, 20'000);
+    nodes.advance(Milliseconds{14'000});
     // One megabyte is in transit, and the rest has stayed in the exchange.
     EXPECT_GT(later(0).messages_delayed(), kCount - 60u);
     EXPECT_LT(topology(0).resident_bytes(), 4u * 1024 * 1024);
