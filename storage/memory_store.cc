@@ -34,8 +34,7 @@ JournalReader::Sources MemoryStore::sources() {
     return {commits, retired_piece};
 }
 
-void MemoryStore::copy_to(
-    std::filesystem::path target, std::function<void(Result<void>)> done) {
+void MemoryStore::copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) {
     done(Error{ErrorKind::unsupported, "nothing is there to copy to " + target.string()});
 }
 
@@ -210,7 +209,9 @@ void MemoryStore::drop_page(PageId id) { ASSERT(pages_.erase(id) == 1); }
 
 void MemoryStore::read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) {
     events_queued_.push_back([this, queue, from, to, bytes_max] {
-        events_.on_read(find({queue, from, to, bytes_max}));
+        ColdBatch batch = find({queue, from, to, bytes_max});
+        if (alter_reads) alter_reads(batch);
+        events_.on_read(std::move(batch));
     });
 }
 

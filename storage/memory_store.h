@@ -46,6 +46,9 @@ public:
     /// start() again.
     void crash(std::size_t kept = 0);
 
+    /// If it is set, it changes the result of each read, as a damaged disk would.
+    std::function<void(ColdBatch&)> alter_reads;
+
     Lsn durable() const { return durable_; }
     std::uint64_t journal_bytes() const { return journal_bytes_; }
     std::size_t unsynced() const { return unsynced_.size(); }

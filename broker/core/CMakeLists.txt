@@ -37,6 +37,7 @@ leveret_library(leveret_core CORE_HEADERS
         core.cc
         core_recovery.cc
         delivery/consumers.cc
+        delivery/damage.cc
         delivery/dead_letters.cc
         delivery/direct_replies.cc
         delivery/leases.cc
@@ -83,6 +84,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/topic_trie.cc
     COLD_SOURCES
         admin/administration.cc
+        admin/discard_job.cc
         admin/move_job.cc
         admin/peek_job.cc
         admin/queue_jobs.cc

@@ -71,6 +71,17 @@ bool Core::set_tracing(ByteView vhost, bool on) { return state_->set_tracing(vho
 BrokerReading Core::stats() const { return state_->stats(); }
 ObjectTotals Core::object_totals() const { return state_->object_totals(); }
 AlarmState Core::alarm() const { return state_->alarm(); }
+const StorageFindings& Core::findings() const { return state_->context().findings; }
+Milliseconds Core::message_time(Time now) const { return state_->context().clock.at(now); }
+void Core::hold_message_clock() { state_->context().clock.hold(); }
+void Core::set_message_time(Milliseconds time, Time now) {
+    CoreContext& core = state_->context();
+    core.now = now;
+    core.clock.steer(time, now);
+    core.topology.for_each_queue([&](Queue& queue) {
+        if (queue.needs_upkeep) core.list_to_run(queue);
+    });
+}
 const BrokerStats& Core::counters() const { return state_->counters(); }
 CoreStatus Core::status() const { return state_->status(); }
 std::vector<QueueListing> Core::list_queues(ByteView vhost) const {

@@ -10,6 +10,7 @@
 #include "broker/core/api/core_options.h"
 #include "broker/core/api/listing.h"
 #include "broker/core/api/shard_status.h"
+#include "broker/core/api/storage_findings.h"
 #include "broker/core/api/turn.h"
 #include "cluster/raft/log_store.h"
 #include "cluster/raft/message.h"
@@ -61,6 +62,13 @@ public:
     void on_retired(storage::Lsn last, Time now);
     void on_alarm(AlarmState alarm, Time now);
     AlarmState alarm() const;
+    const StorageFindings& findings() const;
+
+    /// Returns the clock that measures TTLs and delays (MessageClock).
+    Milliseconds message_time(Time now) const;
+    /// Suspends the queues that depend on that clock until set_message_time() is called.
+    void hold_message_clock();
+    void set_message_time(Milliseconds time, Time now);
 
     // Topology that the nodes of a cluster share (core_cluster.cc). TurnOutput::proposals goes to the metadata group.
 

@@ -62,6 +62,7 @@ public:
         core_.topology.set_node(node.id);
     }
     Recovery& recovery() { return recovery_; }
+    CoreContext& context() { return core_; }
     Result<void> finish_recovery(storage::Lsn last, Time now);
     void apply(LaneIndex lane, CommandBatch& batch, Time now);
     void administer(AdminId id, AdminRequest& request, Time now);

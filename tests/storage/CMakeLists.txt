@@ -32,8 +32,10 @@ target_link_libraries(leveret_rocks_testing PRIVATE ${ROCKSDB_LIBRARY})
 leveret_test(rocks_store_test
     SOURCES
         rocks_store_test.cc
+        store_damage_test.cc
     LIBRARIES leveret_rocks_testing
-    LABELS rocksdb)
+    LABELS rocksdb
+    SEEDED StoreDamage.NoFaultChangesOrSilentlyLosesAMessage)
 
 leveret_test(rocks_crash_test
     SOURCES

@@ -25,6 +25,11 @@ std::vector<AdminAnswer> QueueJobs::go_on() {
             done.push_back({job->id(), {AdminOutcome::not_found, "the queue has gone", 0}});
             return true;
         }
+        if (queue->is_damaged() && !job->handles_damage()) {
+            done.push_back(
+                {job->id(), {AdminOutcome::unavailable, "the queue has damaged messages", 0}});
+            return true;
+        }
         if (waits_for_disk(*queue) || !job->go_on(*queue)) return false;
         done.push_back({job->id(), job->reply()});
         return true;

@@ -22,6 +22,8 @@ public:
     virtual bool go_on(Queue& queue) = 0;
     /// The answer, when it is done.
     virtual AdminReply reply() = 0;
+    /// Other jobs fail on a queue that has unreadable messages.
+    virtual bool handles_damage() const { return false; }
 
 private:
     AdminId id_;

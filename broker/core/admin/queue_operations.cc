@@ -1,7 +1,9 @@
 #include "broker/core/admin/queue_operations.h"
 
+#include "broker/core/admin/discard_job.h"
 #include "broker/core/admin/move_job.h"
 #include "broker/core/admin/peek_job.h"
+#include "broker/core/commit/queue_log.h"
 #include "broker/core/context/permission_check.h"
 
 namespace lvt::broker {
@@ -60,6 +62,21 @@ void QueueOperations::administer(AdminId id, const TailQueue& request) {
     reply.seen = std::make_shared<const MessagePreviews>(
         queue->tail->messages(request.after, queue->order.next_seq()));
     administration_.answer(id, std::move(reply));
+}
+
+void QueueOperations::administer(AdminId id, const DiscardDamaged& request) {
+    const Queue* const queue = core_.topology.find_queue(request.queue);
+    if (!queue) return administration_.answer(id, {AdminOutcome::not_found, {}, 0});
+    jobs_.add(std::make_unique<DiscardJob>(id, *queue, core_, paging_));
+}
+
+void QueueOperations::administer(AdminId id, const RestoreMessages& request) {
+    Result<std::vector<QueueLogEntry>> said = QueueLogReader().read_all(request.payload);
+    if (said.has_error())
+        return administration_.answer(id, {AdminOutcome::invalid, said.error().message, 0});
+    core_.commits.add_agreed(request.payload, std::move(*said));
+    core_.commits.request();
+    administration_.answer_when_durable(id, {});
 }
 
 void QueueOperations::run_jobs() {

@@ -25,6 +25,8 @@ public:
     void administer(AdminId id, MoveMessages& request);
     void administer(AdminId id, const PauseQueue& request);
     void administer(AdminId id, const TailQueue& request);
+    void administer(AdminId id, const DiscardDamaged& request);
+    void administer(AdminId id, const RestoreMessages& request);
 
     bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
     /// Once a turn.

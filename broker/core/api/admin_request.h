@@ -111,10 +111,23 @@ struct ShortenShardLog {
     cluster::NodeId shard;
 };
 
+/// Settles the queue's stored messages that cannot be read; `count` of them. The outcome is
+/// `unavailable` if a table is still damaged (DurableStore::repair).
+struct DiscardDamaged {
+    storage::QueueUid queue;
+};
+
+/// Stores messages of queues whose home was this node's previous identity. `payload` is that of a
+/// commit. They are delivered once a PutQueue has made this node the home.
+struct RestoreMessages {
+    Bytes payload;
+};
+
 /// One alternative for each kind of request; CoreState::administer has an overload for each.
 using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
-    MoveMessages, PauseQueue, TailQueue, HandOverShard, ShortenShardLog>;
+    MoveMessages, PauseQueue, TailQueue, HandOverShard, DiscardDamaged, RestoreMessages,
+    ShortenShardLog>;
 
 struct MessagePreviews;
 

@@ -92,4 +92,15 @@ void write(storage::RecordWriter& record, const QueueLogEntry& said) {
     std::visit(SaidWriter{record}, said);
 }
 
+void write_state(storage::RecordWriter& out, const storage::QueueState& state) {
+    if (state.floor > 1) out.floor(state.queue, state.floor);
+    if (!state.settled.empty()) out.settled(state.queue, state.settled);
+    for (const storage::QueueState::Counts& counts : state.counts)
+        out.counts(state.queue, counts.seq, counts.delivery_count, counts.return_count);
+    if (state.delivering)
+        out.delivering(state.queue);
+    else
+        out.delivered_at_stop(state.queue, state.delivered);
+}
+
 }  // namespace lvt::broker

@@ -37,5 +37,8 @@ private:
 
 /// Anything but messages.
 void write(storage::RecordWriter& record, const QueueLogEntry& said);
+/// Writes the entries that bring a queue which has the messages to this state. Their size is left
+/// out, because some of them may be settled before they are copied.
+void write_state(storage::RecordWriter& out, const storage::QueueState& state);
 
 }  // namespace lvt::broker

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/api/core_options.h"
+#include "broker/core/api/storage_findings.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
 #include "broker/core/commit/waiters.h"
@@ -67,6 +68,7 @@ struct CoreContext {
     /// What clients have in hand, in octets; before the consumers, which count in it.
     Credit all_unacked;
     BrokerStats stats;
+    StorageFindings findings;
     Topology topology;
     CommitBuilder commits;
     /// With the last change of what survives a restart. In a cluster the group has it before it is made.

@@ -23,6 +23,13 @@ bool may_have_timed_messages(const QueueEntry& entry) {
 
 }  // namespace
 
+bool has_timed_messages(const Topology& topology) {
+    bool timed = false;
+    topology.for_each_entry(
+        [&](const QueueEntry& entry) { timed = timed || may_have_timed_messages(entry); });
+    return timed;
+}
+
 void MessageClock::reconcile(Time now, const Topology& topology, LogSink& log) {
     const Milliseconds step = now.wall - now.monotonic - wall_origin_;
     if (std::chrono::abs(step) > kTolerance) {
@@ -36,10 +43,7 @@ void MessageClock::reconcile(Time now, const Topology& topology, LogSink& log) {
         return;
     }
     next_check_ = now.monotonic + kTimedMessageCheckInterval;
-    bool timed = false;
-    topology.for_each_entry(
-        [&](const QueueEntry& entry) { timed = timed || may_have_timed_messages(entry); });
-    if (timed) return;
+    if (steered_ || has_timed_messages(topology)) return;
     set(now);
     log.log(LogLevel::info, "no message has a TTL or delay: timestamps follow the system clock");
 }

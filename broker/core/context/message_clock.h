@@ -3,6 +3,7 @@
 //
 // Stored timestamps are compared with the wall clock after a restart. After a step, the clock
 // therefore returns to the wall clock as soon as no message depends on it.
+// In a cluster, the application steers the clock instead, to that of the other members.
 #pragma once
 
 #include "protocol/base/clock.h"
@@ -22,10 +23,22 @@ public:
 
     /// Sets the clock to the wall clock.
     void set(Time now) { origin_ = wall_origin_ = now.wall - now.monotonic; }
+    /// Keeps queues with TTLs or delays from running until steer() is called.
+    void hold() { held_ = steered_ = true; }
+    bool is_held() const { return held_; }
+    /// Makes the clock read `time` at `now`.
+    void steer(Milliseconds time, Time now) {
+        origin_ = time - now.monotonic;
+        held_ = false;
+    }
     /// Returns milliseconds since 1970. Before set(), this is the wall clock.
     Milliseconds at(Time now) const { return origin_ ? *origin_ + now.monotonic : now.wall; }
     /// Returns true if the wall clock has stepped away from this clock.
-    bool differs(Time now) const { return std::chrono::abs(at(now) - now.wall) > kTolerance; }
+    /// A clock that is steered only needs to report new steps.
+    bool differs(Time now) const {
+        const Milliseconds expected = steered_ ? wall_origin_ + now.monotonic : at(now);
+        return std::chrono::abs(expected - now.wall) > kTolerance;
+    }
     /// Logs a new step, and returns to the wall clock if no queue has a timed message. Requires
     /// differs(), and that no turn or queue run that has read the clock is in progress.
     void reconcile(Time now, const Topology& topology, LogSink& log);
@@ -37,6 +50,11 @@ private:
     Milliseconds wall_origin_{0};
     /// The monotonic time before which the queues are not checked again.
     Milliseconds next_check_{0};
+    bool held_ = false;
+    bool steered_ = false;
 };
+
+/// Returns true if a queue or replica may have a message with a TTL or delay.
+bool has_timed_messages(const Topology& topology);
 
 }  // namespace lvt::broker

@@ -129,9 +129,16 @@ void Definitions::carry_out(PutDelayQueue& command) {
 void Definitions::carry_out(PutQueue& command) {
     made_ = {};
     const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
-    if (const QueueEntry* const found = vhost.find_queue(command.name)) {
+    if (QueueEntry* const found = vhost.find_queue(command.name)) {
         if (found->home == command.home) return;
+        const bool was_here = found->here != nullptr;
         change(command, true);
+        if (found->here && !was_here) {
+            // The messages that RestoreMessages has stored are in the journal.
+            core_.output.store.push_back(FollowJournalRequest{});
+            queue_limits_.restore(*found->here);
+            queue_limits_.apply_settings(*found);
+        }
         if (found->here && found->replicated) share_parameters(*found);
         return;
     }

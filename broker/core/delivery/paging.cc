@@ -1,5 +1,7 @@
 #include "broker/core/delivery/paging.h"
 
+#include "broker/core/delivery/damage.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -57,7 +59,7 @@ void restore_counts(
 }  // namespace
 
 void Paging::request_page_in(Queue& queue, bool much) {
-    if (queue.reading) return;
+    if (queue.reading || queue.is_stopped()) return;
     queue.reading = true;
     const ColdRange& cold = queue.order.cold();
     const bool wanted =
@@ -94,11 +96,18 @@ Queue* Paging::on_read(LoadedBatch batch) {
     if (!queue) return nullptr;
     queue->reading = false;
     core_.stats.disk_reads += batch.messages.size();
+    std::vector<storage::Seq> unreadable = check_batch(*queue, batch);
     if (look) {
         PagedLook& seen = *look.mapped();
+        seen.unreadable = std::move(unreadable);
+        seen.damage = batch.damage;
         seen.entries = entries_of(*queue, batch);
         seen.covered = batch.covered;
         return queue;
+    }
+    if (!unreadable.empty()) {
+        batch.covered = unreadable.front();
+        std::erase_if(batch.messages, [&](const auto& one) { return one.seq >= batch.covered; });
     }
     std::vector<QueuedMessage> entries = entries_of(*queue, batch);
     if (!queue->order.counted()) settle_missing(*queue, batch);
@@ -114,6 +123,24 @@ Queue* Paging::on_read(LoadedBatch batch) {
         if ((*held)->awaits() && in_time) request_page_in(*queue, true);
     }
     return queue;
+}
+
+std::vector<storage::Seq> Paging::check_batch(Queue& queue, const LoadedBatch& batch) {
+    const ColdRange& cold = queue.order.cold();
+    const storage::Seq from = std::max(cold.from, batch.from);
+    if (from >= cold.to) return {};
+    if (!batch.damage.empty()) {
+        storage::Seq first = from;
+        while (first < cold.to && queue.is_settled(first)) ++first;
+        if (first < cold.to) note_damage(core_, queue.entry, batch, first);
+        // The settled messages in front of it need no read.
+        if (from == cold.from) queue.persistents.add(queue.order.page_in({}, first));
+        return {};
+    }
+    std::vector<storage::Seq> unreadable =
+        find_unreadable(queue.entry, batch, from, std::min(cold.to, batch.covered));
+    if (!unreadable.empty()) note_damage(core_, queue.entry, batch, unreadable.front());
+    return unreadable;
 }
 
 void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedMessage>& entries) {
@@ -136,15 +163,7 @@ std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& b
     std::vector<QueuedMessage> entries;
     for (LoadedBatch::Stored& stored : batch.messages) {
         if (queue.is_settled(stored.seq) || queue.order.is_taken_ahead(stored.seq)) continue;
-        if (stored.message.has_error()) {
-            core_.log.log(
-                LogLevel::critical,
-                "queue '{}': stored message {} is unreadable: {}",
-                queue.entry.name,
-                stored.seq,
-                stored.message.error().message);
-            continue;
-        }
+        if (stored.message.has_error()) continue;
         QueuedMessage entry;
         entry.seq = stored.seq;
         entry.message = std::move(*stored.message);
@@ -300,7 +319,12 @@ void Paging::drop_pages(const Queue& queue) {
 
 void Paging::on_retired(storage::Lsn last) {
     next_page_out_ = Milliseconds{0};
-    core_.topology.for_each_queue([&](Queue& queue) { queue.stored.on_retired(last); });
+    core_.topology.for_each_queue([&](Queue& queue) {
+        queue.stored.on_retired(last);
+        if (!queue.persistent || queue.loading) return;
+        for (const storage::PageId page : queue.order.release_pages(queue.stored.end))
+            core_.output.store.push_back(DropPageRequest{page});
+    });
     reclaim_when_empty();
 }
 

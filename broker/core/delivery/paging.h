@@ -17,6 +17,10 @@ struct PagedLook {
     std::vector<QueuedMessage> entries;
     /// All in front of it has been read.
     storage::Seq covered = 0;
+    /// The messages below `covered` that exist and cannot be read.
+    std::vector<storage::Seq> unreadable;
+    /// If this is not empty, the read has met a damaged table and has covered nothing.
+    std::string damage;
 };
 
 class Paging {
@@ -69,6 +73,8 @@ private:
     std::size_t peek_bytes() const;
     /// Without what is settled or unreadable.
     std::vector<QueuedMessage> entries_of(const Queue& queue, LoadedBatch& batch);
+    /// Returns the cold messages that the batch should have and lacks, and reports the first one.
+    std::vector<storage::Seq> check_batch(Queue& queue, const LoadedBatch& batch);
     void settle_missing(Queue& queue, const LoadedBatch& batch);
     /// Takes out what clients have held since before the start.
     static void keep_held(

@@ -287,6 +287,12 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
         sessions_.reply(channel, amqp::BasicGetEmpty{});
         return {};
     }
+    if (!queue.order.has_first() && queue.is_stopped() && !queue.entry.replicated) {
+        return basic_refused(fmt::format(
+            "queue '{}' in vhost '{}' is stopped by damaged messages",
+            queue.entry.name,
+            queue.entry.vhost->name()));
+    }
     // An answer that waits for an ack would wait for ever.
     const std::uint64_t most = kGotShare * core_.options.unacked_bytes_max;
     if (!method.no_ack && most != 0 && sessions_.got_bytes() >= most &&

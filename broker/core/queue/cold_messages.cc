@@ -32,6 +32,14 @@ void ColdMessages::add(const QueuedMessage& entry) {
     range_.body_bytes += entry.message->body().size();
 }
 
+void ColdMessages::add(const ColdRange& more) {
+    if (!range_.active()) range_.from = more.from;
+    range_.to = more.to;
+    range_.count += more.count;
+    range_.bytes += more.bytes;
+    range_.body_bytes += more.body_bytes;
+}
+
 void ColdMessages::take(const QueuedMessage& entry, Recount& recount) {
     const std::uint64_t bytes = entry.message->charge();
     const std::uint64_t body_bytes = entry.message->body().size();

@@ -41,6 +41,7 @@ public:
     void set(const ColdRange& range, bool exact);
     /// One more, at its end.
     void add(const QueuedMessage& entry);
+    void add(const ColdRange& more);
     /// One that was read, from its front. `recount` hears of what had not been counted.
     void take(const QueuedMessage& entry, Recount& recount);
     /// Undoes take() for a message whose seq is still within the range.

@@ -115,7 +115,7 @@ LoadedPage load(MessagePool& pool, const storage::Page& page) {
 }
 
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch) {
-    LoadedBatch loaded{batch.queue, {}, batch.covered, batch.from};
+    LoadedBatch loaded{batch.queue, {}, batch.covered, batch.from, batch.damage};
     loaded.messages.reserve(batch.messages.size());
     for (const storage::StoredMessage& stored : batch.messages) {
         Result<MessagePtr> message = decode_message(pool, stored.content);

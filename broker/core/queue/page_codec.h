@@ -34,6 +34,7 @@ struct LoadedBatch {
     storage::Seq covered = 0;
     /// As it was asked for.
     storage::Seq from = 0;
+    std::string damage = {};
 };
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch);
 

@@ -84,6 +84,12 @@ public:
         for (std::size_t i = 0; i < paged_->pages.size(); ++i) visit(paged_->pages[i]);
     }
     bool begins_with(storage::PageId id) const { return paged_ && paged_->pages.front().id == id; }
+    /// Returns the first page, or null if there is none or a requeued message waits behind it.
+    const QueuePage* first_page() const {
+        return paged_ && paged_->held.empty() ? &paged_->pages.front() : nullptr;
+    }
+    /// Moves the pages and all that follows them to `other`, which must be empty.
+    void split_at_pages(PagedRing& other) { other.paged_ = std::move(paged_); }
     /// Takes out what is to become the page `id`: `page_bytes` of messages, by Message::charge(), behind the first `keep_bytes` and what
     /// is a page already. Nothing where there is not so much. `any`: also messages that were handed out before.
     std::vector<QueuedMessage> page_out(

@@ -167,15 +167,52 @@ void QueueOrder::swallow(const QueuedMessage& entry) {
     body_bytes_ -= entry.message->body().size();
 }
 
+bool QueueOrder::is_evictable(const QueuedMessage& entry, Seq stored_end) const {
+    return entry.seq < stored_end && entry.seq >= handed_out_end_ && entry.message->persistent();
+}
+
+bool QueueOrder::is_evictable(const QueuePage* page, Seq stored_end) const {
+    if (!page || page->to > stored_end || page->from < handed_out_end_) return false;
+    std::uint64_t persistent = 0;
+    for (const storage::SeqRun& run : page->persistent) persistent += run.count;
+    return persistent == page->count;
+}
+
+std::vector<storage::PageId> QueueOrder::release_pages(Seq stored_end) {
+    std::vector<storage::PageId> released;
+    if (head_.has_priorities()) return released;
+    if (!cold_.active()) {
+        if (!tail_.empty() || !is_evictable(head_.lowest().first_page(), stored_end))
+            return released;
+        head_.lowest().split_at_pages(tail_);
+    }
+    while (tail_.has_pages()) {
+        while (tail_.has_front() && is_evictable(tail_.front(), stored_end))
+            swallow(tail_.pop_front());
+        const QueuePage* const page = tail_.first_page();
+        if (tail_.has_front() || !is_evictable(page, stored_end)) break;
+        cold_.add(
+            {page->persistent.front().first,
+             page->persistent.back().end(),
+             page->count,
+             page->persistent_bytes,
+             page->persistent_body_bytes});
+        paged_bytes_ -= std::min(paged_bytes_, page->persistent_bytes);
+        body_bytes_ -= page->persistent_body_bytes;
+        tail_from_ = page->persistent.back().end();
+        released.push_back(page->id);
+        tail_.page_in({});
+    }
+    note_what_is_behind();
+    return released;
+}
+
 std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
     PagedRing& head = head_.lowest();
     if (head_.has_priorities() || head.has_pages()) return 0;
     if (!cold_.active() && !tail_.empty()) return 0;
     const std::uint64_t before = resident_.bytes();
-    const auto evictable = [&](const QueuedMessage& entry) {
-        return entry.seq < stored_end && entry.seq >= handed_out_end_ &&
-               entry.message->persistent();
-    };
+    const auto evictable = [&](const QueuedMessage& one) { return is_evictable(one, stored_end); };
     if (!cold_.active()) {
         std::size_t keep = 0;
         for (std::uint64_t kept = 0; keep < head.size() && kept < keep_bytes; ++keep)

@@ -129,6 +129,9 @@ public:
     /// Forgets the content of ready messages that the store can give back: durable ones below `stored_end` that were never handed
     /// out, but for the first `keep_bytes`. Answers the octets that it freed.
     std::uint64_t page_out(storage::Seq stored_end, std::uint64_t keep_bytes);
+    /// Makes cold the pages whose messages are all below `stored_end`, as far as they adjoin the
+    /// cold range. Returns these pages, which the caller must drop. No page may be loading.
+    std::vector<storage::PageId> release_pages(storage::Seq stored_end);
     /// Messages from the store, ascending, none settled, for the cold range up to `covered`.
     Recount page_in(std::vector<QueuedMessage> entries, storage::Seq covered);
     /// This one of them, which was read, is done with.
@@ -187,6 +190,9 @@ private:
     void requeue_taken_ahead(std::vector<QueuedMessage>& entries);
     /// From memory to what is cold.
     void swallow(const QueuedMessage& entry);
+    /// Returns true if the store can give it back, and it was never delivered.
+    bool is_evictable(const QueuedMessage& entry, storage::Seq stored_end) const;
+    bool is_evictable(const QueuePage* page, storage::Seq stored_end) const;
     void release_memory();
 
     std::uint64_t& ready_total_;

@@ -1,5 +1,6 @@
 #include "broker/core/replication/shard_catch_up.h"
 
+#include "broker/core/delivery/damage.h"
 #include "broker/core/message/message_record.h"
 
 #include <algorithm>
@@ -13,19 +14,6 @@ namespace {
 
 /// Of one answer, about.
 constexpr std::size_t kAnswerBytes = 1024 * 1024;
-
-/// What a commit would have to say, so that a queue that has the messages comes to this record. Their size is left out: some of them may be settled
-/// before they are copied.
-void write_state(storage::RecordWriter& out, const storage::QueueState& state) {
-    if (state.floor > 1) out.floor(state.queue, state.floor);
-    if (!state.settled.empty()) out.settled(state.queue, state.settled);
-    for (const storage::QueueState::Counts& counts : state.counts)
-        out.counts(state.queue, counts.seq, counts.delivery_count, counts.return_count);
-    if (state.delivering)
-        out.delivering(state.queue);
-    else
-        out.delivered_at_stop(state.queue, state.delivered);
-}
 
 }  // namespace
 
@@ -160,8 +148,19 @@ bool ShardCatchUp::on_read(const LoadedBatch& batch) {
     if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
         return false;
     core_.stats.disk_reads += batch.messages.size();
-    if (read.asker.is_there()) answer(read, batch);
+    if (read.asker.is_there() && !is_damaged(batch)) answer(read, batch);
     reads_.pop_front();
+    return true;
+}
+
+/// An answer without the unreadable messages would settle them at the asker. The asker gets none,
+/// and asks again when this node has handed the shard over.
+bool ShardCatchUp::is_damaged(const LoadedBatch& batch) {
+    const QueueEntry* const queue = core_.topology.find_entry(batch.queue);
+    if (!queue || !queue->record()) return false;
+    const std::vector<Seq> unreadable = find_unreadable(*queue, batch, batch.from, batch.covered);
+    if (batch.damage.empty() && unreadable.empty()) return false;
+    note_damage(core_, *queue, batch, unreadable.empty() ? batch.from : unreadable.front());
     return true;
 }
 
@@ -172,13 +171,7 @@ void ShardCatchUp::answer(const Read& read, const LoadedBatch& batch) {
     storage::RecordWriter out;
     for (const LoadedBatch::Stored& stored : batch.messages) {
         if (!record || !record->lives(stored.seq)) continue;
-        if (stored.message.has_error()) {
-            core_.log.log(
-                LogLevel::critical,
-                "cluster: a stored message cannot be copied: {}",
-                stored.message.error().message);
-            continue;
-        }
+        if (stored.message.has_error()) continue;
         const storage::Target target{batch.queue, stored.seq};
         const Message& message = **stored.message;
         const std::uint64_t body_id = is_in_pieces(message) ? shards_.new_body_id() : 0;

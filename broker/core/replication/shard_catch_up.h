@@ -78,6 +78,7 @@ private:
     /// True: there is nothing more to do for it.
     bool go_on(const Asker& asker, const PeerAsksShard& asked);
     bool go_on(Read& read);
+    bool is_damaged(const LoadedBatch& batch);
     void answer(const Read& read, const LoadedBatch& batch);
 
     CoreContext& core_;

@@ -70,8 +70,10 @@ void Shards::hand_over(Shard& shard) {
 
 bool Shards::hand_over(NodeId id, NodeId to) {
     const auto found = shards_.find(id);
-    if (found == shards_.end() || !found->second->serves || to == core_.node.id) return false;
+    if (found == shards_.end() || to == core_.node.id) return false;
     Shard& shard = *found->second;
+    // A leader whose disk hangs may never come to serve the shard.
+    if (shard.group.state() != cluster::GroupState::leader) return false;
     const ShardPlace::Member* const heir = core_.topology.shards().at(id).find(to);
     if (!heir || heir->part != ShardPart::keeps || !heir->online) return false;
     if (shard.group.configuration().role_of(to) != cluster::Role::voter) return false;

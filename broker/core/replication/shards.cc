@@ -254,6 +254,7 @@ void Shards::serve(Shard& shard) {
 void Shards::take(Shard& shard) {
     cluster::GroupOutput out = shard.group.take();
     log_rolled_back(core_.log, shard.id, out);
+    for (const NodeId node : out.rolled_back) core_.findings.rolled_back.push_back(node);
     if (!out.record.empty()) {
         unfollowed_bytes_ += out.record.size();
         if (unfollowed_bytes_ > kUnfollowedBytesMax) {

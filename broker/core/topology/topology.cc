@@ -138,7 +138,9 @@ QueueRecord* Topology::find_record(storage::QueueUid uid) const {
     QueueEntry* const entry = find_entry(uid);
     if (!entry) return nullptr;
     if (entry->here) return &entry->here->record;
-    if (entry->replicated && !entry->replica) entry->replica = std::make_unique<QueueRecord>();
+    // A queue that is not replicated has a record here while it is restored (RestoreMessages).
+    const bool may_have = entry->replicated || entry->persistent;
+    if (may_have && !entry->replica) entry->replica = std::make_unique<QueueRecord>();
     return entry->replica.get();
 }
 
@@ -202,7 +204,12 @@ Result<void> Topology::apply_one(const PutQueue& command) {
             found->home = found->server = command.home;
             note_placement(*found);
         }
-        if (found->uid == command.uid && !found->replicated) move_in(*found, command.home);
+        if (found->uid == command.uid && !found->replicated) {
+            if (shards_.contains(command.home))
+                move_in(*found, command.home);
+            else
+                move_to_node(*found, command.home);
+        }
         return {};
     }
     auto queue = std::make_unique<QueueEntry>();

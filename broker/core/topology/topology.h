@@ -151,6 +151,8 @@ private:
     Result<void> apply_one(const DeleteExchange& command);
     Result<void> apply_one(const PutQueue& command);
     void move_in(QueueEntry& queue, cluster::NodeId home);
+    /// Gives the queue of a member that has set its data aside to that member's new identity.
+    void move_to_node(QueueEntry& queue, cluster::NodeId home);
     /// A queue comes or goes. Those of a shard, and those that cannot move into one, do not count.
     void note_placement(const QueueEntry& queue) {
         if (queue.persistent && !queue.replicated) ++placement_epoch_;

@@ -24,6 +24,15 @@ void Topology::attach_to_shard(QueueEntry& queue) {
     if (queue.delays_for == nullptr) ++shard->second.queues;
 }
 
+void Topology::move_to_node(QueueEntry& queue, cluster::NodeId home) {
+    if (home.value() == 0 || home == queue.home || queue.here) return;
+    queue.home = queue.server = home;
+    note_placement(queue);
+    const std::unique_ptr<QueueRecord> restored = std::move(queue.replica);
+    Queue* const here = make_here(queue);
+    if (here != nullptr && restored) here->record = std::move(*restored);
+}
+
 void Topology::unregister(const QueueEntry& queue) {
     queues_by_uid_.erase(queue.uid);
     if (queue.replicated && queue.delays_for == nullptr) --shards_.at(queue.home).queues;

@@ -1,0 +1,263 @@
+// A store with one damaged file either refuses to start, reports the damage, or has everything.
+#include "storage/posix_fs.h"
+#include "tests/storage/rocks_life.h"
+#include "tests/storage/seeds.h"
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <future>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace lvt::storage {
+namespace {
+
+namespace files = std::filesystem;
+
+/// Keeps every message of the journal.
+class KeepAll final : public RecoveryVisitor {
+public:
+    Result<void> on_snapshot(StateSnapshot) override { return {}; }
+    Result<void> on_commit(Lsn, ByteView) override { return {}; }
+    Result<void> on_message(Lsn, MessageEntry&) override { return {}; }
+};
+
+struct ReadOutcome {
+    std::size_t intact = 0;
+    std::size_t missing = 0;
+    bool reports_damage = false;
+};
+
+/// A store that is only read.
+class InspectedStore {
+public:
+    explicit InspectedStore(const StoreOptions& options) : store_(fs_, options, log_) {}
+
+    Result<Lsn> open() {
+        KeepAll visitor;
+        Result<Lsn> last = store_.recover(visitor);
+        if (last.has_error()) return last;
+        StoreEvents events;
+        events.on_durable = events.on_want_snapshot = events.on_retired = [](Lsn) {};
+        events.on_read = [this](ColdBatch batch) {
+            std::exchange(reply_, {})->set_value(std::move(batch));
+        };
+        events.on_fatal = [](const Error& error) { ADD_FAILURE() << error.message; };
+        LVT_TRY(store_.start(std::move(events)));
+        return last;
+    }
+
+    /// Fails the test if a message has changed.
+    ReadOutcome read_all(const ModelState& expected) {
+        ReadOutcome outcome;
+        for (const auto& [uid, queue] : expected.queues) {
+            for (Seq from = 1; from < queue.next_seq;) {
+                const ColdBatch batch = read(uid, from, queue.next_seq);
+                outcome.reports_damage |= !batch.damage.empty();
+                if (!batch.damage.empty()) break;
+                for (const StoredMessage& message : batch.messages) {
+                    const auto live = queue.live.find(message.seq);
+                    if (live == queue.live.end() || message.content.empty()) continue;
+                    const ModelState::Message& stored = live->second;
+                    EXPECT_TRUE(message.content == content_of(stored.content_id, stored.size));
+                    ++outcome.intact;
+                }
+                from = batch.covered;
+            }
+            outcome.missing += queue.live.size();
+        }
+        outcome.missing -= outcome.intact;
+        return outcome;
+    }
+
+    Result<void> repair() {
+        const auto done = std::make_shared<std::promise<Result<void>>>();
+        store_.repair([done](Result<void> result) { done->set_value(std::move(result)); });
+        return done->get_future().get();
+    }
+
+    RocksStore& store() { return store_; }
+
+private:
+    ColdBatch read(QueueUid queue, Seq from, Seq to) {
+        reply_ = std::make_shared<std::promise<ColdBatch>>();
+        const auto reply = reply_;
+        store_.read(queue, from, to, 100'000);
+        return reply->get_future().get();
+    }
+
+    PosixFs fs_;
+    NullLogSink log_;
+    std::shared_ptr<std::promise<ColdBatch>> reply_;
+    RocksStore store_;
+};
+
+void flip_bit(const Path& path, std::uint64_t offset, unsigned bit = 0) {
+    std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+    file.seekg(static_cast<std::streamoff>(offset));
+    const int byte = file.get();
+    file.seekp(static_cast<std::streamoff>(offset));
+    file.put(static_cast<char>(byte ^ (1 << bit)));
+}
+
+std::vector<Path> files_below(const Path& directory) {
+    std::vector<Path> paths;
+    for (const auto& entry : files::recursive_directory_iterator(directory))
+        if (entry.is_regular_file() && entry.file_size() > 0) paths.push_back(entry.path());
+    std::ranges::sort(paths);
+    return paths;
+}
+
+class StoreDamage : public testing::Test {
+protected:
+    StoreDamage() {
+        Bytes name = (files::temp_directory_path() / "leveret-damage-XXXXXX").string();
+        EXPECT_NE(::mkdtemp(name.data()), nullptr);
+        root_ = name;
+        options_.dir = root_ / "data";
+        options_.journal_bytes_max = 512 << 10;
+        options_.segment_bytes = 128 << 10;
+        options_.memtable_bytes = 8 << 20;
+        options_.cache_bytes = 1 << 20;
+        options_.ballast_bytes = 0;
+        options_.marks_end = true;
+    }
+    ~StoreDamage() override { files::remove_all(root_); }
+
+    /// Leaves a store with tables and a journal in "intact", and an earlier state in "earlier".
+    void write(int rounds, std::uint64_t large_one_in) {
+        PosixFs fs;
+        StoreOptions options = options_;
+        options.journal_bytes_max = 64 << 20;
+        RocksLife life(fs, options, 7, {.large_one_in = large_one_in, .settles = 1});
+        for (const char* const copy : {"earlier", "intact"}) {
+            ASSERT_TRUE(life.open());
+            for (int round = 0; round <= rounds; ++round) {
+                for (int i = 0; i < 60; ++i) life.commit();
+                ASSERT_TRUE(round < rounds ? life.retire_early() : life.wait_durable());
+            }
+            life.close();
+            files::copy(options_.dir, root_ / copy, files::copy_options::recursive);
+        }
+        expected_ = life.model.state();
+        last_ = life.model.last();
+    }
+
+    void reset() const {
+        files::remove_all(options_.dir);
+        files::copy(root_ / "intact", options_.dir, files::copy_options::recursive);
+    }
+
+    std::vector<Path> large_tables() const {
+        std::vector<Path> tables = files_below(options_.dir / "store");
+        std::erase_if(tables, [](const Path& path) {
+            return path.extension() != ".sst" || files::file_size(path) < 50'000;
+        });
+        return tables;
+    }
+
+    /// Returns what it has done.
+    std::string damage_a_file(SeededRandom& random) const {
+        const std::vector<Path> all = files_below(options_.dir);
+        const Path& path = all[random.next() % all.size()];
+        const std::uint64_t offset = random.next() % files::file_size(path);
+        const Path earlier = root_ / "earlier" / path.lexically_relative(options_.dir);
+        const std::uint64_t fault = random.next() % 4;
+        if (fault == 0) flip_bit(path, offset, static_cast<unsigned>(random.next() % 8));
+        if (fault == 1) files::resize_file(path, offset);
+        if (fault >= 2) files::remove(path);
+        if (fault == 3 && files::exists(earlier)) files::copy(earlier, path);
+        return fmt::format("fault {} in {} at {}", fault, path.string(), offset);
+    }
+
+    Path root_;
+    StoreOptions options_;
+    ModelState expected_;
+    Lsn last_;
+};
+
+TEST_F(StoreDamage, NoFaultChangesOrSilentlyLosesAMessage) {
+    write(2, 100);
+    for (const std::uint64_t seed : seeds(100)) {
+        SeededRandom random(seed);
+        reset();
+        SCOPED_TRACE(fmt::format("LEVERET_SEED={}: {}", seed, damage_a_file(random)));
+        InspectedStore store(options_);
+        const Result<Lsn> last = store.open();
+        if (last.has_error()) {
+            // A member sets its data aside for `corrupt`. FORMAT may now name a later version.
+            const bool is_format = last.error().message.find("FORMAT") != std::string::npos;
+            EXPECT_TRUE(last.error().kind == ErrorKind::corrupt || is_format)
+                << last.error().message;
+            continue;
+        }
+        EXPECT_EQ(*last, last_);
+        const ReadOutcome outcome = store.read_all(expected_);
+        EXPECT_TRUE(outcome.missing == 0 || outcome.reports_damage);
+    }
+}
+
+TEST_F(StoreDamage, ARepairLosesOnlyTheDamagedBlocks) {
+    write(3, 0);
+    // A block has at most one chunk of 64 KB and 16 KB of others, at 1.5 KB per message.
+    constexpr std::size_t kMessagesPerBlockMax = 100;
+    for (const bool newest : {false, true}) {
+        reset();
+        const std::vector<Path> tables = large_tables();
+        ASSERT_FALSE(tables.empty());
+        const Path& table = newest ? tables.back() : tables.front();
+        flip_bit(table, files::file_size(table) / 2);
+        {
+            InspectedStore store(options_);
+            ASSERT_TRUE(store.open().has_value());
+            EXPECT_TRUE(store.read_all(expected_).reports_damage);
+            EXPECT_FALSE(store.store().health().damage.empty());
+            const Result<void> repaired = store.repair();
+            ASSERT_TRUE(repaired.has_value()) << repaired.error().message;
+            EXPECT_TRUE(store.store().health().damage.empty());
+        }
+        InspectedStore store(options_);
+        ASSERT_TRUE(store.open().has_value());
+        const ReadOutcome outcome = store.read_all(expected_);
+        EXPECT_FALSE(outcome.reports_damage);
+        EXPECT_LE(outcome.missing, kMessagesPerBlockMax);
+        EXPECT_GT(outcome.intact, 5 * kMessagesPerBlockMax);
+    }
+}
+
+TEST_F(StoreDamage, AMissingTableNeedsTheOperatorsPermission) {
+    write(1, 0);
+    files::remove(large_tables().back());
+    const Result<Lsn> refused = InspectedStore(options_).open();
+    ASSERT_TRUE(refused.has_error());
+    EXPECT_NE(refused.error().message.find(kTableLossPermission), std::string::npos);
+    std::ofstream(options_.dir / kTableLossPermission).close();
+    InspectedStore store(options_);
+    const Result<Lsn> opened = store.open();
+    ASSERT_TRUE(opened.has_value()) << opened.error().message;
+    const ReadOutcome outcome = store.read_all(expected_);
+    EXPECT_FALSE(outcome.reports_damage);
+    EXPECT_GT(outcome.intact, 0u);
+    EXPECT_FALSE(files::exists(options_.dir / kTableLossPermission));
+}
+
+TEST_F(StoreDamage, AJournalThatHasLostItsEndNeedsTheOperatorsPermission) {
+    write(0, 0);
+    files::remove_all(options_.dir / "journal");
+    files::copy(root_ / "earlier" / "journal", options_.dir / "journal");
+    const Result<Lsn> refused = InspectedStore(options_).open();
+    ASSERT_TRUE(refused.has_error());
+    const Path permission = options_.dir / "journal" / "without-61-120";
+    EXPECT_NE(refused.error().message.find(permission.string()), std::string::npos);
+    std::ofstream(permission).close();
+    for (int start = 0; start < 2; ++start)
+        EXPECT_EQ(InspectedStore(options_).open().value(), Lsn{60});
+}
+
+}  // namespace
+}  // namespace lvt::storage
