@@ -6,10 +6,12 @@ add_library(leveret_app STATIC
     application_listeners.cc
     application_members.cc
     application_stop.cc
+    application_storage.cc
     control/backup_control.cc
     broker.cc
     control/broker_control.cc
     cluster/catch_up_barrier.cc
+    cluster/cluster_clock.cc
     cluster/cluster_listing.cc
     control/cluster_control.cc
     cluster/cluster_node.cc
@@ -25,6 +27,11 @@ add_library(leveret_app STATIC
     node/startup_definitions.cc
     node/unreplicated_messages.cc
     cluster/member_replacement.cc
+    cluster/peer_facts.cc
+    cluster/replica_guard.cc
+    control/damage_control.cc
+    node/queue_rescue.cc
+    node/storage_watch.cc
     node/set_aside.cc
     control/owner_request.cc
     http/http_service.cc

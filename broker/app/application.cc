@@ -1,8 +1,10 @@
 #include "broker/app/application.h"
 
+#include "broker/app/cluster/cluster_clock.h"
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/cluster/failure_response.h"
 #include "broker/app/cluster/member_replacement.h"
+#include "broker/app/cluster/replica_guard.h"
 #include "broker/app/cluster/shard_founding.h"
 #include "broker/app/control/broker_control.h"
 #include "broker/app/control/replica_requests.h"
@@ -13,6 +15,7 @@
 #include "broker/app/node/data_directory.h"
 #include "broker/app/node/durable_storage.h"
 #include "broker/app/node/node_reset.h"
+#include "broker/app/node/storage_watch.h"
 #include "broker/config/host/descriptor_shares.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/topology/configured_rules.h"
@@ -181,6 +184,7 @@ Result<void> Application::build() {
              [this] { return certificates(); },
              [this] { return cluster_status(); },
              members(),
+             [this](NodeFacts& facts) { add_storage_problems(facts); },
              [this] { return suspended_; },
              make_replica_requests(*core_, *core_thread_, members(), config.node_name, [this] {
                  return cluster_status();
@@ -202,6 +206,7 @@ Result<void> Application::build() {
 Result<void> Application::open_store() {
     storage::Lsn last;
     if (!options_.config.data_dir.empty()) {
+        budgets_.store.is_replica = cluster_ != nullptr;
         store_ = make_durable_store(budgets_.store, log_);
         core_thread_->set_store(*store_);
         if (cluster_) core_->set_node(cluster_->node());
@@ -216,7 +221,7 @@ Result<void> Application::open_store() {
     LVT_TRY(core_->finish_recovery(last, clock_.now()));
     LVT_TRY(check_definitions());
     if (cluster_) LVT_TRY(cluster_->restore(core_->take_group_log()));
-    if (store_) LVT_TRY(store_->start(core_thread_->store_events()));
+    if (store_) LVT_TRY(start_store(last));
     return {};
 }
 
@@ -306,7 +311,10 @@ void Application::make_lanes() {
                 bodies_->set_alarm(alarm.memory);
                 core_thread_->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
             },
-            [this] { bodies_->look(); },
+            [this] {
+                bodies_->look();
+                check_storage();
+            },
             [this] { return store_ && store_->is_full(); }});
     const std::uint64_t of_one = std::max(budgets_.body_bytes_max, config.max_message_size);
     bodies_ = std::make_unique<BodyBudget>(budgets_.body_bytes_max, of_one, [this] {
@@ -354,6 +362,7 @@ Result<void> Application::open_control() {
             options_.set_log_level,
             options_.rotate_logs,
             [this] { return definitions_ == Definitions::importing || !definition_files_.empty(); },
+            [this] { accept_lost_messages(); },
             [this](bool suspended) { return suspend_listeners(suspended); }});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);

@@ -16,6 +16,7 @@
 #include "protocol/base/random.h"
 #include "storage/durable_store.h"
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -33,6 +34,7 @@ struct Question;
 namespace lvt::broker {
 
 class BrokerControl;
+class ClusterClock;
 class ClusterServer;
 struct ClusterHooks;
 struct ClusterStatus;
@@ -40,9 +42,14 @@ class ManagementServer;
 class MemberReplacement;
 struct Members;
 class PrometheusServer;
+class ReplicaGuard;
 class FailureResponse;
 class ShardFounding;
 class SqsServer;
+class StorageWatch;
+struct NodeFacts;
+struct PeerFacts;
+struct ToldFacts;
 
 struct ApplicationOptions {
     Config config;
@@ -58,6 +65,9 @@ struct ApplicationOptions {
     std::function<void()> on_stop_requested;
     /// The data was given up (`leveret ctl reset`): stop(), and start anew with `app_stopped`. On one of its threads.
     std::function<void()> on_restart_requested;
+    /// The member's data is damaged. The owner must stop() and start anew, which sets the data
+    /// aside. It is called on any thread. Without it, the application fails.
+    std::function<void()> on_rejoin_requested;
     /// What `leveret ctl` does to the log; null: the log is somebody else's business.
     std::function<void(std::optional<LogLevel>)> set_log_level;
     std::function<void()> rotate_logs;
@@ -119,6 +129,20 @@ private:
     void add_queue_link_hooks(ClusterHooks& hooks);
     /// What the other members are told of this node.
     void tell_facts(bool at_once);
+    // application_storage.cc; all but start_store() and rejoin() run on the core's thread.
+    Result<void> start_store(storage::Lsn recovered);
+    /// Ends this member, so that the next start sets its data aside.
+    void rejoin(const std::string& reason);
+    void check_storage();
+    /// Runs a member's periodic checks of its disk, its data and its clock.
+    void check_member();
+    /// Returns true if the member is about to be replaced.
+    bool check_member_data();
+    void hand_over_shards(const std::vector<PeerFacts>& peers);
+    void check_message_clock();
+    void add_storage_facts(ToldFacts& facts) const;
+    void add_storage_problems(NodeFacts& facts) const;
+    void accept_lost_messages();
     // application_members.cc
     Members members();
     /// Any thread: another member's.
@@ -185,6 +209,17 @@ private:
     std::unique_ptr<ShardFounding> founding_;
     std::unique_ptr<FailureResponse> failures_;
     std::unique_ptr<MemberReplacement> replacement_;
+    /// Null for a broker in memory.
+    std::unique_ptr<StorageWatch> storage_watch_;
+    /// These two are null without a cluster.
+    std::unique_ptr<ReplicaGuard> guard_;
+    std::unique_ptr<ClusterClock> cluster_clock_;
+    const Milliseconds started_ = clock_.now().monotonic;
+    Milliseconds next_handover_{0};
+    /// How many of StorageFindings::rolled_back the guard has been given.
+    std::size_t rollbacks_seen_ = 0;
+    bool clock_is_set_ = false;
+    std::atomic<bool> rejoins_{false};
     std::unique_ptr<BrokerControl> control_;
     std::size_t next_lane_ = 0;
     /// The node is a member of its cluster; the core's thread.

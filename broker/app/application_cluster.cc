@@ -27,6 +27,7 @@ Result<void> Application::check_definitions() const {
 void Application::call_core(std::function<void(Core&, Time)> action) {
     core_thread_->call([this, action = std::move(action)](Core& core, Time now) {
         action(core, now);
+        if (!clock_is_set_) check_message_clock();
         if (core.topology().supports(kFeatureLevel)) cluster_->require_level(kFeatureLevel);
         open_if_ready();
     });
@@ -103,6 +104,7 @@ void Application::start_cluster() {
     };
     hooks.wants_facts = [this] {
         core_thread_->loop().post([this] {
+            check_member();
             tell_facts(false);
             founding_->look();
             failures_->check_links();
@@ -110,6 +112,7 @@ void Application::start_cluster() {
             open_if_ready();
         });
     };
+    hooks.make_room = [this] { return store_->release_reserve(); };
     hooks.idle = options_.app_stopped;
     add_queue_link_hooks(hooks);
     cluster_->start(std::move(hooks), [this](Error error) { fail(std::move(error)); });
@@ -120,6 +123,7 @@ void Application::tell_facts(bool at_once) {
     ToldFacts facts = management_->told_facts();
     const ClusterStatus status = cluster_->status();
     for (const cluster::NodeId id : status.links) facts.links.push_back(id.value());
+    add_storage_facts(facts);
     cluster_->set_facts(encode_node_facts(facts), at_once);
 }
 

@@ -63,6 +63,8 @@ void Application::open_alone() {
 
 void Application::open_if_ready() {
     if (opened_ || !joined_ || !app_wanted_ || !core_->topology().applied().seeded) return;
+    if (!clock_is_set_) check_message_clock();
+    if (check_member_data()) return;
     if (definitions_ == Definitions::imported) return open_to_clients();
     if (definitions_ == Definitions::importing || founding_->is_awaited()) return;
     founding_->warn();

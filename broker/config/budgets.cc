@@ -13,6 +13,8 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
     Budgets budgets;
     budgets.store = storage::budgets_for(volume_bytes, config.memory_total_bytes);
     budgets.store.dir = config.data_dir.string();
+    budgets.store.marks_end = true;
+    budgets.store.verify_interval = config.storage.verify_interval;
     if (config.storage.journal_bytes != 0) {
         budgets.store.journal_bytes_max = config.storage.journal_bytes;
         budgets.store.segment_bytes =

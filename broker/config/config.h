@@ -101,6 +101,8 @@ struct StorageOverrides {
     std::uint64_t memtable_bytes = 0;
     std::uint64_t cache_bytes = 0;
     std::uint64_t ballast_bytes = 0;
+    /// The time between two verifications of the stored data; 0 disables them.
+    Milliseconds verify_interval{0};
 };
 
 /// Where Prometheus finds the metrics.

@@ -236,7 +236,12 @@ int check_running(VerbContext& context) {
         return verb == "is_running" ? pass(context, text) : fail_check(context, text);
     }
     if (verb == "node_health_check") {
-        const std::string obstacle = serving_obstacle(context);
+        std::string obstacle = serving_obstacle(context);
+        const json::value* const problems = context.status.if_contains("storage_problems");
+        if (obstacle.empty() && problems && problems->is_array()) {
+            for (const json::value& problem : problems->get_array())
+                obstacle.append(obstacle.empty() ? "" : "\n").append(cell_text(problem));
+        }
         if (!obstacle.empty()) return fail_check(context, "Health check failed: " + obstacle);
         return pass(context, "Health check passed");
     }

@@ -54,6 +54,7 @@ struct ControlAnswer {
 /// | delete_queue | {"vhost", "queue", "if_empty", "if_unused"} | messages that were ready |
 /// | peek_messages | {"vhost", "queue", "count", "search"} | [{"position", "payload", ...}] |
 /// | move_messages, retry_messages | {"vhost", "queue", "count", "to"}; without a count, all | {"moved", "left", "reason"} |
+/// | discard_damaged_messages | | [{"vhost", "name", "discarded"}] |
 /// | pause_queue, resume_queue | {"vhost", "queue"} | true |
 /// | close_connections | {"pids": [text], "reason"} | how many there were |
 /// | trace_on, trace_off | {"vhost"} | true |

@@ -109,6 +109,18 @@ int run_pause(VerbContext& context) {
     return answer.has_error() ? complain(context, answer.error()) : finish(context);
 }
 
+int run_discard(VerbContext& context) {
+    context.banner(fmt::format("Discarding damaged messages on node {} ...", context.node));
+    // The command reads all stored messages, so only the operator sets a limit.
+    const auto answer =
+        context.client.ask("discard_damaged_messages", {}, context.timeout(kNoTimeout));
+    if (answer.has_error()) return complain(context, answer.error());
+    if (!answer->is_array())
+        return complain(context, {"the broker's answer is not understood", kExitSoftware});
+    print_rows(context.out, answer->get_array(), {"vhost", "name", "discarded"}, context.options);
+    return 0;
+}
+
 constexpr Verb kMessageVerbs[] = {
     {.name = "peek_messages",
      .usage = "[--vhost <vhost>] <queue> [<count> [<text>]]",
@@ -131,6 +143,12 @@ constexpr Verb kMessageVerbs[] = {
      .args_max = 2,
      .run = run_retry,
      .check = check_second},
+    {.name = "discard_damaged_messages",
+     .usage = "",
+     .help = "Gives up this node's unreadable messages, and keeps all others",
+     .args_min = 0,
+     .args_max = 0,
+     .run = run_discard},
     {.name = "pause_queue",
      .usage = "[--vhost <vhost>] <queue>",
      .help = "Gives a queue's consumers nothing until it is resumed",

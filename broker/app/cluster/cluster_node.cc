@@ -349,7 +349,7 @@ bool ClusterServer::Node::serve_formation() {
         return false;
     }
     if (!out.record.empty()) {
-        const Result<void> stored = state_file_.store(out.record);
+        const Result<void> stored = state_file_.store(out.record, hooks_.make_room);
         if (stored.has_error()) {
             fail(stored.error());
             return false;

@@ -109,6 +109,8 @@ struct ClusterHooks {
         on_question;
     /// Every second or so: set_facts() is due.
     std::function<void()> wants_facts;
+    /// Frees some space on a full disk. Returns false if it cannot.
+    std::function<bool()> make_room;
     /// The node does nothing until begin(), where it does not belong to a cluster yet.
     bool idle = false;
 };

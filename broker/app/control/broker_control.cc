@@ -5,6 +5,7 @@
 #include "broker/app/control/admin_control.h"
 #include "broker/app/control/backup_control.h"
 #include "broker/app/control/cluster_control.h"
+#include "broker/app/control/damage_control.h"
 #include "broker/app/control/diagnostic_control.h"
 #include "broker/app/control/list_control.h"
 #include "broker/app/control/operate_control.h"
@@ -16,6 +17,7 @@
 #include "broker/app/node/node_reset.h"
 #include "broker/ctl/control_server.h"
 #include "broker/management/json/global_parameters.h"
+#include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/net/io/event_loop.h"
 
@@ -115,6 +117,7 @@ public:
                [this] { return operate_.app_running(); },
                [this] { return mark_reset(config_.data_dir); },
                std::move(hooks.restart)}),
+          damage_(core, thread, hooks.store(), std::move(hooks.on_damage_discarded)),
           backup_(core, thread, hooks.members, config.data_dir, std::move(hooks.store)),
           admin_(
               core, thread, log, config.server.version,
@@ -134,6 +137,7 @@ public:
         if (verb == "quorum_critical") return quorum_critical(std::move(done));
         if (verb == "leaderless_queues") return done(leaderless(args));
         if (diagnostics_.operate(verb, args, done)) return;
+        if (damage_.operate(verb, done)) return;
         if (verb == "set_log_level" || verb == "rotate_logs") return done(change_log(verb, args));
         done(answer(verb));
         if (verb == "stop" && on_stop_requested_) on_stop_requested_();
@@ -304,6 +308,7 @@ private:
             {"booting", is_booting_()},
             {"under_maintenance", operate_.under_maintenance()},
             {"cannot_serve", node_facts_().cannot_serve},
+            {"storage_problems", json_texts(node_facts_().storage_problems)},
             {"instance", instance_},
             {"connections", core.connections},
             {"channels", core.channels},
@@ -342,6 +347,7 @@ private:
     RecoveryControl recovery_;
     OperateControl operate_;
     ClusterControl changes_;
+    DamageControl damage_;
     BackupControl backup_;
     AdminControl admin_;
     ParameterControl parameters_;

@@ -53,6 +53,8 @@ struct ControlHooks {
     std::function<void()> rotate_logs;
     /// True while the files of load_definitions are being imported.
     std::function<bool()> is_booting;
+    /// The operator has given up all damaged messages.
+    std::function<void()> on_damage_discarded;
     /// Closes the AMQP listeners or opens them again. Open connections are not affected.
     std::function<Result<void>(bool suspended)> suspend_listeners;
 };

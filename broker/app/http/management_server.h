@@ -63,6 +63,7 @@ public:
         /// Nothing where there is no cluster.
         std::function<std::optional<ClusterStatus>()> cluster;
         Members members;
+        std::function<void(NodeFacts&)> add_storage_problems;
         std::function<bool()> listeners_suspended;
         ReplicaRequests operate_replicas;
     };

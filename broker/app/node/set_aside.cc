@@ -2,7 +2,9 @@
 
 #include "cluster/node/state_file.h"
 #include "storage/durable_file.h"
+#include "storage/end_mark.h"
 #include "storage/posix_fs.h"
+#include "storage/store_options.h"
 
 #include <fmt/format.h>
 
@@ -15,6 +17,12 @@ namespace {
 constexpr std::string_view kSetAsidePrefix = "set-aside-";
 constexpr const char* kIdentityDirectory = "cluster";
 constexpr std::size_t kFewestMembersToRejoin = 3;
+constexpr const char* kReasonFile = "reason";
+constexpr std::uint64_t kReasonBytesMax = 4096;
+
+const char* file_name_of(SetAsideMark mark) {
+    return mark == SetAsideMark::disposable ? "disposable" : "incomplete";
+}
 
 std::filesystem::path set_aside_directory(
     const std::filesystem::path& data_dir, cluster::NodeId id) {
@@ -24,7 +32,11 @@ std::filesystem::path set_aside_directory(
 /// Returns nothing if the directory does not belong to a member of a cluster.
 Result<std::optional<cluster::NodeState>> load_member(const std::filesystem::path& directory) {
     storage::PosixFs files;
-    auto state = cluster::StateFile(files, directory / kIdentityDirectory).load();
+    cluster::StateFile file(files, directory / kIdentityDirectory);
+    auto state = file.load();
+    if (state.has_error() && state.error().kind == ErrorKind::corrupt) {
+        if (std::optional<cluster::NodeState> backup = file.load_backup()) return backup;
+    }
     if (state.has_value() && *state && !(*state)->cluster) state->reset();
     return state;
 }
@@ -40,6 +52,8 @@ Result<void> move_if_present(
 }
 
 bool permits_hole(const std::filesystem::path& data_dir) {
+    std::error_code ignored;
+    if (std::filesystem::exists(data_dir / storage::kTableLossPermission, ignored)) return true;
     const auto names = storage::PosixFs().list(data_dir / "journal");
     return names.has_value() && std::ranges::any_of(*names, [](const std::string& name) {
                return name.starts_with("without-");
@@ -47,6 +61,20 @@ bool permits_hole(const std::filesystem::path& data_dir) {
 }
 
 }  // namespace
+
+Result<void> put_mark(const std::filesystem::path& directory, SetAsideMark mark) {
+    storage::PosixFs files;
+    return storage::store_file(files, directory / file_name_of(mark), "");
+}
+
+bool has_mark(const std::filesystem::path& directory, SetAsideMark mark) {
+    std::error_code ignored;
+    return std::filesystem::exists(directory / file_name_of(mark), ignored);
+}
+
+void remove_mark(const std::filesystem::path& directory, SetAsideMark mark) {
+    (void)storage::PosixFs().remove(directory / file_name_of(mark));
+}
 
 bool can_set_aside(const std::filesystem::path& data_dir) {
     const auto state = load_member(data_dir);
@@ -69,29 +97,56 @@ Result<void> set_aside(
         "replicated queues from the others",
         reason,
         target.string());
+    // These go first, which makes room on a full disk.
+    std::error_code ignored;
+    for (const char* const name : {"ballast", "scratch", "copying"})
+        std::filesystem::remove_all(data_dir / name, ignored);
     LVT_TRY(files.make_directory(target));
     LVT_TRY(files.sync_directory(data_dir));
-    for (const char* const name : {"journal", "store", "FORMAT", "copied"})
+    std::filesystem::remove(data_dir / storage::kTableLossPermission, ignored);
+    for (const char* const name : {"journal", "store", storage::EndMark::kName, "FORMAT", "copied"})
         LVT_TRY(move_if_present(files, data_dir / name, target / name));
     // With this mark a single broker opens the directory like a backup (storage/store_copy.h).
     const std::string all_commits = fmt::format("{}\n", std::numeric_limits<std::uint64_t>::max());
     LVT_TRY(storage::store_file(files, target / "copied", all_commits));
-    std::error_code ignored;
-    for (const char* const name : {"ballast", "scratch", "copying"})
-        std::filesystem::remove_all(data_dir / name, ignored);
     // The identity moves last: until then, set_aside_if_due() recognises an interrupted move.
     return move_if_present(files, data_dir / kIdentityDirectory, target / kIdentityDirectory);
+}
+
+Result<void> request_set_aside(const std::filesystem::path& data_dir, std::string_view reason) {
+    const auto state = load_member(data_dir);
+    if (state.has_error()) return state.error();
+    if (!*state) return Error{ErrorKind::corrupt, std::string(reason)};
+    storage::PosixFs files;
+    const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
+    LVT_TRY(files.make_directory(target));
+    (void)storage::store_file(files, target / kReasonFile, reason);
+    return files.sync_directory(data_dir);
 }
 
 Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& log) {
     const auto state = load_member(data_dir);
     if (state.has_error()) return state.error();
     if (!*state) return {};
-    const auto begun = storage::PosixFs().exists(set_aside_directory(data_dir, (*state)->id));
+    storage::PosixFs files;
+    const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
+    const auto begun = files.exists(target);
     if (begun.has_error()) return begun.error();
-    if (*begun) return set_aside(data_dir, "an earlier start has found damaged data", log);
+    if (*begun) {
+        const auto reason = storage::load_file(files, target / kReasonFile, kReasonBytesMax);
+        const std::optional<Bytes> text = reason.has_value() ? *reason : std::nullopt;
+        return set_aside(data_dir, text.value_or("an earlier start has found damaged data"), log);
+    }
+    cluster::StateFile identity(files, data_dir / kIdentityDirectory);
+    if (const auto loaded = identity.load(); loaded.has_error()) {
+        if (loaded.error().kind != ErrorKind::corrupt) return loaded.error();
+        if (can_set_aside(data_dir)) return set_aside(data_dir, loaded.error().message, log);
+        // A member's votes are in its journal, so the second copy lacks nothing that Raft needs.
+        log.log(LogLevel::warning, "cluster: {}; its backup is used", loaded.error().message);
+        return identity.store((*state)->encode());
+    }
     if (!permits_hole(data_dir) || !can_set_aside(data_dir)) return {};
-    return set_aside(data_dir, "a member must not start with a hole in its journal", log);
+    return set_aside(data_dir, "a member must not start with a hole in its data", log);
 }
 
 Result<std::vector<SetAside>> list_set_aside(const std::filesystem::path& data_dir) {

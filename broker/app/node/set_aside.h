@@ -18,6 +18,17 @@ struct SetAside {
     cluster::NodeState state;
 };
 
+/// Empty files in a directory set-aside-ID.
+enum class SetAsideMark : std::uint8_t {
+    /// The cluster has everything that the directory can supply.
+    disposable,
+    /// Messages of queues that are not replicated may be lost, and no operator has accepted that.
+    incomplete,
+};
+[[nodiscard]] Result<void> put_mark(const std::filesystem::path& directory, SetAsideMark mark);
+[[nodiscard]] bool has_mark(const std::filesystem::path& directory, SetAsideMark mark);
+void remove_mark(const std::filesystem::path& directory, SetAsideMark mark);
+
 /// Whether the directory belongs to a member whose cluster has a majority without it.
 [[nodiscard]] bool can_set_aside(const std::filesystem::path& data_dir);
 
@@ -25,8 +36,13 @@ struct SetAside {
 [[nodiscard]] Result<void> set_aside(
     const std::filesystem::path& data_dir, std::string_view reason, LogSink& log);
 
-/// Completes a move that a crash has interrupted. It also sets the data aside if the operator has
-/// permitted a hole in the journal, because a replica with a hole would lose messages as a leader.
+/// Makes the next start set the data aside. The store may still be open.
+[[nodiscard]] Result<void> request_set_aside(
+    const std::filesystem::path& data_dir, std::string_view reason);
+
+/// Sets the data aside if that was requested or interrupted, or if the member's identity is
+/// damaged. It also does so if the operator has permitted the loss of data, because a replica with
+/// a hole would lose messages as a leader.
 [[nodiscard]] Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& log);
 
 /// Returns the data that has been set aside, the most recent last.

@@ -78,6 +78,8 @@ struct Ended {
     int exit_code = 0;
     /// Its data was given up, and it begins anew.
     bool restart = false;
+    /// It begins anew in order to set its data aside, and serves clients again at once.
+    bool rejoin = false;
 };
 
 Ended serve_once(
@@ -90,8 +92,13 @@ Ended serve_once(
     options.app_stopped = app_stopped;
     // Peer discovery learns late that the configuration is wrong.
     std::atomic<int> exit_code{kFailedExitCode};
+    std::atomic<bool> rejoin{false};
     options.on_fatal = [&](const Error& error) {
         if (error.kind == ErrorKind::invalid) exit_code = kConfigExitCode;
+        if (!rejoin) main_loop.request_stop();
+    };
+    options.on_rejoin_requested = [&] {
+        rejoin = true;
         main_loop.request_stop();
     };
     options.on_ready = [&main_loop] { main_loop.report_ready(); };
@@ -108,8 +115,10 @@ Ended serve_once(
     background.release_caller();
 
     main_loop.wait_for_stop([&] { announce(**application, recent_log); });
-    if (!restart) notify_service_manager("STOPPING=1");
+    const bool rejoins = rejoin;
+    if (!restart && !rejoins) notify_service_manager("STOPPING=1");
     (*application)->stop();
+    if (rejoins) return {0, true, true};
     if ((*application)->failed()) return {exit_code.load()};
     return {0, restart.load()};
 }
@@ -143,10 +152,11 @@ int run_serve(const ConfigArguments& arguments) {
     const PidFile pid_file(config->pid_file, recent_log);
     MainLoop main_loop(
         arguments.until_input_ends ? STDIN_FILENO : -1, [&log] { (*log)->reopen(); });
-    for (bool app_stopped = false;; app_stopped = true) {
+    for (bool app_stopped = false;;) {
         const Ended ended =
             serve_once(*config, **log, recent_log, app_stopped, main_loop, background);
         if (!ended.restart) return ended.exit_code;
+        app_stopped = !ended.rejoin;
         // A reset makes a standalone node blank, and a blank node with a secret listens for peers.
         if (wants_cluster(*config)) continue;
         Result<Config> again = load_process_config(arguments);

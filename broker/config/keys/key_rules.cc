@@ -191,6 +191,9 @@ const KeyRule
             {"store.ballast_size",
              nullptr,
              TAKE(take_journal_bytes(value, d.config.storage.ballast_bytes))},
+            {"store.verify_interval",
+             "86400000",
+             TAKE(take_milliseconds(value, 0, d.config.storage.verify_interval))},
 
             {"close_barrier.enabled", "true", TAKE(parse_boolean(value, d.config.close_barrier))},
             {"delivery_slow_start.enabled",

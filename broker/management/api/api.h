@@ -61,6 +61,8 @@ struct NodeFacts {
     bool listeners_suspended = false;
     /// Says why clients that connect would not be served. It is empty if they would be.
     std::string cannot_serve = {};
+    /// One sentence for each damaged queue or file, and for a disk that hangs.
+    std::vector<std::string> storage_problems = {};
 };
 
 struct ApiOptions {

@@ -1,5 +1,7 @@
 #include "broker/management/api/node_facts.h"
 
+#include "broker/management/json/json_values.h"
+
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
@@ -39,6 +41,39 @@ constexpr Number kNumbers[] = {
     {"fd_total", &NodeFacts::files_max},
 };
 
+const json::array& fact_list(const json::object& from, std::string_view key) {
+    static const json::array none;
+    const json::value* const value = from.if_contains(key);
+    return value && value->is_array() ? value->get_array() : none;
+}
+
+void encode_storage_facts(const ToldFacts& facts, json::object& out) {
+    json::array commits;
+    for (const auto& [id, commit] : facts.commits)
+        commits.push_back(json::object{{"node", id}, {"start", commit.start}, {"lsn", commit.lsn}});
+    out["commits"] = std::move(commits);
+    out["storage_problems"] = json_texts(facts.storage_problems);
+    out["disk_stalled"] = facts.disk_stalled;
+    out["damaged"] = facts.is_damaged;
+    out["copying"] = facts.is_copying;
+    out["message_clock"] = facts.message_clock_ms;
+    out["message_clock_in_use"] = facts.message_clock_in_use;
+}
+
+void decode_storage_facts(const json::object& from, ToldFacts& out) {
+    for (const json::value& one : fact_list(from, "commits")) {
+        if (const json::object* const row = one.if_object())
+            out.commits[number(*row, "node")] = {number(*row, "start"), number(*row, "lsn")};
+    }
+    for (const json::value& one : fact_list(from, "storage_problems"))
+        if (one.is_string()) out.storage_problems.emplace_back(one.get_string());
+    out.disk_stalled = is_set(from, "disk_stalled");
+    out.is_damaged = is_set(from, "damaged");
+    out.is_copying = is_set(from, "copying");
+    out.message_clock_ms = number(from, "message_clock");
+    out.message_clock_in_use = is_set(from, "message_clock_in_use");
+}
+
 }  // namespace
 
 bool needs_this_node(const std::vector<MemberFacts>& members) {
@@ -75,6 +110,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"knows_shards", facts.knows_shards},
         {"replicates_by_policy", facts.replicates_by_policy}};
     for (const Number& one : kNumbers) out[one.key] = facts.*one.member;
+    encode_storage_facts(facts, out);
     return json::serialize(out);
 }
 
@@ -102,6 +138,7 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     out.accepts_clients = is_set(*from, "accepts_clients");
     out.under_maintenance = is_set(*from, "under_maintenance");
     out.clock_ms = number(*from, "clock");
+    decode_storage_facts(*from, out);
     out.product = fact_text(*from, "product");
     out.version = fact_text(*from, "version");
     if (const json::value* const links = from->if_contains("links"); links && links->is_array()) {

@@ -3,12 +3,19 @@
 
 #include "broker/management/api/api.h"
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace lvt::broker {
+
+/// A commit that a member had made durable, and the start number of the process that said so.
+struct StoredCommit {
+    std::uint64_t start = 0;
+    std::uint64_t lsn = 0;
+};
 
 /// What a node tells of itself.
 struct ToldFacts : NodeFacts {
@@ -22,6 +29,17 @@ struct ToldFacts : NodeFacts {
     std::uint64_t feature_level = 0;
     /// Its system clock, in milliseconds since 1970; 0 if its version does not report it.
     std::uint64_t clock_ms = 0;
+    /// The clock that measures TTLs and delays, in the same unit; 0 if it is not known yet.
+    std::uint64_t message_clock_ms = 0;
+    /// A message may depend on that clock.
+    bool message_clock_in_use = true;
+    bool disk_stalled = false;
+    /// It waits to set its data aside.
+    bool is_damaged = false;
+    /// One of its replicas lacks messages.
+    bool is_copying = false;
+    /// The highest commit that it knows of each member, itself included, by the member's ID.
+    std::map<std::uint64_t, StoredCommit> commits = {};
     /// The ids of the members to which its connections work in both directions, and its own.
     std::vector<std::uint64_t> links = {};
 };

@@ -217,12 +217,22 @@ void check_cluster_size(const CallPtr& call) {
         {{"online", online}, {"target", target}});
 }
 
+void check_storage(const CallPtr& call) {
+    const std::vector<std::string> problems = call->api.node_facts().storage_problems;
+    if (problems.empty()) return pass(call);
+    fail(call, json_text(problems.front()), {{"problems", json_texts(problems)}});
+}
+
 void check_node(const CallPtr& call) {
     if (!call->names.empty() && call->names[0] != call->api.options.node_name)
         return call->not_found();
     const NodeFacts facts = call->api.node_facts();
     if (!facts.cannot_serve.empty())
         return call->value(json::object{{"status", "failed"}, {"reason", facts.cannot_serve}});
+    if (!facts.storage_problems.empty()) {
+        return call->value(
+            json::object{{"status", "failed"}, {"reason", json_text(facts.storage_problems[0])}});
+    }
     if (!facts.memory_alarm && !facts.disk_alarm) return pass(call);
     call->value(json::object{{"status", "failed"}, {"reason", "resource alarm(s) in effect"}});
 }
@@ -237,6 +247,7 @@ constexpr Endpoint kHealthEndpoints[] = {
      check_certificates},
     {Verb::get, "/health/checks/port-listener/{port}", kAnyone, check_port},
     {Verb::get, "/health/checks/protocol-listener/{protocol}", kAnyone, check_protocol},
+    {Verb::get, "/health/checks/storage", kAnyone, check_storage},
     {Verb::get, "/health/checks/virtual-hosts", kAnyone, check_vhosts},
     {Verb::get, "/health/checks/node-is-mirror-sync-critical", kAnyone, check_mirrors},
     {Verb::get, "/health/checks/node-is-quorum-critical", kAnyone, check_quorum},

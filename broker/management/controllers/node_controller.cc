@@ -282,6 +282,7 @@ json::object told_node_json(
         {"mem_alarm", facts.memory_alarm},
         {"disk_free_limit", facts.disk_free_limit_bytes},
         {"disk_free_alarm", facts.disk_alarm},
+        {"storage_problems", json_texts(facts.storage_problems)},
         {"proc_total", kProcessesMax},
         {"rates_mode", "basic"},
         {"uptime", facts.uptime_ms},

@@ -98,4 +98,10 @@ json::array json_table(amqp::TableView table) {
 
 json::array json_table(const amqp::Table& table) { return json_table(table.view()); }
 
+boost::json::array json_texts(const std::vector<std::string>& strings) {
+    boost::json::array out;
+    for (const std::string& one : strings) out.emplace_back(json_text(one));
+    return out;
+}
+
 }  // namespace lvt::broker

@@ -8,6 +8,9 @@
 #include <boost/json/string.hpp>
 #include <boost/json/value.hpp>
 
+#include <string>
+#include <vector>
+
 namespace lvt::broker {
 
 /// JSON holds UTF-8 alone: octets that are none become U+FFFD.
@@ -17,5 +20,8 @@ namespace lvt::broker {
 /// list of its octets.
 [[nodiscard]] boost::json::array json_table(amqp::TableView table);
 [[nodiscard]] boost::json::array json_table(const amqp::Table& table);
+
+/// Returns an array of the strings, each converted as by json_text().
+[[nodiscard]] boost::json::array json_texts(const std::vector<std::string>& strings);
 
 }  // namespace lvt::broker

@@ -169,7 +169,10 @@ constexpr Column<QueueEntry> kQueueColumns[] = {
     {"synchronised_slave_pids", mirrors<true>},
     {"mirror_pids", mirrors<false>},
     {"synchronised_mirror_pids", mirrors<true>},
-    {"state", [](const QueueEntry&, const Context&) -> json::value { return "running"; }},
+    {"state",
+     [](const QueueEntry& queue, const Context&) -> json::value {
+         return contents_of(queue).is_damaged() ? "damaged" : "running";
+     }},
     {"type",
      [](const QueueEntry& q, const Context&) -> json::value {
          return q.settings.type == QueueType::classic ? "classic" : "quorum";

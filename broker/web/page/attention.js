@@ -30,6 +30,9 @@ function ofNode(node) {
       `${bytes(node.disk_free)} left, less than ${bytes(node.disk_free_limit)}.`],
   ];
   const about = {bad: true, subject: node.name, href: '#/nodes'};
+  for (const problem of node.storage_problems ?? []) {
+    all.push([problem, true, `reports that ${problem}.`]);
+  }
   return all.filter(([, is]) => is).map(([kind, , text]) =>
     ({...about, key: `${kind} ${node.name}`, text: ` ${text}`}));
 }

@@ -35,6 +35,7 @@ export type ClusterNode = {
   name: string, running: boolean, uptime: number,
   mem_used: number, mem_limit: number, mem_alarm: boolean,
   disk_free: number, disk_free_limit: number, disk_free_alarm: boolean,
+  storage_problems?: string[],
   fd_used: number, fd_total: number,
 };
 

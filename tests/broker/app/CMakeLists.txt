@@ -11,6 +11,13 @@ leveret_test(leveret_app_test
     LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery
     LABELS concurrent)
 
+leveret_test(replica_guard_test
+    SOURCES
+        cluster/cluster_clock_test.cc
+        cluster/replica_guard_test.cc
+    LIBRARIES leveret_app leveret_management leveret_sim_broker
+    SEEDED DamageSimulation.TheClusterLosesNothingAndReturnsToThreeReplicas)
+
 # A program of its own: it replaces operator new.
 leveret_test(leveret_allocation_test
     SOURCES allocation_test.cc

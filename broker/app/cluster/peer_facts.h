@@ -1,0 +1,24 @@
+// The facts that the other members have last reported, decoded.
+#pragma once
+
+#include "broker/management/api/node_facts.h"
+#include "cluster/raft/types.h"
+
+#include <optional>
+#include <vector>
+
+namespace lvt::broker {
+
+struct ClusterStatus;
+
+struct PeerFacts {
+    cluster::NodeId id;
+    bool running = false;
+    bool voter = false;
+    /// Nothing if the member has not reported since this node started.
+    std::optional<ToldFacts> facts;
+};
+
+[[nodiscard]] std::vector<PeerFacts> peer_facts(const ClusterStatus& cluster);
+
+}  // namespace lvt::broker

@@ -1,0 +1,175 @@
+#include "broker/app/node/queue_rescue.h"
+
+#include "broker/app/node/durable_storage.h"
+#include "broker/app/node/set_aside.h"
+#include "broker/core/commit/queue_log.h"
+#include "broker/core/core.h"
+#include "broker/core/message/message_record.h"
+#include "broker/core/queue/page_codec.h"
+#include "broker/core/topology/topology.h"
+#include "protocol/base/random.h"
+#include "storage/durable_file.h"
+#include "storage/posix_fs.h"
+
+#include <fmt/format.h>
+
+#include <condition_variable>
+#include <future>
+#include <limits>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+namespace lvt::broker {
+namespace {
+
+constexpr std::size_t kRescueReadBytes = 1 << 20;
+constexpr std::uint64_t kRescueMemoryBytes = 8 << 20;
+constexpr std::uint64_t kLastLsn = std::numeric_limits<std::uint64_t>::max();
+
+/// The old store, with calls that block.
+class OldStore {
+public:
+    OldStore(std::filesystem::path directory, LogSink& log)
+        : directory_(std::move(directory)), log_(log) {}
+
+    Result<void> open() {
+        storage::StoreOptions options;
+        options.dir = directory_;
+        options.ballast_bytes = 0;
+        options.segment_bytes = options.memtable_bytes = options.cache_bytes = kRescueMemoryBytes;
+        options.open_tables_max = 32;
+        options.marks_end = true;
+        CoreOptions core_options;
+        core_options.durable = true;
+        store_.reset();
+        core_ = std::make_unique<Core>(std::move(core_options), 1, random_, log_);
+        store_ = make_durable_store(std::move(options), log_);
+        LVT_TRY(store_->recover(core_->recovery(storage::Lsn{kLastLsn})));
+        storage::StoreEvents events;
+        events.on_durable = events.on_want_snapshot = events.on_retired = [](storage::Lsn) {};
+        events.on_read = [this](storage::ColdBatch batch) { deliver(std::move(batch)); };
+        events.on_fatal = [this](Error error) { deliver(std::move(error)); };
+        return store_->start(std::move(events));
+    }
+
+    const Topology& topology() const { return core_->topology(); }
+
+    Result<storage::ColdBatch> read(storage::QueueUid queue, storage::Seq from, storage::Seq to) {
+        store_->read(queue, from, to, kRescueReadBytes);
+        std::unique_lock lock(mutex_);
+        arrived_.wait(lock, [this] { return result_.has_value(); });
+        return std::exchange(result_, std::nullopt).value_or(Error{});
+    }
+
+    Result<void> repair() {
+        const auto repaired = std::make_shared<std::promise<Result<void>>>();
+        store_->repair([repaired](Result<void> result) { repaired->set_value(std::move(result)); });
+        return repaired->get_future().get();
+    }
+
+private:
+    void deliver(Result<storage::ColdBatch> result) {
+        const std::lock_guard lock(mutex_);
+        if (!result_ || result_->has_value()) result_ = std::move(result);
+        arrived_.notify_one();
+    }
+
+    const std::filesystem::path directory_;
+    LogSink& log_;
+    SystemRandom random_;
+    std::mutex mutex_;
+    std::condition_variable arrived_;
+    std::optional<Result<storage::ColdBatch>> result_;  // guarded by mutex_
+    std::unique_ptr<Core> core_;
+    /// Its threads use the members above.
+    std::shared_ptr<storage::DurableStore> store_;
+};
+
+Result<void> permit_all_loss(const std::filesystem::path& directory) {
+    storage::PosixFs files;
+    LVT_TRY(files.make_directory(directory / "journal"));
+    const std::string holes = fmt::format("without-1-{}", kLastLsn);
+    LVT_TRY(storage::store_file(files, directory / "journal" / holes, ""));
+    return storage::store_file(files, directory / storage::kTableLossPermission, "");
+}
+
+/// Each permission covers one hole, so a journal with several holes needs several attempts.
+Result<void> open_with_loss(OldStore& old, const std::filesystem::path& directory) {
+    (void)storage::PosixFs().remove(directory / "FORMAT");
+    Result<void> opened = old.open();
+    for (std::string before; opened.has_error() && opened.error().kind == ErrorKind::corrupt;) {
+        if (std::exchange(before, opened.error().message) == opened.error().message) break;
+        LVT_TRY(put_mark(directory, SetAsideMark::incomplete));
+        LVT_TRY(permit_all_loss(directory));
+        opened = old.open();
+    }
+    return opened;
+}
+
+/// Returns the number of messages that were stored.
+Result<std::uint64_t> copy_messages(
+    const QueueRescue& rescue, OldStore& old, const QueueRecord& record, storage::Target next) {
+    MessagePool pool;
+    SystemRandom random;
+    std::uint64_t copied = 0;
+    for (bool repaired = false; next.seq < record.next_seq();) {
+        const Result<storage::ColdBatch> batch = old.read(next.queue, next.seq, record.next_seq());
+        if (batch.has_error()) return batch.error();
+        if (!batch->damage.empty()) {
+            if (std::exchange(repaired, true)) return Error{ErrorKind::corrupt, batch->damage};
+            LVT_TRY(old.repair());
+            continue;
+        }
+        storage::RecordWriter out;
+        const LoadedBatch loaded = load(pool, *batch);
+        for (const LoadedBatch::Stored& stored : loaded.messages) {
+            if (!record.lives(stored.seq) || stored.message.has_error()) continue;
+            const Message& message = **stored.message;
+            const storage::Target target{next.queue, stored.seq};
+            // The highest bit keeps the ID apart from those that a node derives from its commits.
+            const std::uint64_t body_id =
+                is_in_pieces(message) ? random.next() | ~(kLastLsn >> 1) : 0;
+            write_whole(out, message, {&target, 1}, stored.header, body_id);
+            ++copied;
+        }
+        if (!out.empty() && !rescue.store(out.take()))
+            return Error{ErrorKind::io, "the node stops"};
+        next.seq = batch->covered;
+    }
+    return copied;
+}
+
+Result<void> rescue_queue(const QueueRescue& rescue, OldStore& old, storage::Target from) {
+    const QueueRecord* const record = old.topology().find_record(from.queue);
+    if (!record) return {};
+    from.seq = std::min(std::max(from.seq, record->settled().floor()), record->next_seq());
+    std::uint64_t expected = 0;
+    for (const storage::SeqRun& run :
+         record->settled().missing({from.seq, record->next_seq() - from.seq}))
+        expected += run.count;
+    const Result<std::uint64_t> copied = copy_messages(rescue, old, *record, from);
+    if (copied.has_error() && copied.error().kind != ErrorKind::corrupt) return copied.error();
+    if (copied.has_error() || *copied < expected)
+        LVT_TRY(put_mark(rescue.directory, SetAsideMark::incomplete));
+    storage::RecordWriter state;
+    write_state(state, record->state(from.queue));
+    if (!rescue.store(state.take())) return Error{ErrorKind::io, "the node stops"};
+    // A store that has failed answers no further read.
+    return copied.has_error() ? old.open() : Result<void>();
+}
+
+}  // namespace
+
+Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log) {
+    OldStore old(rescue.directory, log);
+    Result<void> result = open_with_loss(old, rescue.directory);
+    for (const storage::Target& queue : rescue.queues)
+        if (result.has_value()) result = rescue_queue(rescue, old, queue);
+    if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
+    log.log(LogLevel::error, "cluster: {}", result.error().message);
+    return put_mark(rescue.directory, SetAsideMark::incomplete);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,63 @@
+"""A damaged table on a single broker, and a sample of the seeds of file_faults.py."""
+
+import json
+import unittest
+
+import pika
+
+import file_faults
+import leveret_broker
+from cluster_nodes import await_true
+from file_faults import ctl, flip_bit, publish, take_all
+from leveret_broker import BrokerCase, needs_own_broker
+
+
+@needs_own_broker
+class DamagedTable(BrokerCase):
+    durable = True
+    settings = ("journal.size=4MB",)
+
+    def large_tables(self):
+        return sorted(path for path in self.broker.data_dir.glob("store/*.sst")
+                      if path.stat().st_size > 500_000)
+
+    def test_only_its_queue_stops_and_one_command_keeps_the_other_messages(self):
+        data = self.broker.data_dir
+        publish(self.broker, range(100))
+        publish(self.broker, range(5), "other")
+        await_true(lambda: len(self.large_tables()) > 1, self.broker.log_text)
+        self.broker.stop()
+        table = self.large_tables()[0]
+        flip_bit(table, table.stat().st_size // 2)
+        self.broker.start()
+
+        numbers = []
+        with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "damaged messages"):
+            take_all(self.broker, numbers)
+        self.assertEqual(list(range(5)), take_all(self.broker, [], "other"))
+        self.broker.await_log("queue 'q' in vhost '/' cannot read")
+        self.assertIn("queue 'q' in vhost '/'", ctl(data, "node_health_check").stderr)
+        self.assertIn("q\tdamaged", ctl(data, "list_queues", "name", "state").stdout)
+        self.assertNotEqual(0, ctl(data, "backup", str(self.directory / "refused")).returncode)
+
+        rows = json.loads(ctl(data, "discard_damaged_messages", "--formatter", "json").stdout)
+        self.assertEqual([{"vhost": "/", "name": "q", "discarded": 1}], rows)
+        self.assertEqual(0, ctl(data, "node_health_check").returncode)
+        self.assertEqual(0, ctl(data, "backup", str(self.directory / "copy")).returncode)
+        take_all(self.broker, numbers)
+        self.assertEqual(99, len(numbers))
+        self.assertEqual(sorted(set(numbers)), numbers)
+
+
+@needs_own_broker
+class SeededFaults(unittest.TestCase):
+    def test_a_member_of_three(self):
+        file_faults.play("cluster", 1)
+
+    def test_a_single_broker(self):
+        for seed in range(1, 4):
+            file_faults.play("single", seed)
+
+
+if __name__ == "__main__":
+    leveret_broker.main()

@@ -1,0 +1,131 @@
+"""A queue's leader whose disk hangs or is full, whose machine sleeps, or whose clock is wrong."""
+
+import json
+import signal
+import struct
+import subprocess
+import time
+from pathlib import Path
+
+import pika
+
+import leveret_broker
+from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from leveret_broker import needs_own_broker
+from released import clock_at
+
+PERSISTENT = pika.BasicProperties(delivery_mode=2)
+HOUR_S = 3600
+
+
+@needs_own_broker
+class LeaderFaults(OperateCase):
+    """The first node leads the queue "q"."""
+
+    def start(self, environments, arguments=None):
+        self.group = Cluster(self.directory, 3, 3, replicate="durable")
+        self.addCleanup(self.group.close)
+        self.nodes = self.group.nodes
+        for node, environment in zip(self.nodes, environments):
+            node.environment = environment
+        self.group.start()
+        self.group.await_ready()
+        self.channel(self.nodes[0]).queue_declare("q", durable=True, arguments=arguments)
+        self.ctl(self.nodes[0], "await_online_quorum_plus_one")
+        self.await_leader(self.nodes[0])
+
+    def start_with_faults(self):
+        library = self.directory / "host_faults.so"
+        subprocess.run(["gcc", "-O1", "-shared", "-fPIC", "-o", library,
+                        Path(__file__).with_name("host_faults.c")], check=True)
+        self.faults = self.directory / "faults"
+        self.faults.write_bytes(bytes(16))
+        self.start([{"LD_PRELOAD": str(library), "LEVERET_FAULTS": str(self.faults)}])
+
+    def set_faults(self, hangs=False, suspended_s=0):
+        with open(self.faults, "r+b") as file:
+            file.write(struct.pack("=qq", hangs, suspended_s))
+
+    def logs(self):
+        return "".join(f"\n== {node.name}\n{node.log()}" for node in self.nodes)
+
+    def channel(self, node):
+        connection = connect(node)
+        self.addCleanup(hang_up, connection)
+        channel = connection.channel()
+        channel.confirm_delivery()
+        return channel
+
+    def await_leader(self, *nodes):
+        def leads():
+            rows = self.ctl(nodes[0], "-q", "quorum_status", "q", "--formatter", "json")
+            return any(row["Raft State"] == "leader" and row["Node Name"] in map(self.name, nodes)
+                       for row in map(dict, json.loads(rows)))
+        await_true(leads, self.logs)
+
+    def test_a_leader_with_a_hung_or_full_disk_hands_over(self):
+        self.start_with_faults()
+        first, *others = self.nodes
+        self.set_faults(hangs=True)
+        self.channel(others[0]).basic_publish("", "q", b"confirmed", PERSISTENT)
+        first.await_log("because its disk does not complete writes")
+        self.assertIn("does not complete writes", self.ctl(first, "node_health_check", code=69))
+        self.set_faults(hangs=False)
+        first.await_log("the disk completes writes again")
+
+        self.await_leader(*others)
+        for node in others:
+            self.ctl(node, "set_disk_free_limit", "1000000GB")
+        self.await_leader(first)
+        self.assertIn("because its disk is full", self.logs())
+        self.assertEqual(b"confirmed", self.channel(first).basic_get("q")[2])
+
+    def test_a_leader_that_wakes_from_suspension_delivers_nothing_again(self):
+        self.start_with_faults()
+        first, second, _ = self.nodes
+        other = self.channel(second)
+        for number in range(5):
+            other.basic_publish("", "q", b"%d" % number, PERSISTENT)
+        old = self.channel(first)
+        old.basic_qos(prefetch_count=1)
+        deliveries = old.consume("q")
+        held = next(deliveries)[0]
+        first.broker.process.send_signal(signal.SIGSTOP)
+        began = time.monotonic()
+        # The leader reads this acknowledgement first when it wakes, and has credit again.
+        old.basic_ack(held.delivery_tag)
+        await_true(lambda: other.basic_get("q", auto_ack=True)[2] == b"4", self.logs)
+        time.sleep(1 - (time.monotonic() - began) % 1)
+        self.set_faults(suspended_s=round(time.monotonic() - began))
+        first.broker.process.send_signal(signal.SIGCONT)
+        other.basic_publish("", "q", b"new", PERSISTENT)
+        self.assertEqual(b"new", next(deliveries)[2])
+
+    def test_new_leaders_with_wrong_clocks_neither_drop_nor_stall_messages(self):
+        self.start([], {"x-message-ttl": HOUR_S * 500})
+        first, ahead, behind = self.nodes
+        for node, skew_s in ((ahead, HOUR_S), (behind, -HOUR_S)):
+            self.channel(first).basic_publish("", "q", b"stays", PERSISTENT)
+            node.stop()
+            node.environment = clock_at(int(time.time()) + skew_s, self.directory)
+            self.group.start([node])
+            node.await_ready()
+            node.await_log("to that of the other members")
+        self.channel(first).queue_declare("short", durable=True)
+        for node in (ahead, behind):
+            self.channel(first).basic_publish(
+                "", "short", b"expires", pika.BasicProperties(delivery_mode=2, expiration="2000"))
+            # A node with a disk alarm hands its queues to the one node without.
+            for other in self.others(self.group, node):
+                self.ctl(other, "set_disk_free_limit", "1000000GB")
+            self.await_leader(node)
+            for other in self.others(self.group, node):
+                self.ctl(other, "set_disk_free_limit", "1MB")
+            channel = self.channel(node)
+            await_true(lambda channel=channel: channel.queue_declare(
+                "short", passive=True).method.message_count == 0, self.logs)
+            self.assertEqual(2, channel.queue_declare("q", passive=True).method.message_count)
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
