@@ -8,6 +8,7 @@ import unittest
 
 import pika
 
+import file_faults
 from cluster_nodes import Node, OperateCase, PortHolder, await_true, connect, hang_up
 from leveret_broker import Broker, needs_own_broker
 
@@ -176,26 +177,54 @@ class DamagedMemberTest(ReplicaCase):
         self.group.start(self.nodes[:1])
         for node in self.nodes[1:]:
             node.await_log("has no majority")
+            self.assertIn("set aside", self.ctl(node, "node_health_check", code=69))
             self.assertEqual(1, len(set_aside(node)))
             self.assertIsNone(node.broker.port)
 
-    def test_queues_that_are_not_replicated_are_left_to_the_operator(self):
+    def test_queues_that_are_not_replicated_stay_with_the_node(self):
         node = self.nodes[2]
-        self.channel(node).queue_declare("local", durable=True)
+        channel = self.channel(node)
+        channel.queue_declare("local", durable=True)
+        channel.queue_bind("local", "amq.fanout")
         self.publish(node, bodies(100, 105), "local")
         self.damage(node)
         self.restart(node)
-        node.await_log("queue 'local' in vhost '/' is not replicated")
-        [old] = set_aside(node)
-        self.group.await_members(4, running=3)
-        self.ctl(node, "forget_cluster_node", old.name.removeprefix("set-aside-"))
-        node.await_log("is kept, because")
-        await_true(lambda: "local" not in self.ctl(node, "list_queues", "name"), self.logs)
-        salvage = shutil.copytree(old, self.directory / "salvage")
-        (salvage / "journal" / "without-1-100000").touch()
-        self.restore(salvage, node, "--queue", "^local$")
-        self.assertEqual(bodies(100, 105), self.take_all(node, "local"))
+        node.await_log("queue 'local' in vhost '/' is restored")
+        self.group.await_members(3)
+        self.channel(self.nodes[0]).basic_publish("amq.fanout", "", bodies(105, 106)[0], PERSISTENT)
+        # Nothing tells which queues the unreadable commit concerned.
+        self.assertIn("may have lost messages", self.ctl(node, "node_health_check", code=69))
+        self.ctl(node, "discard_damaged_messages")
+        node.await_log("the replicas are complete again")
+        node.broker.kill()
+        self.restart(node)
+        self.assertEqual(bodies(100, 106), self.take_all(node, "local"))
         self.assertEqual(bodies(0, 50), self.take_all(node))
+
+
+@needs_own_broker
+class DamageWhileRunningTest(ReplicaCase):
+    settings = ("journal.size=4MB", "store.verify_interval=500")
+
+    def test_a_damaged_table_and_a_damaged_identity_need_no_operator(self):
+        node = self.nodes[2]
+        file_faults.publish(node.broker, range(3), "local")
+        self.publish(self.nodes[0], [file_faults.body_of(number) for number in range(60)])
+
+        def tables():
+            return [path for path in node.data.glob("store/*.sst") if path.stat().st_size > 500_000]
+
+        await_true(tables, node.log)
+        file_faults.flip_bit(min(tables()), 250_000)
+        node.await_log("the replicas are complete again")
+        node.stop()
+        file_faults.flip_bit(node.data / "cluster" / "node", 20)
+        self.restart(node)
+        await_true(lambda: node.log().count("the replicas are complete again") == 2, node.log)
+        self.group.await_members(3)
+        self.assertEqual(list(range(3)), file_faults.take_all(node.broker, [], "local"))
+        replica = self.open_alone(self.back_up(node)[0]).broker
+        self.assertEqual(list(range(60)), file_faults.take_all(replica, []))
 
 
 @needs_own_broker
@@ -205,7 +234,7 @@ class CopiedMemberTest(ReplicaCase):
         shutil.copytree(node.data, target, ignore=shutil.ignore_patterns("ballast", "*.sock"))
         node.broker.process.send_signal(signal.SIGCONT)
 
-    def test_a_restored_member_catches_up_and_its_publishes_count(self):
+    def test_a_restored_member_rejoins_as_a_new_one_and_its_publishes_count(self):
         node = self.nodes[2]
         node.stop()
         copy = shutil.copytree(
@@ -217,6 +246,8 @@ class CopiedMemberTest(ReplicaCase):
         node.wipe()
         copy.rename(node.data)
         self.restart(node)
+        node.await_log("the data directory has been rolled back")
+        node.await_log("the replicas are complete again")
         self.publish(node, bodies(30, 50))
         self.assertEqual(bodies(0, 50), self.replica_of(node))
 

@@ -1,6 +1,8 @@
 """Disk alarms, reclaimed space, the reserve and the scratch file, on one node and on followers."""
 
+import contextlib
 import os
+import shutil
 import subprocess
 
 import leveret_broker
@@ -163,6 +165,40 @@ class SmallVolume(BrokerCase):
 
 
 @needs_own_broker
+class FullBtrfs(BrokerCase):
+    """A copy-on-write file system needs space even to overwrite a file."""
+
+    durable = True
+    settings = ("journal.size=8MB",)
+
+    def new_broker(self):
+        if reason := small_volume.lacks() or (not shutil.which("mkfs.btrfs") and "no btrfs-progs"):
+            self.skipTest(reason)
+        image, data = self.directory / "image", self.directory / "data"
+        with open(image, "wb") as file:
+            file.truncate(400 * MB)
+        data.mkdir()
+        subprocess.run(["mkfs.btrfs", "-q", image], check=True)
+        if subprocess.run(["mount", "-o", "loop", image, data], check=False).returncode != 0:
+            self.skipTest("btrfs cannot be mounted here")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", data], check=True)
+        return super().new_broker()
+
+    def test_a_broker_starts_and_its_backlog_can_be_consumed(self):
+        bodies = random_bodies(120)
+        publish(self.broker, bodies)
+        for part, end in ((bodies[:60], self.broker.stop), (bodies[60:], self.broker.kill)):
+            end()
+            with open(self.broker.data_dir / "filler", "ab") as filler:
+                for size in (16 * MB, MB, 4096):
+                    with contextlib.suppress(OSError):
+                        while True:
+                            os.posix_fallocate(filler.fileno(), filler.seek(0, os.SEEK_END), size)
+            self.broker.start()
+            self.assertTrue(part == list(consume(self.broker, len(part))))
+
+
+@needs_own_broker
 class Followers(OperateCase):
     def test_a_follower_without_clients_raises_its_alarm_and_reclaims_its_space(self):
         cluster = Cluster(self.directory, 3, 3, replicate=None)
@@ -186,6 +222,15 @@ class Followers(OperateCase):
         await_true(lambda: max(sizes()) < 2 * MB, sizes)
         follower.await_log("disk alarm cleared")
         publish(first.broker, [b"confirmed"])
+
+        # A restart of any member makes the follower write its file cluster/node.
+        volume.fill()
+        for node in cluster.nodes[1:]:
+            self.assertEqual(0, node.stop())
+            volume.fill()
+            cluster.start([node])
+            node.await_ready()
+        cluster.await_members(3)
 
 
 if __name__ == "__main__":

@@ -121,7 +121,7 @@ class FormationTest(unittest.TestCase):
         shutil.rmtree(robbed.data / "journal")
         before = {node["id"] for node in cluster.nodes[0].status()["leveret"]["members"]}
         cluster.start([robbed])
-        robbed.await_log("log is gone, by which this node may have voted")
+        robbed.await_log("is damaged: its end is missing")
         robbed.await_log("is a member no more")
         self.assertEqual(found, cluster.await_members(3))
         after = {node["id"] for node in robbed.status()["leveret"]["members"]}
