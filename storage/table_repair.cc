@@ -42,23 +42,44 @@ std::vector<LiveTable> idle_tables(const TableRepair& repair) {
     }
 }
 
-/// Positions the iterator at the first readable entry after the damage that follows `key`. Returns
-/// false if there is none. A seek fails exactly for the keys that lead into a damaged block.
-bool skip_damage(rocksdb::Iterator& entries, std::string key) {
+/// Returns the number in (after, last] with the most trailing zero bytes. A table's index has
+/// shortened keys, so such a number may be the only one that leads into a block.
+KeyNumber roundest(const KeyNumber& after, const KeyNumber& last) {
+    unsigned bits = 0;
+    while ((last >> (bits + 8)) != (after >> (bits + 8))) bits += 8;
+    return ((after >> bits) + 1) << bits;
+}
+
+std::unique_ptr<rocksdb::Iterator> entries_of(rocksdb::SstFileReader& table) {
+    rocksdb::ReadOptions options;
+    options.fill_cache = false;
+    return std::unique_ptr<rocksdb::Iterator>(table.NewIterator(options));
+}
+
+/// Returns an iterator at the first readable entry after the damage that follows `key`, or null. A
+/// seek fails exactly for the keys that lead into a damaged block.
+std::unique_ptr<rocksdb::Iterator> skip_damage(rocksdb::SstFileReader& table, std::string key) {
+    std::unique_ptr<rocksdb::Iterator> entries;
     KeyNumber failing = 0;
     for (const char byte : key) failing = failing << 8 | static_cast<unsigned char>(byte);
     const KeyNumber highest = (KeyNumber(1) << (8 * key.size())) - 1;
     const auto seek = [&](KeyNumber number) {
         for (std::size_t i = key.size(); i-- > 0; number >>= 8)
             key[i] = static_cast<char>(static_cast<unsigned>(number & 0xff));
-        entries.Seek(key);
-        return !entries.status().IsCorruption();
+        // An iterator that has failed may report the same error for a block that is intact.
+        entries = entries_of(table);
+        entries->Seek(key);
+        return !entries->status().IsCorruption();
     };
     // The steps grow slowly, so that they do not jump from one damaged block into another.
     KeyNumber working = failing;
     for (KeyNumber step = 1;; step += step / 8 + 1) {
-        if (working == highest) return false;
+        if (working == highest) return nullptr;
         working = highest - working < step ? highest : KeyNumber(working + step);
+        if (const KeyNumber round = roundest(failing, working); seek(round)) {
+            working = round;
+            break;
+        }
         if (seek(working)) break;
         failing = working;
     }
@@ -66,7 +87,8 @@ bool skip_damage(rocksdb::Iterator& entries, std::string key) {
         const KeyNumber middle = failing + (working - failing) / 2;
         (seek(middle) ? working : failing) = middle;
     }
-    return seek(working);
+    if (!seek(working)) entries.reset();
+    return entries;
 }
 
 /// Writes the readable entries of the table to the database again.
@@ -75,15 +97,12 @@ Result<void> rewrite_table(const TableRepair& repair, const LiveTable& table) {
     const rocksdb::Status opened = reader.Open(path_of(table).string());
     if (opened.IsCorruption() || opened.IsPathNotFound()) return {};
     LVT_TRY(repair_result(opened));
-    rocksdb::ReadOptions read_options;
-    read_options.fill_cache = false;
-    const std::unique_ptr<rocksdb::Iterator> entries(reader.NewIterator(read_options));
+    std::unique_ptr<rocksdb::Iterator> entries = entries_of(reader);
     rocksdb::WriteOptions write_options;
     write_options.disableWAL = true;
     rocksdb::WriteBatch batch;
     std::string key = table.smallestkey;
-    entries->SeekToFirst();
-    do {
+    for (entries->SeekToFirst(); entries; entries = skip_damage(reader, key)) {
         for (; entries->Valid(); entries->Next()) {
             key = entries->key().ToString();
             LVT_TRY(repair_result(batch.Put(repair.family, key, entries->value())));
@@ -91,8 +110,10 @@ Result<void> rewrite_table(const TableRepair& repair, const LiveTable& table) {
             LVT_TRY(repair_result(repair.db.Write(write_options, &batch)));
             batch.Clear();
         }
-    } while (entries->status().IsCorruption() && skip_damage(*entries, key));
-    if (!entries->status().IsCorruption()) LVT_TRY(repair_result(entries->status()));
+        if (entries->status().IsCorruption()) continue;
+        LVT_TRY(repair_result(entries->status()));
+        break;
+    }
     return repair_result(repair.db.Write(write_options, &batch));
 }
 

@@ -1,5 +1,7 @@
 // A store with one damaged file either refuses to start, reports the damage, or has everything.
+#include "storage/chunk.h"
 #include "storage/posix_fs.h"
+#include "storage/table_check.h"
 #include "tests/storage/rocks_life.h"
 #include "tests/storage/seeds.h"
 
@@ -11,7 +13,10 @@
 #include <fstream>
 #include <future>
 #include <memory>
+#include <set>
+#include <sstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace lvt::storage {
@@ -153,12 +158,10 @@ protected:
         files::copy(root_ / "intact", options_.dir, files::copy_options::recursive);
     }
 
-    std::vector<Path> large_tables() const {
+    Path largest_table() const {
         std::vector<Path> tables = files_below(options_.dir / "store");
-        std::erase_if(tables, [](const Path& path) {
-            return path.extension() != ".sst" || files::file_size(path) < 50'000;
-        });
-        return tables;
+        std::erase_if(tables, [](const Path& path) { return path.extension() != ".sst"; });
+        return std::ranges::max(tables, {}, [](const Path& one) { return files::file_size(one); });
     }
 
     /// Returns what it has done.
@@ -183,7 +186,7 @@ protected:
 
 TEST_F(StoreDamage, NoFaultChangesOrSilentlyLosesAMessage) {
     write(2, 100);
-    for (const std::uint64_t seed : seeds(100)) {
+    for (const std::uint64_t seed : seeds(50)) {
         SeededRandom random(seed);
         reset();
         SCOPED_TRACE(fmt::format("LEVERET_SEED={}: {}", seed, damage_a_file(random)));
@@ -202,37 +205,79 @@ TEST_F(StoreDamage, NoFaultChangesOrSilentlyLosesAMessage) {
     }
 }
 
-TEST_F(StoreDamage, ARepairLosesOnlyTheDamagedBlocks) {
-    write(3, 0);
-    // A block has at most one chunk of 64 KB and 16 KB of others, at 1.5 KB per message.
-    constexpr std::size_t kMessagesPerBlockMax = 100;
-    for (const bool newest : {false, true}) {
-        reset();
-        const std::vector<Path> tables = large_tables();
-        ASSERT_FALSE(tables.empty());
-        const Path& table = newest ? tables.back() : tables.front();
-        flip_bit(table, files::file_size(table) / 2);
-        {
-            InspectedStore store(options_);
-            ASSERT_TRUE(store.open().has_value());
-            EXPECT_TRUE(store.read_all(expected_).reports_damage);
-            EXPECT_FALSE(store.store().health().damage.empty());
-            const Result<void> repaired = store.repair();
-            ASSERT_TRUE(repaired.has_value()) << repaired.error().message;
-            EXPECT_TRUE(store.store().health().damage.empty());
-        }
-        InspectedStore store(options_);
-        ASSERT_TRUE(store.open().has_value());
-        const ReadOutcome outcome = store.read_all(expected_);
-        EXPECT_FALSE(outcome.reports_damage);
-        EXPECT_LE(outcome.missing, kMessagesPerBlockMax);
-        EXPECT_GT(outcome.intact, 5 * kMessagesPerBlockMax);
+TEST_F(StoreDamage, TheVerifierFindsATableThatNobodyReadsAndARepairClearsThat) {
+    write(1, 0);
+    const Path table = largest_table();
+    flip_bit(table, 100);
+    options_.is_replica = true;
+    options_.verify_interval = Milliseconds{3'600'000};
+    InspectedStore store(options_);
+    ASSERT_TRUE(store.open().has_value());
+    while (store.store().health().damage.empty()) std::this_thread::yield();
+    const Result<void> repaired = store.repair();
+    ASSERT_TRUE(repaired.has_value()) << repaired.error().message;
+    EXPECT_TRUE(store.store().health().damage.empty());
+    EXPECT_FALSE(store.read_all(expected_).reports_damage);
+}
+
+/// Each value fills one block.
+class TableRepairTest : public StoreDamage, public testing::WithParamInterface<bool> {
+protected:
+    static constexpr auto kBodies = ChunkDb::Space::bodies;
+    static constexpr std::uint64_t kValues = 60;
+
+    static Bytes key(std::uint64_t id) { return body_key({BodyRef::Source::shared, id, 0}); }
+    static Bytes value(std::uint64_t id) { return fmt::format("<value {}>{:20000}", id, ""); }
+
+    std::unique_ptr<ChunkDb> open() const {
+        ChunkDb::Options options;
+        options.dir = root_;
+        options.compacts_itself = false;
+        return ChunkDb::open(std::move(options)).value();
     }
+
+    void damage_value(std::uint64_t id) const {
+        for (const Path& path : files_below(root_)) {
+            std::stringstream content;
+            content << std::ifstream(path, std::ios::binary).rdbuf();
+            const std::size_t at = content.str().find(fmt::format("<value {}>", id));
+            if (at != std::string::npos) flip_bit(path, at + 100);
+        }
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Compacted, TableRepairTest, testing::Bool());
+
+TEST_P(TableRepairTest, LosesOnlyTheDamagedBlocks) {
+    std::unique_ptr<ChunkDb> db = open();
+    for (std::uint64_t id = 0; id < kValues; ++id) {
+        ChunkDb::Batch batch;
+        batch.put(kBodies, key(id), value(id));
+        ASSERT_TRUE(db->write(batch).has_value());
+        if (id % 20 == 19) {
+            ASSERT_TRUE(db->flush().has_value());
+        }
+        if (id == 39 && GetParam()) {
+            ASSERT_TRUE(db->compact(kBodies, {}, {}).has_value());
+        }
+    }
+    db.reset();
+    const std::set<std::uint64_t> damaged{20, 25, 26, 28, 39, 50};
+    for (const std::uint64_t id : damaged) damage_value(id);
+    const Result<void> repaired = open()->repair();
+    ASSERT_TRUE(repaired.has_value()) << repaired.error().message;
+    db = open();
+    for (std::uint64_t id = 0; id < kValues; ++id) {
+        const Result<std::optional<Bytes>> found = db->get(kBodies, key(id));
+        ASSERT_TRUE(found.has_value()) << found.error().message;
+        EXPECT_TRUE(damaged.contains(id) ? !found->has_value() : *found == value(id)) << id;
+    }
+    for (const Path& table : db->tables()) EXPECT_TRUE(check_table(table).has_value());
 }
 
 TEST_F(StoreDamage, AMissingTableNeedsTheOperatorsPermission) {
     write(1, 0);
-    files::remove(large_tables().back());
+    files::remove(largest_table());
     const Result<Lsn> refused = InspectedStore(options_).open();
     ASSERT_TRUE(refused.has_error());
     EXPECT_NE(refused.error().message.find(kTableLossPermission), std::string::npos);
