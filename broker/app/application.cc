@@ -53,6 +53,10 @@ CoreOptions core_options(
     options.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
     options.rules = config.rules;
     options.rules.node_name = config.node_name;
+    options.compatibility = config.compatibility;
+    options.features = config.features;
+    options.node_name = config.node_name;
+    options.consumer_timeout = config.consumer_timeout;
     options.close_barrier = config.close_barrier;
     options.slow_start_window = config.slow_start.enabled ? config.slow_start.initial_window : 0;
     options.slow_start_interval = config.slow_start.interval;
@@ -74,6 +78,9 @@ SessionOptions session_options(const Config& config) {
     SessionOptions options;
     options.product = config.server.product;
     options.version = config.server.version;
+    options.compatibility = config.compatibility;
+    options.anonymous_user = config.anonymous_user;
+    options.anonymous_password = config.anonymous_password;
     options.cluster_name =
         config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
     options.channel_max = config.channel_max;

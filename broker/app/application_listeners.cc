@@ -65,10 +65,15 @@ void Application::open_if_ready() {
     if (opened_ || !joined_ || !app_wanted_ || !core_->topology().applied().seeded) return;
     if (definitions_ == Definitions::imported) return open_to_clients();
     if (definitions_ == Definitions::importing || founding_->is_awaited()) return;
-    founding_->warn();
-    definitions_ = Definitions::importing;
-    if (const Result<void> read = read_definition_files(); read.has_error())
-        return fail(read.error());
+    if (definition_files_.empty()) {
+        founding_->warn();
+        if (const Result<void> read = read_definition_files(); read.has_error()) {
+            definitions_ = Definitions::importing;
+            return fail(read.error());
+        }
+    }
+    for (const DefinitionFile& file : definition_files_)
+        if (founding_->awaits_support(file.import.commands)) return;
     import_definition_files();
 }
 

@@ -7,6 +7,7 @@ leveret_library(leveret_config COLD
         keys/auth_backends.cc
         budgets.cc
         keys/cluster_key_rules.cc
+        keys/compatibility_key_rules.cc
         syntax/conf_file.cc
         keys/core_key_rules.cc
         host/descriptor_shares.cc

@@ -4,9 +4,11 @@
 // docs/configuration.md lists every key.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "broker/config/core_rules.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/network.h"
+#include "broker/config/rabbitmq_features.h"
 #include "broker/config/replicate.h"
 #include "broker/config/tls_config.h"
 #include "protocol/base/clock.h"
@@ -216,11 +218,18 @@ struct Config {
     /// Users that may log in from the machine itself only.
     std::vector<std::string> loopback_users;
     ServerIdentity server;
+    Compatibility compatibility;
+    RabbitMqFeatures features;
+    /// The credentials of a client that logs in with the mechanism ANONYMOUS.
+    std::string anonymous_user = "guest";
+    std::string anonymous_password = "guest";
+    /// A message that stays unacknowledged for this long is requeued. 0 turns this off.
+    Milliseconds consumer_timeout{0};
 
     std::uint16_t heartbeat_s = 60;
     std::uint32_t frame_max = 131'072;
     /// Before connection.tune-ok.
-    std::uint32_t initial_frame_max = 4096;
+    std::uint32_t initial_frame_max = 8192;
     std::uint16_t channel_max = 2047;
     std::uint64_t max_message_size = 134'217'728;
     Milliseconds handshake_timeout{10'000};  // 0 = none

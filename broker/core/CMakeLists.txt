@@ -83,6 +83,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/topic_trie.cc
     COLD_SOURCES
         admin/administration.cc
+        admin/event_exchange.cc
         admin/move_job.cc
         admin/peek_job.cc
         admin/queue_jobs.cc
@@ -93,16 +94,21 @@ leveret_library(leveret_core CORE_HEADERS
         api/stats_curve.cc
         api/stats_history.cc
         context/client_limits.cc
+        context/deprecation.cc
         context/message_clock.cc
         context/permission_check.cc
+        context/session_events.cc
         core_listing.cc
         core_stats.cc
         definitions/cluster_changes.cc
         definitions/cluster_state.cc
+        definitions/default_queue_type.cc
         definitions/definition_check.cc
+        definitions/definition_events.cc
         definitions/definitions.cc
         definitions/import_check.cc
         definitions/lost_queues.cc
+        definitions/new_features.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc

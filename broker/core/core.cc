@@ -72,6 +72,8 @@ BrokerReading Core::stats() const { return state_->stats(); }
 ObjectTotals Core::object_totals() const { return state_->object_totals(); }
 AlarmState Core::alarm() const { return state_->alarm(); }
 const BrokerStats& Core::counters() const { return state_->counters(); }
+const DeprecatedUses& Core::deprecated_uses() const { return state_->deprecated_uses(); }
+const RabbitMqFeatures& Core::features() const { return state_->features(); }
 CoreStatus Core::status() const { return state_->status(); }
 std::vector<QueueListing> Core::list_queues(ByteView vhost) const {
     return state_->list_queues(vhost);
@@ -205,6 +207,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     operations_.go_on();
     if (core_.clustered()) catch_up_.go_on();
     if (may_go_on()) sessions_.resume_yielded();
+    if (!core_.events.empty()) event_exchange_.publish();
     do {
         dispatcher_.run_all();
         if (!transactions_.is_under_way() &&

@@ -8,6 +8,7 @@
 #include "broker/core/admin/stats_reading.h"
 #include "broker/core/api/cluster_entry.h"
 #include "broker/core/api/core_options.h"
+#include "broker/core/api/deprecated_uses.h"
 #include "broker/core/api/listing.h"
 #include "broker/core/api/shard_status.h"
 #include "broker/core/api/turn.h"
@@ -126,6 +127,9 @@ public:
     ObjectTotals object_totals() const;
     /// What only metrics show. Until the core is gone.
     const BrokerStats& counters() const;
+    /// The result is valid until the next turn.
+    const DeprecatedUses& deprecated_uses() const;
+    const RabbitMqFeatures& features() const;
     /// An empty result where there is no such virtual host.
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     /// By lane and slot; null where none is. Until the next turn.

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/core/admin/administration.h"
+#include "broker/core/admin/event_exchange.h"
 #include "broker/core/admin/queue_operations.h"
 #include "broker/core/admin/stats_reading.h"
 #include "broker/core/admin/stats_sampler.h"
@@ -79,6 +80,7 @@ public:
     void on_pages_settled(std::uint64_t bytes) { paging_.on_pages_settled(bytes); }
     void on_alarm(AlarmState alarm, Time now) {
         core_.now = now;
+        event_exchange_.on_alarm(flow_control_.own_alarm(), alarm);
         flow_control_.on_alarm(alarm);
     }
     AlarmState alarm() const { return flow_control_.own_alarm(); }
@@ -90,8 +92,8 @@ public:
                                             : settlement_.read_bytes_max();
     }
     bool has_work_left() const {
-        return !core_.to_run.empty() || may_go_on() || administration_.is_importing() ||
-               operations_.has_work();
+        return !core_.to_run.empty() || !core_.events.empty() || may_go_on() ||
+               administration_.is_importing() || operations_.has_work();
     }
     void begin_stop(Time now);
     bool stopped() const {
@@ -137,6 +139,8 @@ public:
     BrokerReading stats() const;
     ObjectTotals object_totals() const;
     const BrokerStats& counters() const { return core_.stats; }
+    const DeprecatedUses& deprecated_uses() const { return core_.deprecated_uses; }
+    const RabbitMqFeatures& features() const { return core_.options.features; }
     CoreStatus status() const;
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const {
@@ -328,6 +332,7 @@ private:
     Administration administration_{core_, sessions_, dispatcher_, shards_, definitions_, changes_};
     QueueOperations operations_{
         core_, paging_, dead_letters_, queue_limits_, dispatcher_, definitions_, administration_};
+    EventExchange event_exchange_{core_, dead_letters_};
     StatsSampler sampler_;
     /// The sessions are destroyed first, because their channels count in the other components.
     Sessions sessions_;

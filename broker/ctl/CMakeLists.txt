@@ -13,6 +13,7 @@ leveret_library(leveret_ctl COLD
         ctl_output.cc
         definition_verbs.cc
         diagnostic_verbs.cc
+        deprecated_verbs.cc
         drain_verb.cc
         encryption_verbs.cc
         eval_verb.cc

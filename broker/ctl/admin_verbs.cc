@@ -73,6 +73,10 @@ std::string banner_of_users(const CtlOptions& options) {
             "Deleting key \"{}\" of SQS in vhost \"{}\" ...", name, options.vhost);
     if (verb == "add_vhost") return fmt::format("Adding vhost \"{}\" ...", name);
     if (verb == "delete_vhost") return fmt::format("Deleting vhost \"{}\" ...", name);
+    if (verb == "enable_vhost_deletion_protection")
+        return fmt::format("Protecting virtual host \"{}\" from removal...", name);
+    if (verb == "disable_vhost_deletion_protection")
+        return fmt::format("Removing deletion protection from virtual host \"{}\"...", name);
     if (verb == "update_vhost_metadata")
         return fmt::format("Updating metadata of vhost \"{}\" ...", name);
     return {};
@@ -321,6 +325,12 @@ constexpr Verb kAdminVerbs[] = {
         "[--default-queue-type <quorum|classic|stream>]",
         "Updates metadata of a virtual host", 1, 1, kVhostOptions),
     change("delete_vhost", "<vhost>", "Deletes a virtual host", 1, 1),
+    change(
+        "enable_vhost_deletion_protection", "<vhost>", "Protects a virtual host from deletion", 1,
+        1),
+    change(
+        "disable_vhost_deletion_protection", "<vhost>", "Allows the deletion of a virtual host", 1,
+        1),
     change(
         "set_permissions", "[--vhost <vhost>] <username> <conf> <write> <read>",
         "Sets user permissions for a vhost", 4, 4),

@@ -42,6 +42,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"-e,--if-empty", "if-empty", false},
     {"-u,--if-unused", "if-unused", false},
     {"--global", "global", false},
+    {"--used", "used", false},
     {"--user", "user", true},
     {"--priority", "priority", true},
     {"--apply-to", "apply-to", true},

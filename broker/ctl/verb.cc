@@ -14,7 +14,13 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::string_view kVhostColumns[] = {
-    "name", "tracing", "cluster_state", "description", "tags", "default_queue_type"};
+    "name",
+    "tracing",
+    "cluster_state",
+    "description",
+    "tags",
+    "default_queue_type",
+    "protected_from_deletion"};
 constexpr std::string_view kUserColumns[] = {"user", "tags"};
 
 int run_ping(VerbContext& context) {
@@ -210,6 +216,7 @@ std::span<const Verb> verbs() {
               cluster_verbs(),
               node_verbs(),
               wait_verbs(),
+              deprecated_verbs(),
               drain_verbs(),
               route_verbs(),
               message_verbs(),

@@ -79,6 +79,7 @@ struct Verb {
 [[nodiscard]] std::span<const Verb> cluster_verbs();
 [[nodiscard]] std::span<const Verb> node_verbs();
 [[nodiscard]] std::span<const Verb> wait_verbs();
+[[nodiscard]] std::span<const Verb> deprecated_verbs();
 [[nodiscard]] std::span<const Verb> drain_verbs();
 [[nodiscard]] std::span<const Verb> route_verbs();
 [[nodiscard]] std::span<const Verb> message_verbs();

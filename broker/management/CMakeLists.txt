@@ -29,11 +29,13 @@ leveret_library(leveret_management COLD CORE_HEADERS
         api/call.cc
         api/counted_json.cc
         controllers/definitions_controller.cc
+        controllers/deprecated_controller.cc
         controllers/exchange_controller.cc
         controllers/global_parameter_controller.cc
         api/gzip.cc
         controllers/health_controller.cc
         api/http_login.cc
+        views/deprecated_report.cc
         views/leader_balance.cc
         controllers/log_controller.cc
         api/management_api.cc

@@ -141,8 +141,8 @@ private:
     bool finish_cancel();
     void recover(bool no_wait);
     /// False where the tag is unknown.
-    bool settle(std::uint64_t delivery_tag, bool multiple, Outcome outcome);
-    void emit_settle(const DeliveryRun& run, Outcome outcome);
+    bool settle(std::uint64_t delivery_tag, bool multiple, Outcome outcome, bool failed = false);
+    void emit_settle(const DeliveryRun& run, Outcome outcome, bool failed = false);
     void count_settled(ConsumerSlot slot, std::uint64_t count);
     /// tx.commit and tx.rollback: what the client settled since the last is settled for good, or its own again.
     void commit_tags();

@@ -20,7 +20,7 @@ bool extend_last(CommandBatch& commands, const Settle& settle) {
     Settle* const last = std::get_if<Settle>(&commands.back());
     if (!last || !(last->session == settle.session) || last->channel != settle.channel ||
         last->slot != settle.slot || last->outcome != settle.outcome ||
-        last->first + last->count != settle.first) {
+        last->failed != settle.failed || last->first + last->count != settle.first) {
         return false;
     }
     last->count += settle.count;
@@ -155,7 +155,9 @@ void Channel::encode(const Deliver& delivery) {
     to.encoder.encode(
         session_.output, delivery.message, tag, delivery.redelivered, session_.frame_max);
     if (delivery.no_ack) {
-        if (delivery.index == kReplyIndex) --last_tag_;
+        if (delivery.index == kReplyIndex &&
+            !session_.options.compatibility.replies_use_up_delivery_tags)
+            --last_tag_;
         return;
     }
     ASSERT(delivery.index == to.encoded);
@@ -185,16 +187,16 @@ void Channel::on_got_message(const GotMessage& got) {
 
 // Settling.
 
-bool Channel::settle(std::uint64_t delivery_tag, bool multiple, Outcome outcome) {
+bool Channel::settle(std::uint64_t delivery_tag, bool multiple, Outcome outcome, bool failed) {
     session_.wake_ups_begin = session_.capabilities.wants_more_to_read;
     if (transactional_) tags_.list(delivery_tag, multiple, uncommitted_);
-    const auto emit = [&](const DeliveryRun& run) { emit_settle(run, outcome); };
+    const auto emit = [&](const DeliveryRun& run) { emit_settle(run, outcome, failed); };
     return multiple ? tags_.settle_through(delivery_tag, emit)
                     : tags_.settle_one(delivery_tag, emit);
 }
 
-void Channel::emit_settle(const DeliveryRun& run, Outcome outcome) {
-    Settle settle{session_.id, id(), run.slot, outcome, run.first, run.count};
+void Channel::emit_settle(const DeliveryRun& run, Outcome outcome, bool failed) {
+    Settle settle{session_.id, id(), run.slot, outcome, run.first, run.count, failed};
     if (!extend_last(session_.commands, settle)) session_.commands.emplace_back(settle);
     // In a transaction the core settles at the commit, and the client may take it back until then.
     if (transactional_) return;

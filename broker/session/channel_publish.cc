@@ -30,13 +30,25 @@ std::optional<std::uint64_t> expiration_of(const amqp::PropertiesScan& scan) {
     return std::get<std::uint64_t>(parse_expiration(scan.expiration));
 }
 
+[[gnu::noinline]] MessagePtr build_normalized(
+    MessagePool& pool, MessageParts parts, ByteView body) {
+    const std::optional<Bytes> normalized = with_normalized_headers(parts.properties);
+    if (normalized) parts.properties = *normalized;
+    return MessageBuilder::build(pool, parts, body);
+}
+
 }  // namespace
 
 AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
     if (publish.immediate) return publish_error(ReplyCode::not_implemented, "immediate=true");
     if (publish.body.size() > session_.options.max_message_size) [[unlikely]]
         return check_size(publish.body.size());
-    auto checked = check_publish_properties(publish.scan, session_.user, session_.impersonator);
+    const Compatibility& compatibility = session_.options.compatibility;
+    auto checked = check_publish_properties(
+        publish.scan,
+        session_.user,
+        session_.impersonator,
+        compatibility.accepts_any_delivery_mode);
     if (checked.has_error()) [[unlikely]] {
         refuse_publish(publish.exchange, publish.routing_key, std::move(checked).error());
         return {};
@@ -49,7 +61,11 @@ AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
         publish.scan.priority,
         publish.scan.persistent(),
         expiration_of(publish.scan)};
-    emit_publish(MessageBuilder::build(session_.pool, parts, publish.body), publish.mandatory);
+    emit_publish(
+        compatibility.normalizes_headers && publish.scan.has(amqp::property::kHeaders)
+            ? build_normalized(session_.pool, parts, publish.body)
+            : MessageBuilder::build(session_.pool, parts, publish.body),
+        publish.mandatory);
     return {};
 }
 
@@ -60,8 +76,13 @@ AmqpResult<void> Channel::on_content_header(const amqp::AssemblyStep& step) {
     ASSERT(scan);
     auto checked = check_size(step.body_size);
     too_large_ = checked.has_error();
-    if (!too_large_)
-        checked = check_publish_properties(*scan, session_.user, session_.impersonator);
+    const Compatibility& compatibility = session_.options.compatibility;
+    if (!too_large_) {
+        checked = check_publish_properties(
+            *scan, session_.user, session_.impersonator, compatibility.accepts_any_delivery_mode);
+    }
+    std::optional<Bytes> normalized;
+    if (compatibility.normalizes_headers) normalized = with_normalized_headers(properties);
     if (checked.has_error()) {
         refusal_ = std::make_unique<AmqpError>(std::move(checked).error());
     } else {
@@ -70,7 +91,7 @@ AmqpResult<void> Channel::on_content_header(const amqp::AssemblyStep& step) {
             MessageParts{
                 method.exchange,
                 method.routing_key,
-                properties,
+                normalized ? ByteView(*normalized) : properties,
                 step.body_size,
                 scan->priority,
                 scan->persistent(),

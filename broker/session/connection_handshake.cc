@@ -111,8 +111,11 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
         std::find(mechanisms.begin(), mechanisms.end(), method.mechanism) == mechanisms.end())
         return refuse_handshake(unknown_mechanism(method.mechanism));
     amqp::AmqpResult<Credentials> credentials =
-        external ? Credentials{peer_.tls->login, {}}
-                 : parse_credentials(method.mechanism, method.response);
+        Credentials{session_.options.anonymous_user, session_.options.anonymous_password};
+    if (external)
+        credentials = Credentials{peer_.tls->login, {}};
+    else if (method.mechanism != "ANONYMOUS")
+        credentials = parse_credentials(method.mechanism, method.response);
     client_properties_ = std::move(method.client_properties);
     session_.capabilities = capabilities_of(client_properties_);
     mechanism_ = std::move(method.mechanism);
@@ -176,8 +179,10 @@ void Connection::on_tune_ok(const amqp::ConnectionTuneOk& method) {
     const SessionOptions& options = session_.options;
     auto wrong = check_negotiated("channel_max", 1, options.channel_max, method.channel_max);
     if (!wrong) {
-        wrong = check_negotiated(
-            "frame_max", amqp::kFrameMaxLowest, options.frame_max, method.frame_max);
+        // A configured frame_max below the usual minimum must remain acceptable.
+        const std::uint32_t usual = options.compatibility.frame_max_min;
+        const std::uint32_t lowest = options.frame_max ? std::min(usual, options.frame_max) : usual;
+        wrong = check_negotiated("frame_max", lowest, options.frame_max, method.frame_max);
     }
     // RabbitMQ closes without a word.
     if (wrong)

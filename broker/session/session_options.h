@@ -1,6 +1,7 @@
 // SessionOptions: what a lane tells clients of the broker, and the limits it holds them to.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "protocol/amqp/frame.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/bytes.h"
@@ -27,6 +28,10 @@ struct SessionOptions {
     /// connection_start() for 0-9-1 without TLS and with it, made once for all connections. Empty: each makes its own.
     Bytes plain_start;
     Bytes tls_start;
+    Compatibility compatibility;
+    /// The credentials of a client that logs in with the mechanism ANONYMOUS.
+    Bytes anonymous_user = "guest";
+    Bytes anonymous_password = "guest";
 
     /// Offered in connection.start, in this order; EXTERNAL only where TLS is.
     std::vector<Bytes> mechanisms = {"AMQPLAIN", "PLAIN"};

@@ -128,7 +128,7 @@ void Endpoint::declare(const Caller& caller, const CreateQueue& action, const Do
     method.durable = true;
     const Bytes& type = parts_.core.topology().definitions(parts_.vhost).default_queue_type;
     // Quorum queues put at their end what comes back.
-    if (is_fifo(action.queue) && !type.empty())
+    if (is_fifo(action.queue) && (!type.empty() || parts_.core.features().quorum_by_default))
         method.arguments.add_string("x-queue-type", "classic");
     std::vector<amqp::Method> methods;
     methods.emplace_back(std::move(method));

@@ -723,7 +723,7 @@ class Administration(ManagementCase):
 
     def test_routes_of_newer_versions(self):
         self.assertEqual(self.get("/overview")["product_version"], self.get("/version", user=None))
-        self.assertEqual([], self.get("/deprecated-features"))
+        self.assertIn("global_qos", [one["name"] for one in self.get("/deprecated-features")])
         self.assertEqual([], self.get("/deprecated-features/used"))
         hashed = self.get("/auth/hash_password/s%2Fp")["ok"]
         self.done(201, "PUT", "/users/u", {"password_hash": hashed, "tags": "management"})

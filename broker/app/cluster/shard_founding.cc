@@ -1,5 +1,6 @@
 #include "broker/app/cluster/shard_founding.h"
 
+#include "broker/core/definitions/new_features.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
@@ -129,6 +130,16 @@ bool ShardFounding::is_awaited() {
     const Milliseconds now = clock_.now().monotonic;
     if (!patience_ends_) patience_ends_ = now + kFoundingPatience;
     return now < *patience_ends_;
+}
+
+bool ShardFounding::awaits_support(const std::vector<MetadataCommand>& commands) {
+    const auto is_supported = [this](const MetadataCommand& command) {
+        return missing_support(core_.topology(), command).empty();
+    };
+    if (cluster_.node().starts != 1 || std::ranges::all_of(commands, is_supported)) return false;
+    const Milliseconds now = clock_.now().monotonic;
+    if (!support_awaited_until_) support_awaited_until_ = now + kLevelPatience + kFoundingPatience;
+    return now < *support_awaited_until_;
 }
 
 bool ShardFounding::awaits_shards() const {

@@ -36,6 +36,9 @@ public:
     void look();
     /// What clients declare before there are shards would live on one node. For some seconds that is worth waiting.
     bool is_awaited();
+    /// Returns whether an import should wait, because it needs a feature level that a new cluster
+    /// is about to reach. The wait is bounded, and the import then leaves those definitions out.
+    bool awaits_support(const std::vector<MetadataCommand>& commands);
     /// The cluster may have agreed on another value than the file has.
     void warn() const;
 
@@ -60,6 +63,7 @@ private:
     LogSink& log_;
     bool proposed_ = false;
     bool level_proposed_ = false;
+    std::optional<Milliseconds> support_awaited_until_;
     /// Until this monotonic time, expected nodes that have not joined yet hold the level back.
     std::optional<Milliseconds> level_patience_ends_;
     MigrationWatch move_in_;

@@ -2,6 +2,7 @@
 
 #include "broker/auth/password_hash.h"
 #include "broker/config/host/machine.h"
+#include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/counted_json.h"
 #include "broker/management/json/definitions.h"
@@ -122,6 +123,8 @@ void AdminControl::send(
                     fmt::format("User \"{}\" already exists", name), kExists));
             case AdminOutcome::not_found:
                 return done(ControlAnswer::refusal("Parameter does not exist", kFailed));
+            case AdminOutcome::in_use:
+                return done(ControlAnswer::refusal(name, kDataError));
             case AdminOutcome::unavailable:
                 return done(ControlAnswer::refusal(name, kFailed));
             default:
@@ -129,7 +132,7 @@ void AdminControl::send(
                     tone == Tone::users ? "Validation failed\n\n" + name + "\n" : name, kFailed));
         }
     };
-    thread_.administer(ChangeDefinitions{std::move(commands), require}, respond);
+    thread_.administer(ChangeDefinitions{std::move(commands), require, false, "rmq-cli"}, respond);
 }
 
 const User* AdminControl::find_user(Request& request) const {
@@ -161,7 +164,12 @@ bool AdminControl::change_users(const std::string& verb, Request& request) {
         put.tags = request.words(1);
         send(request, {put}, Require::present, Tone::users);
     } else if (verb == "delete_user") {
-        send(request, {DeleteUser{name}}, Require::present, Tone::users);
+        const bool must_exist = core_.topology().compatibility().deleting_unknown_user_fails;
+        send(
+            request,
+            {DeleteUser{name}},
+            must_exist ? Require::present : Require::nothing,
+            Tone::users);
     } else if (verb == "authenticate_user") {
         authenticate(request);
     } else {
@@ -185,6 +193,11 @@ bool AdminControl::change_vhosts(const std::string& verb, Request& request) {
     const Bytes name = request.word(0);
     if (verb == "delete_vhost") {
         send(request, {DeleteVhost{name}}, Require::present, Tone::users);
+        return true;
+    }
+    const bool protects = verb == "enable_vhost_deletion_protection";
+    if (protects || verb == "disable_vhost_deletion_protection") {
+        send(request, {set_protection(name, protects)}, Require::nothing, Tone::users);
         return true;
     }
     if (verb != "add_vhost" && verb != "update_vhost_metadata") return false;
@@ -333,6 +346,7 @@ bool AdminControl::list(const std::string& verb, Request& request) {
                 {"default_queue_type",
                  about.default_queue_type.empty() ? json::string("undefined")
                                                   : text(about.default_queue_type)},
+                {"protected_from_deletion", is_protected(topology, name)},
                 {"tracing", vhost->tracing}});
         }
     } else if (verb == "list_policies" || verb == "list_operator_policies") {

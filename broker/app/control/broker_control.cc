@@ -60,6 +60,7 @@ constexpr std::string_view kForMembers[] = {
     "list_connections",
     "list_channels",
     "list_consumers",
+    "list_deprecated_uses",
     "purge_queue",
     "delete_queue",
     "close_connections",

@@ -1,5 +1,6 @@
 #include "broker/app/control/list_control.h"
 
+#include "broker/management/views/deprecated_report.h"
 #include "broker/management/views/listing.h"
 #include "broker/management/views/totals.h"
 
@@ -213,6 +214,24 @@ void ListControl::list_channels(const json::object& args, const ControlHandler::
     });
 }
 
+void ListControl::list_deprecated(
+    bool uses, const json::object& args, const ControlHandler::Done& done) {
+    const std::vector<json::object> rows =
+        uses ? deprecated_use_rows(core_, pids_.node) : deprecated_feature_rows(core_);
+    ControlAnswer answer;
+    answer.serialized = json::serialize(json::array(rows.begin(), rows.end()));
+    if (!uses || !members_.ask || is_listed_set(args, "local")) return done(std::move(answer));
+    members_.ask(
+        InquiryKind::control,
+        json::serialize(json::object{{"verb", "list_deprecated_uses"}}),
+        std::nullopt,
+        [answer = std::move(answer), done](std::vector<MemberSaid> others) mutable {
+            for (const std::string& array : arrays_of(others))
+                append_rows(answer.serialized, array);
+            done(std::move(answer));
+        });
+}
+
 bool ListControl::list(
     const std::string& verb, const json::object& args, ControlHandler::Done& done) {
     const json::value* const given = args.if_contains("vhost");
@@ -227,6 +246,8 @@ bool ListControl::list(
         begin_for_all(verb, ConnectionSource{core_}, args, done);
     else if (verb == "list_channels")
         list_channels(args, done);
+    else if (verb == "list_deprecated_features" || verb == "list_deprecated_uses")
+        list_deprecated(verb == "list_deprecated_uses", args, done);
     else if (verb == "list_consumers")
         begin_for_all(verb, ConsumerSource{core_, vhost}, args, done);
     else

@@ -31,6 +31,8 @@ private:
     void begin_for_all(
         const std::string& verb, Source source, const boost::json::object& args,
         const ControlHandler::Done& done);
+    void list_deprecated(
+        bool uses, const boost::json::object& args, const ControlHandler::Done& done);
     void list_channels(const boost::json::object& args, const ControlHandler::Done& done);
     template <class Source>
     void run(Source source, Wanted wanted, const ControlHandler::Done& done);

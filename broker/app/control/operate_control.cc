@@ -48,14 +48,14 @@ std::uint64_t sum_of(const std::vector<MemberSaid>& said) {
     return sum;
 }
 
-ControlAnswer deleted(const AdminReply& reply) {
+ControlAnswer deleted(const AdminReply& reply, int condition_exit_code) {
     switch (reply.outcome) {
         case AdminOutcome::done:
             return done_with(reply.count);
         case AdminOutcome::not_empty:
-            return ControlAnswer::refusal("Queue is not empty", kOperateUsage);
+            return ControlAnswer::refusal("Queue is not empty", condition_exit_code);
         case AdminOutcome::in_use:
-            return ControlAnswer::refusal("Queue is in use", kOperateUsage);
+            return ControlAnswer::refusal("Queue is in use", condition_exit_code);
         case AdminOutcome::unavailable:
             return ControlAnswer::refusal(reply.text, kOperateUnavailable);
         default:
@@ -125,9 +125,13 @@ void OperateControl::purge_queue(const json::object& args, ControlHandler::Done 
     if (ask_home(core_.topology(), members_, {"purge_queue", args}, done, nullptr)) return;
     thread_.administer(
         PurgeQueue{operate_text(args, "vhost"), operate_text(args, "queue")},
-        [done = std::move(done)](const AdminReply& reply) {
+        [done = std::move(done),
+         unknown = core_.topology().compatibility().purge_unknown_queue_exit_code](
+            const AdminReply& reply) {
             if (reply.outcome == AdminOutcome::done) return done(done_with(reply.count));
-            done(ControlAnswer::refusal("not_found", kOperateUnavailable));
+            done(ControlAnswer::refusal(
+                "not_found",
+                reply.outcome == AdminOutcome::not_found ? unknown : kOperateUnavailable));
         });
 }
 
@@ -138,7 +142,9 @@ void OperateControl::delete_queue(const json::object& args, ControlHandler::Done
         is_set(args, "if_empty"),
         is_set(args, "if_unused")};
     const auto remove = [this, request, done] {
-        thread_.administer(request, [done](const AdminReply& reply) { done(deleted(reply)); });
+        const int code = core_.topology().compatibility().delete_queue_condition_exit_code;
+        thread_.administer(
+            request, [done, code](const AdminReply& reply) { done(deleted(reply, code)); });
     };
     // Without its home it can go as well, but nobody knows what is in it.
     const bool any = !request.if_empty && !request.if_unused;

@@ -24,7 +24,6 @@ constexpr std::string_view kPartitions =
     "a minority never serves, so there is no strategy to choose";
 
 constexpr IdleKey kIdle[] = {
-    {"consumer_timeout", "the ack timeout is off"},
     {"num_acceptors.tcp", kAcceptors},
     {"num_acceptors.ssl", kAcceptors},
     {"socket_writer.gc_threshold", kErlang},
@@ -40,8 +39,6 @@ constexpr IdleKey kIdle[] = {
     {"distribution.*", "there is no Erlang distribution here"},
     {"reverse_dns_lookups", "names of peers are not looked up"},
     {"password_hashing_module", kPasswords},
-    {"anonymous_login_user", "nobody logs in without a name"},
-    {"anonymous_login_pass", "nobody logs in without a name"},
     {"runtime_parameters.limits.*", kLinks},
     {"session_max_per_connection", kAmqp10},
     {"link_max_per_session", kAmqp10},
@@ -131,8 +128,8 @@ constexpr IdleKey kIdle[] = {
     {"quorum_queue.*", kStore},
     {"raft.*", kStore},
     {"vhost_restart_strategy", "a vhost cannot fail alone"},
-    {"default_queue_type", "each virtual host has its own default type"},
-    {"deprecated_features.*", "nothing is switched off"},
+    {"deprecated_features.*", "Leveret does not have this feature, or cannot turn it off"},
+    {"event_exchange.*", "events are AMQP 0-9-1 messages"},
     {"feature_flags.*", "every feature is on"},
     {"motd_file", "there is no banner"},
     {"queue_types.stream.enabled", "there are no streams here"},
@@ -193,7 +190,6 @@ constexpr std::string_view kProtocols[] = {
     "mqtt.*", "web_mqtt.*", "stomp.*", "web_stomp.*", "stream.*", "amqp1_0.*"};
 constexpr std::string_view kAuthentication[] = {
     "auth_cache.*", "auth_http.*", "auth_ldap.*", "auth_oauth2.*"};
-constexpr std::string_view kTracing[] = {"event_exchange.*"};
 
 constexpr LaterPart kLater[] = {
     {"trust in another form", "PEM files of ssl_options are read and nothing else", kTrust},
@@ -202,7 +198,6 @@ constexpr LaterPart kLater[] = {
     {kOtherDefinitions, "only load_definitions is imported", kDefinitions},
     {"any other protocol", "listeners speak AMQP 0-9-1 alone", kProtocols},
     {"any other authentication", "users are those of the broker itself", kAuthentication},
-    {"intercepting messages", "nothing is intercepted", kTracing},
 };
 
 }  // namespace

@@ -130,7 +130,7 @@ const KeyRule
             {"server.product",
              "RabbitMQ",
              TAKE(take_text(value, kNameMax, d.config.server.product))},
-            {"server.version", "3.13.7", TAKE(take_text(value, kNameMax, d.config.server.version))},
+            {"server.version", nullptr, TAKE(take_text(value, kNameMax, d.config.server.version))},
             {"cluster_name",
              nullptr,
              TAKE(take_text(value, kNameMax, d.config.server.cluster_name))},
@@ -143,11 +143,11 @@ const KeyRule
             {"heartbeat", "60", TAKE(take_integer(value, 0, 65535, d.config.heartbeat_s))},
             {"frame_max", "131072", TAKE(take_bytes(value, 4096, 0x7fffffff, d.config.frame_max))},
             {"initial_frame_max",
-             "4096",
+             "8192",
              TAKE(take_bytes(value, 4096, 0x7fffffff, d.config.initial_frame_max))},
             {"channel_max", "2047", TAKE(take_integer(value, 0, 65535, d.config.channel_max))},
             {"max_message_size",
-             "134217728",
+             nullptr,
              TAKE(take_bytes(value, 1, 536870912, d.config.max_message_size))},
             {"handshake_timeout", "10000", TAKE(parse_timeout(value, d.config.handshake_timeout))},
             {"login_failure_delay",
@@ -244,6 +244,7 @@ std::span<const KeyRule> key_rules() {
         for (const KeyRule& rule : security_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : core_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : login_key_rules()) all.push_back(rule);
+        for (const KeyRule& rule : compatibility_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : tls_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : prometheus_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : management_key_rules()) all.push_back(rule);

@@ -11,6 +11,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -138,6 +139,13 @@ struct KeyRule {
 [[nodiscard]] std::span<const KeyRule> core_key_rules();
 /// Those of logins.
 [[nodiscard]] std::span<const KeyRule> login_key_rules();
+/// Returns the keys that choose between the behaviours of RabbitMQ's versions.
+[[nodiscard]] std::span<const KeyRule> compatibility_key_rules();
+/// Returns the defaults that depend on other keys, such as rabbitmq_compatibility.
+[[nodiscard]] std::vector<Assignment> dependent_defaults(const Config& config);
+
+/// Returns whether clients are offered the mechanism ANONYMOUS.
+[[nodiscard]] bool offers_anonymous_login(const Draft& draft);
 
 /// What credential_validator.* come to.
 [[nodiscard]] PasswordDemand password_demand(const Draft& draft);

@@ -31,12 +31,10 @@ Expected take_name_kind(const std::string& value, CertificateLogin::Kind& kind) 
 }
 
 /// RabbitMQ 4 has ANONYMOUS among its defaults, so it stands in many files.
-Expected take_mechanism(const std::string& name, const std::string& value, Draft& draft) {
+Expected take_mechanism(const std::string& value, Draft& draft) {
     std::set<std::string>& out = draft.mechanisms;
     if (value == "ANONYMOUS") {
         out.insert(value);
-        draft.config.warnings.push_back(fmt::format(
-            "auth_mechanisms.{}: ANONYMOUS is never offered, nobody logs in without a name", name));
         return {};
     }
     std::size_t choice = 0;
@@ -66,7 +64,7 @@ const KeyRule kSecurityKeyRules[] = {
      TAKE(parse_listen_address(value, d.tls_listeners["listeners.ssl." + name])),
      Group::tls_listeners},
     {"ssl_handshake_timeout", "5000", TAKE(parse_timeout(value, d.config.tls_handshake_timeout))},
-    {"auth_mechanisms.$", nullptr, TAKE(take_mechanism(name, value, d))},
+    {"auth_mechanisms.$", nullptr, TAKE(take_mechanism(value, d))},
     {"ssl_cert_login_from",
      "distinguished_name",
      TAKE(take_login_from(value, d.config.certificate_login.from))},

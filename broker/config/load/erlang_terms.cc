@@ -325,7 +325,8 @@ const Translator::Special Translator::kSpecial[] = {
 void Translator::take(const std::string& path, const ErlangTerm& value) {
     line_ = value.line;
     // What is not set is as good as not there.
-    if (value.is_atom("undefined")) return;
+    // Only the consumer timeout differs: there the atom turns a default off.
+    if (value.is_atom("undefined") && path != "rabbit.consumer_timeout") return;
     for (const Special& one : kSpecial) {
         if (one.path != path) continue;
         if (!(this->*one.take)(value)) refuse(path);

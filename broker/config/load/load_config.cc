@@ -112,6 +112,8 @@ private:
             LVT_TRY(decrypt(one));
             LVT_TRY(assign(one));
         }
+        for (const Assignment& one : dependent_defaults(config()))
+            if (!settings_.contains(one.key)) LVT_TRY(assign(one));
         return {};
     }
 
@@ -376,6 +378,7 @@ private:
         if (!draft_.mechanisms.empty()) config().auth_mechanisms.clear();
         for (const char* one : {"AMQPLAIN", "PLAIN", "EXTERNAL"})
             if (draft_.mechanisms.contains(one)) config().auth_mechanisms.push_back(one);
+        if (offers_anonymous_login(draft_)) config().auth_mechanisms.emplace_back("ANONYMOUS");
         for (const auto& [number, network] : draft_.proxy_trusted)
             config().proxy_trusted.push_back(network);
         if (draft_.proxy_trusted.empty()) {

@@ -1,8 +1,11 @@
 #include "broker/core/admin/administration.h"
 
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definition_check.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/new_features.h"
+#include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
@@ -67,6 +70,29 @@ void add_deleted_access_keys(const Topology& topology, std::vector<MetadataComma
     }
 }
 
+/// Checks what depends on this node's settings or version, before the command is proposed.
+std::optional<AdminReply> refuse_proposal(
+    const Topology& topology, const MetadataCommand& command) {
+    if (Bytes missing = missing_support(topology, command); !missing.empty())
+        return AdminReply{AdminOutcome::invalid, std::move(missing)};
+    const auto* const policy = std::get_if<PutPolicy>(&command);
+    if (policy && !topology.compatibility().accepts_mirroring_policies) {
+        if (Bytes fault = fault_in_mirroring(*policy); !fault.empty())
+            return AdminReply{AdminOutcome::invalid, std::move(fault)};
+    }
+    const auto* const put = std::get_if<PutGlobalParameter>(&command);
+    const auto* const cleared = std::get_if<DeleteGlobalParameter>(&command);
+    const auto to_protect = put       ? protected_vhost(put->name)
+                            : cleared ? protected_vhost(cleared->name)
+                                      : std::nullopt;
+    if (to_protect && !topology.find_vhost(*to_protect))
+        return AdminReply{AdminOutcome::no_such_vhost, Bytes(*to_protect)};
+    const auto* const vhost = std::get_if<DeleteVhost>(&command);
+    if (!vhost || !topology.find_vhost(vhost->name) || !is_protected(topology, vhost->name))
+        return std::nullopt;
+    return AdminReply{AdminOutcome::in_use, protection_refusal(vhost->name)};
+}
+
 /// What it holds is known there only.
 AdminReply elsewhere(const QueueEntry& queue) {
     return {
@@ -86,6 +112,7 @@ void Administration::make_own(MetadataCommand& command) {
     if (!put || core_.topology.find_entry(put->uid)) return;
     put->uid = {};
     put->exclusive = false;
+    if (put->wants_default_type) give_default_type(*put, core_.topology, core_.options.features);
     put->home = home_for(core_, *put);
 }
 
@@ -103,6 +130,10 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
         return;
     }
     if (is_too_early) return answer(id, {AdminOutcome::invalid, Bytes(kTooEarly), 0});
+    for (const MetadataCommand& command : request.commands) {
+        if (auto refusal = refuse_proposal(core_.topology, command))
+            return answer(id, std::move(*refusal));
+    }
     std::uint64_t added = 0;
     for (const MetadataCommand& command : request.commands)
         added += added_size(core_.topology, command);
@@ -148,6 +179,7 @@ bool Administration::go_on(Import& import) {
     if (!command) return answer_when_durable(import.id(), std::move(import.reply())), false;
     core_.client_work.add_method();
     make_own(*command);
+    const EventLog::Actor actor(core_.events, import.request().user);
     std::optional<AdminReply> refused = refuse(core_.topology, *command, import.request().require);
     if (!refused) return definitions_.define(*command), true;
     refused->passed_over = std::move(import.reply().passed_over);

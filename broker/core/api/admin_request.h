@@ -29,6 +29,8 @@ struct ChangeDefinitions {
     Require require = Require::nothing;
     /// Definitions of a file or another broker: looked through as a whole before anything is changed (import_check.h).
     bool is_import = false;
+    /// The user whom the events of these changes name. It is not part of a proposal's encoding.
+    Bytes user = {};
 };
 
 /// Drops what is ready; `count` of it. not_found.

@@ -174,10 +174,25 @@ enum class Outcome : std::uint8_t {
 
 /// Deliveries [first, first + count) of a slot are settled.
 struct Settle {
+    Settle() = default;
+    /// `failed` comes last here, but is stored beside `outcome` to keep the command small.
+    Settle(
+        SessionId session, ChannelId channel, ConsumerSlot slot, Outcome outcome,
+        DeliveryIndex first, std::uint64_t count = 1, bool failed = false)
+        : session(session),
+          channel(channel),
+          slot(slot),
+          outcome(outcome),
+          failed(failed),
+          first(first),
+          count(count) {}
+
     SessionId session;
     ChannelId channel;
     ConsumerSlot slot = 0;
     Outcome outcome = Outcome::ack;
+    /// A requeue comes from basic.reject, which delayed retry treats as a failure.
+    bool failed = false;
     DeliveryIndex first = 0;
     std::uint64_t count = 1;
 };

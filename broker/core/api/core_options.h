@@ -1,7 +1,9 @@
 // What the core is told when it starts.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "broker/config/core_rules.h"
+#include "broker/config/rabbitmq_features.h"
 #include "broker/config/replicate.h"
 #include "cluster/raft/types.h"
 #include "protocol/base/bytes.h"
@@ -57,6 +59,11 @@ struct CoreOptions {
     std::set<Bytes> loopback_users = {"guest"};
 
     CoreRules rules;
+
+    Compatibility compatibility;
+    RabbitMqFeatures features;
+    /// Events carry this name in their header `node`.
+    Bytes node_name;
 
     /// Close-ok only when everything of the channel is durable.
     bool close_barrier = true;

@@ -67,6 +67,8 @@ struct PutQueue {
     amqp::Table arguments;
     /// The node that has its messages; 0: the broker belongs to no cluster. Since version 2.
     cluster::NodeId home;
+    /// An imported definition names no type, so the default applies. This flag is not encoded.
+    bool wants_default_type = false;
 };
 struct DeleteQueue {
     Bytes vhost;

@@ -15,6 +15,9 @@ enum class QueueType : std::uint8_t { classic, quorum };
 /// What happens to a message that a full queue has no room for.
 enum class Overflow : std::uint8_t { drop_head, reject_publish, reject_publish_dlx };
 
+/// Which requeued messages wait before their next delivery.
+enum class DelayedRetry : std::uint8_t { disabled, all, failed, returned };
+
 struct QueueSettings {
     QueueType type = QueueType::classic;
     std::optional<std::uint64_t> message_ttl_ms;
@@ -32,7 +35,14 @@ struct QueueSettings {
     std::uint8_t max_priority = 0;
     bool single_active_consumer = false;
     std::optional<std::uint64_t> delivery_limit;
+    /// An argument or a policy has a negative delivery limit, so the default does not apply.
+    bool lifts_delivery_limit = false;
     std::optional<std::uint64_t> consumer_timeout_ms;
+    /// The node's consumer_timeout, which applies if the queue has none. 0 means that it is off.
+    std::uint64_t default_consumer_timeout_ms = 0;
+    DelayedRetry delayed_retry = DelayedRetry::disabled;
+    std::optional<std::uint64_t> retry_min_ms;
+    std::optional<std::uint64_t> retry_max_ms;
     /// Counted returns after which a message goes to the tail; nothing: the broker's default.
     std::optional<std::uint64_t> poison_returns_max;
     /// It counts only when the queue is created. Without one, the configuration decides.

@@ -3,9 +3,11 @@
 #pragma once
 
 #include "broker/core/api/core_options.h"
+#include "broker/core/api/deprecated_uses.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
 #include "broker/core/commit/waiters.h"
+#include "broker/core/context/event_log.h"
 #include "broker/core/context/message_clock.h"
 #include "broker/core/context/turn_work.h"
 #include "broker/core/queue/credit.h"
@@ -28,6 +30,7 @@ struct CoreContext {
           log(core_log),
           commits(options.durable) {
         all_unacked.limit = options.unacked_bytes_max;
+        topology.configure(options.compatibility, options.features.event_vhost);
     }
     CoreContext(const CoreContext&) = delete;
     CoreContext& operator=(const CoreContext&) = delete;
@@ -67,7 +70,11 @@ struct CoreContext {
     /// What clients have in hand, in octets; before the consumers, which count in it.
     Credit all_unacked;
     BrokerStats stats;
+    /// The memory of the messages that wait for a delayed retry. The queues count in it.
+    std::uint64_t retry_bytes = 0;
     Topology topology;
+    EventLog events{topology};
+    DeprecatedUses deprecated_uses;
     CommitBuilder commits;
     /// With the last change of what survives a restart. In a cluster the group has it before it is made.
     Ticket topology_ticket;

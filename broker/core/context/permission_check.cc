@@ -9,6 +9,15 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
+namespace {
+
+ByteView permission_prefix(const Topology& topology, Right right) {
+    if (!topology.compatibility().refusals_name_permission) return "";
+    return right == Right::configure ? "configure " : right == Right::write ? "write " : "read ";
+}
+
+}  // namespace
+
 bool has_right(
     const Topology& topology, ByteView user_name, const VirtualHost& vhost, Right right,
     ByteView name) {
@@ -30,7 +39,8 @@ Done check_right(
     return AmqpError{
         ReplyCode::access_refused,
         fmt::format(
-            "access to {} '{}' in vhost '{}' refused for user '{}'",
+            "{}access to {} '{}' in vhost '{}' refused for user '{}'",
+            permission_prefix(topology, right),
             kind,
             name,
             session.vhost->name(),
@@ -52,7 +62,8 @@ Done check_topic_right(
     return AmqpError{
         ReplyCode::access_refused,
         fmt::format(
-            "access to topic '{}' in exchange '{}' in vhost '{}' refused for user '{}'",
+            "{}access to topic '{}' in exchange '{}' in vhost '{}' refused for user '{}'",
+            permission_prefix(topology, right),
             key,
             exchange.name(),
             session.vhost->name(),

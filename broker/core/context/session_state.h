@@ -26,6 +26,8 @@ struct TransactedPublish {
     std::vector<Bytes> queues;
     /// Of x-delayed-message exchanges: no client knows these by a name.
     std::vector<storage::QueueUid> delay_queues;
+    /// With Compatibility::pins_transaction_routes, these replace `queues`.
+    std::vector<storage::QueueUid> pinned;
 };
 
 /// What a channel does at tx.commit, each kind in the order in which it came.
@@ -113,6 +115,9 @@ struct ChannelState {
     std::optional<Milliseconds> server_awaited_until;
     /// ... or it is already, with all that waited behind it.
     bool server_given_up = false;
+
+    /// The event channel.closed has been logged. A channel can be torn down more than once.
+    bool close_logged = false;
 
     ChannelStats stats;
     Sampled sampled;

@@ -1,5 +1,7 @@
 #include "broker/core/context/sessions.h"
 
+#include "broker/core/context/session_events.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -29,6 +31,7 @@ ChannelState& Sessions::add_channel(SessionState& session, ChannelId id) {
     channel->id = id;
     channel->incarnation = ++last_incarnation_;
     session.last_channel = nullptr;
+    if (session.vhost) log_channel_event(core_.events, *channel, true);
     return *(session.channels[id] = std::move(channel));
 }
 
@@ -246,6 +249,7 @@ void Sessions::join(SessionState& session, VirtualHost& vhost) {
 }
 
 void Sessions::leave(SessionState& session) {
+    if (session.vhost) log_connection_event(core_.events, session, false);
     VirtualHost* const vhost = std::exchange(session.vhost, nullptr);
     if (!vhost) return;
     vhost->sessions.erase(&session);

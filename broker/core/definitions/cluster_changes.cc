@@ -120,7 +120,10 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         std::erase_if(request->commands, [this](const MetadataCommand& command) {
             return comes_too_late(core_.topology, command);
         });
+        if (proposal) request->user = proposal->user;
+        core_.events.applies_own_proposal = own;
         outcome = definitions_.define_all(*request, client);
+        core_.events.applies_own_proposal = false;
     } else {
         // Of a later version of Leveret: all of this one pass over it alike.
         core_.log.log(LogLevel::error, "cluster: {}", request.error().message);

@@ -38,6 +38,8 @@ struct Proposal {
     /// Monotonic: nobody waits for it after that.
     Milliseconds deadline{0};
     Action action;
+    /// See ChangeDefinitions::user.
+    Bytes user = {};
 };
 
 /// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.

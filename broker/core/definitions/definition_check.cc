@@ -78,10 +78,11 @@ public:
     Checked operator()(const PutBinding& c) const {
         if (Checked checked = vhost(c.vhost)) return checked;
         const VirtualHost& vhost = *topology_.find_vhost(c.vhost);
-        if (!vhost.find_exchange(c.source)) return missing("exchange", c.source, c.vhost);
+        if (!vhost.find_exchange(c.source) && c.source != kEventExchange)
+            return missing("exchange", c.source, c.vhost);
         if (c.to_queue && !vhost.find_queue(c.destination))
             return missing("queue", c.destination, c.vhost);
-        if (!c.to_queue && !vhost.find_exchange(c.destination))
+        if (!c.to_queue && (!vhost.find_exchange(c.destination) || c.destination == kEventExchange))
             return missing("exchange", c.destination, c.vhost);
         return {};
     }

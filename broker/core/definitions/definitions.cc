@@ -4,6 +4,7 @@
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/definition_check.h"
+#include "broker/core/definitions/definition_events.h"
 #include "broker/core/definitions/proposals.h"
 #include "broker/core/delivery/consumers.h"
 #include "broker/core/delivery/queue_limits.h"
@@ -16,6 +17,8 @@ void Definitions::change(const MetadataCommand& command, bool durable) {
     if (const auto* const gone = std::get_if<DeleteExchange>(&command)) {
         forget_delay_queue(*core_.topology.find_vhost(gone->vhost)->find_exchange(gone->name));
     }
+    if (!core_.clustered() || core_.events.applies_own_proposal)
+        log_definition_events(core_.events, core_.topology, command);
     std::vector<Bytes> orphaned;
     const auto applied = core_.topology.apply(command, &orphaned);
     ASSERT(applied.has_value());
@@ -47,6 +50,7 @@ void Definitions::change(const MetadataCommand& command, bool durable) {
 }
 
 AdminReply Definitions::define_all(ChangeDefinitions& request, SessionState* client) {
+    const EventLog::Actor actor(core_.events, request.user);
     for (MetadataCommand& command : request.commands) {
         // Another node was quicker to found the cluster.
         if (std::holds_alternative<BeginSeed>(command) && core_.topology.applied().seeded)
@@ -59,6 +63,8 @@ AdminReply Definitions::define_all(ChangeDefinitions& request, SessionState* cli
 }
 
 void Definitions::define(MetadataCommand& command, SessionState* client) {
+    std::optional<EventLog::Actor> actor;
+    if (client) actor.emplace(core_.events, client->user);
     SessionState* const outer = std::exchange(client_, client);
     std::visit([&](auto& c) { carry_out(c); }, command);
     client_ = outer;
@@ -212,7 +218,11 @@ void Definitions::carry_out(PutBinding& command) {
         destination.queue = vhost.find_queue(command.destination);
     else
         destination.exchange = vhost.find_exchange(command.destination);
-    change(command, binding_is_durable(*vhost.find_exchange(command.source), destination));
+    // Only the event exchange can be missing. The binding creates it, and it is as durable as this.
+    const Exchange* const source = vhost.find_exchange(command.source);
+    change(
+        command,
+        binding_is_durable(source ? *source : *vhost.find_exchange("amq.topic"), destination));
 }
 
 void Definitions::drop_queue(QueueEntry& entry) {

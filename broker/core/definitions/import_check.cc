@@ -1,5 +1,6 @@
 #include "broker/core/definitions/import_check.h"
 
+#include "broker/core/definitions/new_features.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
 #include "broker/core/topology/definition_size.h"
@@ -46,6 +47,17 @@ public:
     std::vector<Bytes> take_passed_over() { return std::exchange(passed_over_, {}); }
     /// The last command that was asked for is to be left out.
     bool take_left_out() { return std::exchange(left_out_, false); }
+
+    /// Reports what the cluster does not support yet, and returns whether the command is to be left
+    /// out. A policy only loses the keys concerned.
+    bool leaves_out_unsupported(MetadataCommand& command) {
+        Bytes missing = missing_support(topology_, command);
+        if (missing.empty()) return false;
+        passed_over_.push_back(std::move(missing));
+        auto* const policy = std::get_if<PutPolicy>(&command);
+        if (policy) drop_unsupported_keys(topology_, *policy);
+        return !policy || policy->definition.empty();
+    }
 
     Refusal operator()(const PutVhost& c) {
         vhosts_.insert(c.name);
@@ -112,8 +124,8 @@ public:
     }
     Refusal operator()(const PutBinding& c) {
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
-        const bool from =
-            exchanges_.contains({c.vhost, c.source}) || has_exchange(c.vhost, c.source);
+        const bool from = c.source == kEventExchange || exchanges_.contains({c.vhost, c.source}) ||
+                          has_exchange(c.vhost, c.source);
         const bool to = c.to_queue ? queues_.contains({c.vhost, c.destination}) ||
                                          has_queue(c.vhost, c.destination)
                                    : exchanges_.contains({c.vhost, c.destination}) ||
@@ -157,8 +169,10 @@ private:
         declare.durable = c.durable;
         declare.auto_delete = c.auto_delete;
         declare.arguments = c.arguments;
-        const auto same =
-            check_equivalent(*topology_.find_vhost(c.vhost)->find_queue(c.name), declare, c.vhost);
+        const QueueEntry& queue = *topology_.find_vhost(c.vhost)->find_queue(c.name);
+        if (const auto type = queue.arguments.find("x-queue-type"); type && c.wants_default_type)
+            declare.arguments.add_value("x-queue-type", *type);
+        const auto same = check_equivalent(queue, declare, c.vhost);
         if (same.has_error())
             passed_over_.push_back("a change to an existing queue: " + same.error().text);
     }
@@ -209,6 +223,7 @@ Import::~Import() = default;
 bool Import::look_on(std::size_t commands) {
     std::vector<MetadataCommand>& all = request_.commands;
     for (; seen_ < all.size() && commands > 0; ++seen_, --commands) {
+        if (check_->leaves_out_unsupported(all[seen_])) continue;
         if (Refusal refusal = std::visit(*check_, all[seen_])) {
             reply_ = std::move(*refusal);
             return false;

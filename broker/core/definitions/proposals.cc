@@ -44,7 +44,8 @@ Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
 std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Action action) {
     const auto submit = [&](Bytes bytes, Proposal::Action what) {
         core_.output.proposals.push_back({++last_number_, std::move(bytes)});
-        pending_.push_back({last_number_, core_.now.monotonic + kProposalTimeout, std::move(what)});
+        pending_.push_back(
+            {last_number_, core_.now.monotonic + kProposalTimeout, std::move(what), request.user});
     };
     Bytes bytes = begin_proposal(request.require);
     const auto add = [&](const MetadataCommand& command) {

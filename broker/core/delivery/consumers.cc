@@ -1,5 +1,6 @@
 #include "broker/core/delivery/consumers.h"
 
+#include "broker/core/context/session_events.h"
 #include "broker/core/context/session_state.h"
 
 #include <algorithm>
@@ -10,9 +11,11 @@ void Consumers::add(Consumer& consumer) {
     consumer.id = ++last_id_;
     consumers_[consumer.id] = &consumer;
     consumer.queue->consumers.add(consumer);
+    log_consumer_event(core_.events, consumer, true);
 }
 
 Queue* Consumers::remove(Consumer& consumer) {
+    if (consumer.queue) log_consumer_event(core_.events, consumer, false);
     Queue* const queue = std::exchange(consumer.queue, nullptr);
     consumers_.erase(consumer.id);
     if (!queue) return nullptr;

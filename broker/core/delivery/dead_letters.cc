@@ -117,7 +117,8 @@ RemoteMoves DeadLetters::dead_letter(
         return {};
     }
     const auto& key = queue.entry.settings.dead_letter_routing_key;
-    const DeathHeaders deaths(message, queue.entry.name, name_of(reason), core_.now.wall);
+    const DeathHeaders deaths(
+        message, queue.entry.name, name_of(reason), core_.now.wall, core_.options.compatibility);
     const Table headers = deaths.build(key.has_value());
     amqp::PropertiesBuilder properties{Properties(message.properties())};
     properties.set_headers(headers).clear(amqp::property::kExpiration);
@@ -138,7 +139,10 @@ RemoteMoves DeadLetters::forward(
     const Queue& from, Exchange* exchange, const MessagePtr& message, const DeathHeaders* deaths,
     Arrivals* arrivals) {
     Route route;
-    from.entry.vhost->route(exchange, *message, route, copy_keys(*message));
+    const bool has_own_key =
+        deaths && (from.entry.settings.dead_letter_routing_key || deaths->has_spent_cc());
+    from.entry.vhost->route(
+        exchange, *message, route, has_own_key ? std::vector<Bytes>() : copy_keys(*message));
     set_apart(route, from.entry);
     const auto goes_round = [&](const QueueEntry& target) {
         // A delay queue has no name of its own, and what waited there is on its way again.
@@ -193,6 +197,12 @@ void DeadLetters::send(
     RemoteMove::Original sent{from.uid, original.seq, original.message, moves.size()};
     sent.sent = std::make_unique<QueuedMessage>(original);
     send_elsewhere(std::move(moves), from, std::move(sent));
+}
+
+void DeadLetters::publish(const Route& route, const MessagePtr& message) {
+    // The mover reads the source queue only to settle an original.
+    static const QueueEntry kNoSource;
+    (void)mover_.move(put(route, message, nullptr, nullptr), contents_of(kNoSource), 0, {});
 }
 
 void DeadLetters::add_rejected(const Enqueued& enqueued) {

@@ -39,6 +39,8 @@ public:
 
     /// Puts `copy` into the queue `to`, in the place of the original, which was taken out of `from`. Another node may refuse it.
     void send(Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to);
+    /// Enqueues a message that the broker has made and that has no original, such as an event.
+    void publish(const Route& route, const MessagePtr& message);
     /// It stands there again.
     void give_back(Queue& queue, QueuedMessage entry);
 

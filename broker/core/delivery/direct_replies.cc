@@ -91,7 +91,8 @@ bool DirectReplies::deliver(const VirtualHost& vhost, ByteView name, const Messa
     if (!channel) {
         const auto found =
             core_.clustered() ? peers_.all().find(node_of(name)) : peers_.all().end();
-        if (found == peers_.all().end() || !found->second->up) return false;
+        if (found == peers_.all().end() || !found->second->up)
+            return !core_.options.compatibility.returns_lost_replies;
         tell(*found->second, PeerDirectReply{vhost.name(), Bytes(name), message});
         return true;
     }

@@ -81,6 +81,9 @@ void Dispatcher::open(Queue& queue) {
             if (queue.consumers.has_taker()) core_.commits.request();
             break;
         }
+        // Redeliveries free memory or leave it as it is, so only new messages wait.
+        if (has_too_many_retries(queue) && !queue.order.first().delivered) [[unlikely]]
+            break;
         Consumer* const consumer = queue.consumers.next();
         if (!consumer) break;
         hand_out(queue, *consumer);

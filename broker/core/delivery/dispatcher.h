@@ -67,6 +67,13 @@ public:
     void forget(Queue& queue);
 
 private:
+    /// Returns whether the queue must wait for some of its delayed retries, because those of all
+    /// queues use too much memory.
+    bool has_too_many_retries(const Queue& queue) const {
+        const std::uint64_t limit = core_.options.unacked_bytes_max;
+        return queue.held && queue.held->delayed_count() >= kUnackedFree && limit != 0 &&
+               core_.retry_bytes > limit / 2;
+    }
     void hand_out(Queue& queue);
     void hand_out(Queue& queue, Consumer& consumer);
     void run_delayed(Queue& queue);

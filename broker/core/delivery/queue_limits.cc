@@ -51,9 +51,20 @@ bool keeps_too_many(const Queue& queue) {
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     const bool is_like = like && like->arguments == entry.arguments && like->policy == entry.policy;
     entry.settings = is_like ? like->settings : make_queue_settings(entry.arguments, entry.policy);
+    QueueSettings& settings = entry.settings;
+    const Compatibility& compatibility = core_.options.compatibility;
+    const bool is_quorum = settings.type == QueueType::quorum;
+    if (is_quorum && !settings.delivery_limit && !settings.lifts_delivery_limit &&
+        compatibility.default_delivery_limit >= 0)
+        settings.delivery_limit = compatibility.default_delivery_limit;
+    settings.default_consumer_timeout_ms =
+        static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
     if (!entry.here) return;
     Queue& queue = *entry.here;
-    const QueueSettings& settings = entry.settings;
+    if (is_quorum && compatibility.quorum_queues_have_priorities)
+        queue.order.use_quorum_priorities();
+    queue.consumers.set_active_by_priority(
+        is_quorum && compatibility.active_consumer_follows_priority);
     const bool limited = settings.max_length || settings.max_length_bytes;
     queue.refuses_when_full = settings.overflow != Overflow::drop_head && limited;
     queue.needs_upkeep =
@@ -76,7 +87,7 @@ std::optional<Milliseconds> QueueLimits::release_held(
     Queue& queue, std::unique_ptr<ReservedMessages>& held) {
     std::vector<QueuedMessage> due = held->take_due(core_.wall_ms());
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
-    if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::loss);
+    if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::broker);
     if (const auto end = held->next_end())
         return core_.now.monotonic +
                Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
@@ -135,6 +146,10 @@ bool QueueLimits::end_turn(Queue& queue) {
         const auto end = expiry_of(message, queue);
         if (end && (!next || *end < *next)) next = end;
     });
+    if (const auto end = queue.held ? queue.held->next_end() : std::nullopt) {
+        const auto wait = static_cast<std::int64_t>(*end - core_.wall_ms());
+        arm(queue, core_.now.monotonic + Milliseconds(wait));
+    }
     if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
         arm(queue, *queue.pending_dead_letters->next_try());
     if (next && !keeps_too_many(queue)) {

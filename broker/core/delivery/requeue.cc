@@ -30,14 +30,53 @@ bool counts_as_failed(const ChannelState& channel, const Unacked& unacked) {
     return unacked.ordinal < kTriedWithoutAck;
 }
 
+/// Returns how long a requeued message waits, or 0.
+std::uint64_t retry_delay_ms(
+    const QueueSettings& settings, const QueuedMessage& entry, ReturnedBy by) {
+    const DelayedRetry kind =
+        by == ReturnedBy::client ? DelayedRetry::returned : DelayedRetry::failed;
+    if (settings.delayed_retry != DelayedRetry::all && settings.delayed_retry != kind) return 0;
+    const std::uint64_t min = settings.retry_min_ms.value_or(0);
+    if (by == ReturnedBy::broker || min == 0) return 0;
+    // An imported or recovered argument has not been checked, so a century bounds it.
+    constexpr std::uint64_t kCenturyMs = 3'153'600'000'000;
+    const std::uint64_t max = std::min(settings.retry_max_ms.value_or(min), kCenturyMs);
+    const std::uint64_t count = std::max<std::uint64_t>(entry.delivery_count, 1);
+    return count > max / min ? max : min * count;
+}
+
+/// The SQS endpoint's consumers keep messages for their visibility timeouts. They are the internal
+/// sessions outside the last lane, which has the forwarded ones.
+bool times_its_own_messages(const CoreContext& core, const SessionState& session) {
+    return session.internal && session.lane + std::size_t{1} < core.output.effects.size();
+}
+
 }  // namespace
+
+bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
+    const std::uint64_t delay = retry_delay_ms(queue.entry.settings, entry, by);
+    if (delay == 0) return false;
+    if (core_.commits.keeps(queue) && entry.message->persistent()) {
+        // A lease without a secret keeps the delay through a restart or a failover.
+        const MessageLease lease{static_cast<std::uint64_t>(core_.now.wall.count()) + delay, 0};
+        core_.commits.add_lease(
+            queue, entry, lease, core_.now.monotonic + core_.options.state_interval);
+    }
+    if (!queue.held) queue.held = std::make_unique<ReservedMessages>();
+    // QueueLimits arms the timer in the queue's next run.
+    queue.needs_upkeep = true;
+    queue.count_unacked(*entry.message);
+    queue.held->delay(std::move(entry), core_.wall_ms() + delay, core_.retry_bytes);
+    return true;
+}
 
 void Requeue::give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
     std::vector<QueuedMessage> in_place;
     std::vector<QueuedMessage> to_tail;
     const auto& limit = queue.entry.settings.delivery_limit;
     const bool is_quorum = queue.entry.settings.type == QueueType::quorum;
-    const bool to_the_tail = is_quorum && !limit && by == ReturnedBy::client;
+    const bool to_the_tail =
+        is_quorum && !limit && (by == ReturnedBy::client || by == ReturnedBy::rejection);
     const std::uint64_t returns_max =
         limit ? 0
               : queue.entry.settings.poison_returns_max.value_or(core_.options.poison_returns_max);
@@ -46,6 +85,7 @@ void Requeue::give_back(Queue& queue, std::vector<QueuedMessage> entries, Return
             dead_letters_.discard(queue, std::move(entry), DeathReason::delivery_limit);
             continue;
         }
+        if (delay_retry(queue, entry, by)) continue;
         const bool poison = (returns_max && entry.return_count >= returns_max) ||
                             (to_the_tail && entry.delivery_count > 0);
         (poison ? to_tail : in_place).push_back(std::move(entry));
@@ -76,15 +116,15 @@ void Requeue::give_back(Queue& queue, std::vector<QueuedMessage> entries, Return
 
 void Requeue::return_all(
     ChannelState& channel, UnackedList& list, DeliveryIndex encoded, std::size_t most) {
-    const DeliveryRange range{0, list.end_of_first(most)};
-    take_back(list, range, ReturnedBy::loss, [&](Queue& queue, Unacked& unacked) {
-        if (unacked.index >= encoded) {
-            count_taken_back(queue, channel, unacked.was_delivered);
-            unacked.entry.delivered = unacked.was_delivered;
-            --unacked.entry.delivery_count;
-        } else if (counts_as_failed(channel, unacked)) {
-            ++unacked.entry.return_count;
-        }
+    const DeliveryIndex end = list.end_of_first(most);
+    const DeliveryIndex sent = std::min(encoded, end);
+    take_back(list, {0, sent}, ReturnedBy::loss, [&](Queue&, Unacked& unacked) {
+        if (counts_as_failed(channel, unacked)) ++unacked.entry.return_count;
+    });
+    take_back(list, {sent, end}, ReturnedBy::broker, [&](Queue& queue, Unacked& unacked) {
+        count_taken_back(queue, channel, unacked.was_delivered);
+        unacked.entry.delivered = unacked.was_delivered;
+        --unacked.entry.delivery_count;
     });
 }
 
@@ -127,6 +167,8 @@ std::optional<Milliseconds> Requeue::take_back_overdue(Queue& queue, Millisecond
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {
+        const bool is_default = !queue.entry.settings.consumer_timeout_ms;
+        if (is_default && times_its_own_messages(core_, *consumer->channel->session)) continue;
         UnackedList& list = consumer->unacked;
         std::uint64_t count = 0;
         while (const Unacked* const oldest = list.oldest()) {

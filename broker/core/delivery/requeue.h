@@ -22,8 +22,10 @@ std::vector<DeliveryRange> outside_transaction(
 
 /// How a message came back.
 enum class ReturnedBy : std::uint8_t {
-    client,  // which refused it, or wants it anew
-    loss,    // of its client, or it was held too long
+    client,     // which refused it, or wants it anew
+    loss,       // of its client, or it was held too long
+    rejection,  // The client sent basic.reject.
+    broker,     // It was never sent, or its reservation has ended. It gets no delayed retry.
 };
 
 class Requeue {
@@ -46,6 +48,8 @@ public:
     std::optional<Milliseconds> take_back_overdue(Queue& queue, Milliseconds timeout);
 
 private:
+    /// Holds the message back if its queue has delayed retry, and returns whether it did.
+    bool delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by);
     template <class Adjust>
     void take_back(UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust);
 

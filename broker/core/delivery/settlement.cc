@@ -40,7 +40,10 @@ constexpr Milliseconds kBehindFor{20};
     };
     const auto flush_returned = [&] {
         if (queue && !returned.empty())
-            requeue_.give_back(*queue, std::exchange(returned, {}), ReturnedBy::client);
+            requeue_.give_back(
+                *queue,
+                std::exchange(returned, {}),
+                command.failed ? ReturnedBy::rejection : ReturnedBy::client);
     };
     list.take_range(command.first, command.first + command.count, [&](Unacked&& unacked) {
         ++count;

@@ -22,6 +22,12 @@ constexpr std::int64_t kMillisecondsInASecond = 1000;
 /// A place in group() that nobody has taken.
 constexpr std::size_t kFree = std::numeric_limits<std::size_t>::max();
 
+bool is_death_summary(ByteView name, ByteView prefix) {
+    if (!name.starts_with(prefix)) return false;
+    name.remove_prefix(prefix.size());
+    return name == "exchange" || name == "queue" || name == "reason";
+}
+
 /// In the place of the count that it has, else first.
 Table with_count(TableView death, bool counted, std::int64_t count) {
     Table out;
@@ -35,11 +41,25 @@ Table with_count(TableView death, bool counted, std::int64_t count) {
     return out;
 }
 
+/// Returns whether the message still has the routing keys, CC included, that it died with.
+bool has_keys_of(TableView death, const Message& message) {
+    const auto keys = death.find("routing-keys");
+    std::vector<ByteView> all;
+    if (keys && keys->array())
+        ArrayView(*keys->array()).for_each([&](const FieldValue& key) { all.push_back(key.raw); });
+    return all.size() > 1 && all.front() == message.routing_key();
+}
+
 }  // namespace
 
 DeathHeaders::DeathHeaders(
-    const Message& message, ByteView queue, ByteView reason, Milliseconds wall)
-    : message_(message), queue_(queue), reason_(reason), wall_(wall) {
+    const Message& message, ByteView queue, ByteView reason, Milliseconds wall,
+    const Compatibility& compatibility)
+    : message_(message),
+      queue_(queue),
+      reason_(reason),
+      wall_(wall),
+      compatibility_(compatibility) {
     const auto headers = Properties(message.properties()).headers();
     if (!headers) return;
     before_ = TableView(*headers);
@@ -54,7 +74,14 @@ DeathHeaders::DeathHeaders(
             if (death.table()) deaths.push_back(read(*death.table()));
         });
     }
-    others_ = group(deaths);
+    if (died_in_ && !compatibility.continues_published_deaths) {
+        died_in_.reset();
+        deaths.clear();
+        first_ = true;
+    }
+    spent_cc_ = compatibility.dead_letters_keep_cc && !deaths.empty() && before_.find("CC") &&
+                !has_keys_of(TableView(deaths.front().table), message);
+    others_ = compatibility.reorders_deaths ? group(deaths) : std::move(deaths);
     set_apart_known();
 }
 
@@ -113,7 +140,7 @@ void DeathHeaders::set_apart_known() {
 Table DeathHeaders::build(bool drop_copies) const {
     // Newest first: the one of this queue and reason moves to the front and counts up.
     const Table newest = known_ ? counted_up(*known_) : first_death();
-    const bool only = others_.empty() && !known_;
+    const bool only = (others_.empty() && !known_) || !compatibility_.reorders_deaths;
     Bytes array;
     amqp::append_value(array, {'F', (only ? newest : amqp::sorted_by_name(newest.view())).bytes()});
     for (const Death& death : others_) {
@@ -126,8 +153,12 @@ Table DeathHeaders::build(bool drop_copies) const {
     }
     Table out;
     for (const auto& [name, value] : before_) {
-        if (name == kDeaths || (drop_copies && (name == "CC" || name == "BCC"))) continue;
-        if (name == kDiedIn && died_in_) continue;
+        const bool is_copy =
+            name == "BCC" || (name == "CC" && !compatibility_.dead_letters_keep_cc);
+        if (name == kDeaths || (drop_copies && is_copy)) continue;
+        if (name == kDiedIn && message_.hides_bcc()) continue;
+        if (is_death_summary(name, "x-last-death-")) continue;
+        if (first_ && is_death_summary(name, "x-first-death-")) continue;
         out.add_value(name, value);
     }
     out.add_value(kDeaths, {'A', array});
@@ -136,6 +167,9 @@ Table DeathHeaders::build(bool drop_copies) const {
         out.add_string("x-first-death-queue", queue_);
         out.add_string("x-first-death-reason", reason_);
     }
+    out.add_string("x-last-death-exchange", message_.exchange());
+    out.add_string("x-last-death-queue", queue_);
+    out.add_string("x-last-death-reason", reason_);
     if (died_in_) {
         Bytes died_in;
         if (reason_ != kRejected) {
@@ -151,6 +185,11 @@ Table DeathHeaders::build(bool drop_copies) const {
 /// count first, then what happened.
 Table DeathHeaders::first_death() const {
     Table out;
+    auto expiration = Properties(message_.properties()).expiration();
+    if (expiration && !compatibility_.reorders_deaths) {
+        out.add_string("original-expiration", *expiration);
+        expiration.reset();
+    }
     out.add_long("count", 1);
     out.add_string("reason", reason_);
     out.add_string("queue", queue_);
@@ -158,15 +197,13 @@ Table DeathHeaders::first_death() const {
     out.add_string("exchange", message_.exchange());
     Bytes keys;
     amqp::append_value(keys, {'S', message_.routing_key()});
-    if (const auto cc = before_.find("CC"); cc && cc->array()) {
+    if (const auto cc = before_.find("CC"); cc && cc->array() && !spent_cc_) {
         ArrayView(*cc->array()).for_each([&](const FieldValue& key) {
             amqp::append_value(keys, key);
         });
     }
     out.add_value("routing-keys", {'A', keys});
-    if (const auto expiration = Properties(message_.properties()).expiration()) {
-        out.add_string("original-expiration", *expiration);
-    }
+    if (expiration) out.add_string("original-expiration", *expiration);
     return out;
 }
 

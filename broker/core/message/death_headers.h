@@ -1,6 +1,7 @@
 // DeathHeaders: what the headers of a dead letter tell of its way (RabbitMQ 3.10's x-death), and whether it goes round.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "broker/core/message/message.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/clock.h"
@@ -13,12 +14,16 @@ namespace lvt::broker {
 /// For one message that is about to leave a queue. Valid as long as message, queue name and reason.
 class DeathHeaders {
 public:
-    DeathHeaders(const Message& message, ByteView queue, ByteView reason, Milliseconds wall);
+    DeathHeaders(
+        const Message& message, ByteView queue, ByteView reason, Milliseconds wall,
+        const Compatibility& compatibility);
 
     /// All headers of the dead letter. `drop_copies`: it goes by another key, and CC and BCC are no more.
     amqp::Table build(bool drop_copies) const;
     /// They hold what clients are not to see (see kDiedIn), whatever the message hid itself.
     bool hide_deaths() const { return died_in_.has_value(); }
+    /// The message shows a CC header, but an earlier death has replaced those routing keys.
+    bool has_spent_cc() const { return spent_cc_; }
     /// The message has been in that queue before, and no client has rejected it since: it would go round for ever.
     bool goes_round(ByteView queue) const;
 
@@ -43,6 +48,8 @@ private:
     ByteView queue_;
     ByteView reason_;
     Milliseconds wall_;
+    const Compatibility& compatibility_;
+    bool spent_cc_ = false;
     amqp::TableView before_{ByteView()};
     /// Of this queue and reason; nothing: it is the first.
     std::optional<Death> known_;

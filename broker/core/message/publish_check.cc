@@ -24,23 +24,42 @@ amqp::AmqpError unknown_mode(const amqp::PropertiesScan& scan) {
 }  // namespace
 
 amqp::AmqpResult<void> check_each_property(
-    const amqp::PropertiesScan& scan, ByteView user, bool impersonator) {
+    const amqp::PropertiesScan& scan, ByteView user, bool impersonator, bool any_delivery_mode) {
     if (scan.has(amqp::property::kUserId) && scan.user_id != user && !impersonator) {
         return refused(fmt::format(
             "user_id property set to '{}' but authenticated user was '{}'", scan.user_id, user));
     }
-    if (scan.delivery_mode > amqp::kPersistent ||
-        (scan.delivery_mode == 0 && scan.has(amqp::property::kDeliveryMode)))
-        return unknown_mode(scan);
+    const bool is_known_mode =
+        !scan.has(amqp::property::kDeliveryMode) || scan.delivery_mode == 1 || scan.persistent();
+    if (!is_known_mode && !any_delivery_mode) return unknown_mode(scan);
     if (scan.has(amqp::property::kExpiration)) {
         const auto parsed = parse_expiration(scan.expiration);
         if (const Bytes* const wrong = std::get_if<Bytes>(&parsed)) {
             return refused(fmt::format("invalid expiration '{}': {}", scan.expiration, *wrong));
         }
     }
-    if (scan.has(amqp::property::kDeliveryMode) && scan.delivery_mode != 1 && !scan.persistent())
-        return unknown_mode(scan);
     return {};
+}
+
+std::optional<Bytes> with_normalized_headers(ByteView properties) {
+    const amqp::Properties view(properties);
+    const amqp::TableView headers(view.headers().value_or(ByteView()));
+    std::optional<ByteView> last;
+    bool is_normal = true;
+    for (const auto& [name, value] : headers) {
+        is_normal = (!last || *last < name) && value.tag != 'L';
+        if (!is_normal) break;
+        last = name;
+    }
+    if (is_normal) return std::nullopt;
+    const amqp::Table sorted = amqp::sorted_by_name(headers);
+    amqp::Table out;
+    last.reset();
+    for (const auto& [name, value] : sorted.view()) {
+        if (last != name) out.add_value(name, {value.tag == 'L' ? 'l' : value.tag, value.raw});
+        last = name;
+    }
+    return amqp::PropertiesBuilder(view).set_headers(out).build();
 }
 
 amqp::BasicReturn refused_publish(Bytes exchange, Bytes routing_key, amqp::AmqpError fault) {

@@ -1,5 +1,6 @@
 #include "broker/core/methods/basic_methods.h"
 
+#include "broker/core/context/deprecation.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
@@ -85,13 +86,20 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
         return AmqpError{
             ReplyCode::not_implemented, fmt::format("prefetch_size!=0 ({})", method.prefetch_size)};
     }
-    if (method.global) {
+    // If the feature is denied, the limit counts for each consumer, as in RabbitMQ.
+    const bool is_global =
+        method.global &&
+        (method.prefetch_count == 0 ||
+         use_deprecated(core_, *channel.session, DeprecatedFeature::global_qos, {}));
+    if (is_global) {
         channel.credit.limit = method.prefetch_count;
         consumers_.release(channel.credit, 0);
     } else {
         channel.prefetch = method.prefetch_count;
     }
-    if (channel.remote) remote_.qos(channel, method);
+    amqp::BasicQos applied = method;
+    applied.global = is_global;
+    if (channel.remote) remote_.qos(channel, applied);
     sessions_.reply(channel, amqp::BasicQosOk{});
     return {};
 }
@@ -118,8 +126,8 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command) {
                 queue.entry.name,
                 queue.entry.vhost->name())};
     }
-    Done valid =
-        check_consume_arguments(method.arguments, queue.entry, channel.session->vhost->name());
+    Done valid = check_consume_arguments(
+        method.arguments, queue.entry, channel.session->vhost->name(), core_.options.compatibility);
     if (valid.has_error()) return valid;
     const bool shared = queue.entry.settings.single_active_consumer || !queue.consumers.empty();
     if (queue.has_exclusive_consumer || (method.exclusive && shared)) {
@@ -201,7 +209,7 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
         count_taken_back(*queue, channel, unacked.was_delivered);
         taken_back.push_back(std::move(unacked.entry));
     });
-    if (queue) requeue_.give_back(*queue, std::move(taken_back), ReturnedBy::loss);
+    if (queue) requeue_.give_back(*queue, std::move(taken_back), ReturnedBy::broker);
     consumers_.release(channel.credit, count);
     return queue;
 }
@@ -277,9 +285,10 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
             ReplyCode::resource_locked,
             fmt::format(
                 "cannot obtain access to locked queue '{}' in vhost '{}'. basic.get operations are "
-                "not supported by quorum queues with single active consumer",
+                "not supported by {} queues with single active consumer",
                 queue.entry.name,
-                queue.entry.vhost->name())};
+                queue.entry.vhost->name(),
+                core_.options.compatibility.quorum_type_in_get_refusal)};
     }
     queue_limits_.touch(queue);
     if (queue.order.ready() == 0) {
@@ -327,7 +336,9 @@ void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack)
     QueuedMessage entry = *queue.order.take();
     count_got(queue, channel, no_ack, entry.delivered);
     GotMessage got{channel.session->id, channel.id, entry.delivered, no_ack, 0, 0, MessagePtr{}};
-    got.message = queue.entry.settings.type == QueueType::quorum
+    const bool shows_count =
+        entry.delivery_count > 0 || core_.options.compatibility.first_get_has_delivery_count;
+    got.message = queue.entry.settings.type == QueueType::quorum && shows_count
                       ? with_delivery_count(core_.pool, *entry.message, entry.delivery_count)
                       : as_seen(core_.pool, entry.message);
     if (queue.needs_upkeep) {

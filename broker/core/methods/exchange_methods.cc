@@ -1,6 +1,8 @@
 #include "broker/core/methods/exchange_methods.h"
 
+#include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/new_features.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
@@ -8,10 +10,47 @@
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/topology_errors.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
+
+namespace {
+
+Done check_supported(const Topology& topology, const MetadataCommand& command) {
+    Bytes missing = missing_support(topology, command);
+    if (missing.empty()) return {};
+    return AmqpError{ReplyCode::precondition_failed, std::move(missing)};
+}
+
+/// Events describe all virtual hosts and users, so read permission alone is not enough by default.
+Done check_event_reader(const CoreContext& core, const SessionState& session) {
+    if (session.owner || core.options.features.events_for_all_readers) return {};
+    if (const User* const user = core.topology.find_user(session.user)) {
+        for (const Bytes& tag : user->tags)
+            if (tag == "monitoring" || tag == "administrator") return {};
+    }
+    return AmqpError{
+        ReplyCode::access_refused,
+        fmt::format(
+            "binding to exchange '{}' refused for user '{}': it needs the tag monitoring, or "
+            "event_exchange.all_readers = true",
+            kEventExchange,
+            session.user)};
+}
+
+std::size_t count_hash_words(ByteView key) {
+    std::size_t count = 0;
+    for (std::size_t at = key.find('#'); at != ByteView::npos; at = key.find('#', at + 1)) {
+        const bool ends_word = at + 1 == key.size() || key[at + 1] == '.';
+        if (ends_word && (at == 0 || key[at - 1] == '.')) ++count;
+    }
+    return count;
+}
+
+}  // namespace
 
 Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& method) {
     SessionState& session = *channel.session;
@@ -28,11 +67,12 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
         return {};
     }
     if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) {
+        const bool closes = core_.options.compatibility.unknown_exchange_type_closes_connection;
         AmqpError error{
-            ReplyCode::command_invalid,
+            closes ? ReplyCode::command_invalid : ReplyCode::precondition_failed,
             method.type.empty() ? "invalid exchange type ''"
                                 : fmt::format("unknown exchange type '{}'", method.type)};
-        error.hard = true;
+        error.hard = closes;
         return error;
     }
     if (name.empty()) return default_exchange_refused();
@@ -68,6 +108,8 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
         method.auto_delete,
         method.internal,
         method.arguments};
+    Done supported = check_supported(core_.topology, put);
+    if (supported.has_error()) return supported;
     return changes_.make<amqp::ExchangeDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
@@ -108,6 +150,22 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDelete& met
     };
     if (!exchange) return answer(channel);
     return changes_.make<amqp::ExchangeDelete>(channel, DeleteExchange{vhost.name(), name}, answer);
+}
+
+Done ExchangeMethods::check_new_binding(
+    const SessionState& session, const Exchange& source, const PutBinding& binding) const {
+    if (!binding.to_queue && binding.destination == kEventExchange)
+        return reserved_name("exchange", kEventExchange);
+    if (source.name() == kEventExchange) {
+        Done allowed = check_event_reader(core_, session);
+        if (allowed.has_value()) allowed = check_supported(core_.topology, binding);
+        if (allowed.has_error()) return allowed;
+    }
+    constexpr DeprecatedFeature kWildcards = DeprecatedFeature::many_topic_wildcards;
+    if (source.type() == ExchangeType::topic && count_hash_words(binding.routing_key) > 2 &&
+        !use_deprecated(core_, session, kWildcards, source.name()))
+        return deprecated_feature_denied(kWildcards);
+    return {};
 }
 
 amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
@@ -162,7 +220,9 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
             request.arguments};
     };
     if (!request.bind) return command(DeleteBinding{});
-    const Done valid = source->check_binding(key);
+    Done valid = source->check_binding(key);
+    if (valid.has_value())
+        valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));
     if (valid.has_error()) return valid.error();
     const Done room =
         check_definition_room(topology, core_.options.definition_bytes_max, binding_size(key));

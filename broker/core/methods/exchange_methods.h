@@ -34,6 +34,9 @@ private:
     /// It is there, made by this declaration or by another one.
     Done answer(ChannelState& channel, const amqp::ExchangeDeclare& method);
     /// The change that it takes; nothing where all is as it is to be.
+    /// Checks what only a new binding must satisfy.
+    Done check_new_binding(
+        const SessionState& session, const Exchange& source, const PutBinding& binding) const;
     amqp::AmqpResult<std::optional<MetadataCommand>> plan(
         const SessionState& session, const BindingRequest& request) const;
     template <class M, class Ok>

@@ -1,6 +1,8 @@
 #include "broker/core/methods/queue_methods.h"
 
+#include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/queue_limits.h"
@@ -26,14 +28,22 @@ constexpr std::size_t kUnboundAtOnce = 1'000;
 /// In settled messages.
 constexpr std::size_t kUnbindCost = 30;
 
-/// A declaration that names no queue type gets its virtual host's, unless that type cannot be such a queue.
-amqp::QueueDeclare with_default_type(
-    amqp::QueueDeclare declare, const VhostDefinitions& definitions) {
-    const Bytes& type = definitions.default_queue_type;
-    if (type.empty() || declare.arguments.find("x-queue-type")) return declare;
-    const bool replicable = declare.durable && !declare.exclusive && !declare.auto_delete;
-    if (type == "classic" || replicable) declare.arguments.add_string("x-queue-type", type);
-    return declare;
+/// Records the deprecated features that a declaration uses. A denied feature fails it, unless the
+/// queue exists already.
+Done check_deprecated(
+    CoreContext& core, const SessionState& session, const amqp::QueueDeclare& declare) {
+    const auto version = declare.arguments.find("x-queue-version");
+    const std::pair<DeprecatedFeature, bool> uses[] = {
+        {DeprecatedFeature::transient_nonexcl_queues, !declare.durable && !declare.exclusive},
+        {DeprecatedFeature::queue_master_locator,
+         declare.arguments.find("x-queue-master-locator").has_value()},
+        {DeprecatedFeature::classic_queue_version_1, version && version->integer() == 1}};
+    for (const auto& [feature, used] : uses) {
+        if (used && !use_deprecated(core, session, feature, declare.queue) &&
+            !session.vhost->find_queue(declare.queue))
+            return deprecated_feature_denied(feature);
+    }
+    return {};
 }
 
 amqp::QueueDeclareOk declare_ok(const Queue& queue) {
@@ -101,7 +111,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     if (method.passive) return look(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
-    declare = with_default_type(std::move(declare), core_.topology.definitions(vhost.name()));
+    complete_queue_type(declare, vhost, core_.topology, core_.options.features);
     if (declare.queue.empty()) {
         if (declared_type(declare.arguments) == QueueType::quorum)
             return AmqpError{
@@ -111,6 +121,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     }
     Done right = check_right(core_.topology, session, Right::configure, "queue", declare.queue);
     if (right.has_error()) return right;
+    Done permitted = check_deprecated(core_, session, declare);
+    if (permitted.has_error()) return permitted;
     return vhost.find_queue(declare.queue) ? answer(channel, declare) : make(channel, declare);
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/auth/password_hash.h"
 #include "broker/core/context/client_limits.h"
+#include "broker/core/context/session_events.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
 #include "broker/core/delivery/consumers.h"
@@ -54,6 +55,7 @@ void SessionMethods::perform(LaneIndex lane, Login& command) {
     if (!request.internal)
         ++(decided.accepted ? core_.stats.auth_attempts_succeeded
                             : core_.stats.auth_attempts_failed);
+    log_login_event(core_.events, request, decided.reason);
     core_.effects(lane).push_back(decided);
 }
 
@@ -102,6 +104,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     session->channel_max = request.channel_max;
     session->frame_max = request.frame_max;
     session->heartbeat_s = request.heartbeat_s;
+    log_connection_event(core_.events, *session, true);
     if (channels_limited(core_, *session))
         core_.effects(lane).push_back(LimitChannels{session->id, true});
     core_.effects(lane).push_back(VhostOpened{session->id});
@@ -207,6 +210,8 @@ void SessionMethods::perform(LaneIndex lane, DeliveriesTaken& command) {
 }
 
 void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProgress>& progress) {
+    if (!std::exchange(channel.close_logged, true) && channel.session->vhost)
+        log_channel_event(core_.events, channel, false);
     if (channel.reply_slot) replies_.forget(channel);
     if (channel.transaction.under_way) transactions_.finish_at_once();
     channel.transaction = {};

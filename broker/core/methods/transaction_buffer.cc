@@ -11,10 +11,14 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
     added.publish = std::move(command);
     const Message& message = *added.publish.message;
     std::uint64_t size = sizeof added + message.charge();
-    if (!message.exchange().empty()) {
+    const bool pins = core_.options.compatibility.pins_transaction_routes;
+    if (!message.exchange().empty() || pins) {
         const auto add_name = [&](const QueueEntry& queue) {
             if (queue.delays_for != nullptr) return added.delay_queues.push_back(queue.uid);
-            added.queues.push_back(queue.name);
+            if (pins)
+                added.pinned.push_back(queue.uid);
+            else
+                added.queues.push_back(queue.name);
             size += sizeof(Bytes) + queue.name.size();
         };
         for (const Queue* const queue : route.queues) add_name(queue->entry);

@@ -85,7 +85,12 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
             if (QueueEntry* const queue = core_.topology.find_entry(uid)) route.add(*queue);
         }
         const Message& message = *transacted.publish.message;
-        if (message.exchange().empty()) {
+        for (const storage::QueueUid uid : transacted.pinned) {
+            QueueEntry* const queue = core_.topology.find_entry(uid);
+            if (queue) route.add(*queue);
+            transaction.refused |= !queue;
+        }
+        if (message.exchange().empty() && !core_.options.compatibility.pins_transaction_routes) {
             const auto& more_keys = transacted.publish.more_keys;
             if (more_keys)
                 vhost.route(nullptr, message, route, *more_keys);

@@ -9,6 +9,7 @@ void ConsumerRound::add(Consumer& consumer) {
     if (consumer.priority != consumers_.front()->priority) priorities_ = true;
     if (single_active_ && consumers_.size() > 1) {
         consumer.state = ConsumerState::waiting;
+        if (active_by_priority_) (void)yield_to_priority();
         return;
     }
     consumer.state = ConsumerState::active;
@@ -46,6 +47,27 @@ void ConsumerRound::remove_leaving() {
         consumers_.front()->state = ConsumerState::active;
         round_.push_back(consumers_.front());
     }
+    if (active_by_priority_) (void)yield_to_priority();
+}
+
+[[gnu::noinline]] bool ConsumerRound::yield_to_priority() {
+    const auto best = std::ranges::max_element(consumers_, {}, &Consumer::priority);
+    outranked_ = best != consumers_.begin();
+    if (!outranked_) return true;
+    Consumer& active = *consumers_.front();
+    if (active.parked_on) std::erase(std::exchange(active.parked_on, nullptr)->parked, &active);
+    if (!round_.empty()) round_.pop_front();
+    if (active.unacked.count() > 0) {
+        // Each ack releases this credit, which makes the queue check again.
+        park(active, active.prefetch);
+        return false;
+    }
+    active.state = ConsumerState::waiting;
+    (*best)->state = ConsumerState::active;
+    round_.push_back(*best);
+    std::rotate(consumers_.begin(), best, std::next(best));
+    outranked_ = false;
+    return true;
 }
 
 void ConsumerRound::prefer(Consumer& consumer) {
@@ -58,6 +80,8 @@ void ConsumerRound::prefer(Consumer& consumer) {
     round_.push_back(&consumer);
     const auto at = std::ranges::find(consumers_, &consumer);
     std::rotate(consumers_.begin(), at, std::next(at));
+    // The consumer is about to get its unacknowledged messages back, so the check comes later.
+    outranked_ = active_by_priority_;
 }
 
 void ConsumerRound::unpark(Consumer& consumer) {
@@ -118,6 +142,7 @@ bool ConsumerRound::eligible(Consumer& consumer) {
 }
 
 bool ConsumerRound::has_taker() {
+    if (outranked_ && !yield_to_priority()) return false;
     while (!round_.empty()) {
         Consumer& consumer = pop_next();
         if (!eligible(consumer)) continue;
@@ -128,6 +153,8 @@ bool ConsumerRound::has_taker() {
 }
 
 Consumer* ConsumerRound::next() {
+    if (outranked_ && !yield_to_priority()) [[unlikely]]
+        return nullptr;
     while (!round_.empty()) {
         // Alone it is its own successor.
         if (round_.size() == 1 && eligible(*round_.front())) return round_.front();

@@ -14,6 +14,9 @@ class ConsumerRound {
 public:
     /// Before anybody joins: one of them gets all, the others wait until it is gone.
     void set_single_active(bool single) { single_active_ = single; }
+    /// Makes the consumer with the highest priority the single active one. It takes over when the
+    /// active one has no unacknowledged messages.
+    void set_active_by_priority(bool on) { active_by_priority_ = on && single_active_; }
 
     /// Joins the round at its end.
     void add(Consumer& consumer);
@@ -56,8 +59,14 @@ private:
     Consumer& pop_next();
     bool eligible(Consumer& consumer);
     void park(Consumer& consumer, Credit& on);
+    /// Replaces the single active consumer if another one has a higher priority. Returns false
+    /// while that has to wait for acks.
+    bool yield_to_priority();
 
     bool single_active_ = false;
+    bool active_by_priority_ = false;
+    /// A waiting consumer has a higher priority than the active one.
+    bool outranked_ = false;
     /// Not all of them have the same priority.
     bool priorities_ = false;
     std::vector<Consumer*> consumers_;

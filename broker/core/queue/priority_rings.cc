@@ -4,8 +4,14 @@
 
 namespace lvt::broker {
 
+std::size_t PriorityRings::level_of(const Message& message) const {
+    if (quorum_) return is_high(message) ? 1 : 0;
+    return std::min<std::size_t>(message.priority(), higher_.size());
+}
+
 void PriorityRings::put_by_priority(QueuedMessage&& entry) {
-    const std::size_t priority = std::min<std::size_t>(entry.message->priority(), higher_.size());
+    if (quorum_) add_high_ring();
+    const std::size_t priority = level_of(*entry.message);
     if (priority == 0) return lowest_.push_back(std::move(entry));
     ++higher_count_;
     higher_[priority - 1].push_back(std::move(entry));
@@ -15,7 +21,7 @@ void PriorityRings::merge(std::vector<QueuedMessage> entries) {
     if (higher_.empty()) return lowest_.merge(std::move(entries));
     std::vector<std::vector<QueuedMessage>> by_priority(higher_.size() + 1);
     for (QueuedMessage& entry : entries) {
-        const std::size_t at = std::min<std::size_t>(entry.message->priority(), higher_.size());
+        const std::size_t at = level_of(*entry.message);
         if (at > 0) ++higher_count_;
         by_priority[at].push_back(std::move(entry));
     }
@@ -28,7 +34,10 @@ const PagedRing* PriorityRings::highest() const {
     std::size_t at = higher_.size();
     while (higher_[at - 1].empty()) --at;
     const PagedRing& ring = higher_[at - 1];
-    return ring.has_front() ? &ring : nullptr;
+    if (!ring.has_front()) return nullptr;
+    const bool yields = quorum_ && high_run_ >= kHighRunMax && lowest_.has_front() &&
+                        lowest_.front().seq < ring.front().seq;
+    return yields ? &lowest_ : &ring;
 }
 
 std::optional<QueuedMessage> PriorityRings::take_at(storage::Seq seq) {
@@ -49,7 +58,9 @@ void PriorityRings::clear() {
 
 std::optional<storage::PageId> PriorityRings::wanted_page() const {
     for (std::size_t i = higher_count_ ? higher_.size() : 0; i > 0; --i) {
-        if (!higher_[i - 1].empty()) return higher_[i - 1].wanted_page();
+        if (higher_[i - 1].empty()) continue;
+        const auto page = higher_[i - 1].wanted_page();
+        if (page || !quorum_) return page;
     }
     return lowest_.wanted_page();
 }

@@ -14,13 +14,19 @@ public:
     explicit PriorityRings(std::uint8_t max_priority) : higher_(max_priority) {}
 
     bool has_priorities() const { return !higher_.empty(); }
+    /// Gives the rings the two priorities of a quorum queue. The high ring is added when it gets
+    /// its first message, so a queue whose publishers use no priorities stays a plain one.
+    void use_quorum_priorities() { quorum_ = true; }
+    /// Returns whether a quorum queue treats the message as one of high priority.
+    bool is_high(const Message& message) const { return quorum_ && message.priority() >= kHigh; }
+    void add_high_ring() { higher_.resize(1); }
     /// Of priority 0: the only ring where there are no priorities.
     PagedRing& lowest() { return lowest_; }
     const PagedRing& lowest() const { return lowest_; }
     std::uint64_t size() const { return lowest_.size() + higher_count_; }
 
     [[gnu::always_inline]] void put(QueuedMessage&& entry) {
-        if (higher_.empty()) return lowest_.push_back(std::move(entry));
+        if (higher_.empty() && !is_high(*entry.message)) return lowest_.push_back(std::move(entry));
         put_by_priority(std::move(entry));
     }
     /// Puts back what was taken, each to its place. Any order.
@@ -33,8 +39,11 @@ public:
     }
     PagedRing* next() { return const_cast<PagedRing*>(std::as_const(*this).next()); }
     QueuedMessage take_front(PagedRing& ring) {
-        if (&ring != &lowest_) [[unlikely]]
-            --higher_count_;
+        if (higher_count_ > 0) [[unlikely]] {
+            const bool is_higher = &ring != &lowest_;
+            higher_count_ -= is_higher ? 1 : 0;
+            high_run_ = is_higher && higher_count_ > 0 ? high_run_ + 1 : 0;
+        }
         return ring.pop_front();
     }
     /// The one of that seq, wherever it stands in memory.
@@ -65,6 +74,12 @@ public:
     std::optional<storage::PageId> hidden_page() const;
 
 private:
+    static constexpr std::uint8_t kHigh = 5;
+    /// A quorum queue delivers a normal message after this many of high priority.
+    static constexpr std::uint64_t kHighRunMax = 2;
+
+    /// Returns 0 for the lowest ring, and n for higher_[n - 1].
+    std::size_t level_of(const Message& message) const;
     void put_by_priority(QueuedMessage&& entry);
     const PagedRing* highest() const;
 
@@ -72,6 +87,9 @@ private:
     /// Priorities from 1 on.
     std::vector<PagedRing> higher_;
     std::uint64_t higher_count_ = 0;
+    /// Counts the messages that were taken from higher rings in a row.
+    std::uint64_t high_run_ = 0;
+    bool quorum_ = false;
 };
 
 }  // namespace lvt::broker

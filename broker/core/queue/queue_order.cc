@@ -23,11 +23,18 @@ Seq QueueOrder::enqueue(QueuedMessage&& entry) {
     ++ready_total_;
     resident_.add(*entry.message);
     body_bytes_ += entry.message->body().size();
-    if (behind_head_)
+    if (behind_head_ && !overtakes(*entry.message))
         tail_.push_back(std::move(entry));
     else
         head_.put(std::move(entry));
     return seq;
+}
+
+bool QueueOrder::overtakes(const Message& message) {
+    if (!head_.is_high(message)) return false;
+    head_.add_high_ring();
+    // Older messages of high priority may be cold. They are read first, so the ring stays sorted.
+    return !cold_.active();
 }
 
 void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
@@ -210,7 +217,8 @@ Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
     cold_.pass(covered, recount);
     ready_total_ += ready();
     if (cold_.active()) return recount;
-    if (head_.lowest().empty() && !head_.has_priorities()) std::swap(head_.lowest(), tail_);
+    if (head_.lowest().empty() && (!head_.has_priorities() || tail_.has_pages()))
+        std::swap(head_.lowest(), tail_);
     if (!tail_.has_pages()) {
         while (!tail_.empty()) head_.put(tail_.pop_front());
     }
@@ -221,7 +229,7 @@ Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
 std::vector<QueuedMessage> QueueOrder::page_out_to(
     storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes, bool any) {
     std::vector<QueuedMessage> out;
-    if (!head_.has_priorities()) out = tail_.page_out(id, 0, page_bytes, any);
+    if (!head_.has_priorities() || tail_.has_pages()) out = tail_.page_out(id, 0, page_bytes, any);
     head_.for_each([&](PagedRing& ring) {
         if (out.empty()) out = ring.page_out(id, keep_bytes, page_bytes, any);
     });

@@ -39,6 +39,8 @@ public:
     /// no more than an estimate.
     void restore(storage::Seq next, ColdRange cold, bool exact);
 
+    void use_quorum_priorities() { head_.use_quorum_priorities(); }
+
     // What is ready.
 
     /// The seq of the next message.
@@ -175,6 +177,8 @@ private:
         return head_.next();
     }
     QueuedMessage take_from(PagedRing& ring);
+    /// Returns whether a new message goes to the head although others wait behind it.
+    bool overtakes(const Message& message);
     /// It was taken out.
     void uncount(const QueuedMessage& entry);
     template <class Visit>
@@ -193,7 +197,9 @@ private:
     ResidentBytes resident_;
     PriorityRings head_;
     ColdMessages cold_;
-    PagedRing tail_;  // with priorities: in no page, and only while something is cold
+    /// With priorities it is used only while something is cold, and has no pages. A quorum queue's
+    /// tail may have pages from before its first message of high priority.
+    PagedRing tail_;
     /// Something is cold, or in the tail.
     bool behind_head_ = false;
     storage::Seq next_seq_ = 1;

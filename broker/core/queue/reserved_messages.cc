@@ -25,6 +25,13 @@ void ReservedMessages::hold(QueuedMessage entry, std::uint64_t until_ms) {
     add(std::move(entry));
 }
 
+void ReservedMessages::delay(QueuedMessage entry, std::uint64_t until_ms, std::uint64_t& gauge) {
+    // The message has a node in each of three trees.
+    constexpr std::uint64_t kNodesBytes = 224;
+    delayed_[entry.seq].add(gauge, kNodesBytes + entry.message->charge());
+    hold(std::move(entry), until_ms);
+}
+
 void ReservedMessages::forget(Seq seq) {
     if (const auto found = awaited_.extract(seq)) ends_.erase({found.mapped(), seq});
 }
@@ -33,6 +40,7 @@ std::optional<QueuedMessage> ReservedMessages::take(Seq seq) {
     auto found = messages_.extract(seq);
     if (!found) return std::nullopt;
     ends_.erase({found.mapped().first, seq});
+    delayed_.erase(seq);
     return std::move(found.mapped().second);
 }
 
@@ -53,6 +61,7 @@ std::vector<QueuedMessage> ReservedMessages::take_due(std::uint64_t now_ms) {
     std::vector<QueuedMessage> out;
     while (!ends_.empty() && ends_.begin()->first <= now_ms) {
         const Seq seq = ends_.extract(ends_.begin()).value().second;
+        delayed_.erase(seq);
         // One that was not read yet comes as all others do.
         if (awaited_.erase(seq) == 0) out.push_back(messages_.extract(seq).mapped().second);
     }
@@ -62,6 +71,7 @@ std::vector<QueuedMessage> ReservedMessages::take_due(std::uint64_t now_ms) {
 QueuedMessage ReservedMessages::take_first() {
     auto& [until, entry] = messages_.begin()->second;
     ends_.erase({until, entry.seq});
+    delayed_.erase(entry.seq);
     QueuedMessage out = std::move(entry);
     messages_.erase(messages_.begin());
     return out;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/queue/consumer.h"
+#include "broker/core/queue/memory_share.h"
 #include "broker/core/queue/queue_record.h"
 
 #include <map>
@@ -25,6 +26,9 @@ public:
     /// One that is to be read from the store.
     void await(storage::Seq seq, std::uint64_t until_ms);
     void hold(QueuedMessage entry, std::uint64_t until_ms);
+    /// Holds a message for delayed retry, and counts its memory in `gauge`.
+    void delay(QueuedMessage entry, std::uint64_t until_ms, std::uint64_t& gauge);
+    std::size_t delayed_count() const { return delayed_.size(); }
     bool knows(storage::Seq seq) const { return awaits(seq) || messages_.contains(seq); }
     /// Where it awaits this one: it comes as all others do.
     void forget(storage::Seq seq);
@@ -49,6 +53,8 @@ public:
     QueuedMessage take_first();
 
 private:
+    /// By seq, the memory of the messages that wait for a retry.
+    std::map<storage::Seq, MemoryShare> delayed_;
     /// By seq, when they end.
     std::map<storage::Seq, std::uint64_t> awaited_;
     std::map<storage::Seq, std::pair<std::uint64_t, QueuedMessage>> messages_;

@@ -244,6 +244,7 @@ void RemoteQueues::forward_settle(
     if (!place || command.count == 0) return;
     command.session = place->shadow->id;
     command.channel = place->channel;
+    command.failed = command.failed && core_.topology.supports(FeatureLevel::v0_3);
     tell(*place->peer, command);
 }
 

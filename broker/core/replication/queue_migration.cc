@@ -45,7 +45,10 @@ bool is_replicated(const Topology& topology, Replicate which, const PutQueue& qu
         return true;
     if (which != Replicate::policy) return false;
     const auto* const policy = find_policy(
-        topology.definitions(queue.vhost).policies, PolicySubject::classic_queue, queue.name);
+        topology.definitions(queue.vhost).policies,
+        PolicySubject::classic_queue,
+        queue.name,
+        topology.compatibility());
     return policy && asks_for_copies(policy->second.definition);
 }
 

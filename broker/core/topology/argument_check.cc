@@ -78,7 +78,8 @@ AmqpResult<void> check_equivalent(
     }
     for (const QueueArgument& row : queue_arguments()) {
         const ArgumentRule& rule = row.argument;
-        if (!rule.value.exists() || !contains(rule.types, queue.settings.type)) continue;
+        if (!rule.value.exists() || !rule.compared || !contains(rule.types, queue.settings.type))
+            continue;
         const auto current = queue.arguments.find(row.name);
         const auto received = declare.arguments.find(row.name);
         if (is_default(rule, current) && is_default(rule, received)) continue;

@@ -120,18 +120,20 @@ AmqpResult<void> check_exchange_arguments(const amqp::ExchangeDeclare& declare) 
 }
 
 AmqpResult<void> check_consume_arguments(
-    const Table& arguments, const QueueEntry& queue, ByteView vhost) {
+    const Table& arguments, const QueueEntry& queue, ByteView vhost,
+    const Compatibility& compatibility) {
     if (arguments.empty()) return {};
     const QueueType type = queue.settings.type;
     const auto priority = arguments.find("x-priority");
     if (priority && !priority->integer()) {
         return invalid("x-priority", queue.name, vhost, no_integer(*priority));
     }
-    if (const auto cancel = arguments.find("x-cancel-on-ha-failover")) {
+    const auto cancel = arguments.find("x-cancel-on-ha-failover");
+    if (cancel) {
         if (type == QueueType::quorum) {
             return not_for_type("x-cancel-on-ha-failover", queue.name, vhost, type);
         }
-        if (!cancel->boolean()) {
+        if (!cancel->boolean() && compatibility.checks_ha_failover_argument) {
             return invalid("x-cancel-on-ha-failover", queue.name, vhost, wrong_type(*cancel));
         }
     }

@@ -1,6 +1,7 @@
 // What the arguments of queues, exchanges and consumers may say. RabbitMQ 3.10's rules, their order and their words.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "broker/core/queue/queue_entry.h"
 #include "protocol/amqp/amqp_error.h"
 #include "protocol/amqp/method.h"
@@ -15,7 +16,8 @@ amqp::AmqpResult<void> check_queue_arguments(
 /// Of an exchange that is to be made: what its type asks for.
 amqp::AmqpResult<void> check_exchange_arguments(const amqp::ExchangeDeclare& declare);
 amqp::AmqpResult<void> check_consume_arguments(
-    const amqp::Table& arguments, const QueueEntry& queue, ByteView vhost);
+    const amqp::Table& arguments, const QueueEntry& queue, ByteView vhost,
+    const Compatibility& compatibility);
 
 /// An argument that names an exchange (x-dead-letter-exchange, alternate-exchange): that name, nothing where it is absent.
 /// `of`: "queue" or "exchange", and its name.

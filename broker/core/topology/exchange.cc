@@ -17,14 +17,38 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr std::array<std::pair<const char*, ExchangeType>, 6> kTypes = {{
+constexpr std::array<std::pair<const char*, ExchangeType>, 9> kTypes = {{
     {"direct", ExchangeType::direct},
     {"fanout", ExchangeType::fanout},
     {"topic", ExchangeType::topic},
     {"headers", ExchangeType::headers},
     {"x-consistent-hash", ExchangeType::consistent_hash},
     {"x-random", ExchangeType::random},
+    {"x-local-random", ExchangeType::local_random},
+    {"x-modulus-hash", ExchangeType::modulus_hash},
+    {"x-federation-upstream", ExchangeType::federation_upstream},
 }};
+
+/// Returns whether a federation link may take the message: it has hops left, and has not been in
+/// the downstream broker.
+bool may_go_downstream(const amqp::Table& arguments, const Message& message) {
+    const ByteView headers = amqp::Properties(message.properties()).headers().value_or(ByteView());
+    const auto hops = amqp::TableView(headers).find("x-received-from");
+    if (!hops || !hops->array()) return true;
+    std::int64_t count = 0;
+    bool seen = false;
+    amqp::ArrayView(*hops->array()).for_each([&](const amqp::FieldValue& hop) {
+        ++count;
+        const auto same = [&](ByteView field, ByteView argument) {
+            const auto theirs = amqp::TableView(hop.table().value_or(ByteView())).find(field);
+            const auto ours = arguments.find(argument);
+            return theirs && ours && theirs->raw == ours->raw;
+        };
+        seen |= same("cluster-name", "x-downstream-name") && same("vhost", "x-downstream-vhost");
+    });
+    const auto hops_max = arguments.find("x-max-hops");
+    return !seen && count < (hops_max ? hops_max->integer().value_or(1) : 1);
+}
 
 }  // namespace
 
@@ -76,6 +100,11 @@ amqp::AmqpResult<void> Exchange::check_binding(const BindingKey& key) const {
         return check_headers_binding(*amqp::Table::decode(key.arguments));
     }
     if (type_ == ExchangeType::consistent_hash) return check_hash_weight(key.routing_key);
+    if (type_ == ExchangeType::local_random && !key.routing_key.empty()) {
+        return amqp::AmqpError{
+            amqp::ReplyCode::precondition_failed,
+            fmt::format("Non empty binding '{}' key not permitted", key.routing_key)};
+    }
     return {};
 }
 
@@ -88,6 +117,9 @@ void Exchange::match(
             match_key(message.routing_key(), out);
             for (const Bytes& key : more_keys) match_key(key, out);
             return;
+        case ExchangeType::federation_upstream:
+            if (!may_go_downstream(arguments, message)) return;
+            [[fallthrough]];
         case ExchangeType::fanout:
             for (const auto& [key, destination] : bindings_) out.push_back(destination);
             return;
@@ -95,7 +127,10 @@ void Exchange::match(
             const ByteView headers =
                 amqp::Properties(message.properties()).headers().value_or(ByteView());
             for (const auto& [key, destination] : bindings_) {
-                if (headers_match(amqp::TableView(key.arguments), amqp::TableView(headers))) {
+                if (headers_match(
+                        amqp::TableView(key.arguments),
+                        amqp::TableView(headers),
+                        matches_integers_with_floats)) {
                     out.push_back(destination);
                 }
             }
@@ -103,7 +138,10 @@ void Exchange::match(
         }
         case ExchangeType::consistent_hash:
         case ExchangeType::random:
+        case ExchangeType::modulus_hash:
             return choose(message, lot, out);
+        case ExchangeType::local_random:
+            return choose_local(lot, out);
     }
 }
 
@@ -116,8 +154,10 @@ void Exchange::match_key(ByteView routing_key, std::vector<Destination>& out) co
 void Exchange::choose(
     const Message& message, std::uint64_t lot, std::vector<Destination>& out) const {
     if (bindings_.empty()) return;
-    if (type_ == ExchangeType::random) {
-        const auto nth = static_cast<std::ptrdiff_t>(scramble(lot) % bindings_.size());
+    if (type_ != ExchangeType::consistent_hash) {
+        const std::uint64_t number =
+            scramble(type_ == ExchangeType::random ? lot : hash_of(message.routing_key()));
+        const auto nth = static_cast<std::ptrdiff_t>(number % bindings_.size());
         out.push_back(std::next(bindings_.begin(), nth)->second);
         return;
     }
@@ -132,6 +172,20 @@ void Exchange::choose(
         chosen = destination;
     }
     out.push_back(chosen);
+}
+
+void Exchange::choose_local(std::uint64_t lot, std::vector<Destination>& out) const {
+    const std::size_t first = out.size();
+    for (const auto& [key, to] : bindings_)
+        if (to.queue && to.queue->here) out.push_back(to);
+    // A replicated queue belongs to no single node, so it counts if no queue is led here.
+    if (out.size() == first) {
+        for (const auto& [key, to] : bindings_)
+            if (to.queue && to.queue->replicated) out.push_back(to);
+    }
+    if (out.size() == first) return;
+    out[first] = out[first + scramble(lot) % (out.size() - first)];
+    out.resize(first + 1);
 }
 
 bool Exchange::replicates_delays() const { return delay_queue() && delay_queue()->replicated; }
@@ -152,6 +206,8 @@ bool Exchange::routes_by_key() const {
     switch (type_) {
         case ExchangeType::headers:
         case ExchangeType::random:
+        case ExchangeType::local_random:
+        case ExchangeType::federation_upstream:
             return false;
         case ExchangeType::consistent_hash:
             return !arguments.find("hash-header") && !arguments.find("hash-property");
@@ -206,16 +262,22 @@ std::optional<long double> number_of(const amqp::FieldValue& value) {
 }
 
 /// As in Erlang: numbers of all kinds by value, strings of both kinds by their octets.
-bool same_value(const amqp::FieldValue& a, const amqp::FieldValue& b) {
+/// `a` belongs to the binding, and `b` to the message.
+bool same_value(const amqp::FieldValue& a, const amqp::FieldValue& b, bool integers_match_floats) {
     const auto number_a = number_of(a);
-    const auto number_b = number_of(b);
+    auto number_b = number_of(b);
+    if (!integers_match_floats) {
+        if ((a.tag == 'f' || a.tag == 'd') != (b.tag == 'f' || b.tag == 'd')) return false;
+        // RabbitMQ 4 reads a message's timestamp header in milliseconds.
+        if (b.tag == 'T') *number_b *= 1000;
+    }
     if (number_a || number_b) return number_a == number_b;
     return (a.tag == b.tag || (a.string() && b.string())) && a.raw == b.raw;
 }
 
 }  // namespace
 
-bool headers_match(amqp::TableView arguments, amqp::TableView headers) {
+bool headers_match(amqp::TableView arguments, amqp::TableView headers, bool integers_match_floats) {
     const auto mode_value = arguments.find("x-match");
     const ByteView mode = mode_value ? mode_value->string().value_or("all") : "all";
     const bool any = mode.starts_with("any");
@@ -224,7 +286,8 @@ bool headers_match(amqp::TableView arguments, amqp::TableView headers) {
         if (name == "x-match" || (!with_x && name.starts_with("x-"))) continue;
         const auto actual = headers.find(name);
         // A void value asks for the header's presence only.
-        const bool equal = actual && (expected.tag == 'V' || same_value(expected, *actual));
+        const bool equal =
+            actual && (expected.tag == 'V' || same_value(expected, *actual, integers_match_floats));
         if (equal && any) return true;
         if (!equal && !any) return false;
     }

@@ -19,9 +19,20 @@ namespace lvt::broker {
 
 struct QueueEntry;
 
-enum class ExchangeType { direct, fanout, topic, headers, consistent_hash, random };
+enum class ExchangeType {
+    direct,
+    fanout,
+    topic,
+    headers,
+    consistent_hash,
+    random,
+    // Version 0.2.0 does not have the following types.
+    local_random,
+    modulus_hash,
+    federation_upstream,
+};
 
-/// "direct", "fanout", "topic", "headers", "x-consistent-hash", "x-random".
+/// Returns the type that clients declare by this name, such as "direct" or "x-random".
 std::optional<ExchangeType> parse_exchange_type(ByteView name);
 const char* exchange_type_name(ExchangeType type);
 /// Of an exchange that keeps messages with an x-delay header back for so many milliseconds, and then routes them as its argument
@@ -50,7 +61,8 @@ public:
     ExchangeType type() const { return type_; }
     /// How many of its bindings each message is compared with.
     std::size_t compared_bindings() const {
-        return type_ == ExchangeType::headers || type_ == ExchangeType::consistent_hash
+        return type_ == ExchangeType::headers || type_ == ExchangeType::consistent_hash ||
+                       type_ == ExchangeType::local_random
                    ? bindings_.size()
                    : 1;
     }
@@ -75,6 +87,8 @@ public:
     bool durable = false;
     bool auto_delete = false;
     bool internal = false;
+    /// See Compatibility.
+    bool matches_integers_with_floats = true;
     /// Made by the broker itself, cannot be deleted.
     bool predeclared = false;
     amqp::Table arguments;
@@ -114,6 +128,7 @@ public:
 private:
     void match_key(ByteView routing_key, std::vector<Destination>& out) const;
     void choose(const Message& message, std::uint64_t lot, std::vector<Destination>& out) const;
+    void choose_local(std::uint64_t lot, std::vector<Destination>& out) const;
 
     Bytes name_;
     ExchangeType type_;
@@ -125,6 +140,6 @@ private:
 /// x-match of a headers binding; precondition_failed where its value is none that RabbitMQ knows.
 amqp::AmqpResult<void> check_headers_binding(const amqp::Table& arguments);
 /// Does a message with these headers (the inside of a table) match a binding with these arguments?
-bool headers_match(amqp::TableView arguments, amqp::TableView headers);
+bool headers_match(amqp::TableView arguments, amqp::TableView headers, bool integers_match_floats);
 
 }  // namespace lvt::broker

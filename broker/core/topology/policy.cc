@@ -24,7 +24,7 @@ Bytes unknown_entries(const std::vector<amqp::TableView::Entry>& entries) {
     return out + "]";
 }
 
-bool applies_to(const Policy& policy, PolicySubject subject) {
+bool applies_to(const Policy& policy, PolicySubject subject, const Compatibility& compatibility) {
     const ByteView scope = policy.apply_to;
     if (subject == PolicySubject::exchange) return scope == "all" || scope == "exchanges";
     const bool classic = subject == PolicySubject::classic_queue;
@@ -34,6 +34,8 @@ bool applies_to(const Policy& policy, PolicySubject subject) {
     }
     const QueueType type = classic ? QueueType::classic : QueueType::quorum;
     for (const auto& [name, value] : policy.definition.view()) {
+        if (name == "queue-leader-locator" && compatibility.locator_policies_match_classic_queues)
+            continue;
         const QueueArgument* const key = find_policy_key(name);
         if (key && !contains(key->policy.types, type)) return false;
     }
@@ -43,12 +45,13 @@ bool applies_to(const Policy& policy, PolicySubject subject) {
 }  // namespace
 
 const Policies::value_type* find_policy(
-    const Policies& policies, PolicySubject subject, ByteView name) {
+    const Policies& policies, PolicySubject subject, ByteView name,
+    const Compatibility& compatibility) {
     const Policies::value_type* best = nullptr;
     for (const auto& entry : policies) {
         const Policy& policy = entry.second;
         if (best && best->second.priority >= policy.priority) continue;
-        if (applies_to(policy, subject) && policy.regex.matches(name)) best = &entry;
+        if (applies_to(policy, subject, compatibility) && policy.regex.matches(name)) best = &entry;
     }
     return best;
 }
@@ -62,8 +65,10 @@ amqp::Table merge_definitions(
     if (operator_policy) {
         for (const auto& [name, value] : operator_policy->second.definition.view()) {
             const auto mine = merged.find(name);
+            // A negative number means "no limit", so as an unsigned one it is the larger.
             if (mine != merged.end() && mine->second.integer() && value.integer() &&
-                *mine->second.integer() <= *value.integer()) {
+                static_cast<std::uint64_t>(*mine->second.integer()) <=
+                    static_cast<std::uint64_t>(*value.integer())) {
                 continue;
             }
             merged[name] = value;
@@ -134,6 +139,14 @@ Bytes fault_in_policy(const PutPolicy& command) {
     }
     if (!fault.empty() || unknown.empty()) return fault;
     return unknown_entries(unknown) + " are not recognised policy settings";
+}
+
+Bytes fault_in_mirroring(const PutPolicy& command) {
+    std::vector<amqp::TableView::Entry> entries;
+    for (const auto& entry : command.definition.view())
+        if (entry.first.starts_with("ha-")) entries.push_back(entry);
+    if (entries.empty()) return {};
+    return unknown_entries(entries) + " are not recognised policy settings";
 }
 
 std::optional<std::uint64_t> find_limit(const amqp::Table& limits, ByteView key) {

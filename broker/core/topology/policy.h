@@ -28,7 +28,8 @@ enum class PolicySubject : std::uint8_t { classic_queue, quorum_queue, exchange 
 
 /// Null where none matches; among equals in priority the first by name.
 const Policies::value_type* find_policy(
-    const Policies& policies, PolicySubject subject, ByteView name);
+    const Policies& policies, PolicySubject subject, ByteView name,
+    const Compatibility& compatibility);
 
 /// What holds of both; either may be null. Keys in order.
 amqp::Table merge_definitions(
@@ -42,6 +43,8 @@ Result<Policy> make_policy(const PutPolicy& command);
 
 /// What is wrong with it, in the words that rabbitmqctl prints behind "Validation failed"; empty: nothing.
 Bytes fault_in_policy(const PutPolicy& command);
+/// Returns RabbitMQ 4's complaint about the ha-* keys of a policy, or an empty string.
+Bytes fault_in_mirroring(const PutPolicy& command);
 /// Is this a key that policies (or operator policies) may have?
 bool is_policy_key(ByteView key, bool of_operator);
 

@@ -27,6 +27,7 @@ constexpr ValueRule one_of(std::array<ByteView, 4> words) {
 
 constexpr ValueRule kStrategy = one_of({"at-most-once", "at-least-once"});
 constexpr ValueRule kOverflow = one_of({"drop-head", "reject-publish", "reject-publish-dlx"});
+constexpr ValueRule kRetry = one_of({"disabled", "all", "failed", "returned"});
 constexpr ValueRule kMode = one_of({"default", "lazy"});
 constexpr ValueRule kPromotion = one_of({"always", "when-synced"});
 
@@ -49,6 +50,13 @@ void read_locator(QueueSettings& out, ByteView text) {
     if (text == "client-local") out.locator = LeaderLocator::client_local;
     if (text == "balanced" || text == "min-masters" || text == "least-leaders" || text == "random")
         out.locator = LeaderLocator::balanced;
+}
+
+void read_retry(QueueSettings& out, ByteView text) {
+    out.delayed_retry = text == "all"        ? DelayedRetry::all
+                        : text == "failed"   ? DelayedRetry::failed
+                        : text == "returned" ? DelayedRetry::returned
+                                             : DelayedRetry::disabled;
 }
 
 constexpr QueueArgument kQueueArguments[] = {
@@ -106,7 +114,11 @@ constexpr QueueArgument kQueueArguments[] = {
      .effect = &QueueSettings::max_priority},
     {.name = "x-overflow",
      .argument = {.value = kOverflow, .refusal = "invalid_overflow"},
-     .policy = {.value = kOverflow, .what = "overflow value"},
+     .policy =
+         {.value = kOverflow,
+          .what = "overflow value",
+          .for_operators = true,
+          .is_new_for_operators = true},
      .effect = read_overflow},
     {.name = "x-queue-mode",
      .argument =
@@ -120,7 +132,11 @@ constexpr QueueArgument kQueueArguments[] = {
          {.value = in_range(1, 2),
           .types = QueueTypes::classic,
           .refusal = "\"unsupported queue version '{}'\""},
-     .policy = {.value = kCount, .what = "queue-version value"},
+     .policy =
+         {.value = kCount,
+          .what = "queue-version value",
+          .for_operators = true,
+          .is_new_for_operators = true},
      .effect = kNoEffect},
     {.name = "x-single-active-consumer",
      .argument = {.value = kBoolean},
@@ -142,12 +158,16 @@ constexpr QueueArgument kQueueArguments[] = {
      .effect = kNoEffect},
     {.name = "x-queue-master-locator",
      .argument = {.value = kAnything, .types = QueueTypes::classic},
-     .policy = {.value = kText, .what = "queue-master-locator value", .types = QueueTypes::classic},
+     .policy =
+         {.value = kText,
+          .what = "queue-master-locator value",
+          .for_operators = true,
+          .types = QueueTypes::classic,
+          .is_new_for_operators = true},
      .effect = read_locator},
     {.name = "x-queue-leader-locator",
      .argument =
          {.value = one_of({"client-local", "balanced", "random", "least-leaders"}),
-          .types = QueueTypes::quorum,
           .refusal = "invalid_queue_locator_arg"},
      .policy =
          {.value = one_of({"client-local", "balanced"}),
@@ -157,7 +177,7 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-delivery-limit",
      .argument = {.value = kAnything, .types = QueueTypes::quorum},
      .policy =
-         {.value = kCount,
+         {.value = {ValueType::integer, std::numeric_limits<std::int64_t>::min()},
           .what = "delivery limit",
           .for_operators = true,
           .types = QueueTypes::quorum},
@@ -170,8 +190,38 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-poison-returns",
      .policy = {.value = kCount, .what = "number of returns"},
      .effect = &QueueSettings::poison_returns_max},
+    {.name = "x-delayed-retry-type",
+     .argument = {.value = kRetry, .refusal = "invalid_delayed_retry_type", .compared = false},
+     .policy = {.value = kRetry, .what = "delayed retry type", .is_new = true},
+     .effect = read_retry},
+    {.name = "x-delayed-retry-min",
+     .argument = {.value = in_range(0, kTimeMaxMs), .compared = false},
+     .policy = {.value = in_range(0, kTimeMaxMs), .what = "delayed retry minimum", .is_new = true},
+     .effect = &QueueSettings::retry_min_ms},
+    {.name = "x-delayed-retry-max",
+     .argument = {.value = in_range(0, kTimeMaxMs), .compared = false},
+     .policy = {.value = in_range(0, kTimeMaxMs), .what = "delayed retry maximum", .is_new = true},
+     .effect = &QueueSettings::retry_max_ms},
 
     // Of policies alone.
+    {.name = "target-group-size",
+     .policy =
+         {.value = kPositive,
+          .what = "target group size",
+          .for_operators = true,
+          .types = QueueTypes::quorum,
+          .is_new = true},
+     .effect = kNoEffect},
+    {.name = "consumer-disconnected-timeout",
+     .policy = {.value = kCount, .what = "consumer disconnected timeout", .is_new = true},
+     .effect = kNoEffect},
+    {.name = "stream-filter-size-bytes",
+     .policy =
+         {.value = in_range(16, 255),
+          .what = "filter size",
+          .types = QueueTypes::none,
+          .is_new = true},
+     .effect = kNoEffect},
     {.name = "alternate-exchange",
      .policy = {.value = kText, .what = "alternate exchange name"},
      .effect = &Exchange::alternate},

@@ -56,6 +56,8 @@ struct ArgumentRule {
     ByteView needs = {};
     /// What holds where the argument is absent: a redeclare may say it or leave it out.
     ByteView fallback = {};
+    /// False if a redeclare may differ. Earlier versions ignored such an argument.
+    bool compared = true;
 };
 
 /// A key of policies.
@@ -67,6 +69,9 @@ struct PolicyRule {
     bool for_operators = false;
     /// A policy with this key passes over queues of all other types.
     QueueTypes types = QueueTypes::every;
+    /// Version 0.2.0 refuses the key, or refuses it in operator policies.
+    bool is_new = false;
+    bool is_new_for_operators = false;
 };
 
 /// Taken, because clients and operators of RabbitMQ send it, and ignored.

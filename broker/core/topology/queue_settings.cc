@@ -67,6 +67,8 @@ QueueSettings make_queue_settings(const amqp::Table& arguments, const amqp::Tabl
             of_policies ? policy.find(row.policy_key()) : std::nullopt};
         std::visit(write, row.effect);
     }
+    for (const auto& limit : {arguments.find("x-delivery-limit"), policy.find("delivery-limit")})
+        out.lifts_delivery_limit |= limit && limit->integer().value_or(0) < 0;
     return out;
 }
 

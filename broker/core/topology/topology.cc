@@ -79,14 +79,19 @@ Result<void> Topology::apply_one(const PutVhost& command) {
     auto& vhost = vhosts_[command.name];
     if (vhost) return {};
     vhost = std::make_unique<VirtualHost>(command.name);
-    for (const Predeclared& predeclared : kPredeclared) {
-        auto exchange = std::make_unique<Exchange>(predeclared.name, predeclared.type);
-        exchange->durable = true;
-        exchange->internal = predeclared.internal;
-        exchange->predeclared = true;
-        vhost->exchanges_.emplace(predeclared.name, std::move(exchange));
-    }
+    for (const Predeclared& one : kPredeclared)
+        predeclare(*vhost, one.name, one.type, one.internal);
+    if (vhost.get() == event_vhost()) predeclare(*vhost, kEventExchange, ExchangeType::topic, true);
     return {};
+}
+
+void Topology::predeclare(VirtualHost& vhost, ByteView name, ExchangeType type, bool internal) {
+    auto exchange = std::make_unique<Exchange>(Bytes(name), type);
+    exchange->durable = true;
+    exchange->internal = internal;
+    exchange->predeclared = true;
+    exchange->matches_integers_with_floats = compatibility_.matches_integers_with_floats;
+    vhost.exchanges_.emplace(name, std::move(exchange));
 }
 
 Result<void> Topology::apply_one(const DeleteVhost& command) {
@@ -111,6 +116,7 @@ Result<void> Topology::apply_one(const PutExchange& command) {
     exchange->durable = command.durable;
     exchange->auto_delete = command.auto_delete;
     exchange->internal = command.internal;
+    exchange->matches_integers_with_floats = compatibility_.matches_integers_with_floats;
     exchange->delays = command.type == kDelayedMessageType;
     exchange->arguments = command.arguments;
     exchange->memory.add(definition_bytes_, exchange_size(command.name, command.arguments));
@@ -276,7 +282,10 @@ BindingKey key_of(const Command& command) {
 }  // namespace
 
 Result<void> Topology::apply_one(const PutBinding& command) {
-    const Ends ends = find_ends(find_vhost(command.vhost), command);
+    VirtualHost* const vhost = find_vhost(command.vhost);
+    if (vhost && command.source == kEventExchange)
+        predeclare(*vhost, kEventExchange, ExchangeType::topic, true);
+    const Ends ends = find_ends(vhost, command);
     if (!ends.found()) return {};
     const BindingKey key = key_of(command);
     if (!ends.source->bind(key, ends.destination)) return {};

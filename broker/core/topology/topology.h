@@ -14,6 +14,10 @@
 
 namespace lvt::broker {
 
+/// The event virtual host has this exchange from the start. Any other gets it with the first
+/// binding, so that a binding is applied alike on nodes whose settings differ.
+inline constexpr ByteView kEventExchange = "amq.rabbitmq.event";
+
 /// What is said of a virtual host beside what is in it.
 struct VhostDefinitions {
     Policies policies;
@@ -44,6 +48,17 @@ public:
     /// Whose topology it is: the queues of this node have their messages here. Before any queue is put.
     void set_node(cluster::NodeId node) { node_ = node; }
     cluster::NodeId node() const { return node_; }
+    /// Must be called before the first command. Neither setting changes what commands define, so
+    /// the nodes of a cluster may differ in them.
+    void configure(const Compatibility& compatibility, ByteView event_vhost) {
+        compatibility_ = compatibility;
+        event_vhost_ = event_vhost;
+    }
+    const Compatibility& compatibility() const { return compatibility_; }
+    /// Returns the virtual host whose kEventExchange gets this node's events, or null.
+    VirtualHost* event_vhost() const {
+        return event_vhost_.empty() ? nullptr : find_vhost(event_vhost_);
+    }
 
     /// Octets of ready messages in memory, all queues together.
     std::uint64_t resident_bytes() const { return resident_bytes_; }
@@ -183,6 +198,7 @@ private:
 
     void drop_bindings_to(const std::vector<Exchange*>& sources, Destination destination);
     void note_orphan(const Exchange& exchange);
+    void predeclare(VirtualHost& vhost, ByteView name, ExchangeType type, bool internal);
 
     /// Makes the part of a queue that has messages and consumers, where they are here.
     Queue* make_here(QueueEntry& entry);
@@ -192,6 +208,8 @@ private:
 
     /// 0: the broker belongs to no cluster.
     cluster::NodeId node_;
+    Compatibility compatibility_;
+    Bytes event_vhost_;
     // Before the queues, which count in them to their end.
     std::uint64_t resident_bytes_ = 0;
     std::uint64_t definition_bytes_ = 0;

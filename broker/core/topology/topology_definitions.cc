@@ -62,9 +62,10 @@ namespace {
 /// True where something has changed.
 template <class Resource>
 bool refresh(
-    Resource& resource, ByteView name, PolicySubject subject, const VhostDefinitions& all) {
-    const auto* const policy = find_policy(all.policies, subject, name);
-    const auto* const operators = find_policy(all.operator_policies, subject, name);
+    Resource& resource, ByteView name, PolicySubject subject, const VhostDefinitions& all,
+    const Compatibility& compatibility) {
+    const auto* const policy = find_policy(all.policies, subject, name, compatibility);
+    const auto* const operators = find_policy(all.operator_policies, subject, name, compatibility);
     resource.policy_name = policy ? policy->first : Bytes();
     resource.operator_policy_name = operators ? operators->first : Bytes();
     amqp::Table merged = merge_definitions(policy, operators);
@@ -79,11 +80,11 @@ bool Topology::refresh_policy(QueueEntry& queue) {
     const PolicySubject subject = queue.settings.type == QueueType::quorum
                                       ? PolicySubject::quorum_queue
                                       : PolicySubject::classic_queue;
-    return refresh(queue, queue.name, subject, definitions(queue.vhost->name()));
+    return refresh(queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_);
 }
 
 void Topology::refresh_policy(Exchange& exchange, ByteView vhost) {
-    refresh(exchange, exchange.name(), PolicySubject::exchange, definitions(vhost));
+    refresh(exchange, exchange.name(), PolicySubject::exchange, definitions(vhost), compatibility_);
 }
 
 void Topology::refresh_policies(VirtualHost& vhost) {

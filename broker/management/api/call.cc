@@ -221,6 +221,7 @@ std::optional<amqp::Table> Call::table_field(std::string_view key) {
 }
 
 void Call::administer(AdminRequest request, std::function<void(const AdminReply&)> changed) {
+    if (auto* const change = std::get_if<ChangeDefinitions>(&request)) change->user = visitor.name;
     api.administer(
         std::move(request),
         [self = shared_from_this(), changed = std::move(changed)](const AdminReply& reply) {

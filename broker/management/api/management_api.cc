@@ -116,6 +116,7 @@ ManagementApi::ManagementApi(Api api) : api_(std::move(api)) {
     for (const auto endpoints :
          {node_endpoints(),
           health_endpoints(),
+          deprecated_endpoints(),
           log_endpoints(),
           replica_endpoints(),
           queue_endpoints(),

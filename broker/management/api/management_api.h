@@ -43,6 +43,7 @@ struct Endpoint {
 // The controllers, one file each.
 std::span<const Endpoint> binding_endpoints();
 std::span<const Endpoint> definition_endpoints();
+std::span<const Endpoint> deprecated_endpoints();
 std::span<const Endpoint> exchange_endpoints();
 std::span<const Endpoint> global_parameter_endpoints();
 std::span<const Endpoint> health_endpoints();

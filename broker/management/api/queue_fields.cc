@@ -235,6 +235,18 @@ constexpr Field<QueueEntry> kQueueFields[] = {
              out["single_active_consumer_ctag"] = out["single_active_consumer_tag"];
      }},
     {"owner_pid_details", put_owner},
+    {"delivery_limit",
+     [](json::object& out, const QueueEntry& q, const Context&) {
+         if (q.settings.type != QueueType::quorum) return;
+         const auto& limit = q.settings.delivery_limit;
+         out["delivery_limit"] = limit ? json::value(*limit) : json::value("unlimited");
+     }},
+    {"messages_delayed",
+     [](json::object& out, const QueueEntry& q, const Context&) {
+         const ReservedMessages* const held = contents_of(q).held.get();
+         if (q.settings.delayed_retry != DelayedRetry::disabled)
+             out["messages_delayed"] = held ? held->delayed_count() : 0;
+     }},
     {"leader members online open_files messages_dlx message_bytes_dlx", put_members},
     {"messages messages_details messages_ready messages_ready_details messages_unacknowledged "
      "messages_unacknowledged_details",

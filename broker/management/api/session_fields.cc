@@ -219,11 +219,12 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
     {"prefetch_count"},
     {"active"},
     {"activity_status"},
-    // Milliseconds; of the queue alone, as there is none for all.
+    // The unit is milliseconds, and 0 means that there is no timeout.
     {"consumer_timeout",
      [](json::object& out, const ConsumerRow& r, const Context&) {
-         const auto& timeout = r.queue.settings.consumer_timeout_ms;
-         out["consumer_timeout"] = timeout ? json::value(*timeout) : json::value("undefined");
+         const QueueSettings& settings = r.queue.settings;
+         out["consumer_timeout"] =
+             settings.consumer_timeout_ms.value_or(settings.default_consumer_timeout_ms);
      }},
     {"arguments",
      [](json::object& out, const ConsumerRow& r, const Context&) {

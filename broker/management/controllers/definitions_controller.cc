@@ -69,6 +69,17 @@ void export_all(const CallPtr& call) {
 void export_vhost(const CallPtr& call) {
     export_file(call, [vhost = call->vhost](json::object file) {
         json::object out{{"rabbit_version", file.at("rabbit_version")}};
+        out["rabbitmq_definition_format"] = "single_virtual_host";
+        out["original_vhost_name"] = vhost;
+        for (json::value& one : file.at("vhosts").as_array())
+            if (one.at("name").as_string() == std::string_view(vhost))
+                out["metadata"] = one.at("metadata");
+        out["limits"] = json::object();
+        for (const json::value& one : file.at("parameters").as_array()) {
+            if (one.at("component") == "vhost-limits" &&
+                one.at("vhost").as_string() == std::string_view(vhost))
+                out["limits"] = one.at("value");
+        }
         for (const std::string_view list : kVhostLists)
             out[list] = of_vhost(file.at(list).as_array(), vhost, list != "parameters");
         return out;

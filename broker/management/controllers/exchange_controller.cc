@@ -114,8 +114,11 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
         return false;
     }
     Bytes exchange = exchange_named(call);
-    auto checked =
-        check_publish_properties(*scan, call->visitor.name, is_impersonator(call->visitor));
+    auto checked = check_publish_properties(
+        *scan,
+        call->visitor.name,
+        is_impersonator(call->visitor),
+        call->api.core.topology().compatibility().accepts_any_delivery_mode);
     if (checked.has_error()) {
         // The core looks at the user's rights first.
         job.methods.emplace_back(refused_publish(

@@ -41,6 +41,8 @@ json::array exchange_types() {
         enabled("topic", "Routes by patterns of routing keys"),
         enabled("x-consistent-hash", "Spreads routing keys over the bound queues"),
         enabled("x-delayed-message", "Holds messages back, then routes as another type"),
+        enabled("x-local-random", "Routes to one bound queue of the publisher's node at random"),
+        enabled("x-modulus-hash", "Routes to one bound queue by the hash of the routing key"),
         enabled("x-random", "Routes to one bound queue at random")};
 }
 
@@ -116,6 +118,7 @@ json::object overview_json(const CallPtr& call) {
              {"basic", json::array{600, 3600}},
              {"detailed", json::array{600}}}},
         {"exchange_types", exchange_types()},
+        {"default_queue_type", call->api.core.features().quorum_by_default ? "quorum" : "classic"},
         {"product_version", options.version},
         {"product_name", options.product},
         {"rabbitmq_version", options.version},
@@ -410,9 +413,6 @@ void list_feature_flags(const CallPtr& call) {
 
 void get_version(const CallPtr& call) { call->value(json::string(call->api.options.version)); }
 
-/// Nothing that is served here is to go.
-void list_deprecated_features(const CallPtr& call) { call->list({}); }
-
 json::object attempts_json(std::string_view protocol, const AuthAttempts& attempts) {
     return {
         {"protocol", protocol},
@@ -475,8 +475,6 @@ constexpr Endpoint kNodeEndpoints[] = {
     {Verb::get, "/federation-links", Access::monitor, list_links},
     {Verb::get, "/federation-links/{vhost}", Access::monitor, list_links},
     {Verb::get, "/version", Access::open, get_version},
-    {Verb::get, "/deprecated-features", Access::manager, list_deprecated_features},
-    {Verb::get, "/deprecated-features/used", Access::manager, list_deprecated_features},
     {Verb::get, "/extensions", Access::manager, list_extensions},
     {Verb::get, "/auth", Access::open, get_auth},
     {Verb::get, "/auth/attempts/{node}", Access::monitor, list_auth_attempts},

@@ -74,7 +74,8 @@ void put_policy_from(
     if (!call->require({"pattern", "definition"})) return;
     policy.pattern = call->text_field("pattern").value_or("");
     policy.apply_to = call->text_field("apply-to").value_or("all");
-    if (call->body.contains("priority")) {
+    if (const json::value* const value = given.if_contains("priority");
+        value && !value->is_null()) {
         const auto priority = call->number_field("priority");
         if (!priority || *priority < INT32_MIN || *priority > INT32_MAX)
             return refuse_policy(call, "priority should be number");

@@ -1,4 +1,5 @@
 // /vhosts, /vhost-limits, /aliveness-test.
+#include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/api/management_api.h"
@@ -36,6 +37,7 @@ json::object vhost_json(const Call& call, const VirtualHost& host) {
         {"metadata",
          json::object{
              {"description", json_text(about.description)}, {"tags", vhost_texts(about.tags)}}},
+        {"protected_from_deletion", is_protected(call.api.core.topology(), host.name())},
         {"tracing", host.tracing},
         {"cluster_state", json::object{{call.api.options.node_name, "running"}}}};
     put_vhost_stats(out, host, StatsView::of(call.query, call.api.clock.now()));
@@ -75,7 +77,7 @@ void put_vhost(const CallPtr& call) {
     DescribeVhost about{name, known.description, known.tags, known.default_queue_type};
     if (const auto text = call->text_field("description")) about.description = *text;
     if (const auto text = call->text_field("default_queue_type")) about.default_queue_type = *text;
-    if (const json::value* const tags = call->body.if_contains("tags"))
+    if (const json::value* const tags = call->body.if_contains("tags"); tags && !tags->is_null())
         about.tags = vhost_words(*tags);
     const auto tracing = call->flag_field("tracing");
     std::vector<MetadataCommand> commands;
@@ -96,7 +98,14 @@ void put_vhost(const CallPtr& call) {
 
 void delete_vhost(const CallPtr& call) {
     if (!call->api.core.topology().find_vhost(call->names[0])) return call->not_found();
+    if (is_protected(call->api.core.topology(), call->names[0]))
+        return call->fail(412, "precondition_failed", protection_refusal(call->names[0]));
     call->remove(DeleteVhost{call->names[0]});
+}
+
+void change_protection(const CallPtr& call) {
+    if (!call->api.core.topology().find_vhost(call->names[0])) return call->not_found();
+    call->put({set_protection(call->names[0], call->request.verb == Verb::post)}, true);
 }
 
 /// A virtual host runs wherever its node does, so only the node is checked.
@@ -171,6 +180,8 @@ constexpr Endpoint kVhostEndpoints[] = {
     {Verb::put, "/vhosts/{name}", Access::administrator, put_vhost},
     {Verb::del, "/vhosts/{name}", Access::administrator, delete_vhost},
     {Verb::post, "/vhosts/{vhost}/start/{node}", Access::administrator, start_vhost},
+    {Verb::post, "/vhosts/{name}/deletion/protection", Access::administrator, change_protection},
+    {Verb::del, "/vhosts/{name}/deletion/protection", Access::administrator, change_protection},
     {Verb::get, "/vhost-limits", Access::manager, list_limits},
     {Verb::get, "/vhost-limits/{vhost}", Access::visible_vhost, list_limits},
     {Verb::put, "/vhost-limits/{vhost}/{limit}", Access::administrator, put_limit},

@@ -1,6 +1,7 @@
 #include "broker/management/json/definitions.h"
 
 #include "broker/auth/password_hash.h"
+#include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/json/json_file.h"
@@ -23,7 +24,13 @@ namespace json = boost::json;
 
 /// Files often list these exchanges. Every virtual host has them, so skipping them loses nothing.
 constexpr std::string_view kBuiltInExchanges[] = {
-    "amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.rabbitmq.trace", "amq.topic"};
+    "amq.direct",
+    "amq.fanout",
+    "amq.headers",
+    "amq.match",
+    "amq.rabbitmq.trace",
+    "amq.topic",
+    kEventExchange};
 
 /// What is wrong with a file; caught by read_definitions.
 struct Fault {
@@ -36,12 +43,10 @@ public:
     Item(const json::object& object, std::string where)
         : object_(object), where_(std::move(where)) {}
 
+    /// Tools write null, and RabbitMQ writes "undefined", for an optional field without a value.
     const json::value* find(std::string_view key) const {
         const json::value* const value = object_.if_contains(key);
-        return value && !value->is_null() && value->if_string() != nullptr &&
-                       value->get_string() == "undefined"
-                   ? nullptr
-                   : value;
+        return value && (value->is_null() || *value == "undefined") ? nullptr : value;
     }
     Bytes text(std::string_view key) const {
         const json::value* const value = find(key);
@@ -50,7 +55,7 @@ public:
         return Bytes(value->get_string());
     }
     Bytes text_or(std::string_view key, ByteView fallback) const {
-        return object_.contains(key) && !object_.at(key).is_null() ? text(key) : Bytes(fallback);
+        return has(key) ? text(key) : Bytes(fallback);
     }
     bool flag(std::string_view key, bool fallback) const {
         const json::value* const value = find(key);
@@ -111,7 +116,9 @@ public:
         if (!value || !value->is_object()) throw wrong(key, "an object");
         return {value->get_object(), where_ + "." + std::string(key)};
     }
-    bool has(std::string_view key) const { return object_.contains(key); }
+    bool has(std::string_view key) const {
+        return object_.contains(key) && !object_.at(key).is_null();
+    }
     const json::object& fields() const { return object_; }
     const std::string& where() const { return where_; }
 
@@ -144,7 +151,9 @@ public:
         each("queues", [this](const Item& item) { queue(item); });
         each("bindings", [this](const Item& item) { binding(item); });
         for (const auto& [name, value] : file_) {
-            if (!known_.contains(std::string(name)) && !value.is_string())
+            // The export of one virtual host has these two. Its limits are also a parameter.
+            if (name == "metadata" || name == "limits") continue;
+            if (!known_.contains(std::string(name)) && !value.is_string() && !value.is_null())
                 ignore(fmt::format("'{}'", std::string_view(name)));
         }
         for (const auto& [name, count] : moved_)
@@ -174,7 +183,7 @@ private:
                 item.text("read")});
         });
         each("global_parameters", [this](const Item& item) {
-            const json::value* const value = item.find("value");
+            const json::value* const value = item.fields().if_contains("value");
             if (!value) throw Fault{item.where() + ": field 'value' is missing"};
             // Every cluster has its own.
             if (item.text("name") == "internal_cluster_id") return;
@@ -211,7 +220,7 @@ private:
     void each(const char* list, const std::function<void(const Item&)>& take) {
         known_.insert(list);
         const json::value* const value = file_.if_contains(list);
-        if (!value) return;
+        if (!value || value->is_null()) return;
         if (!value->is_array()) throw Fault{fmt::format("'{}' must be a list", list)};
         std::size_t index = 0;
         for (const json::value& element : value->get_array()) {
@@ -230,14 +239,15 @@ private:
             if (from.find("tags")) about.tags = from.words("tags");
             if (from.find("default_queue_type"))
                 about.default_queue_type = from.text("default_queue_type");
+            if (from.flag("protected_from_deletion", false)) add(set_protection(name, true));
         };
         take(item);
         if (item.has("metadata")) {
             const Item metadata = item.object("metadata");
             take(metadata);
             for (const auto& [key, value] : metadata.fields()) {
-                const bool known =
-                    key == "description" || key == "tags" || key == "default_queue_type";
+                const bool known = key == "description" || key == "tags" ||
+                                   key == "default_queue_type" || key == "protected_from_deletion";
                 if (!known && !value.is_null() && value != json::value(false))
                     ignore(fmt::format("'{}' of virtual host '{}'", std::string_view(key), name));
             }
@@ -304,7 +314,7 @@ private:
     /// The SQS endpoint reads its parameters itself. All others belong to absent plugins.
     void stored_parameter(const Item& item, const Bytes& component) {
         const VhostParameter parameter{vhost_of(item), component, item.text("name")};
-        const json::value* const value = item.find("value");
+        const json::value* const value = item.fields().if_contains("value");
         if (!value) throw Fault{item.where() + ": field 'value' is missing"};
         auto name = global_name(parameter);
         if (!name) return ignore(fmt::format("parameter '{}' of {}", parameter.name, component));
@@ -338,6 +348,7 @@ private:
         command.durable = item.flag("durable", true);
         command.auto_delete = item.flag("auto_delete", false);
         command.arguments = item.table("arguments");
+        command.wants_default_type = !item.has("type") && !command.arguments.find("x-queue-type");
         const Bytes type = item.text_or("type", "classic");
         if (type != "classic" && !command.arguments.find("x-queue-type"))
             command.arguments.add_string("x-queue-type", type);

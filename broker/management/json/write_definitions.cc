@@ -1,4 +1,5 @@
 #include "broker/auth/password_hash.h"
+#include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/json/definitions.h"
@@ -7,6 +8,8 @@
 
 #include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
+
+#include <set>
 
 namespace lvt::broker {
 namespace {
@@ -37,6 +40,8 @@ public:
         metadata["tags"] = texts(c.tags);
         if (!c.default_queue_type.empty())
             metadata["default_queue_type"] = text(c.default_queue_type);
+        if (!c.default_queue_type.empty() && c.default_queue_type != "classic")
+            with_other_default_.insert(c.name);
     }
     void operator()(const PutUser& c) {
         users_.push_back(json::object{
@@ -104,13 +109,17 @@ public:
     void operator()(const PutQueue& c) {
         const auto type = c.arguments.find("x-queue-type");
         const auto word = type ? type->string() : std::nullopt;
+        // RabbitMQ's import ignores the field `type`, and would apply the virtual host's default.
+        amqp::Table arguments = c.arguments;
+        if (!type && with_other_default_.contains(c.vhost))
+            arguments.add_string("x-queue-type", "classic");
         queues_.push_back(json::object{
             {"name", text(c.name)},
             {"vhost", text(c.vhost)},
             {"type", text(word.value_or("classic"))},
             {"durable", c.durable},
             {"auto_delete", c.auto_delete},
-            {"arguments", json_of(c.arguments)}});
+            {"arguments", json_of(arguments)}});
     }
     void operator()(const PutBinding& c) {
         bindings_.push_back(json::object{
@@ -122,6 +131,12 @@ public:
             {"arguments", json_of(c.arguments)}});
     }
     void operator()(const PutGlobalParameter& c) {
+        if (const auto name = protected_vhost(c.name)) {
+            for (json::value& one : vhosts_) {
+                if (one.at("name").as_string() == *name)
+                    one.at("metadata").as_object()["protected_from_deletion"] = true;
+            }
+        }
         const auto parameter = vhost_parameter(c.name);
         if (!parameter && is_of_broker(c.name)) return;
         boost::system::error_code error;
@@ -144,6 +159,7 @@ public:
         return {
             {"rabbit_version", version},
             {"rabbitmq_version", version},
+            {"rabbitmq_definition_format", "cluster"},
             {"users", std::move(users_)},
             {"vhosts", std::move(vhosts_)},
             {"permissions", std::move(permissions_)},
@@ -159,6 +175,8 @@ public:
 private:
     json::array users_, vhosts_, permissions_, topic_permissions_, parameters_, policies_, queues_,
         exchanges_, bindings_, global_parameters_;
+    /// The virtual hosts whose default queue type is not classic.
+    std::set<Bytes> with_other_default_;
 };
 
 }  // namespace

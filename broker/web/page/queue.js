@@ -81,6 +81,8 @@ const factsOf = queue => ({
     (queue.online?.includes(node) ? node : `${node} (down)`)).join(', ') : '',
   'Policy': queue.policy,
   'Operator policy': queue.operator_policy,
+  'Delivery limit': queue.delivery_limit,
+  'Waiting for a retry': queue.messages_delayed,
   'Declared by': queue.declared_by,
   'Survives a restart': queue.durable ? 'yes' : 'no',
   'Deleted after its last consumer': queue.auto_delete ? 'yes' : '',

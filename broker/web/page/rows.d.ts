@@ -69,6 +69,7 @@ export type Consumer = {
 export type Queue = {
   name: string, vhost: string, type: string, node: string, state: string, paused?: boolean,
   durable: boolean, auto_delete: boolean, exclusive: boolean, arguments: Table,
+  delivery_limit?: number | string, messages_delayed?: number,
   policy?: string | null, operator_policy?: string | null, declared_by?: string, rights?: Rights,
   consumers: number, consumer_details?: Consumer[],
   leader?: string, members?: string[], online?: string[],

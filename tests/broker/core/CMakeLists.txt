@@ -21,9 +21,11 @@ leveret_test(core_behaviour_test
         delivery/behaviour_paging_test.cc
         delivery/dead_letter_test.cc
         delivery/delayed_exchange_test.cc
+        delivery/delayed_retry_test.cc
         delivery/queue_features_test.cc
         methods/behaviour_test.cc
         methods/channel_close_test.cc
+        methods/rabbitmq_4_test.cc
         methods/transaction_test.cc
         topology/behaviour_routing_test.cc
         turns_test.cc

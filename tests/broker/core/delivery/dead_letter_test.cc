@@ -98,7 +98,10 @@ TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
                 "x-death",
                 "x-first-death-exchange",
                 "x-first-death-queue",
-                "x-first-death-reason"}));
+                "x-first-death-reason",
+                "x-last-death-exchange",
+                "x-last-death-queue",
+                "x-last-death-reason"}));
     }
 }
 

@@ -166,7 +166,8 @@ TEST(QueueArguments, ARedeclareMustSayTheSame) {
             if (row.name == "x-queue-type") continue;
             const amqp::QueueDeclare other = declaration(type, Table().add_long(row.name, 1));
             const auto same = check_equivalent(queue, other, "/");
-            const bool compared = row.argument.value.exists() && contains(row.argument.types, type);
+            const bool compared = row.argument.value.exists() && row.argument.compared &&
+                                  contains(row.argument.types, type);
             EXPECT_EQ(same.has_error(), compared) << row.name;
             const Bytes text = same.has_error() ? same.error().text : Bytes();
             EXPECT_EQ(text.starts_with("inequivalent arg '" + Bytes(row.name) + "' "), compared);

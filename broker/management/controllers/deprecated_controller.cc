@@ -1,0 +1,61 @@
+// /deprecated-features.
+#include "broker/management/api/management_api.h"
+#include "broker/management/views/deprecated_report.h"
+
+#include <utility>
+
+namespace lvt::broker {
+
+namespace json = boost::json;
+using http::Verb;
+
+namespace {
+
+void list_deprecated_features(const CallPtr& call) {
+    call->list(deprecated_feature_rows(call->api.core));
+}
+
+/// Replies with the features that have uses, each with its uses in the field `clients`.
+void list_with_clients(const CallPtr& call, const std::vector<json::object>& uses) {
+    std::vector<json::object> rows;
+    for (json::object& feature : deprecated_feature_rows(call->api.core)) {
+        json::array clients;
+        for (json::object use : uses) {
+            if (use["name"] != feature["name"]) continue;
+            use.erase("name");
+            clients.emplace_back(std::move(use));
+        }
+        if (clients.empty()) continue;
+        feature["clients"] = std::move(clients);
+        rows.push_back(std::move(feature));
+    }
+    call->list(std::move(rows));
+}
+
+void list_used_features(const CallPtr& call) {
+    std::vector<json::object> uses =
+        deprecated_use_rows(call->api.core, call->api.options.node_name);
+    // As with connections, a user who does not monitor the broker sees only its own.
+    std::erase_if(uses, [&](const json::object& use) {
+        return !call->visitor.monitor &&
+               use.at("user").as_string() != std::string_view(call->visitor.name);
+    });
+    if (call->for_member) return call->list(std::move(uses));
+    if (!call->is_of_all()) return list_with_clients(call, uses);
+    call->ask_members(
+        std::nullopt, [call, uses = std::move(uses)](std::vector<MemberSaid> said) mutable {
+            for (const std::string& array : arrays_of(said)) append_objects(uses, array);
+            list_with_clients(call, uses);
+        });
+}
+
+constexpr Endpoint kDeprecatedEndpoints[] = {
+    {Verb::get, "/deprecated-features", Access::manager, list_deprecated_features},
+    {Verb::get, "/deprecated-features/used", Access::manager, list_used_features},
+};
+
+}  // namespace
+
+std::span<const Endpoint> deprecated_endpoints() { return kDeprecatedEndpoints; }
+
+}  // namespace lvt::broker
