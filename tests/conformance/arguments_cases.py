@@ -101,7 +101,8 @@ def invalid_single_active_consumer(t):
     _declare_each(t, {key: "true"}, {key: 1}, {key: True}, {key: False}, {key: None})
 
 
-@case("1.2/invalid-arguments", "1.2/delivery-limit")
+@case("1.2/invalid-arguments", "1.2/delivery-limit",
+      differs={"3.13": "Leveret accepts x-queue-leader-locator on a classic queue, as RabbitMQ 4.2 does"})
 def invalid_on_classic(t):
     """Arguments that only other types of queue take."""
     _declare_each(t, {"x-delivery-limit": 3}, {"x-quorum-initial-group-size": 1},

@@ -91,21 +91,28 @@ class Foreign:
 
 
 class RabbitMq(Foreign):
-    """Debian's rabbitmq-server with its own name, ports, epmd and directories, all on loopback."""
+    """A rabbitmq-server with its own name, ports, epmd and directories, all on loopback."""
 
-    BIN = Path("/usr/lib/rabbitmq/bin")
-    PLUGINS = "[rabbitmq_consistent_hash_exchange]."
+    # One scheduler without busy waiting, and the distribution listener on loopback.
+    ERLANG = ("+S 1 +SDcpu 1 +sbwt none +sbwtdcpu none +sbwtdio none "
+              "-kernel inet_dist_use_interface {127,0,0,1}")
 
-    def __init__(self, settings=(), advanced="[]."):
+    def __init__(self, scripts, settings=(), advanced="[].",
+                 plugins=("rabbitmq_consistent_hash_exchange",)):
         """`settings` are lines of rabbitmq.conf, `advanced` is Erlang for what has no such line."""
+        self.scripts = scripts
         self.directory = Path(tempfile.mkdtemp(prefix="rabbitmq-conformance-"))
         ports = _free_ports(3)
-        super().__init__(f"amqp://127.0.0.1:{ports[0]}", str(self.BIN / "rabbitmqctl"))
+        super().__init__(f"amqp://127.0.0.1:{ports[0]}", str(self.scripts / "rabbitmqctl"))
         (self.directory / "rabbitmq.conf").write_text(
             "\n".join(["disk_free_limit.absolute = 1MB", *settings, ""]))
         (self.directory / "advanced.config").write_text(advanced)
-        (self.directory / "plugins").write_text(self.PLUGINS)
+        (self.directory / "plugins").write_text(f"[{','.join(plugins)}].")
         self._env = {
+            # conda-forge's Erlang is in bin/ of the environment that holds lib/rabbitmq/sbin.
+            "PATH": f"{scripts.parents[2] / 'bin'}:{os.environ['PATH']}",
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.ERLANG, "RABBITMQ_CTL_ERL_ARGS": self.ERLANG,
+            "LANG": "C.UTF-8",
             "HOME": str(self.directory), "RABBITMQ_NODENAME": f"conformance{os.getpid()}@localhost",
             "RABBITMQ_NODE_IP_ADDRESS": "127.0.0.1", "RABBITMQ_NODE_PORT": str(ports[0]),
             "RABBITMQ_DIST_PORT": str(ports[1]), "ERL_EPMD_PORT": str(ports[2]),
@@ -120,7 +127,7 @@ class RabbitMq(Foreign):
 
     def start(self):
         with open(self.directory / "out", "wb") as out:
-            self._process = leveret_broker.spawn([str(self.BIN / "rabbitmq-server")], stdout=out,
+            self._process = leveret_broker.spawn([str(self.scripts / "rabbitmq-server")], stdout=out,
                                                  stderr=out, cwd=self.directory,
                                                  env={**os.environ, **self._env})
         while _run([*self._ctl, "-q", "await_startup"], self._env)[0] != 0:
@@ -128,7 +135,7 @@ class RabbitMq(Foreign):
                 said = (self.directory / "out").read_text()
                 self.stop()
                 raise RuntimeError(said)
-            time.sleep(0.5)
+            time.sleep(3)
         return self
 
     def stop(self):

@@ -31,8 +31,14 @@ class CaseInfo:
         self.topic = script.__module__.removesuffix("_cases")
         self.script = script
         self.rows = rows
-        self.differs = differs
+        self._differs = differs
         self.alone = alone
+
+    def differs(self, reference):
+        """Why Leveret's transcript differs from this RabbitMQ's on purpose, or None."""
+        if isinstance(self._differs, dict):
+            return self._differs.get(reference.compatibility)
+        return self._differs
 
     @property
     def title(self):
@@ -41,7 +47,7 @@ class CaseInfo:
 
 def case(*rows, differs=None, alone=False):
     """Registers a script. `rows` are those of the sheet (rows.py) that it covers; `differs` is why Leveret's
-    transcript is another on purpose; an `alone` case has the broker to itself."""
+    transcript is another on purpose, or a dict of such reasons by rabbitmq_compatibility; an `alone` case has the broker to itself."""
     def register(script):
         unknown = [row for row in rows if row not in known_rows.ROWS]
         assert not unknown, f"{script.__name__}: no such row {unknown}"
@@ -72,8 +78,9 @@ def _canonical(output):
 class Case:
     """One run of one script against one broker."""
 
-    def __init__(self, info, broker):
+    def __init__(self, info, broker, reference):
         self.info = info
+        self.reference = reference
         self.broker = broker
         self.log = Transcript()
         self.connections = []

@@ -162,7 +162,8 @@ def default_exchange_routes(t):
     _show(t, channel, 1)
 
 
-@case("1.2/amq-exchanges")
+@case("1.2/amq-exchanges",
+      differs={"4.2": "Leveret has no amq.rabbitmq.log"})
 def predeclared_exchanges(t):
     """They are there, durable; an equal redeclare is fine."""
     connection = t.connect()

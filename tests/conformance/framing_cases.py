@@ -58,11 +58,12 @@ def frame_above_the_maximum(t):
 
 @case("1.1/frame-max")
 def frame_above_the_negotiated_maximum(t):
-    """With 4096 negotiated a payload of 4096 octets is taken (eight more than it should be), 4097 are not."""
-    connection = t.connect(frame_max=4096)
+    """A payload of the negotiated size is accepted (eight bytes more than it should be), a larger one is not."""
+    frame_max = t.reference.frame_max_min
+    connection = t.connect(frame_max=frame_max)
     channel = connection.channel()
     channel.declare(t.q("q"))
-    for size in (4088, 4096, 4097):
+    for size in (frame_max - 8, frame_max, frame_max + 1):
         connection.send_frame(wire.METHOD, 1, _method("basic.publish", routing_key=t.q("q")),
                               f"basic.publish of {size} octets in one frame")
         connection.send_frame(wire.HEADER, 1, wire.content_header(size, {}))

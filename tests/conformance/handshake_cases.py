@@ -41,7 +41,8 @@ def _tuned(t, channel_max=2047, frame_max=131072, heartbeat=0):
     connection.is_open = connection.receive().name == "connection.open-ok"
 
 
-@case("1.1/header")
+@case("1.1/header",
+      differs={"4.2": "RabbitMQ 4 offers AMQP 1.0, which Leveret does not have"})
 def header_of_another_protocol(t):
     """Whatever else comes, the server's own header is the answer, and the end."""
     for header in (b"AMQP\x00\x01\x00\x00", b"AMQP\x03\x01\x00\x00", b"AMQP\x00\x00\x09\x02",
@@ -101,7 +102,8 @@ def tune_offers(t):
     _tuned(t)
 
 
-@case("1.1/tune-rules")
+@case("1.1/tune-rules",
+      differs={"4.2": _NO_WORD})
 def tune_lower(t):
     """Lower values are taken."""
     _tuned(t, channel_max=1, frame_max=4096)

@@ -243,7 +243,8 @@ def limit_of_connections(t):
     t.connect(vhost=vhost)
 
 
-@case("1.5/limits")
+@case("1.5/limits",
+      differs={"4.2": "RabbitMQ 4.2 names the node where it means the user"})
 def limit_of_a_user(t):
     """max-connections and max-channels of a user."""
     vhost = t.vhost()

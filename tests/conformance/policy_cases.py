@@ -169,7 +169,8 @@ def policy_of_delivery_limit(t):
         channel.get(t.q(queue))
 
 
-@case("1.5/policies")
+@case("1.5/policies",
+      differs={"3.13": "Leveret accepts the delivery limit -1, as RabbitMQ 4.2 does"})
 def policy_that_is_refused(t):
     """What is no policy: exit codes."""
     vhost = t.vhost()

@@ -196,14 +196,16 @@ def properties_of_every_kind(t):
 
 @case("1.3/properties", "1.3/publish-errors")
 def delivery_modes(t):
-    """1 and 2 are known, or none."""
+    """RabbitMQ 3 knows 1 and 2, or none; RabbitMQ 4 accepts all."""
     connection = t.connect()
     connection.channel().declare(t.q("q"))
+    accepted = 0
     for mode in (0, 1, 2, 3, 255):
         channel = connection.channel()
         channel.publish("", t.q("q"), "x", {"delivery_mode": mode})
         channel.nothing()
-    connection.channel().until_ready(t.q("q"), 2)
+        accepted += channel.is_open
+    connection.channel().until_ready(t.q("q"), accepted)
 
 
 @case("1.3/properties")
@@ -257,17 +259,18 @@ def bodies_of_many_sizes(t):
 
 @case("1.0/bodies", "1.1/frame-max")
 def bodies_with_small_frames(t):
-    """The smallest frame_max, 4096."""
-    connection = t.connect(frame_max=4096)
+    """The smallest frame_max: 4096, or 8192 in RabbitMQ 4."""
+    frame_max = t.reference.frame_max_min
+    connection = t.connect(frame_max=frame_max)
     channel = connection.channel()
     channel.declare(t.q("q"))
     body = b"y" * 10000
     connection.send_frame(wire.METHOD, 1, wire.encode_method("basic.publish",
                                                             {"routing_key": t.q("q")}),
-                          "basic.publish with 10000 octets in frames of 4096")
+                          f"basic.publish with 10000 octets in frames of {frame_max}")
     connection.send_frame(wire.HEADER, 1, wire.content_header(len(body), {}))
-    for at in range(0, len(body), 4088):
-        connection.send_frame(wire.BODY, 1, body[at:at + 4088])
+    for at in range(0, len(body), frame_max - 8):
+        connection.send_frame(wire.BODY, 1, body[at:at + frame_max - 8])
     channel.get(t.q("q"))
     t.note(f"body frames: {connection.body_frames}")
 
@@ -359,7 +362,7 @@ def reply_to_errors(t):
 
 @case("1.3/reply-to")
 def reply_to_gone(t):
-    """The address of a channel that is gone: not found, and a mandatory answer is returned."""
+    """The address of a channel that is gone: not found, and only RabbitMQ 3 returns a mandatory answer."""
     requester = t.connect().channel()
     requester.consume("amq.rabbitmq.reply-to", "r", no_ack=True)
     server = t.connect().channel()
@@ -370,7 +373,7 @@ def reply_to_gone(t):
     address = (server.get(t.q("q")).properties or {}).get("reply_to", "none")
     requester.call("channel.close", reply_code=200)
     server.publish("", address, "too late", mandatory=True)
-    server.receive()
+    server.nothing()
     server.passive(address)
 
 

@@ -92,7 +92,8 @@ def quorum_delivery_limit_zero(t):
     channel.get(t.q("q"))
 
 
-@case("1.2/quorum", "1.3/requeue-order")
+@case("1.2/quorum", "1.3/requeue-order",
+      differs={"4.2": "RabbitMQ 4 redelivers in the order of the requeues, Leveret in that of the publishes"})
 def quorum_requeue_order(t):
     """What is returned comes before what was not handed out."""
     channel = _publisher(t)

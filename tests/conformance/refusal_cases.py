@@ -87,7 +87,7 @@ def _messages(t, user):
     channel = user.channel()
     channel.confirm()
     channel.publish("", q, "1")
-    channel.nothing()
+    channel.receive()
     channel = user.channel()
     channel.call("tx.select")
     channel.publish("", q, "1")
@@ -194,7 +194,7 @@ def rights_before_messages(t):
 
 
 @case("1.5/users", "1.4/permissions",
-      differs="RabbitMQ 3.10 does not check CC and BCC keys; Leveret does, as RabbitMQ 4.2 does")
+      differs={"3.13": "RabbitMQ 3.10 does not check CC and BCC keys; Leveret does, as RabbitMQ 4.2 does"})
 def topic_rights_of_all_operations(t):
     """Topic permissions: publish and bind on topic exchanges, queues and exchanges as destinations, keys with variables."""
     user = Limited(t, (".*", ".*", ".*"))

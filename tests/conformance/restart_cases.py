@@ -11,7 +11,8 @@ def _restart(t):
     t.broker.restart()
 
 
-@case("1.3/restart", alone=True)
+@case("1.3/restart", alone=True,
+      differs={"4.2": "RabbitMQ 4.2 keeps a transient exchange over a restart"})
 def restart_keeps_what_is_durable(t):
     """Durable exchanges, queues and bindings stay, with persistent messages in order; the rest goes."""
     channel = t.connect().channel(awaits_confirms=True)

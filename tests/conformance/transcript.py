@@ -14,6 +14,7 @@ import wire
 _CHOSEN = re.compile(r"amq\.gen-[A-Za-z0-9_-]{22}(?![A-Za-z0-9_-])"
                      r"|amq\.ctag-[A-Za-z0-9_-]{22}(?![A-Za-z0-9_-])"
                      r"|amq\.rabbitmq\.reply-to\.[^\s'\"]+")
+_NODE = re.compile(r"conformance\d+@localhost")
 _DAY_S = 86400
 _BODY_SHOWN = 80
 
@@ -24,7 +25,7 @@ class Transcript:
         self._chosen = {}
 
     def add(self, line):
-        self.lines.append(_CHOSEN.sub(self._name, line))
+        self.lines.append(_CHOSEN.sub(self._name, _NODE.sub("<node>", line)))
 
     def _name(self, match):
         """Server-chosen names are numbered in the order in which they are first seen."""
