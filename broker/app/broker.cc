@@ -2,6 +2,7 @@
 #include "leveret/broker.h"
 
 #include "broker/app/application.h"
+#include "broker/config/load/load_config.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/text.h"
 

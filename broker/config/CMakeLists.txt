@@ -6,6 +6,8 @@ leveret_library(leveret_config COLD
         load/access_checks.cc
         keys/auth_backends.cc
         budgets.cc
+        config.cc
+        host/data_dir.cc
         keys/cluster_key_rules.cc
         syntax/conf_file.cc
         keys/core_key_rules.cc

@@ -290,19 +290,4 @@ struct ConfigSources {
     std::vector<std::string> warnings;
 };
 
-/// Reads and checks everything. ErrorKind::invalid: one line that names file, line and key; exit with kConfigExitCode.
-[[nodiscard]] Result<Config> load_config(const ConfigSources& sources);
-
-/// The sources of this process: its environment, the machine, and the files: `file` if given (--config), else what
-/// RABBITMQ_CONFIG_FILE, RABBITMQ_CONFIG_FILES and RABBITMQ_ADVANCED_CONFIG_FILE name, else /etc/leveret/leveret.conf and
-/// /etc/leveret/conf.d/*.conf where they exist. In the image (image.h) each of the three variables has RabbitMQ's default.
-[[nodiscard]] ConfigSources process_sources(const std::optional<std::filesystem::path>& file);
-/// The same of another environment, below another root.
-[[nodiscard]] ConfigSources find_sources(
-    std::map<std::string, std::string> environment,
-    const std::optional<std::filesystem::path>& file, const std::filesystem::path& root);
-
-/// What `leveret config` prints: "key = value    # source" lines, or a JSON array of {key, value, source}.
-[[nodiscard]] std::string format_settings(const Config& config, bool json);
-
 }  // namespace lvt::broker

@@ -84,7 +84,4 @@ struct CertificateLogin {
     unsigned index = 0;
 };
 
-/// What is missing or does not go together, as one line that begins with a key; empty: nothing. The files are not looked at.
-[[nodiscard]] std::string fault_of(const TlsConfig& config);
-
 }  // namespace lvt::broker

@@ -1,8 +1,8 @@
 #include "broker/ctl/ctl_options.h"
 
-#include "broker/config/config.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/load/environment.h"
+#include "broker/config/load/load_config.h"
 #include "broker/config/load/plugins.h"
 
 #include <CLI/CLI.hpp>

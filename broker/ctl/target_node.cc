@@ -1,6 +1,6 @@
 #include "broker/ctl/target_node.h"
 
-#include "broker/config/config.h"
+#include "broker/config/load/load_config.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/text.h"

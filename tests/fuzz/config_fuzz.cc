@@ -1,6 +1,6 @@
 // parse_conf: what it takes is well-formed and comes back the same when it is written again.
-#include "broker/config/config.h"
 #include "broker/config/keys/key_rules.h"
+#include "broker/config/load/load_config.h"
 #include "broker/config/syntax/conf_file.h"
 #include "protocol/base/assert.h"
 

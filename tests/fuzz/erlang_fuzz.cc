@@ -1,6 +1,6 @@
 // Erlang's terms: every text is terms or one line that says where they end, and what they say is a Config or an error.
-#include "broker/config/config.h"
 #include "broker/config/load/erlang_arguments.h"
+#include "broker/config/load/load_config.h"
 #include "broker/config/syntax/erlang_parser.h"
 #include "protocol/base/assert.h"
 

@@ -5,6 +5,7 @@
 #include "broker/app/cluster/stop_check.h"
 #include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
+#include "broker/config/load/load_config.h"
 #include "broker/core/api/feature_level.h"
 #include "broker/http/server.h"
 #include "broker/management/api/management_api.h"

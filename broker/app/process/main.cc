@@ -5,6 +5,7 @@
 #include "broker/app/process/rabbitmq_server.h"
 #include "broker/app/process/serve.h"
 #include "broker/config/host/machine.h"
+#include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
 #include "broker/load/bench.h"
 

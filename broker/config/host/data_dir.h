@@ -1,4 +1,4 @@
-// Where a broker keeps its data unless it is told: the same answer for the broker and for `leveret ctl`.
+// The variables that name a data directory, and what such a directory holds.
 #pragma once
 
 #include <filesystem>
@@ -10,11 +10,6 @@ namespace lvt::broker {
 /// In falling precedence; empty ones count as absent.
 inline constexpr const char* kDataDirVariables[] = {
     "LEVERET_DATA_DIR", "RABBITMQ_MNESIA_DIR", "RABBITMQ_MNESIA_BASE", "RABBITMQ_DATA_DIR"};
-
-/// What the environment says; else in the image (image.h) what is mounted for RabbitMQ's data, or /var/lib/rabbitmq/leveret; else
-/// /var/lib/rabbitmq where it exists and holds no RabbitMQ's data; else /var/lib/leveret.
-[[nodiscard]] std::filesystem::path default_data_dir(
-    const std::map<std::string, std::string>& environment);
 
 /// A broker has been there.
 [[nodiscard]] bool holds_data(const std::filesystem::path& directory);

@@ -142,6 +142,10 @@ struct KeyRule {
 /// What credential_validator.* come to.
 [[nodiscard]] PasswordDemand password_demand(const Draft& draft);
 
+/// Returns a line that names a missing or conflicting TLS key, or an empty string. It does not
+/// open the files.
+[[nodiscard]] std::string fault_of(const TlsConfig& config);
+
 /// Some keys have a second name; this is the first one.
 [[nodiscard]] std::string canonical_key(std::string_view key);
 

@@ -144,14 +144,6 @@ void add_storage_values(const Config& config, ValuesInForce& values) {
 
 }  // namespace
 
-bool wants_cluster(const Config& config) {
-    return std::ranges::any_of(config.cluster_formation, [](const auto& one) {
-        return one.first == "cluster.listener" ||
-               one.first == "cluster_formation.peer_discovery_backend" ||
-               one.first.starts_with("cluster_formation.classic_config.nodes");
-    });
-}
-
 bool implies_cluster_listener(const Config& config) {
     const auto secret = config.cluster_formation.find("cluster.secret");
     if (secret == config.cluster_formation.end() || secret->second.empty()) return false;

@@ -1,4 +1,5 @@
-#include "broker/config/config.h"
+#include "broker/config/load/load_config.h"
+
 #include "broker/config/host/data_dir.h"
 #include "broker/config/keys/accepted_keys.h"
 #include "broker/config/keys/key_rules.h"

@@ -1,4 +1,4 @@
-#include "broker/config/config.h"
+#include "broker/config/load/load_config.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>

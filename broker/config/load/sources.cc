@@ -1,13 +1,11 @@
-#include "broker/config/config.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/load/image.h"
+#include "broker/config/load/load_config.h"
 #include "broker/config/syntax/environment_file.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-
-extern "C" char** environ;
 
 namespace lvt::broker {
 namespace {
@@ -93,17 +91,6 @@ fs::path without_pattern(const std::string& name) {
 
 }  // namespace
 
-std::map<std::string, std::string> process_environment() {
-    std::map<std::string, std::string> out;
-    for (char** entry = environ; entry && *entry; ++entry) {
-        const std::string_view text = *entry;
-        const std::size_t equals = text.find('=');
-        if (equals != std::string_view::npos)
-            out.emplace(text.substr(0, equals), text.substr(equals + 1));
-    }
-    return out;
-}
-
 fs::path default_data_dir(const std::map<std::string, std::string>& environment) {
     for (const char* variable : kDataDirVariables)
         if (const std::string* value = find_source(environment, variable)) return *value;
@@ -113,16 +100,6 @@ fs::path default_data_dir(const std::map<std::string, std::string>& environment)
     if (fs::is_directory(rabbitmq, error) && !fs::exists(rabbitmq / "mnesia", error))
         return rabbitmq;
     return "/var/lib/leveret";
-}
-
-bool holds_data(const fs::path& directory) {
-    std::error_code error;
-    return fs::exists(directory / "journal", error);
-}
-
-bool belongs_to_cluster(const fs::path& directory) {
-    std::error_code error;
-    return fs::exists(directory / "cluster", error);
 }
 
 ConfigSources process_sources(const std::optional<fs::path>& file) {

@@ -1,4 +1,5 @@
 // Who the configuration lets in: a key that keeps somebody out is obeyed, or the start is refused.
+#include "broker/config/load/load_config.h"
 #include "tests/broker/config/load/load_config_fixture.h"
 
 namespace lvt::broker {

@@ -1,4 +1,5 @@
 #include "broker/config/host/data_dir.h"
+#include "broker/config/load/load_config.h"
 #include "tests/broker/config/load/load_config_fixture.h"
 
 namespace lvt::broker {

@@ -1,6 +1,7 @@
 #include "broker/config/load/image.h"
 
 #include "broker/config/host/data_dir.h"
+#include "broker/config/load/load_config.h"
 #include "tests/broker/config/load/load_config_fixture.h"
 
 namespace lvt::broker {

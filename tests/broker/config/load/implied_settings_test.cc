@@ -1,4 +1,5 @@
 // Settings that follow from others: the listener of a node with a cookie, and the values in force.
+#include "broker/config/load/load_config.h"
 #include "tests/broker/config/load/load_config_fixture.h"
 
 namespace lvt::broker {

@@ -1,7 +1,7 @@
 // What the tests of the configuration share: a machine that is known, and files that are written for one case.
 #pragma once
 
-#include "broker/config/config.h"
+#include "broker/config/load/load_config.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

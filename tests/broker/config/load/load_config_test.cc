@@ -1,3 +1,5 @@
+#include "broker/config/load/load_config.h"
+
 #include "tests/broker/config/load/load_config_fixture.h"
 
 namespace lvt::broker {

@@ -1,4 +1,5 @@
 // The keys of TLS, logins and proxies.
+#include "broker/config/load/load_config.h"
 #include "tests/broker/config/load/load_config_fixture.h"
 
 namespace lvt::broker {

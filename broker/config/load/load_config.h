@@ -1,0 +1,40 @@
+// Finds the sources of a configuration, loads them, and prints the result.
+#pragma once
+
+#include "broker/config/config.h"
+
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <string>
+
+namespace lvt::broker {
+
+/// Reads and checks all sources. An `invalid` error is one line that names the file, line and key.
+/// The process then exits with kConfigExitCode.
+[[nodiscard]] Result<Config> load_config(const ConfigSources& sources);
+
+/// Returns this process's environment, machine and files. The files are the first of:
+/// - `file`, which comes from --config;
+/// - those named by RABBITMQ_CONFIG_FILE, RABBITMQ_CONFIG_FILES and RABBITMQ_ADVANCED_CONFIG_FILE,
+///   which have RabbitMQ's defaults in the image (image.h);
+/// - /etc/leveret/leveret.conf and /etc/leveret/conf.d/*.conf, if they exist.
+[[nodiscard]] ConfigSources process_sources(const std::optional<std::filesystem::path>& file);
+/// Works like process_sources(), with another environment and below another root.
+[[nodiscard]] ConfigSources find_sources(
+    std::map<std::string, std::string> environment,
+    const std::optional<std::filesystem::path>& file, const std::filesystem::path& root);
+
+/// Returns the data directory that the broker and `leveret ctl` use by default, the first of:
+/// - the one that the environment names;
+/// - in the image, the volume for RabbitMQ's data, or /var/lib/rabbitmq/leveret;
+/// - /var/lib/rabbitmq, if it exists and holds no data of RabbitMQ;
+/// - /var/lib/leveret.
+[[nodiscard]] std::filesystem::path default_data_dir(
+    const std::map<std::string, std::string>& environment);
+
+/// Returns the output of `leveret config`: lines of "key = value    # source", or a JSON array of
+/// objects with a key, a value and a source.
+[[nodiscard]] std::string format_settings(const Config& config, bool json);
+
+}  // namespace lvt::broker
