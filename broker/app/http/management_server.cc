@@ -11,6 +11,7 @@
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/api/slice_queue.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/recent_log.h"
 #include "broker/net/io/socket_address.h"
@@ -116,23 +117,26 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [&thread](std::function<void()> slice) { thread.loop().post(std::move(slice)); });
     stop_check_ = std::make_unique<StopCheck>(
         parts_.core, thread.loop(), hooks_.members, parts_.config.replicate);
-    api_ = std::make_unique<ManagementApi>(Api{
-        api_options(parts_.config),
-        parts_.core,
-        parts_.clock,
-        parts_.log,
-        random_,
-        PidNames{parts_.config.node_name, 0},
-        *caller_,
-        [this](std::function<void()> slice) { slices_->add(std::move(slice)); },
-        [&thread](AdminRequest request, std::function<void(AdminReply)> done) {
-            thread.administer(std::move(request), std::move(done));
-        },
-        [this] { return node_facts(); },
-        [this] { return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts()); },
-        hooks_.members,
-        hooks_.operate_replicas,
-        std::bind_front(&StopCheck::run, stop_check_.get())});
+    api_ = std::make_unique<ManagementApi>(
+        Api{api_options(parts_.config),
+            parts_.core,
+            parts_.clock,
+            parts_.log,
+            random_,
+            PidNames{parts_.config.node_name, 0},
+            *caller_,
+            [this](std::function<void()> slice) { slices_->add(std::move(slice)); },
+            [&thread](AdminRequest request, std::function<void(AdminReply)> done) {
+                thread.administer(std::move(request), std::move(done));
+            },
+            [this] { return node_facts(); },
+            [this] {
+                return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts());
+            },
+            hooks_.members,
+            hooks_.operate_replicas,
+            std::bind_front(&StopCheck::run, stop_check_.get())},
+        all_endpoints());
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;
     options.body_limit_key = "management.http.max_body_size";

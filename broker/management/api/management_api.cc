@@ -112,23 +112,9 @@ http::Respond with_configured_headers(http::Respond respond, const ApiOptions& o
 
 }  // namespace
 
-ManagementApi::ManagementApi(Api api) : api_(std::move(api)) {
-    for (const auto endpoints :
-         {node_endpoints(),
-          health_endpoints(),
-          log_endpoints(),
-          replica_endpoints(),
-          queue_endpoints(),
-          message_endpoints(),
-          exchange_endpoints(),
-          binding_endpoints(),
-          session_endpoints(),
-          vhost_endpoints(),
-          user_endpoints(),
-          permission_endpoints(),
-          policy_endpoints(),
-          global_parameter_endpoints(),
-          definition_endpoints()}) {
+ManagementApi::ManagementApi(Api api, const std::vector<std::span<const Endpoint>>& controllers)
+    : api_(std::move(api)) {
+    for (const auto endpoints : controllers) {
         for (const Endpoint& endpoint : endpoints) add(endpoint);
     }
 }

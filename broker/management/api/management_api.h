@@ -40,27 +40,10 @@ struct Endpoint {
     Body body = Body::object;
 };
 
-// The controllers, one file each.
-std::span<const Endpoint> binding_endpoints();
-std::span<const Endpoint> definition_endpoints();
-std::span<const Endpoint> exchange_endpoints();
-std::span<const Endpoint> global_parameter_endpoints();
-std::span<const Endpoint> health_endpoints();
-std::span<const Endpoint> log_endpoints();
-std::span<const Endpoint> node_endpoints();
-std::span<const Endpoint> permission_endpoints();
-std::span<const Endpoint> policy_endpoints();
-std::span<const Endpoint> queue_endpoints();
-std::span<const Endpoint> message_endpoints();
-std::span<const Endpoint> replica_endpoints();
-std::span<const Endpoint> session_endpoints();
-std::span<const Endpoint> user_endpoints();
-std::span<const Endpoint> vhost_endpoints();
-
 class ManagementApi final : public http::Handler {
 public:
-    /// Must outlive what it has begun.
-    explicit ManagementApi(Api api);
+    /// It must outlive the calls that it has begun, and the endpoints must outlive it.
+    ManagementApi(Api api, const std::vector<std::span<const Endpoint>>& controllers);
 
     // The server's thread.
     /// Long bodies come from users who may do what they ask.

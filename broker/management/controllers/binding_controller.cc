@@ -1,8 +1,8 @@
 // /bindings, and those of one queue or exchange.
 #include "broker/core/topology/topology.h"
 #include "broker/http/path.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/row_answer.h"
+#include "broker/management/controllers/endpoints.h"
 #include "protocol/base/text.h"
 
 namespace lvt::broker {

@@ -1,6 +1,6 @@
 // /definitions, of the whole broker or of one virtual host.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/definitions.h"
 
 #include <boost/json/serialize.hpp>

@@ -1,6 +1,6 @@
 // /global-parameters and /cluster-name, which is one of them.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 

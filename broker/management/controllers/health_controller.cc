@@ -1,7 +1,7 @@
 // /health/checks, those of RabbitMQ 3.10 and of 4.x, and /healthchecks/node of old.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
 

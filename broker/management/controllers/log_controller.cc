@@ -1,6 +1,6 @@
 // /nodes/{node}/log: the last lines of a node's log, for administrators.
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 
 #include <algorithm>
 #include <charconv>

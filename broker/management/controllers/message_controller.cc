@@ -3,7 +3,7 @@
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/message_preview.h"
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
 
 #include <boost/json/serialize.hpp>

@@ -1,8 +1,8 @@
 // /overview, /nodes and what the API says of itself.
 #include "broker/config/load/plugins.h"
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/api_stats.h"

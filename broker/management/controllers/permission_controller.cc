@@ -1,6 +1,6 @@
 // /permissions and /topic-permissions, of all, of a user, of a virtual host.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 
 namespace lvt::broker {

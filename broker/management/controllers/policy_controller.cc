@@ -1,7 +1,7 @@
 // /policies, /operator-policies, /parameters.
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 

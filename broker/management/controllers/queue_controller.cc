@@ -1,7 +1,7 @@
 // /queues: listing, declaring, deleting, purging, getting.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/row_answer.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
 
 namespace lvt::broker {

@@ -1,7 +1,7 @@
 // /queues/quorum: the state of a queue's replicas, and the requests that add or remove one.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // /connections, /channels, /consumers.
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/row_answer.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 
 #include <fmt/format.h>

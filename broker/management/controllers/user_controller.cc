@@ -1,8 +1,8 @@
 // /users, /whoami, /user-limits.
 #include "broker/auth/password_hash.h"
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/row_answer.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 

@@ -1,8 +1,8 @@
 // /vhosts, /vhost-limits, /aliveness-test.
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/fields.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/api_stats.h"
