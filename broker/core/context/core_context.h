@@ -4,6 +4,7 @@
 
 #include "broker/core/api/core_options.h"
 #include "broker/core/api/deprecated_uses.h"
+#include "broker/core/api/storage_findings.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
 #include "broker/core/commit/waiters.h"
@@ -72,6 +73,7 @@ struct CoreContext {
     BrokerStats stats;
     /// The memory of the messages that wait for a delayed retry. The queues count in it.
     std::uint64_t retry_bytes = 0;
+    StorageFindings findings;
     Topology topology;
     EventLog events{topology};
     DeprecatedUses deprecated_uses;

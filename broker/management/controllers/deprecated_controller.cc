@@ -1,5 +1,6 @@
 // /deprecated-features.
 #include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/views/deprecated_report.h"
 
 #include <utility>
