@@ -172,6 +172,14 @@ class ReasonsToStopTest(unittest.TestCase):
             with self.subTest(path), open(path, "rb") as file:
                 self.assertEqual(0, self.serve(file).wait(GIVE_UP_S))
 
+    def test_a_closed_input_is_an_error(self):
+        done = subprocess.run(
+            ["sh", "-c", 'exec "$@" <&-', "sh", LEVERET, "serve", "--isolated",
+             "--ephemeral", "--until-stdin-ends"],
+            capture_output=True, timeout=GIVE_UP_S, check=False)
+        self.assertEqual(78, done.returncode)
+        self.assertIn(b"standard input is not open", done.stderr)
+
     def test_an_interrupt_after_a_hangup(self):
         process, _, _ = self.serve_on_a_pipe()
         process.send_signal(signal.SIGHUP)

@@ -35,7 +35,6 @@ public:
     void start() {
         // Asio makes the file non-blocking. A terminal shares that mode with the shell and the log.
         const int flags = ::fcntl(file_.fd(), F_GETFL);
-        if (flags < 0) return owner_.request_stop();
         file_.wait_readable(shared_from_this());
         ::fcntl(file_.fd(), F_SETFL, flags);
     }

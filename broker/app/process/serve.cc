@@ -6,8 +6,10 @@
 #include "broker/app/process/pid_file.h"
 #include "broker/app/process/service_manager.h"
 #include "broker/app/process/spdlog_sink.h"
+#include "broker/config/load/load_config.h"
 #include "protocol/base/log_text.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -135,6 +137,8 @@ Result<Config> load_process_config(const ConfigArguments& arguments) {
 }
 
 int run_serve(const ConfigArguments& arguments) {
+    if (arguments.until_input_ends && ::fcntl(STDIN_FILENO, F_GETFD) < 0)
+        return complain({ErrorKind::invalid, "--until-stdin-ends: standard input is not open"});
     // Peer discovery and the notification of systemd read the environment themselves.
     if (arguments.isolated) ::clearenv();
     Background background;

@@ -1,7 +1,7 @@
 // `leveret serve`: a broker as a process. Signals, standard streams and the service manager are dealt with here.
 #pragma once
 
-#include "broker/config/load/load_config.h"
+#include "broker/config/config.h"
 
 #include <filesystem>
 #include <optional>
