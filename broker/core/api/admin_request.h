@@ -29,6 +29,8 @@ struct ChangeDefinitions {
     Require require = Require::nothing;
     /// Definitions of a file or another broker: looked through as a whole before anything is changed (import_check.h).
     bool is_import = false;
+    /// The user whom the events of these changes name. It is not part of a proposal's encoding.
+    Bytes user = {};
 };
 
 /// Drops what is ready; `count` of it. not_found.
@@ -111,10 +113,23 @@ struct ShortenShardLog {
     cluster::NodeId shard;
 };
 
+/// Settles the queue's stored messages that cannot be read; `count` of them. The outcome is
+/// `unavailable` if a table is still damaged (DurableStore::repair).
+struct DiscardDamaged {
+    storage::QueueUid queue;
+};
+
+/// Stores messages of queues whose home was this node's previous identity. `payload` is that of a
+/// commit. They are delivered once a PutQueue has made this node the home.
+struct RestoreMessages {
+    Bytes payload;
+};
+
 /// One alternative for each kind of request; CoreState::administer has an overload for each.
 using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
-    MoveMessages, PauseQueue, TailQueue, HandOverShard, ShortenShardLog>;
+    MoveMessages, PauseQueue, TailQueue, HandOverShard, DiscardDamaged, RestoreMessages,
+    ShortenShardLog>;
 
 struct MessagePreviews;
 
