@@ -187,7 +187,7 @@ Result<void> Application::build() {
             *watch_,
             {[this] { return accepting_; },
              [this] { return control_ && control_->under_maintenance(); },
-             [this] { return prometheus_listener(); },
+             [this] { return prometheus_listeners(); },
              [this] { return certificates(); },
              [this] { return cluster_status(); },
              members(),
@@ -264,7 +264,7 @@ Result<void> Application::bind_listeners() {
         if (sqs.has_error()) return std::move(sqs).error();
         sqs_ = std::move(*sqs);
     }
-    if (!options_.config.prometheus.listener) return {};
+    if (!options_.config.prometheus.is_served()) return {};
     Result<std::unique_ptr<PrometheusServer>> prometheus =
         PrometheusServer::bind(options_.config, clock_, log_);
     if (prometheus.has_error()) return prometheus.error();

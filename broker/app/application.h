@@ -91,8 +91,8 @@ public:
     const Config& config() const { return options_.config; }
     /// Those without TLS first, in the order of the configuration, with their real ports.
     const std::vector<std::shared_ptr<Listener>>& listeners() const { return listeners_; }
-    /// Where Prometheus finds the metrics: "127.0.0.1:15692"; empty: nowhere.
-    std::string prometheus_listener() const;
+    /// Returns the listeners of the metrics, the one without TLS first.
+    std::vector<std::shared_ptr<Listener>> prometheus_listeners() const;
     /// Where clients of SQS connect: "sqs://127.0.0.1:9324".
     std::vector<std::string> sqs_listeners() const;
     /// Where peers connect: "127.0.0.1:25672"; empty: nowhere.

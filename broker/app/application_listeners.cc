@@ -136,8 +136,9 @@ Result<void> Application::open_cluster() {
     return {};
 }
 
-std::string Application::prometheus_listener() const {
-    return prometheus_ ? prometheus_->name() : std::string();
+std::vector<std::shared_ptr<Listener>> Application::prometheus_listeners() const {
+    if (!prometheus_) return {};
+    return prometheus_->service().all();
 }
 
 std::vector<std::string> Application::sqs_listeners() const {
@@ -150,10 +151,13 @@ std::string Application::cluster_listener() const {
 
 std::vector<std::string> Application::http_listeners() const { return management_->urls(); }
 
-/// That clients of AMQP and SQS see.
+/// Returns the certificates of AMQP, SQS and the metrics.
 std::vector<TlsCertificate> Application::certificates() const {
     std::vector<TlsCertificate> out;
     if (tls_) out = tls_->certificates();
+    if (prometheus_)
+        for (TlsCertificate& one : prometheus_->service().certificates())
+            out.push_back(std::move(one));
     if (!sqs_) return out;
     for (TlsCertificate& one : sqs_->certificates()) out.push_back(std::move(one));
     return out;

@@ -62,7 +62,8 @@ class Keys(ManagementCase):
             "default_policies.operator.ttl.message_ttl=1h30m",
             "default_users.watch.password=first", "default_users.watch.tags=monitoring",
             "default_users.watch.write=^$")
-        self.assertEqual(["monitoring"], self.get("/whoami", user="watch", password="first")["tags"])
+        user = self.get("/whoami", user="watch", password="first")
+        self.assertEqual(["monitoring"], user["tags"])
         self.done(204, "PUT", "/users/watch", {"password": "second", "tags": "monitoring"})
         self.done(201, "PUT", "/vhosts/dev1", {})
         self.done(204, "POST", "/definitions", {"vhosts": [{"name": "dev2"}, {"name": "prod"}]})
@@ -112,7 +113,7 @@ class Keys(ManagementCase):
         self.restart("prometheus.ssl.port=0", f"prometheus.ssl.certfile={certificate}",
                      f"prometheus.ssl.keyfile={key}")
         self.assertNotIn("prometheus", self.broker.ports)
-        url = f"https://127.0.0.1:{self.broker.ports['prometheuss']}/metrics"
+        url = f"https://127.0.0.1:{self.broker.ports['prometheus+tls']}/metrics"
         context = ssl.create_default_context(cafile=str(authority.file))
         with urllib.request.urlopen(url, context=context) as answer:
             self.assertIn(b"rabbitmq_build_info", answer.read())

@@ -32,6 +32,7 @@ std::string purpose_of(const std::string& protocol) {
     if (protocol == "http") return "HTTP API";
     if (protocol == "https") return "HTTP API over TLS (HTTPS)";
     if (protocol == "http/prometheus") return "Prometheus exporter API over HTTP";
+    if (protocol == "https/prometheus") return "Prometheus exporter API over TLS (HTTPS)";
     return listener_purpose(protocol);
 }
 

@@ -164,8 +164,9 @@ NodeFacts ManagementServer::node_facts() const {
     for (const auto& listener : service_->all())
         facts.listeners.push_back(
             listening_at(listener->name(), listener->tls() ? "https" : "http"));
-    if (const std::string name = hooks_.prometheus_listener(); !name.empty())
-        facts.listeners.push_back(listening_at(name, "http/prometheus"));
+    for (const auto& listener : hooks_.prometheus_listeners())
+        facts.listeners.push_back(listening_at(
+            listener->name(), listener->tls() ? "https/prometheus" : "http/prometheus"));
     if (const auto cluster = hooks_.cluster(); cluster && !cluster->listener.empty())
         facts.listeners.push_back(listening_at(cluster->listener, "clustering"));
     facts.pid = ::getpid();

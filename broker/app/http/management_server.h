@@ -57,8 +57,7 @@ public:
     struct Hooks {
         std::function<bool()> accepts_clients;
         std::function<bool()> under_maintenance;
-        /// "127.0.0.1:15692"; empty where there is none.
-        std::function<std::string()> prometheus_listener;
+        std::function<std::vector<std::shared_ptr<Listener>>()> prometheus_listeners;
         std::function<std::vector<TlsCertificate>()> certificates;
         /// Nothing where there is no cluster.
         std::function<std::optional<ClusterStatus>()> cluster;

@@ -194,7 +194,11 @@ Result<std::unique_ptr<PrometheusServer>> PrometheusServer::bind(
     std::unique_ptr<PrometheusServer> server(new PrometheusServer);
     auto service = HttpService::bind(
         {config, server->loop_, clock, log},
-        {"prometheus", config.prometheus.listener, {}, {}, false});
+        {"prometheus",
+         config.prometheus.listener,
+         config.prometheus.tls_listener,
+         config.prometheus.tls,
+         false});
     if (service.has_error()) return std::move(service).error();
     server->service_ = std::move(*service);
     return server;

@@ -52,8 +52,8 @@ public:
     void start(Parts parts, const FatalHandler& on_fatal);
     /// Any thread: ends it at once.
     void stop();
-    /// "127.0.0.1:15692".
-    const std::string& name() const { return service_->all().front()->name(); }
+    /// It has the listeners and their certificates.
+    const HttpService& service() const { return *service_; }
 
 private:
     class Handler;

@@ -49,8 +49,9 @@ void announce(const Application& application, LogSink& log) {
     for (const auto& listener : application.listeners())
         text += fmt::format(
             "listening {}://{}\n", listener->tls() ? "amqps" : "amqp", listener->name());
-    if (const std::string name = application.prometheus_listener(); !name.empty())
-        text += fmt::format("listening prometheus://{}\n", name);
+    for (const auto& listener : application.prometheus_listeners())
+        text += fmt::format(
+            "listening prometheus{}://{}\n", listener->tls() ? "+tls" : "", listener->name());
     for (const std::string& url : application.sqs_listeners())
         text += fmt::format("listening {}\n", url);
     if (const std::string name = application.cluster_listener(); !name.empty())

@@ -71,7 +71,7 @@ void add_contexts(
             context["ssl_opts"] = json::array();
             context["node"] = node;
         }
-        const bool metrics = one.protocol == "http/prometheus";
+        const bool metrics = one.protocol.ends_with("/prometheus");
         context["description"] = metrics ? "RabbitMQ Prometheus" : "RabbitMQ Management";
         context["path"] = "/";
         context["cowboy_opts"] = "[]";
