@@ -66,6 +66,8 @@ public:
     /// Asked before a long body is read: `head` is the request without it. One of the two is called, on any thread, once. Unless told
     /// otherwise nobody may send one.
     virtual void admit(Request head, std::function<void()> proceed, Respond refuse);
+    /// May reword the refusal of a body that is too long (413) or finds no memory (503).
+    virtual Response refuse_body(const Request& /*head*/, Response refusal) { return refusal; }
     virtual void handle(Request request, Respond respond) = 0;
 };
 

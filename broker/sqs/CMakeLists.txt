@@ -26,6 +26,7 @@ leveret_library(leveret_sqs COLD CORE_HEADERS
         wire/peer_message.cc
         queues/publisher.cc
         wire/query_form.cc
+        wire/query_json.cc
         queues/queue_notes.cc
         wire/read_action.cc
         wire/read_message.cc

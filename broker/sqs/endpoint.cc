@@ -49,6 +49,7 @@ Endpoint::Endpoint(EndpointParts parts)
            parts_.clock,
            parts_.random,
            [this](const Bytes& queue) -> LeasedQueue& { return leased(queue); },
+           [this](const Bytes& queue) { return Leadership::of(find(queue)); },
            [this](ByteView user, const Bytes& queue) -> std::optional<MoveTarget> {
                if (!find(queue) || !may(user, Right::write, queue)) return std::nullopt;
                return move_target(queue);

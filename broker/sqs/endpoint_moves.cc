@@ -71,7 +71,8 @@ void Endpoint::carry_out(const Caller& caller, StartMessageMoveTask& action, con
          action.messages_per_second.value_or(0),
          queue->here ? queue->here->order.ready() : std::numeric_limits<std::uint64_t>::max(),
          caller.region,
-         caller.user});
+         caller.user,
+         Leadership::of(queue)});
     if (handle.has_error()) return answer(done, std::move(handle).error());
     answer(done, json::object{{"TaskHandle", *handle}});
 }

@@ -449,7 +449,7 @@ void Endpoint::carry_out(const Caller& caller, GetQueueAttributes& action, const
 
 void Endpoint::carry_out(const Caller& caller, SetQueueAttributes& action, const Done& done) {
     if (!find(caller, action.queue, Right::configure, done)) return;
-    if (auto fault = fault_of(action.attributes, is_fifo(action.queue)))
+    if (auto fault = fault_of_change(action.attributes, is_fifo(action.queue)))
         return answer(done, std::move(*fault));
     if (auto fault = fault_of_relations(caller, action.queue, action.attributes))
         return answer(done, std::move(*fault));

@@ -51,8 +51,7 @@ void Handler::admit(http::Request head, std::function<void()> proceed, http::Res
     // Its signature is looked at with the body.
     auto signature = read_signature(head);
     const bool loopback = is_local_program(head);
-    const Protocol protocol =
-        head.header("x-amz-target").empty() ? Protocol::query : Protocol::json;
+    const Protocol protocol = protocol_of(head);
     parts_.post([this, signature = std::move(signature), loopback, protocol, proceed, refuse] {
         const bool known =
             signature &&
@@ -69,6 +68,20 @@ void Handler::admit(http::Request head, std::function<void()> proceed, http::Res
                 {});
         });
     });
+}
+
+/// SDKs understand only the errors of their protocol.
+http::Response Handler::refuse_body(const http::Request& head, http::Response refusal) {
+    constexpr unsigned unavailable = 503;
+    const ApiError error =
+        refusal.status == unavailable
+            ? ApiError{ErrorCode::service_unavailable, "The broker has no memory for this request now."}
+            : ApiError{
+                  ErrorCode::invalid_parameter_value,
+                  fmt::format(
+                      "The request is too long. Its messages must be shorter than {} bytes.",
+                      kMessageBytesMax)};
+    return write_answer(protocol_of(head), {}, error, {});
 }
 
 /// For whoever looks whether the broker serves clients. Anybody may ask.

@@ -32,6 +32,7 @@ public:
     explicit Handler(HandlerParts parts) : parts_(std::move(parts)) {}
 
     void admit(http::Request head, std::function<void()> proceed, http::Respond refuse) override;
+    http::Response refuse_body(const http::Request& head, http::Response refusal) override;
     void handle(http::Request request, http::Respond respond) override;
 
 private:

@@ -274,11 +274,14 @@ ApiResult<Bytes> with_statement(ByteView policy, const AddPermission& statement,
             return has_label(one, statement.label);
         }))
         return invalid_label(statement.label, "Already exists");
+    const auto one_or_all = [](const json::array& list) {
+        return list.size() == 1 ? list.front() : json::value(list);
+    };
     statements.push_back(json::object{
         {"Sid", statement.label},
         {"Effect", "Allow"},
-        {"Principal", {{"AWS", std::move(accounts)}}},
-        {"Action", std::move(actions)},
+        {"Principal", json::object{{"AWS", one_or_all(accounts)}}},
+        {"Action", one_or_all(actions)},
         {"Resource", arn}});
     return json::serialize(whole);
 }
@@ -293,7 +296,7 @@ ApiResult<Bytes> without_statement(ByteView policy, ByteView label) {
                          [&](const json::value& one) { return has_label(one, label); })
                    : nullptr;
     if (!statements || found == statements->end())
-        return invalid_label(label, "can't find label on existing policy");
+        return invalid_label(label, "can't find label");
     statements->erase(found);
     return statements->empty() ? Bytes() : Bytes(json::serialize(whole));
 }

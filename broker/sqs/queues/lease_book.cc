@@ -56,6 +56,15 @@ std::optional<Lease> LeaseBook::find(const Receipt& receipt) const {
     return entry.lease;
 }
 
+std::optional<Receipt> LeaseBook::successor_of(const Receipt& receipt) const {
+    const auto found = leases_.find(receipt.lease);
+    if (found == leases_.end() || receipt.secret == 0) return std::nullopt;
+    const Entry& entry = found->second;
+    if (entry.book != receipt.book || entry.lease.previous_secret != receipt.secret)
+        return std::nullopt;
+    return Receipt{entry.book, receipt.lease, entry.secret};
+}
+
 std::optional<Lease> LeaseBook::take(const Receipt& receipt) {
     return find(receipt) ? take(receipt.lease) : std::nullopt;
 }

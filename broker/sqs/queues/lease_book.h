@@ -26,6 +26,8 @@ struct Lease {
     Milliseconds until{0};
     /// The memory that the message takes.
     std::uint64_t bytes = 0;
+    /// In a standard queue, this is the secret of the message's previous receipt handle, or 0.
+    std::uint64_t previous_secret = 0;
 };
 
 /// 48 hexadecimal digits. Of a lease that the disk knows: the queue's uid, the message's seq, and the secret that stands beside it.
@@ -57,7 +59,9 @@ public:
     void add(const Receipt& receipt, const Lease& lease);
     /// Nothing where it is over.
     std::optional<Lease> find(const Receipt& receipt) const;
-    /// The same, and it is over now.
+    /// Returns the receipt of the message's next receive, if that one is in flight.
+    std::optional<Receipt> successor_of(const Receipt& receipt) const;
+    /// Finds a lease and ends it.
     std::optional<Lease> take(const Receipt& receipt);
     /// Whatever its secret is.
     std::optional<Lease> take(std::uint64_t number);

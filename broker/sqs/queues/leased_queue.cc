@@ -132,8 +132,10 @@ std::optional<ApiError> LeasedQueue::remove(ByteView receipt_handle) {
 
 std::optional<ApiError> LeasedQueue::set_visibility(
     ByteView receipt_handle, Milliseconds visibility) {
-    const auto receipt = Receipt::parse(receipt_handle);
+    auto receipt = Receipt::parse(receipt_handle);
     if (!receipt) return invalid_handle(receipt_handle);
+    // As at Amazon, the previous handle still changes the visibility of the message.
+    receipt = leases_.successor_of(*receipt).value_or(*receipt);
     const auto lease = leases_.find(*receipt);
     if (!lease) return settle_late(*receipt, visibility);
     if (visibility == Milliseconds(0)) {

@@ -64,6 +64,8 @@ void MoveTasks::go_on(const TaskPtr& task) {
         task->status = "COMPLETED";
         return;
     }
+    if (parts_.leadership(task->order.source) != task->order.leadership)
+        return task->fail("The source queue was deleted, or its leader has changed.");
     const auto rate = static_cast<std::uint64_t>(task->order.messages_per_second);
     Receive receive;
     receive.messages_max = std::min<std::uint64_t>({kBatchMax, left, rate > 0 ? rate : kBatchMax});

@@ -24,6 +24,8 @@ struct MoveOrder {
     Bytes region;
     /// The user must be allowed to send to each destination.
     Bytes user;
+    /// The task fails when the leadership of its source changes.
+    Leadership leadership;
 };
 
 class MoveTasks {
@@ -35,6 +37,7 @@ public:
         const Clock& clock;
         Random& random;
         std::function<LeasedQueue&(const Bytes& queue)> leased;
+        std::function<Leadership(const Bytes& queue)> leadership;
         /// Returns nothing if the queue does not exist, or the user may not send to it.
         std::function<std::optional<MoveTarget>(ByteView user, const Bytes& queue)> target;
     };

@@ -43,8 +43,8 @@ constexpr AttributeRule kAttributeRules[] = {
     {"FifoThroughputLimit", Kind::word, "perQueue", 0, 0, true, "perMessageGroupId"},
     {"RedriveAllowPolicy", Kind::redrive_allow},
     {"Policy", Kind::policy},
-    // Stored for templates that set it and read it again. The volume encrypts what is on it.
-    {"SqsManagedSseEnabled", Kind::flag, "false"},
+    // It is stored for templates that compare it, and has Amazon's default. It encrypts nothing.
+    {"SqsManagedSseEnabled", Kind::flag, "true"},
     {"KmsMasterKeyId", Kind::unsupported},
     {"KmsDataKeyReusePeriodSeconds", Kind::unsupported, "300"},
 };
@@ -225,6 +225,18 @@ broker::MetadataCommand delete_notes(ByteView vhost, ByteView queue) {
     return broker::DeleteGlobalParameter{parameter_name(vhost, queue)};
 }
 
+std::optional<ApiError> fault_of_change(const Texts& attributes, bool fifo) {
+    const auto kind = attributes.find("FifoQueue");
+    if (kind != attributes.end() && !fifo)
+        return ApiError{ErrorCode::invalid_attribute_name, "Unknown Attribute FifoQueue."};
+    if (kind != attributes.end() && kind->second == "false")
+        return ApiError{
+            ErrorCode::invalid_attribute_value,
+            "Invalid value for the parameter FifoQueue. Reason: Modifying queue type is not "
+            "supported."};
+    return fault_of(attributes, fifo);
+}
+
 std::optional<ApiError> fault_of(const Texts& attributes, bool fifo) {
     const auto kind = attributes.find("FifoQueue");
     if (kind != attributes.end() && kind->second == (fifo ? "false" : "true"))
@@ -232,8 +244,20 @@ std::optional<ApiError> fault_of(const Texts& attributes, bool fifo) {
             ErrorCode::invalid_parameter_value,
             "The name of a FIFO queue can only include alphanumeric characters, hyphens, or "
             "underscores, must end with .fifo suffix and be 1 to 80 in length"};
+    const auto key = attributes.find("KmsMasterKeyId");
+    const auto managed = attributes.find("SqsManagedSseEnabled");
+    if (key != attributes.end() && !key->second.empty() && managed != attributes.end() &&
+        managed->second == "true")
+        return ApiError{
+            ErrorCode::invalid_attribute_name,
+            "You can use one type of server-side encryption (SSE) at one time. You can either "
+            "enable KMS SSE or SQS SSE."};
     for (const auto& [name, value] : attributes) {
         const AttributeRule* const rule = find_rule(name);
+        if (rule && rule->only_fifo && !fifo && rule->kind == Kind::word)
+            return ApiError{
+                ErrorCode::invalid_attribute_name,
+                fmt::format("You can specify the {} only when FifoQueue is set to true.", name)};
         if (!rule || (rule->only_fifo && !fifo))
             return ApiError{
                 ErrorCode::invalid_attribute_name, fmt::format("Unknown Attribute {}.", name)};

@@ -49,6 +49,8 @@ struct Redrive {
 
 /// invalid_attribute_name, invalid_attribute_value, or unsupported_operation for what the broker cannot do.
 [[nodiscard]] std::optional<ApiError> fault_of(const Texts& attributes, bool fifo);
+/// Does the same for SetQueueAttributes, which cannot change the type of a queue.
+[[nodiscard]] std::optional<ApiError> fault_of_change(const Texts& attributes, bool fifo);
 /// What a queue with these notes answers for the attribute; nothing where it has none to show.
 [[nodiscard]] std::optional<Bytes> attribute_of(const QueueNotes& notes, ByteView name, bool fifo);
 /// Returns whether the attribute has this value, or one that means the same.

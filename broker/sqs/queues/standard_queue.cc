@@ -208,7 +208,8 @@ std::vector<Handout> StandardQueue::lease_out(
         handout.id_seed = last.id_seed;
         handout.first_received_ms = last.first_received_ms;
         handout.receive_count = last.receives;
-        // The previous handle ends here.
+        // The previous handle deletes nothing from here on.
+        lease.previous_secret = last.receipt.secret;
         last.receipt = {0, 0, tools_.random.next()};
         if (dead_letter(call, handout, lease)) continue;
         handout.receive_count = lease.receives = ++last.receives;

@@ -37,6 +37,7 @@ constexpr ErrorName kErrorNames[] = {
     {"AccessDenied", "AccessDenied", 403},
     {"ServiceUnavailable", "ServiceUnavailable", 503},
     {"InternalFailure", "InternalFailure", 500},
+    {"UnknownOperationException", "UnknownOperationException", 404},
 };
 static_assert(std::size(kErrorNames) == static_cast<std::size_t>(kLastErrorCode) + 1);
 

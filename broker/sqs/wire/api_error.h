@@ -38,8 +38,9 @@ enum class ErrorCode : std::uint8_t {
     access_denied,
     service_unavailable,
     internal_failure,
+    unknown_operation,
 };
-inline constexpr ErrorCode kLastErrorCode = ErrorCode::internal_failure;
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::unknown_operation;
 
 struct ApiError {
     ErrorCode code = ErrorCode::internal_failure;

@@ -23,6 +23,8 @@ using amqp::FieldValue;
 namespace {
 
 constexpr ByteView kTypes = "x-sqs-types";
+/// This table has the names of attributes that are too long for the name of a header.
+constexpr ByteView kLongNames = "x-sqs-names";
 constexpr ByteView kGroupId = "x-sqs-group-id";
 constexpr ByteView kDeduplicationId = "x-sqs-deduplication-id";
 constexpr ByteView kSequenceNumber = "x-sqs-sequence-number";
@@ -95,17 +97,23 @@ ByteView add_header(amqp::Table& headers, ByteView name, const MessageAttribute&
 void add_attributes(
     const SendEntry& entry, amqp::Table& headers, amqp::PropertiesBuilder& properties) {
     amqp::Table types;
+    amqp::Table long_names;
     for (const MessageAttribute& attribute : entry.attributes) {
         if (const TextProperty* const own = text_property(attribute)) {
             properties.set_text(own->flag, attribute.value);
             continue;
         }
-        const Bytes name =
-            has_meaning(attribute.name) ? Bytes(kEscape) + attribute.name : attribute.name;
+        Bytes name = has_meaning(attribute.name) ? Bytes(kEscape) + attribute.name : attribute.name;
+        if (name.size() > kShortTextMax) {
+            // No attribute has two periods in a row.
+            name = fmt::format("{}.{}", kEscape, md5_of(attribute.name));
+            long_names.add_string(name, attribute.name);
+        }
         if (add_header(headers, name, attribute) != attribute.type)
             types.add_string(name, attribute.type);
     }
     if (!types.empty()) headers.add_table(kTypes, types);
+    if (!long_names.empty()) headers.add_table(kLongNames, long_names);
 }
 
 std::optional<FieldValue> header_of(const broker::Message& message, ByteView name) {
@@ -172,6 +180,8 @@ std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
         const amqp::TableView view(*headers);
         const auto known = view.find(kTypes);
         const amqp::TableView types(known ? known->table().value_or("") : "");
+        const auto has_long = view.find(kLongNames);
+        const amqp::TableView long_names(has_long ? has_long->table().value_or("") : "");
         for (const auto& [name, value] : view) {
             const bool escaped = name.starts_with(kEscape);
             if (has_meaning(name) && !escaped) continue;
@@ -179,6 +189,8 @@ std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
             if (!attribute) continue;
             if (const auto type = types.find(name); type && type->string())
                 attribute->type = Bytes(*type->string());
+            if (const auto whole = long_names.find(name); whole && whole->string())
+                attribute->name = Bytes(*whole->string());
             out.push_back(std::move(*attribute));
         }
     }

@@ -176,7 +176,15 @@ ApiResult<Action> read_receive(Fields& fields, const json::object&) {
     out.messages_max =
         static_cast<std::size_t>(fields.number("MaxNumberOfMessages", 1, kBatchMax).value_or(1));
     out.visibility_s = fields.number("VisibilityTimeout", 0, kVisibilityMaxS);
-    out.wait_s = fields.number("WaitTimeSeconds", 0, kWaitMaxS);
+    out.wait_s = fields.number("WaitTimeSeconds");
+    if (out.wait_s && (*out.wait_s < 0 || *out.wait_s > kWaitMaxS))
+        fields.note(
+            ErrorCode::invalid_parameter_value,
+            fmt::format(
+                "Value {} for parameter WaitTimeSeconds is invalid. Reason: Must be >= 0 and <= {}, "
+                "if provided.",
+                *out.wait_s,
+                kWaitMaxS));
     // The newer name and the older one.
     out.system_attribute_names = fields.texts("MessageSystemAttributeNames");
     for (Bytes& name : fields.texts("AttributeNames"))

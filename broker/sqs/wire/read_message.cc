@@ -18,13 +18,26 @@ namespace json = boost::json;
 
 namespace {
 
-/// AMQP's headers have names of 255 octets, of which message_form.cc may need four. SQS has 256.
-constexpr std::size_t kAttributeNameMax = 251;
+constexpr std::size_t kAttributeNameMax = 256;
 constexpr std::size_t kTypeMax = 256;
 constexpr std::size_t kGroupIdMax = 128;
 
 ApiError invalid_value(std::string message) {
     return {ErrorCode::invalid_parameter_value, std::move(message)};
+}
+
+ApiError invalid_name(ByteView value, const char* parameter) {
+    return invalid_value(fmt::format(
+        "Value {} for parameter {} is invalid. Reason: {} can only include alphanumeric and "
+        "punctuation characters. 1 to 128 in length.",
+        value,
+        parameter,
+        parameter));
+}
+
+bool is_empty_string(const json::object& object, const char* name) {
+    const json::value* const value = object.if_contains(name);
+    return value && value->is_string() && value->get_string().empty();
 }
 
 bool is_attribute_name(ByteView name) {
@@ -102,8 +115,10 @@ ApiResult<MessageAttribute> read_attribute(ByteView name, const json::value& val
     }
     if (fields.fault()) return *fields.fault();
     if (out.value.empty())
-        return invalid(
-            "must contain a non-empty message attribute value of the type that DataType names");
+        return invalid_value(fmt::format(
+            "Message (user) attribute '{}' must contain a non-empty value of type '{}'.",
+            name,
+            out.type.substr(0, out.type.find('.'))));
     if (!out.is_binary() && !is_message_text(out.value))
         return invalid("has characters that are not allowed");
     if (out.type.starts_with("Number") && !is_number(out.value))
@@ -163,12 +178,7 @@ std::optional<ApiError> fault_of_name(ByteView value, const char* parameter) {
     if (value.size() <= kGroupIdMax &&
         std::all_of(value.begin(), value.end(), [](unsigned char c) { return std::isgraph(c); }))
         return std::nullopt;
-    return invalid_value(fmt::format(
-        "Value {} for parameter {} is invalid. Reason: {} can only include alphanumeric and "
-        "punctuation characters. 1 to 128 in length.",
-        value,
-        parameter,
-        parameter));
+    return invalid_name(value, parameter);
 }
 
 ApiError missing_group_id() {
@@ -221,6 +231,8 @@ ApiResult<SendEntry> read_message(const json::object& object, ByteView queue) {
         out.trace_header = one.value;
     }
     if (auto fault = fault_of(out, queue)) return std::move(*fault);
+    for (const char* const name : {"MessageGroupId", "MessageDeduplicationId"})
+        if (is_empty_string(object, name)) return invalid_name("", name);
     out.body_md5 = md5_of(out.body);
     out.attributes_md5 = md5_of(out.attributes);
     out.system_attributes_md5 = md5_of(*system);

@@ -1,6 +1,7 @@
 #include "broker/sqs/wire/request.h"
 
 #include "broker/sqs/wire/query_form.h"
+#include "broker/sqs/wire/query_json.h"
 #include "broker/sqs/wire/read_action.h"
 #include "broker/sqs/wire/read_message.h"
 #include "broker/sqs/wire/xml_answer.h"
@@ -66,6 +67,23 @@ void add_queue_of_path(json::object& fields, ByteView target) {
     if (!fields.contains("QueueUrl") && path.size() > 1) fields["QueueUrl"] = path;
 }
 
+/// Returns whether the path of the target is a queue's URL, such as /000000000000/orders.
+bool is_queue_path(ByteView target) {
+    const ByteView path = target.substr(0, target.find('?'));
+    const std::size_t digits = ByteView(kAccount).size();
+    return path.size() > digits + 2 && path.find_first_not_of("0123456789", 1) == digits + 1 &&
+           path[digits + 1] == '/';
+}
+
+ApiResult<Action> read_form(ByteView name, json::object& fields, ByteView target) {
+    if ((name == "CreateQueue" || name == "ListQueues") && is_queue_path(target))
+        return ApiError{
+            ErrorCode::invalid_action,
+            fmt::format("The action {} is not valid for this endpoint.", name)};
+    add_queue_of_path(fields, target);
+    return read_action(name, fields);
+}
+
 /// Of the whole request, for messages that have none of their own.
 void add_trace_header(const http::Request& request, ApiResult<Action>& action) {
     const Bytes trace(request.header("x-amzn-trace-id"));
@@ -83,6 +101,11 @@ std::string json_error(const ApiError& error) {
 
 }  // namespace
 
+Protocol protocol_of(const http::Request& request) {
+    if (!request.header("x-amz-target").empty()) return Protocol::json;
+    return request.header("accept") == "application/json" ? Protocol::query_json : Protocol::query;
+}
+
 ApiRequest read_request(const http::Request& request) {
     const std::string_view target = request.header("x-amz-target");
     if (!target.empty()) {
@@ -97,17 +120,20 @@ ApiRequest read_request(const http::Request& request) {
         (request.verb == http::Verb::get || request.body.empty()) && question != std::string::npos;
     auto fields =
         object_of_form(in_target ? ByteView(request.target).substr(question + 1) : request.body);
-    if (fields.has_error()) return {Protocol::query, {}, std::move(fields).error()};
+    const Protocol protocol = protocol_of(request);
+    if (fields.has_error()) return {protocol, {}, std::move(fields).error()};
     const json::value* const name = fields->if_contains("Action");
-    if (!name || !name->is_string())
+    if (!name || !name->is_string()) {
+        const bool is_get = request.verb == http::Verb::get;
         return {
-            Protocol::query,
+            is_get ? Protocol::query : protocol,
             {},
             ApiError{
-                ErrorCode::missing_parameter, "The request must contain the parameter Action."}};
+                is_get ? ErrorCode::unknown_operation : ErrorCode::missing_parameter,
+                "The request must contain the parameter Action."}};
+    }
     const Bytes action(name->get_string());
-    add_queue_of_path(*fields, request.target);
-    ApiRequest out{Protocol::query, action, read_action(action, *fields)};
+    ApiRequest out{protocol, action, read_form(action, *fields, request.target)};
     add_trace_header(request, out.action);
     return out;
 }
@@ -120,7 +146,13 @@ http::Response write_answer(
     ApiError told;
     if (answer.has_error())
         told = {answer.error().code, log_text(answer.error().message, kErrorTextMax)};
-    if (protocol == Protocol::query) {
+    if (protocol != Protocol::json && told == no_such_queue())
+        told.message = "The specified queue does not exist for this wsdl version.";
+    if (protocol == Protocol::query_json) {
+        response.content_type = "application/json";
+        response.body = answer.has_error() ? query_json_error(told, request_id)
+                                           : query_json_answer(name, *answer, request_id);
+    } else if (protocol == Protocol::query) {
         response.content_type = "text/xml";
         response.body = answer.has_error() ? xml_error(told, request_id)
                                            : xml_answer(name, *answer, request_id);

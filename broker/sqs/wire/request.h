@@ -9,7 +9,9 @@
 
 namespace lvt::sqs {
 
-enum class Protocol : std::uint8_t { json, query };
+/// `query_json` is the query protocol with answers in JSON.
+enum class Protocol : std::uint8_t { json, query, query_json };
+[[nodiscard]] Protocol protocol_of(const http::Request& request);
 
 struct ApiRequest {
     Protocol protocol = Protocol::json;

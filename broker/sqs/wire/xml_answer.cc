@@ -116,16 +116,20 @@ private:
 std::string xml_answer(ByteView name, const json::object& fields, ByteView request_id) {
     XmlWriter writer(name);
     writer.fields(fields);
+    const std::string result = fields.empty()
+                                   ? fmt::format("<{}Result/>", name)
+                                   : fmt::format("<{0}Result>{1}</{0}Result>", name, writer.take());
     return fmt::format(
-        "<?xml version=\"1.0\"?><{0}Response xmlns=\"{1}\"><{0}Result>{2}</{0}Result>"
+        "<?xml version=\"1.0\"?><{0}Response xmlns=\"{1}\">{2}"
         "<ResponseMetadata><RequestId>{3}</RequestId></ResponseMetadata></{0}Response>",
         name,
         kXmlSpace,
-        writer.take(),
+        result,
         request_id);
 }
 
 std::string xml_error(const ApiError& error, ByteView request_id) {
+    if (error.code == ErrorCode::unknown_operation) return "<UnknownOperationException/>\n";
     const ErrorName& name = name_of(error.code);
     std::string message;
     append_escaped(message, error.message);

@@ -65,7 +65,7 @@ TEST_F(MoveTasksTest, OnesPaceIsKeptAndATaskIsCancelled) {
          {"MaxNumberOfMessagesPerSecond", 1}});
     EXPECT_EQ(counts("other"), "1 0 0");
     EXPECT_EQ(
-        error("StartMessageMoveTask", {{"SourceArn", kDead}}), ErrorCode::unsupported_operation);
+        error("StartMessageMoveTask", {{"SourceArn", kDead}}), ErrorCode::invalid_parameter_value);
     advance(1s);
     EXPECT_EQ(counts("other"), "2 0 0");
     call("CancelMessageMoveTask", {{"TaskHandle", started.at("TaskHandle")}});
