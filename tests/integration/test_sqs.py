@@ -313,6 +313,19 @@ class NewerProtocol(SqsCase):
             ),
         )
 
+    def test_a_body_beyond_the_limit_gets_an_error_of_sqs(self):
+        connection = http.client.HTTPConnection("127.0.0.1", self.sqs_port)
+        self.addCleanup(connection.close)
+        connection.putrequest("POST", "/")
+        connection.putheader("X-Amz-Target", "AmazonSQS.SendMessage")
+        connection.putheader("Content-Length", str(7 << 20))
+        connection.endheaders()
+        response = connection.getresponse()
+        self.assertEqual(400, response.status)
+        self.assertIn(
+            "InvalidParameterValue", json.loads(response.read())["__type"]
+        )
+
     def test_a_page_of_any_site_is_nobody_here(self):
         for headers in {"Origin": "https://evil.example"}, {
             "Sec-Fetch-Site": "cross-site"
@@ -540,8 +553,39 @@ class Replicated(OperateCase):
             )["Attributes"]["ApproximateNumberOfMessagesNotVisible"]
             for client in clients
         ]
-        # Only the node that serves the queue counts.
-        self.assertEqual(["0", "1"], sorted(in_flight))
+        self.assertEqual(["1", "1"], in_flight)
+
+    def test_a_fifo_queue_has_one_owner(self):
+        cluster = self.cluster(replicate="durable")
+        clients = [client_of(node.broker) for node in cluster.nodes]
+        url = clients[0].create_queue(
+            QueueName="q.fifo",
+            Attributes={"FifoQueue": "true", "VisibilityTimeout": "600"},
+        )["QueueUrl"]
+
+        def send(client, body):
+            return client.send_message(
+                QueueUrl=url,
+                MessageBody=body,
+                MessageGroupId="g",
+                MessageDeduplicationId=body,
+            )["MessageId"]
+
+        def receive(client, wait):
+            answer = client.receive_message(QueueUrl=url, WaitTimeSeconds=wait)
+            return answer.get("Messages", [])
+
+        (first,) = {send(client, "a") for client in clients}
+        send(clients[2], "b")
+        (taken,) = receive(clients[1], 20)
+        self.assertEqual([], receive(clients[2], 0))
+        cluster.nodes[0].broker.kill()
+        self.assertEqual(first, send(clients[1], "a"))
+        self.assertEqual([], receive(clients[1], 0))
+        clients[2].delete_message(
+            QueueUrl=url, ReceiptHandle=taken["ReceiptHandle"]
+        )
+        self.assertEqual(["b"], [m["Body"] for m in receive(clients[1], 20)])
 
     def test_late_deletes_and_dead_letters_on_every_node(self):
         cluster = self.cluster(replicate="durable")

@@ -18,6 +18,19 @@ protected:
     }
 };
 
+using PreviousHandleTest = EndpointTest;
+
+TEST_F(PreviousHandleTest, ItChangesTheVisibilityButDeletesNothing) {
+    create("q");
+    send("q", "a");
+    const auto first = receive("q", {{"VisibilityTimeout", 0}});
+    EXPECT_EQ(bodies("q"), "a");
+    remove("q", first.at(0));
+    EXPECT_EQ(counts("q"), "0 1 0");
+    EXPECT_TRUE(hide("q", first.at(0), 0).has_value());
+    EXPECT_EQ(counts("q"), "1 0 0");
+}
+
 TEST_P(LateHandleTest, ADeleteRemovesTheMessage) {
     for (const char* const body : {"a", "b", "c"}) send("q", body);
     const auto got = receive("q");

@@ -222,5 +222,29 @@ TEST_F(QueueAttributesTest, RightsAreThoseOfTheUser) {
     EXPECT_EQ(error("ReceiveMessage", {{"QueueUrl", "r"}}), ErrorCode::access_denied);
 }
 
+using AttributeNameTest = EndpointTest;
+
+TEST_F(AttributeNameTest, NamesBeyondTheLengthOfAnAmqpHeaderComeBack) {
+    create("q");
+    boost::json::object attributes;
+    for (const std::string& name : {std::string(256, 'n'), "x-" + std::string(252, 'n')})
+        attributes[name] = {{"DataType", "Number.int"}, {"StringValue", "7"}};
+    const auto sent = send("q", "a", {{"MessageAttributes", attributes}});
+    const auto got = receive("q");
+    EXPECT_EQ(got.at(0).at("MessageAttributes"), attributes);
+    EXPECT_EQ(got.at(0).at("MD5OfMessageAttributes"), sent.at("MD5OfMessageAttributes"));
+}
+
+TEST_F(AttributeNameTest, TheTypeOfAQueueCannotChange) {
+    create("q");
+    create("q.fifo", {{"FifoQueue", "true"}});
+    const auto change = [this](const char* queue, const char* value) {
+        return error(
+            "SetQueueAttributes", {{"QueueUrl", queue}, {"Attributes", {{"FifoQueue", value}}}});
+    };
+    EXPECT_EQ(change("q", "true"), ErrorCode::invalid_attribute_name);
+    EXPECT_EQ(change("q.fifo", "false"), ErrorCode::invalid_attribute_value);
+}
+
 }  // namespace
 }  // namespace lvt::sqs

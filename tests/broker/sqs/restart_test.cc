@@ -1,4 +1,5 @@
 // What clients have in hand, over the end of the process.
+#include "broker/core/topology/virtual_host.h"
 #include "tests/broker/sqs/endpoint_fixture.h"
 
 namespace lvt::sqs {
@@ -25,6 +26,41 @@ protected:
         return out;
     }
 };
+
+class DeduplicationRestartTest : public RestartTest,
+                                 public testing::WithParamInterface<std::uint64_t> {
+protected:
+    DeduplicationRestartTest()
+        : RestartTest(Options{.durable = true, .journal_bytes_max = GetParam()}) {}
+
+    boost::json::object send_once(const std::string& id) {
+        return send("q.fifo", "m", {{"MessageGroupId", "g"}, {"MessageDeduplicationId", id}});
+    }
+    std::size_t stored_ids() const {
+        const broker::QueueEntry* const queue =
+            core_->topology().find_vhost("/")->find_queue("q.fifo");
+        return queue->record()->deduplication().ids().size();
+    }
+};
+
+TEST_P(DeduplicationRestartTest, AnIdOutlivesItsMessageAndTheProcessForFiveMinutes) {
+    create("q.fifo", {{"FifoQueue", "true"}});
+    const auto first = send_once("a");
+    remove("q.fifo", receive("q.fifo").at(0));
+    advance(200s);
+    for (int i = 0; i < 40; ++i) send_once(std::to_string(i));
+    kill();
+    EXPECT_EQ(send_once("a"), first);
+    EXPECT_EQ(counts("q.fifo"), "40 0 0");
+    advance(101s);
+    EXPECT_NE(send_once("a").at("MessageId"), first.at("MessageId"));
+    EXPECT_EQ(stored_ids(), 41u);
+    restart();
+    advance(301s);
+    EXPECT_EQ(stored_ids(), 0u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Journals, DeduplicationRestartTest, testing::Values(0, 2000));
 
 TEST_F(RestartTest, AMessageInFlightIsInvisibleUntilItsTime) {
     create("q", {{"VisibilityTimeout", "30"}});

@@ -228,6 +228,26 @@ TEST(Request, WhatIsWrongWithOneEntryIsItsOwnFault) {
     EXPECT_EQ(send.failed[0].error.code, ErrorCode::missing_parameter);
 }
 
+TEST(Request, AQueuesUrlServesOnlyActionsOfThatQueue) {
+    EXPECT_EQ(error_of(form("Action=ListQueues", "/000000000000/q")), ErrorCode::invalid_action);
+    (void)read<ListQueues>(form("Action=ListQueues", "/behind/a/proxy"));
+    http::Request get = form("", "/000000000000/q");
+    get.verb = http::Verb::get;
+    EXPECT_EQ(error_of(get), ErrorCode::unknown_operation);
+}
+
+TEST(Request, AFormIsAnsweredInJsonIfTheClientAcceptsThat) {
+    http::Request request = form("Action=GetQueueAttributes&QueueUrl=q");
+    request.headers = {{"Accept", "application/json"}};
+    const ApiRequest asked = read_request(request);
+    json::object fields;
+    fields["Attributes"].emplace_object()["DelaySeconds"] = "0";
+    EXPECT_EQ(
+        write_answer(asked.protocol, asked.name, fields, "id").body,
+        R"({"GetQueueAttributesResponse":{"GetQueueAttributesResult":{"Attributes":)"
+        R"([{"Name":"DelaySeconds","Value":"0"}]},"ResponseMetadata":{"RequestId":"id"}}})");
+}
+
 TEST(Request, NonsenseIsRefused) {
     EXPECT_EQ(error_of(json_request("SendMessage", "{")), ErrorCode::malformed_request);
     EXPECT_EQ(error_of(json_request("SendMessage", "[]")), ErrorCode::malformed_request);
