@@ -144,7 +144,7 @@ void Connection::ask_for_admission() {
 
 void Connection::begin_body() {
     const std::uint64_t length = reader_->body_bytes();
-    if (!memory_->add(length)) return refuse(memory_->refusal(length));
+    if (!memory_->add(length)) return refuse_body(memory_->refusal(length));
     expect_within(server_->options.body_timeout);
     if (!reader_->waits_for_continue()) return read_body();
     writer_.begin_continue();
@@ -166,7 +166,7 @@ bool Connection::has_room_for_chunks() {
     const std::uint64_t needed = 2 * reader_->request().body.capacity();
     const std::uint64_t more = needed - std::min(needed, memory_->bytes());
     if (memory_->add(more)) return true;
-    refuse(memory_->refusal(more));
+    refuse_body(memory_->refusal(more));
     return false;
 }
 
@@ -210,11 +210,15 @@ void Connection::refuse(Response response) {
     write(std::move(response));
 }
 
+void Connection::refuse_body(Response response) {
+    refuse(server_->handler->refuse_body(reader_->request(), std::move(response)));
+}
+
 void Connection::refuse_fault() {
     const ServerOptions& options = server_->options;
     switch (reader_->fault()) {
         case RequestReader::Fault::body_too_long:
-            return refuse(json_refusal(
+            return refuse_body(json_refusal(
                 413,
                 "bad_request",
                 fmt::format(

@@ -58,6 +58,8 @@ private:
     Respond respond_with(void (Connection::*write)(Response));
     void write(Response response);
     void refuse(Response response);
+    /// Refuses a request for the size of its body, in the handler's words.
+    void refuse_body(Response response);
     void refuse_fault();
     void send_part();
     void send();

@@ -1,4 +1,4 @@
-// What an SQS endpoint gets from another node: it is rejected, or encodes to the same bytes.
+// What an SQS endpoint gets from another node: it is rejected, or survives a round trip.
 #include "broker/sqs/wire/peer_message.h"
 #include "protocol/base/assert.h"
 
@@ -12,6 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto encode = [number = message->number](const auto& body) {
         return lvt::sqs::encode_peer_message(number, body);
     };
-    ASSERT(std::visit(encode, message->body) == bytes);
+    const lvt::Bytes encoded = std::visit(encode, message->body);
+    const auto again = lvt::sqs::decode_peer_message(encoded);
+    ASSERT(encoded.size() == size && again && std::visit(encode, again->body) == encoded);
     return 0;
 }

@@ -1,7 +1,6 @@
 #include "broker/sqs/wire/peer_message.h"
 
-#include "protocol/base/byte_reader.h"
-#include "protocol/base/byte_writer.h"
+#include "protocol/base/field_codec.h"
 
 #include <algorithm>
 #include <type_traits>
@@ -15,9 +14,10 @@ constexpr std::uint8_t kPeerMessageVersion = 1;
 template <class T, class... Of>
 constexpr bool kIsAnyOf = (std::is_same_v<std::remove_const_t<T>, Of> || ...);
 
-/// Passes the fields of a struct to `all`, in their order on the wire.
-template <class T, class All>
-void visit_fields(T& one, All& all) {
+/// Passes the fields of a struct to the archive, in their order on the wire.
+template <class T, class Archive>
+void visit_fields(T& one, Archive& archive) {
+    [[maybe_unused]] const auto all = [&archive](auto&... fields) { (archive(fields), ...); };
     if constexpr (kIsAnyOf<T, ForwardedRequest>)
         all(one.vhost, one.user, one.base_url, one.region, one.action);
     else if constexpr (kIsAnyOf<T, ForwardedAnswer>)
@@ -50,95 +50,56 @@ void visit_fields(T& one, All& all) {
         static_assert(kIsAnyOf<T, ForwardedHangUp>);
 }
 
-class PeerMessageWriter {
+template <class T>
+concept IsPeerStruct = kIsAnyOf<
+    T, ForwardedRequest, ForwardedAnswer, ForwardedHangUp, SendEntry, MessageAttribute, FailedEntry,
+    SettleEntry, SendMessages, ReceiveMessage, DeleteMessages, ChangeVisibility, PurgeQueue,
+    GetQueueAttributes, StartMessageMoveTask, ListMessageMoveTasks, CancelMessageMoveTask>;
+
+class PeerMessageWriter : public FieldWriter<PeerMessageWriter> {
 public:
-    explicit PeerMessageWriter(Bytes& out) : out_(out) {}
+    using FieldWriter::FieldWriter;
+    using FieldWriter::operator();
 
-    template <class... Fields>
-    void operator()(const Fields&... fields) {
-        (write(fields), ...);
-    }
-
-private:
-    void write(const Bytes& text) { out_.long_string(text); }
-    template <class T>
-    void write(const std::optional<T>& value) {
-        write(value.has_value());
-        if (value) write(*value);
-    }
-    template <class T>
-    void write(const std::vector<T>& list) {
-        out_.u32(static_cast<std::uint32_t>(list.size()));
-        for (const T& one : list) write(one);
+    void operator()(const std::optional<std::int64_t>& value) {
+        (*this)(value.has_value());
+        if (value) (*this)(*value);
     }
     template <class... T>
-    void write(const std::variant<T...>& value) {
-        out_.u8(static_cast<std::uint8_t>(value.index()));
-        std::visit([this](const auto& one) { this->write(one); }, value);
+    void operator()(const std::variant<T...>& value) {
+        (*this)(static_cast<std::uint8_t>(value.index()));
+        std::visit(*this, value);
     }
-    template <class T>
-    void write(const T& value) {
-        if constexpr (std::is_class_v<T>)
-            visit_fields(value, *this);
-        else if constexpr (sizeof(T) == 1)
-            out_.u8(static_cast<std::uint8_t>(value));
-        else
-            out_.u64(static_cast<std::uint64_t>(value));
+    template <IsPeerStruct T>
+    void operator()(const T& value) {
+        visit_fields(value, *this);
     }
-
-    ByteWriter out_;
 };
 
-class PeerMessageReader {
+class PeerMessageReader : public FieldReader<PeerMessageReader> {
 public:
-    explicit PeerMessageReader(ByteView bytes) : in_(bytes) {}
+    using FieldReader::FieldReader;
+    using FieldReader::operator();
 
-    template <class... Fields>
-    void operator()(Fields&... fields) {
-        (read(fields), ...);
-    }
-    bool is_valid() const { return valid_ && in_.ok() && in_.done(); }
-
-private:
-    void read(Bytes& text) { text = in_.long_string(); }
-    void read(bool& flag) { flag = read_at_most(1) == 1; }
-    void read(ErrorCode& code) {
-        code = static_cast<ErrorCode>(read_at_most(static_cast<std::size_t>(kLastErrorCode)));
-    }
-    void read(ForwardedStatus& status) {
-        const auto last = static_cast<std::size_t>(ForwardedStatus::unserved);
-        status = static_cast<ForwardedStatus>(read_at_most(last));
-    }
-    template <class T>
-    void read(std::optional<T>& value) {
-        if (read_at_most(1) == 1) read(value.emplace());
-    }
-    template <class T>
-    void read(std::vector<T>& list) {
-        for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left)
-            read(list.emplace_back());
+    void operator()(ErrorCode& code) { enumeration(code, kLastErrorCode); }
+    void operator()(ForwardedStatus& status) { enumeration(status, ForwardedStatus::unserved); }
+    void operator()(std::optional<std::int64_t>& value) {
+        bool is_present = false;
+        (*this)(is_present);
+        if (is_present) (*this)(value.emplace());
     }
     template <class... T>
-    void read(std::variant<T...>& value) {
-        const std::size_t wanted = read_at_most(sizeof...(T) - 1);
+    void operator()(std::variant<T...>& value) {
+        std::uint8_t wanted = 0;
+        (*this)(wanted);
+        require(wanted < sizeof...(T));
         std::size_t index = 0;
-        ((index++ == wanted ? read(value.template emplace<T>()) : void()), ...);
+        ((index++ == wanted ? (*this)(value.template emplace<T>()) : void()), ...);
     }
-    template <class T>
-    void read(T& value) {
-        if constexpr (std::is_class_v<T>)
-            visit_fields(value, *this);
-        else
-            value = static_cast<T>(in_.u64());
+    template <IsPeerStruct T>
+    void operator()(T& value) {
+        visit_fields(value, *this);
     }
-    std::size_t read_at_most(std::size_t most) {
-        const std::size_t value = in_.u8();
-        valid_ = valid_ && value <= most;
-        return std::min(value, most);
-    }
-
-    ByteReader in_;
-    bool valid_ = true;
 };
 
 bool is_within(const std::optional<std::int64_t>& value, std::int64_t most) {
@@ -170,7 +131,11 @@ template <class Body>
 Bytes encode_body(std::uint64_t number, std::uint8_t kind, const Body& body) {
     Bytes out;
     PeerMessageWriter write(out);
-    write(kPeerMessageVersion, number, kind, body);
+    write(kPeerMessageVersion);
+    write(number);
+    write(kind);
+    write(body);
+    write.flush();
     return out;
 }
 
@@ -203,8 +168,9 @@ std::optional<PeerMessage> decode_peer_message(ByteView bytes) {
     if (!bytes.starts_with(static_cast<char>(kPeerMessageVersion))) return std::nullopt;
     PeerMessage out;
     PeerMessageReader read(bytes.substr(1));
-    read(out.number, out.body);
-    if (!read.is_valid()) return std::nullopt;
+    read(out.number);
+    read(out.body);
+    if (!read.ok() || !read.rest().empty()) return std::nullopt;
     const auto* const request = std::get_if<ForwardedRequest>(&out.body);
     const auto check = [](const auto& action) { return is_within_limits(action); };
     if (request && !std::visit(check, request->action)) return std::nullopt;
