@@ -295,8 +295,7 @@ ApiResult<Bytes> without_statement(ByteView policy, ByteView label) {
                          statements->end(),
                          [&](const json::value& one) { return has_label(one, label); })
                    : nullptr;
-    if (!statements || found == statements->end())
-        return invalid_label(label, "can't find label");
+    if (!statements || found == statements->end()) return invalid_label(label, "can't find label");
     statements->erase(found);
     return statements->empty() ? Bytes() : Bytes(json::serialize(whole));
 }

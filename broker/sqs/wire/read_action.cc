@@ -181,7 +181,8 @@ ApiResult<Action> read_receive(Fields& fields, const json::object&) {
         fields.note(
             ErrorCode::invalid_parameter_value,
             fmt::format(
-                "Value {} for parameter WaitTimeSeconds is invalid. Reason: Must be >= 0 and <= {}, "
+                "Value {} for parameter WaitTimeSeconds is invalid. Reason: Must be >= 0 and <= "
+                "{}, "
                 "if provided.",
                 *out.wait_s,
                 kWaitMaxS));
