@@ -59,7 +59,6 @@ concept IsPeerStruct = kIsAnyOf<
 class PeerMessageWriter : public FieldWriter<PeerMessageWriter> {
 public:
     using FieldWriter::FieldWriter;
-    using FieldWriter::operator();
 
     void operator()(const std::optional<std::int64_t>& value) {
         (*this)(value.has_value());
@@ -70,16 +69,18 @@ public:
         (*this)(static_cast<std::uint8_t>(value.index()));
         std::visit(*this, value);
     }
-    template <IsPeerStruct T>
+    template <class T>
     void operator()(const T& value) {
-        visit_fields(value, *this);
+        if constexpr (IsPeerStruct<T>)
+            visit_fields(value, *this);
+        else
+            FieldWriter::operator()(value);
     }
 };
 
 class PeerMessageReader : public FieldReader<PeerMessageReader> {
 public:
     using FieldReader::FieldReader;
-    using FieldReader::operator();
 
     void operator()(ErrorCode& code) { enumeration(code, kLastErrorCode); }
     void operator()(ForwardedStatus& status) { enumeration(status, ForwardedStatus::unserved); }
@@ -96,9 +97,12 @@ public:
         std::size_t index = 0;
         ((index++ == wanted ? (*this)(value.template emplace<T>()) : void()), ...);
     }
-    template <IsPeerStruct T>
+    template <class T>
     void operator()(T& value) {
-        visit_fields(value, *this);
+        if constexpr (IsPeerStruct<T>)
+            visit_fields(value, *this);
+        else
+            FieldReader::operator()(value);
     }
 };
 
