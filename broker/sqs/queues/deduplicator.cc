@@ -22,7 +22,7 @@ Deduplicator::QueueIds& Deduplicator::ids_of(const broker::QueueEntry& queue) {
     QueueIds& ids = queues_[queue.uid];
     const Leadership leadership = Leadership::of(&queue);
     if (std::exchange(ids.leadership, leadership) == leadership) return ids;
-    arm();
+    arm(clock_.now().monotonic + kWindow);
     if (!queue.here) return ids;
     clear(ids);
     const Time now = clock_.now();
@@ -59,6 +59,7 @@ void Deduplicator::add(QueueIds& ids, const Entry& entry) {
     ids.entries.push_back(entry);
     ids.index[entry.key] = &ids.entries.back();
     ++count_;
+    arm(entry.until);
 }
 
 void Deduplicator::remove(const Leadership& leadership, const Key& key) {
@@ -94,16 +95,18 @@ void Deduplicator::expire(QueueIds& ids) {
 }
 
 /// The timer frees the memory when nothing is sent, for example during a memory alarm.
-void Deduplicator::arm() {
-    constexpr Milliseconds interval{1000};
-    if (std::exchange(armed_, true)) return;
-    timetable_.add(clock_.now().monotonic + interval, [this] {
-        armed_ = false;
+void Deduplicator::arm(Milliseconds until) {
+    constexpr Milliseconds slack{1000};
+    if (timer_ && timer_->first <= until + slack) return;
+    if (timer_) timetable_.remove(*timer_);
+    timer_ = timetable_.add(until + slack, [this] {
+        timer_.reset();
         for (auto& [uid, ids] : queues_) expire(ids);
         std::erase_if(queues_, [now = clock_.now().monotonic](const auto& queue) {
             return queue.second.entries.empty() && queue.second.keep_until <= now;
         });
-        if (!queues_.empty()) arm();
+        for (const auto& [uid, ids] : queues_)
+            arm(ids.entries.empty() ? ids.keep_until : ids.entries.front().until);
     });
 }
 

@@ -73,7 +73,7 @@ private:
     void add(QueueIds& ids, const Entry& entry);
     void clear(QueueIds& ids);
     void expire(QueueIds& ids);
-    void arm();
+    void arm(Milliseconds until);
 
     Timetable& timetable_;
     const Clock& clock_;
@@ -81,7 +81,7 @@ private:
     std::map<storage::QueueUid, QueueIds> queues_;
     std::uint64_t count_ = 0;
     std::uint64_t last_sequence_number_ = 0;
-    bool armed_ = false;
+    std::optional<Timetable::Entry> timer_;
 };
 
 }  // namespace lvt::sqs
