@@ -339,27 +339,25 @@ void Endpoint::settle(
     json::array successful;
     json::array failed;
     for (const FailedEntry& one : action.failed) failed.push_back(failed_json(one.id, one.error));
+    Answer result = json::object();
     for (const SettleEntry& entry : action.entries) {
         const std::optional<ApiError> error = settle_one(queue, entry);
-        if (!action.is_batch) {
-            if (error) return answer(done, *error);
-            break;
-        }
-        if (error)
+        if (error && !action.is_batch)
+            result = *error;
+        else if (error)
             failed.push_back(failed_json(entry.id, *error));
-        else
+        else if (action.is_batch)
             successful.push_back(json::object{{"Id", entry.id}});
     }
-    json::object all;
-    if (action.is_batch) all = batch_json(std::move(successful), std::move(failed));
-    queue.when_tasks_end(task_before, [leases = &queue, replicates, done, all = std::move(all)] {
-        constexpr bool deletes = std::is_same_v<Settles, DeleteMessages>;
+    if (action.is_batch) result = batch_json(std::move(successful), std::move(failed));
+    queue.when_tasks_end(task_before, [&queue, replicates, done, result = std::move(result)] {
         // A delete waits for no disk, unless another node could take over without it.
-        if (deletes && !replicates) return answer(done, all);
-        const auto then = [done, all](bool safe) {
-            answer(done, safe ? Answer(all) : Answer(stops()));
+        if (std::is_same_v<Settles, DeleteMessages> && !replicates) return answer(done, result);
+        const auto then = [done, result](bool safe) {
+            answer(done, safe ? result : Answer(stops()));
         };
-        deletes ? leases->when_committed(then) : leases->when_durable(then);
+        // An error waits too: a leader that stops has forgotten handles that the next one knows.
+        replicates ? queue.when_committed(then) : queue.when_durable(then);
     });
 }
 

@@ -75,7 +75,7 @@ http::Response Handler::refuse_body(const http::Request& head, http::Response re
     constexpr unsigned unavailable = 503;
     const ApiError error =
         refusal.status == unavailable
-            ? ApiError{ErrorCode::service_unavailable, "The broker has no memory for this request now."}
+            ? ApiError{ErrorCode::service_unavailable, "The broker is out of memory."}
             : ApiError{
                   ErrorCode::invalid_parameter_value,
                   fmt::format(

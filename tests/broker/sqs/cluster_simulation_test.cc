@@ -266,5 +266,7 @@ TEST(SqsSimulation, RequestsAtRandomNodesKeepOrderLocksAndDeduplication) {
     }
 }
 
+TEST(SqsSimulation, ALeaderThatStopsRejectsNoHandle) { SqsSimulationRun(54).play(); }
+
 }  // namespace
 }  // namespace lvt::sqs
