@@ -36,6 +36,7 @@ void Dispatcher::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
         queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
     if (!queue.needs_upkeep) return hand_out(queue);
+    if (core_.clock.is_held()) return;
     ++runs_;
     if (queue.delayed) {
         run_delayed(queue);
@@ -81,6 +82,9 @@ void Dispatcher::open(Queue& queue) {
             if (queue.consumers.has_taker()) core_.commits.request();
             break;
         }
+        // Redeliveries free memory or leave it as it is, so only new messages wait.
+        if (has_too_many_retries(queue) && !queue.order.first().delivered) [[unlikely]]
+            break;
         Consumer* const consumer = queue.consumers.next();
         if (!consumer) break;
         hand_out(queue, *consumer);
