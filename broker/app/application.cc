@@ -56,6 +56,10 @@ CoreOptions core_options(
     options.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
     options.rules = config.rules;
     options.rules.node_name = config.node_name;
+    options.compatibility = config.compatibility;
+    options.features = config.features;
+    options.node_name = config.node_name;
+    options.consumer_timeout = config.consumer_timeout;
     options.close_barrier = config.close_barrier;
     options.slow_start_window = config.slow_start.enabled ? config.slow_start.initial_window : 0;
     options.slow_start_interval = config.slow_start.interval;
@@ -77,6 +81,9 @@ SessionOptions session_options(const Config& config) {
     SessionOptions options;
     options.product = config.server.product;
     options.version = config.server.version;
+    options.compatibility = config.compatibility;
+    options.anonymous_user = config.anonymous_user;
+    options.anonymous_password = config.anonymous_password;
     options.cluster_name =
         config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
     options.channel_max = config.channel_max;
@@ -180,7 +187,7 @@ Result<void> Application::build() {
             *watch_,
             {[this] { return accepting_; },
              [this] { return control_ && control_->under_maintenance(); },
-             [this] { return prometheus_listener(); },
+             [this] { return prometheus_listeners(); },
              [this] { return certificates(); },
              [this] { return cluster_status(); },
              members(),
@@ -257,7 +264,7 @@ Result<void> Application::bind_listeners() {
         if (sqs.has_error()) return std::move(sqs).error();
         sqs_ = std::move(*sqs);
     }
-    if (!options_.config.prometheus.listener) return {};
+    if (!options_.config.prometheus.is_served()) return {};
     Result<std::unique_ptr<PrometheusServer>> prometheus =
         PrometheusServer::bind(options_.config, clock_, log_);
     if (prometheus.has_error()) return prometheus.error();

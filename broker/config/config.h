@@ -4,9 +4,11 @@
 // docs/configuration.md lists every key.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "broker/config/core_rules.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/network.h"
+#include "broker/config/rabbitmq_features.h"
 #include "broker/config/replicate.h"
 #include "broker/config/tls_config.h"
 #include "protocol/base/clock.h"
@@ -218,11 +220,18 @@ struct Config {
     /// Users that may log in from the machine itself only.
     std::vector<std::string> loopback_users;
     ServerIdentity server;
+    Compatibility compatibility;
+    RabbitMqFeatures features;
+    /// The credentials of a client that logs in with the mechanism ANONYMOUS.
+    std::string anonymous_user = "guest";
+    std::string anonymous_password = "guest";
+    /// A message that stays unacknowledged for this long is requeued. 0 turns this off.
+    Milliseconds consumer_timeout{0};
 
     std::uint16_t heartbeat_s = 60;
     std::uint32_t frame_max = 131'072;
     /// Before connection.tune-ok.
-    std::uint32_t initial_frame_max = 4096;
+    std::uint32_t initial_frame_max = 8192;
     std::uint16_t channel_max = 2047;
     std::uint64_t max_message_size = 134'217'728;
     Milliseconds handshake_timeout{10'000};  // 0 = none
@@ -291,20 +300,5 @@ struct ConfigSources {
     /// Told as they are (for example a file that RABBITMQ_CONFIG_FILE names and that does not exist).
     std::vector<std::string> warnings;
 };
-
-/// Reads and checks everything. ErrorKind::invalid: one line that names file, line and key; exit with kConfigExitCode.
-[[nodiscard]] Result<Config> load_config(const ConfigSources& sources);
-
-/// The sources of this process: its environment, the machine, and the files: `file` if given (--config), else what
-/// RABBITMQ_CONFIG_FILE, RABBITMQ_CONFIG_FILES and RABBITMQ_ADVANCED_CONFIG_FILE name, else /etc/leveret/leveret.conf and
-/// /etc/leveret/conf.d/*.conf where they exist. In the image (image.h) each of the three variables has RabbitMQ's default.
-[[nodiscard]] ConfigSources process_sources(const std::optional<std::filesystem::path>& file);
-/// The same of another environment, below another root.
-[[nodiscard]] ConfigSources find_sources(
-    std::map<std::string, std::string> environment,
-    const std::optional<std::filesystem::path>& file, const std::filesystem::path& root);
-
-/// What `leveret config` prints: "key = value    # source" lines, or a JSON array of {key, value, source}.
-[[nodiscard]] std::string format_settings(const Config& config, bool json);
 
 }  // namespace lvt::broker

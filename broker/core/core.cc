@@ -83,6 +83,8 @@ void Core::set_message_time(Milliseconds time, Time now) {
     });
 }
 const BrokerStats& Core::counters() const { return state_->counters(); }
+const DeprecatedUses& Core::deprecated_uses() const { return state_->deprecated_uses(); }
+const RabbitMqFeatures& Core::features() const { return state_->features(); }
 CoreStatus Core::status() const { return state_->status(); }
 std::vector<QueueListing> Core::list_queues(ByteView vhost) const {
     return state_->list_queues(vhost);
@@ -216,6 +218,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     operations_.go_on();
     if (core_.clustered()) catch_up_.go_on();
     if (may_go_on()) sessions_.resume_yielded();
+    if (!core_.events.empty()) event_exchange_.publish();
     do {
         dispatcher_.run_all();
         if (!transactions_.is_under_way() &&

@@ -1,8 +1,8 @@
 #include "broker/ctl/ctl_options.h"
 
-#include "broker/config/config.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/load/environment.h"
+#include "broker/config/load/load_config.h"
 #include "broker/config/load/plugins.h"
 
 #include <CLI/CLI.hpp>
@@ -42,6 +42,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"-e,--if-empty", "if-empty", false},
     {"-u,--if-unused", "if-unused", false},
     {"--global", "global", false},
+    {"--used", "used", false},
     {"--user", "user", true},
     {"--priority", "priority", true},
     {"--apply-to", "apply-to", true},

@@ -6,8 +6,10 @@
 #include "broker/app/process/pid_file.h"
 #include "broker/app/process/service_manager.h"
 #include "broker/app/process/spdlog_sink.h"
+#include "broker/config/load/load_config.h"
 #include "protocol/base/log_text.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -47,8 +49,9 @@ void announce(const Application& application, LogSink& log) {
     for (const auto& listener : application.listeners())
         text += fmt::format(
             "listening {}://{}\n", listener->tls() ? "amqps" : "amqp", listener->name());
-    if (const std::string name = application.prometheus_listener(); !name.empty())
-        text += fmt::format("listening prometheus://{}\n", name);
+    for (const auto& listener : application.prometheus_listeners())
+        text += fmt::format(
+            "listening prometheus{}://{}\n", listener->tls() ? "+tls" : "", listener->name());
     for (const std::string& url : application.sqs_listeners())
         text += fmt::format("listening {}\n", url);
     if (const std::string name = application.cluster_listener(); !name.empty())
@@ -135,6 +138,8 @@ Result<Config> load_process_config(const ConfigArguments& arguments) {
 }
 
 int run_serve(const ConfigArguments& arguments) {
+    if (arguments.until_input_ends && ::fcntl(STDIN_FILENO, F_GETFD) < 0)
+        return complain({ErrorKind::invalid, "--until-stdin-ends: standard input is not open"});
     // Peer discovery and the notification of systemd read the environment themselves.
     if (arguments.isolated) ::clearenv();
     Background background;

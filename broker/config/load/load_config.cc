@@ -1,4 +1,5 @@
-#include "broker/config/config.h"
+#include "broker/config/load/load_config.h"
+
 #include "broker/config/host/data_dir.h"
 #include "broker/config/keys/accepted_keys.h"
 #include "broker/config/keys/key_rules.h"
@@ -112,6 +113,8 @@ private:
             LVT_TRY(decrypt(one));
             LVT_TRY(assign(one));
         }
+        for (const Assignment& one : dependent_defaults(config()))
+            if (!settings_.contains(one.key)) LVT_TRY(assign(one));
         return {};
     }
 
@@ -376,6 +379,7 @@ private:
         if (!draft_.mechanisms.empty()) config().auth_mechanisms.clear();
         for (const char* one : {"AMQPLAIN", "PLAIN", "EXTERNAL"})
             if (draft_.mechanisms.contains(one)) config().auth_mechanisms.push_back(one);
+        if (offers_anonymous_login(draft_)) config().auth_mechanisms.emplace_back("ANONYMOUS");
         for (const auto& [number, network] : draft_.proxy_trusted)
             config().proxy_trusted.push_back(network);
         if (draft_.proxy_trusted.empty()) {
