@@ -183,6 +183,7 @@ NodeFacts ManagementServer::node_facts() const {
     facts.disk_alarm = watch_->alarm().disk;
     facts.accepts_clients = hooks_.accepts_clients();
     facts.listeners_suspended = hooks_.listeners_suspended();
+    hooks_.add_storage_problems(facts);
     facts.under_maintenance = hooks_.under_maintenance();
     if (const auto cluster = hooks_.cluster())
         facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());
