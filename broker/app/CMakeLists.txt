@@ -6,10 +6,12 @@ add_library(leveret_app STATIC
     application_listeners.cc
     application_members.cc
     application_stop.cc
+    application_storage.cc
     control/backup_control.cc
     broker.cc
     control/broker_control.cc
     cluster/catch_up_barrier.cc
+    cluster/cluster_clock.cc
     cluster/cluster_listing.cc
     control/cluster_control.cc
     cluster/cluster_node.cc
@@ -22,11 +24,18 @@ add_library(leveret_app STATIC
     control/control_thread.cc
     node/data_directory.cc
     cluster/discovery_thread.cc
+    node/startup_definitions.cc
     node/unreplicated_messages.cc
     cluster/member_replacement.cc
+    cluster/peer_facts.cc
+    cluster/replica_guard.cc
+    control/damage_control.cc
+    node/queue_rescue.cc
+    node/storage_watch.cc
     node/set_aside.cc
     control/owner_request.cc
-    http/http_listeners.cc
+    http/http_service.cc
+    control/diagnostic_control.cc
     control/list_control.cc
     node/node_reset.cc
     http/management_server.cc
@@ -37,6 +46,7 @@ add_library(leveret_app STATIC
     control/queue_operand.cc
     control/quorum_control.cc
     control/replica_control.cc
+    control/replica_requests.cc
     node/durable_storage.cc
     node/resource_watch.cc
     cluster/shard_founding.cc

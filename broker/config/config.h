@@ -4,8 +4,11 @@
 // docs/configuration.md lists every key.
 #pragma once
 
+#include "broker/config/compatibility.h"
+#include "broker/config/core_rules.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/network.h"
+#include "broker/config/rabbitmq_features.h"
 #include "broker/config/replicate.h"
 #include "broker/config/tls_config.h"
 #include "protocol/base/clock.h"
@@ -24,6 +27,9 @@ namespace lvt::broker {
 
 /// The exit code of a process whose configuration is wrong (EX_CONFIG).
 inline constexpr int kConfigExitCode = 78;
+
+/// Peers connect to this port unless cluster.listener names another one.
+inline constexpr std::uint16_t kDefaultPeerPort = 25672;
 
 /// An address to listen on. `host` is numeric; "::" means both families.
 struct ListenAddress {
@@ -97,18 +103,25 @@ struct StorageOverrides {
     std::uint64_t memtable_bytes = 0;
     std::uint64_t cache_bytes = 0;
     std::uint64_t ballast_bytes = 0;
+    /// The time between two verifications of the stored data; 0 disables them.
+    Milliseconds verify_interval{0};
 };
 
 /// Where Prometheus finds the metrics.
 struct PrometheusConfig {
     /// Nothing: no port is opened.
     std::optional<ListenAddress> listener;
+    std::optional<ListenAddress> tls_listener;
+    /// It belongs to tls_listener.
+    TlsConfig tls;
     /// Without a slash at its end.
     std::string path = "/metrics";
     /// There are the metrics of single objects, not only below /per-object.
     bool per_object = false;
     /// Only users who may watch the broker are told.
     bool login = false;
+
+    bool is_served() const { return listener || tls_listener; }
 };
 
 /// The HTTP API's listener and what it lets in.
@@ -128,6 +141,10 @@ struct ManagementConfig {
     bool no_passwords = false;
     /// Policies of operators are changed by `leveret ctl` alone.
     bool operator_policies_fixed = false;
+    /// Only `leveret ctl` adds and removes replicas.
+    bool replicas_fixed = false;
+    /// Every response carries these headers. Their names are in lower case.
+    std::map<std::string, std::string> headers;
 };
 
 /// Amazon SQS's API on the queues of one virtual host.
@@ -186,17 +203,35 @@ struct Config {
 
     /// Definitions in JSON that are imported at every start: a file, or a directory of *.json; empty: none.
     std::filesystem::path load_definitions;
+    /// The image found the file, and no setting names it. The default user is then created as
+    /// usual, and a failed import is only a warning.
+    bool definitions_are_unnamed = false;
+    bool definitions_skip_if_unchanged = false;
+    /// `rabbitmq-plugins` keeps its list there (plugins.h).
+    std::filesystem::path plugins_file;
+
+    CoreRules rules;
+    /// The HTTP API shows these labels.
+    std::map<std::string, std::string> cluster_tags;
+    std::map<std::string, std::string> node_tags;
 
     DefaultUser default_user;
     PasswordDemand password_demand;
     /// Users that may log in from the machine itself only.
     std::vector<std::string> loopback_users;
     ServerIdentity server;
+    Compatibility compatibility;
+    RabbitMqFeatures features;
+    /// The credentials of a client that logs in with the mechanism ANONYMOUS.
+    std::string anonymous_user = "guest";
+    std::string anonymous_password = "guest";
+    /// A message that stays unacknowledged for this long is requeued. 0 turns this off.
+    Milliseconds consumer_timeout{0};
 
     std::uint16_t heartbeat_s = 60;
     std::uint32_t frame_max = 131'072;
     /// Before connection.tune-ok.
-    std::uint32_t initial_frame_max = 4096;
+    std::uint32_t initial_frame_max = 8192;
     std::uint16_t channel_max = 2047;
     std::uint64_t max_message_size = 134'217'728;
     Milliseconds handshake_timeout{10'000};  // 0 = none
@@ -223,6 +258,10 @@ struct Config {
 
     /// cluster_formation.* and aws.prefer_imdsv2 as given, each checked: for discovery::make_discovery(), which reads their environment variables itself.
     std::map<std::string, std::string> cluster_formation;
+    /// Only the secret asks for cluster.listener, so a blank node can start without it.
+    bool cluster_listener_is_implied = false;
+    /// It is cluster_formation.target_cluster_size_hint.
+    std::uint32_t target_cluster_size = 1;
     /// Nothing: the file does not say.
     std::optional<Replicate> replicate;
     /// queue_leader_locator takes precedence over its older name, queue_master_locator.
@@ -239,6 +278,9 @@ struct Config {
     /// Lines to log at start: keys without effect here, keys of later parts.
     std::vector<std::string> warnings;
 };
+
+/// Returns whether the node listens for peers: it has cluster.listener or peer discovery.
+[[nodiscard]] bool wants_cluster(const Config& config);
 
 /// Where load_config() looks. process_sources() fills it for the executable; an embedded broker gives `set` alone.
 struct ConfigSources {
@@ -258,20 +300,5 @@ struct ConfigSources {
     /// Told as they are (for example a file that RABBITMQ_CONFIG_FILE names and that does not exist).
     std::vector<std::string> warnings;
 };
-
-/// Reads and checks everything. ErrorKind::invalid: one line that names file, line and key; exit with kConfigExitCode.
-[[nodiscard]] Result<Config> load_config(const ConfigSources& sources);
-
-/// The sources of this process: its environment, the machine, and the files: `file` if given (--config), else what
-/// RABBITMQ_CONFIG_FILE, RABBITMQ_CONFIG_FILES and RABBITMQ_ADVANCED_CONFIG_FILE name, else /etc/leveret/leveret.conf and
-/// /etc/leveret/conf.d/*.conf where they exist. In the image (image.h) each of the three variables has RabbitMQ's default.
-[[nodiscard]] ConfigSources process_sources(const std::optional<std::filesystem::path>& file);
-/// The same of another environment, below another root.
-[[nodiscard]] ConfigSources find_sources(
-    std::map<std::string, std::string> environment,
-    const std::optional<std::filesystem::path>& file, const std::filesystem::path& root);
-
-/// What `leveret config` prints: "key = value    # source" lines, or a JSON array of {key, value, source}.
-[[nodiscard]] std::string format_settings(const Config& config, bool json);
 
 }  // namespace lvt::broker

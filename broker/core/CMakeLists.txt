@@ -37,6 +37,7 @@ leveret_library(leveret_core CORE_HEADERS
         core.cc
         core_recovery.cc
         delivery/consumers.cc
+        delivery/damage.cc
         delivery/dead_letters.cc
         delivery/direct_replies.cc
         delivery/leases.cc
@@ -77,11 +78,14 @@ leveret_library(leveret_core CORE_HEADERS
         replication/committed_entries.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
+        topology/configured_rules.cc
         topology/consistent_hash.cc
         topology/exchange.cc
         topology/topic_trie.cc
     COLD_SOURCES
         admin/administration.cc
+        admin/discard_job.cc
+        admin/event_exchange.cc
         admin/move_job.cc
         admin/peek_job.cc
         admin/queue_jobs.cc
@@ -92,16 +96,21 @@ leveret_library(leveret_core CORE_HEADERS
         api/stats_curve.cc
         api/stats_history.cc
         context/client_limits.cc
+        context/deprecation.cc
         context/message_clock.cc
         context/permission_check.cc
+        context/session_events.cc
         core_listing.cc
         core_stats.cc
         definitions/cluster_changes.cc
         definitions/cluster_state.cc
+        definitions/default_queue_type.cc
         definitions/definition_check.cc
+        definitions/definition_events.cc
         definitions/definitions.cc
         definitions/import_check.cc
         definitions/lost_queues.cc
+        definitions/new_features.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc
@@ -132,6 +141,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/argument_rules.cc
         topology/argument_text.cc
         topology/definition_size.cc
+        message/message_stamps.cc
         topology/delay_placement.cc
         topology/policy.cc
         topology/queue_arguments.cc

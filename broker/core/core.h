@@ -8,8 +8,10 @@
 #include "broker/core/admin/stats_reading.h"
 #include "broker/core/api/cluster_entry.h"
 #include "broker/core/api/core_options.h"
+#include "broker/core/api/deprecated_uses.h"
 #include "broker/core/api/listing.h"
 #include "broker/core/api/shard_status.h"
+#include "broker/core/api/storage_findings.h"
 #include "broker/core/api/turn.h"
 #include "cluster/raft/log_store.h"
 #include "cluster/raft/message.h"
@@ -61,6 +63,13 @@ public:
     void on_retired(storage::Lsn last, Time now);
     void on_alarm(AlarmState alarm, Time now);
     AlarmState alarm() const;
+    const StorageFindings& findings() const;
+
+    /// Returns the clock that measures TTLs and delays (MessageClock).
+    Milliseconds message_time(Time now) const;
+    /// Suspends the queues that depend on that clock until set_message_time() is called.
+    void hold_message_clock();
+    void set_message_time(Milliseconds time, Time now);
 
     // Topology that the nodes of a cluster share (core_cluster.cc). TurnOutput::proposals goes to the metadata group.
 
@@ -126,6 +135,9 @@ public:
     ObjectTotals object_totals() const;
     /// What only metrics show. Until the core is gone.
     const BrokerStats& counters() const;
+    /// The result is valid until the next turn.
+    const DeprecatedUses& deprecated_uses() const;
+    const RabbitMqFeatures& features() const;
     /// An empty result where there is no such virtual host.
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     /// By lane and slot; null where none is. Until the next turn.

@@ -114,10 +114,13 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
                 resolver_->resolve(host, std::move(done));
             },
             [this](std::uint64_t link) {
+                if (end_join_check(link, ClusterOutcome::Kind::alone))
+                    return transport_->drop(link, "the target of join_cluster has answered");
                 if (inquiries_->owns(link)) return inquiries_->on_open(link);
                 queue_links_->on_open(link);
             },
             [this](std::uint64_t link) {
+                if (end_join_check(link, ClusterOutcome::Kind::offline)) return;
                 if (inquiries_->owns(link)) return inquiries_->on_closed(link);
                 queue_links_->on_closed(link);
             },
@@ -346,7 +349,7 @@ bool ClusterServer::Node::serve_formation() {
         return false;
     }
     if (!out.record.empty()) {
-        const Result<void> stored = state_file_.store(out.record);
+        const Result<void> stored = state_file_.store(out.record, hooks_.make_room);
         if (stored.has_error()) {
             fail(stored.error());
             return false;

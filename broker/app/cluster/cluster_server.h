@@ -53,6 +53,7 @@ struct ClusterOutcome {
         done,
         already_member,  // of that cluster
         other_cluster,   // belongs to one, so cannot join
+        alone,           // is a cluster of its own, and could join the target after a reset
         unknown_node,    // no member is called so
         running,         // the member answers, so has to leave by itself
         minority,        // of the members that would remain no majority answers
@@ -108,6 +109,8 @@ struct ClusterHooks {
         on_question;
     /// Every second or so: set_facts() is due.
     std::function<void()> wants_facts;
+    /// Frees some space on a full disk. Returns false if it cannot.
+    std::function<bool()> make_room;
     /// The node does nothing until begin(), where it does not belong to a cluster yet.
     bool idle = false;
 };
@@ -121,7 +124,7 @@ struct StreamBatch {
 class ClusterServer {
 public:
     /// Where peers connect, unless `cluster.listener` says otherwise.
-    static constexpr std::uint16_t kPeerPort = 25672;
+    static constexpr std::uint16_t kPeerPort = kDefaultPeerPort;
 
     /// Whether the configuration wants a cluster: `cluster.listener` or a mechanism of discovery is set.
     [[nodiscard]] static bool is_wanted(const Config& config);

@@ -2,8 +2,8 @@
 #include "broker/core/message/expiration.h"
 #include "broker/core/message/publish_check.h"
 #include "broker/core/topology/topology.h"
-#include "broker/management/api/management_api.h"
 #include "broker/management/api/row_answer.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/message_json.h"
 #include "broker/management/views/route_preview.h"
@@ -114,8 +114,11 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
         return false;
     }
     Bytes exchange = exchange_named(call);
-    auto checked =
-        check_publish_properties(*scan, call->visitor.name, is_impersonator(call->visitor));
+    auto checked = check_publish_properties(
+        *scan,
+        call->visitor.name,
+        is_impersonator(call->visitor),
+        call->api.core.topology().compatibility().accepts_any_delivery_mode);
     if (checked.has_error()) {
         // The core looks at the user's rights first.
         job.methods.emplace_back(refused_publish(

@@ -1,10 +1,14 @@
 // /vhosts, /vhost-limits, /aliveness-test.
+#include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/fields.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/api_stats.h"
+
+#include <algorithm>
 
 namespace lvt::broker {
 
@@ -33,6 +37,7 @@ json::object vhost_json(const Call& call, const VirtualHost& host) {
         {"metadata",
          json::object{
              {"description", json_text(about.description)}, {"tags", vhost_texts(about.tags)}}},
+        {"protected_from_deletion", is_protected(call.api.core.topology(), host.name())},
         {"tracing", host.tracing},
         {"cluster_state", json::object{{call.api.options.node_name, "running"}}}};
     put_vhost_stats(out, host, StatsView::of(call.query, call.api.clock.now()));
@@ -72,7 +77,7 @@ void put_vhost(const CallPtr& call) {
     DescribeVhost about{name, known.description, known.tags, known.default_queue_type};
     if (const auto text = call->text_field("description")) about.description = *text;
     if (const auto text = call->text_field("default_queue_type")) about.default_queue_type = *text;
-    if (const json::value* const tags = call->body.if_contains("tags"))
+    if (const json::value* const tags = call->body.if_contains("tags"); tags && !tags->is_null())
         about.tags = vhost_words(*tags);
     const auto tracing = call->flag_field("tracing");
     std::vector<MetadataCommand> commands;
@@ -93,7 +98,23 @@ void put_vhost(const CallPtr& call) {
 
 void delete_vhost(const CallPtr& call) {
     if (!call->api.core.topology().find_vhost(call->names[0])) return call->not_found();
+    if (is_protected(call->api.core.topology(), call->names[0]))
+        return call->fail(412, "precondition_failed", protection_refusal(call->names[0]));
     call->remove(DeleteVhost{call->names[0]});
+}
+
+void change_protection(const CallPtr& call) {
+    if (!call->api.core.topology().find_vhost(call->names[0])) return call->not_found();
+    call->put({set_protection(call->names[0], call->request.verb == Verb::post)}, true);
+}
+
+/// A virtual host runs wherever its node does, so only the node is checked.
+void start_vhost(const CallPtr& call) {
+    const auto members = call->api.member_facts();
+    const auto member = std::ranges::find(members, call->names[1], &MemberFacts::name);
+    if (member == members.end()) return call->not_found();
+    if (!member->running) return call->fail(503, "service_unavailable", "the node is down");
+    call->done(204);
 }
 
 void list_limits(const CallPtr& call) {
@@ -158,6 +179,9 @@ constexpr Endpoint kVhostEndpoints[] = {
     {Verb::get, "/vhosts/{vhost}", Access::administrator, get_vhost},
     {Verb::put, "/vhosts/{name}", Access::administrator, put_vhost},
     {Verb::del, "/vhosts/{name}", Access::administrator, delete_vhost},
+    {Verb::post, "/vhosts/{vhost}/start/{node}", Access::administrator, start_vhost},
+    {Verb::post, "/vhosts/{name}/deletion/protection", Access::administrator, change_protection},
+    {Verb::del, "/vhosts/{name}/deletion/protection", Access::administrator, change_protection},
     {Verb::get, "/vhost-limits", Access::manager, list_limits},
     {Verb::get, "/vhost-limits/{vhost}", Access::visible_vhost, list_limits},
     {Verb::put, "/vhost-limits/{vhost}/{limit}", Access::administrator, put_limit},

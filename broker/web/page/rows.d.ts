@@ -35,6 +35,7 @@ export type ClusterNode = {
   name: string, running: boolean, uptime: number,
   mem_used: number, mem_limit: number, mem_alarm: boolean,
   disk_free: number, disk_free_limit: number, disk_free_alarm: boolean,
+  storage_problems?: string[],
   fd_used: number, fd_total: number,
 };
 
@@ -69,6 +70,7 @@ export type Consumer = {
 export type Queue = {
   name: string, vhost: string, type: string, node: string, state: string, paused?: boolean,
   durable: boolean, auto_delete: boolean, exclusive: boolean, arguments: Table,
+  delivery_limit?: number | string, messages_delayed?: number,
   policy?: string | null, operator_policy?: string | null, declared_by?: string, rights?: Rights,
   consumers: number, consumer_details?: Consumer[],
   leader?: string, members?: string[], online?: string[],
