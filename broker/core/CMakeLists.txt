@@ -90,7 +90,9 @@ leveret_library(leveret_core CORE_HEADERS
         admin/peek_job.cc
         admin/queue_jobs.cc
         admin/queue_operations.cc
+        admin/stats_reading.cc
         admin/stats_sampler.cc
+        api/message_stats.cc
         api/metadata_command.cc
         api/shard_place.cc
         api/stats_curve.cc
@@ -101,7 +103,6 @@ leveret_library(leveret_core CORE_HEADERS
         context/permission_check.cc
         context/session_events.cc
         core_listing.cc
-        core_stats.cc
         definitions/cluster_changes.cc
         definitions/cluster_state.cc
         definitions/default_queue_type.cc

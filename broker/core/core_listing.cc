@@ -58,4 +58,23 @@ std::vector<QueueListing> CoreState::list_queues(ByteView vhost_name) const {
     return out;
 }
 
+BrokerReading CoreState::stats() const {
+    return stats_of(core_.topology, core_.stats, sampler_.broker());
+}
+
+void CoreState::take_samples() {
+    if (sampler_.walk(sessions_.all(), core_.topology, core_.now.monotonic))
+        sampler_.finish(stats(), core_.now.monotonic);
+}
+
+ObjectTotals CoreState::object_totals() const {
+    ObjectTotals totals{
+        core_.stats.connections.open(), core_.stats.channels.open(), consumers_.count(), 0, 0};
+    for (const auto& [name, vhost] : core_.topology.vhosts()) {
+        totals.exchanges += vhost->exchanges().size() + 1;
+        totals.queues += vhost->queues().size();
+    }
+    return totals;
+}
+
 }  // namespace lvt::broker

@@ -1,10 +1,10 @@
 // CoreState: the inside of Core. It owns the components (see README.md) and passes each event to
 // those that it concerns. No component knows it.
 //
-//   core.cc                         turns, timers and entry points
-//   core_dispatch.cc                which component handles a command or a peer's item
-//   core_stats.cc, core_listing.cc  statistics and listings
-//   core_recovery.cc                the end of a start, and a clean stop
+//   core.cc           turns, timers and entry points
+//   core_dispatch.cc  which component handles a command or a peer's item
+//   core_listing.cc   statistics and listings
+//   core_recovery.cc  the end of a start, and a clean stop
 #pragma once
 
 #include "broker/core/admin/administration.h"

@@ -11,10 +11,12 @@
 
 namespace lvt::broker {
 
+struct BrokerStats;
 struct ChannelState;
 class Exchange;
 struct Queue;
 struct SessionState;
+class Topology;
 class VirtualHost;
 
 /// Numbers that stand together in one JSON object.
@@ -67,6 +69,8 @@ StatsReading stats_of(const ChannelState& channel);
 StatsReading stats_of(const SessionState& session);
 /// O(its connections).
 VhostReading stats_of(const VirtualHost& vhost);
+/// Sums up all virtual hosts. `sampled` is the history of the whole broker.
+BrokerReading stats_of(const Topology& topology, const BrokerStats& stats, const Sampled& sampled);
 
 /// What there is at the moment.
 struct ObjectTotals {

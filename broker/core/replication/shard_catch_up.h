@@ -1,9 +1,9 @@
-// ShardCatchUp: how a member of a shard comes by what its log does not have any more. It asks the node that serves the shard what the records of its
-// queues say, then for the messages that it lacks, queue by queue, and writes both into commits of its own. Messages never change, so
-// what has come once need not come again, whatever breaks off.
+// ShardCatchUp: a replica that lags behind the start of the leader's log copies the queues. It
+// requests their records, then the messages that it lacks, and writes both into its own commits.
+// Messages never change, so an interrupted copy resumes where it stopped.
 //
-// Where nobody serves the shard, any member answers: the one that is behind may have the longest log, so that no other one can be elected.
-// A member that is behind itself answers too, if its records reach the start of the asker's log.
+// Without a leader any member replies, because the lagging replica may have the longest log and so
+// prevent any other member's election.
 #pragma once
 
 #include "broker/core/peer/remote_peers.h"

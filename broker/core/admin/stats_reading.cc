@@ -1,5 +1,7 @@
-// What is counted: readings of it, and the samples that rates are made from.
-#include "broker/core/core_state.h"
+#include "broker/core/admin/stats_reading.h"
+
+#include "broker/core/context/session_state.h"
+#include "broker/core/topology/topology.h"
 
 #include <algorithm>
 
@@ -107,40 +109,6 @@ std::uint64_t live_octets(
 
 }  // namespace
 
-DeliveryStats& DeliveryStats::operator+=(const DeliveryStats& other) {
-    deliver += other.deliver;
-    deliver_no_ack += other.deliver_no_ack;
-    get += other.get;
-    get_no_ack += other.get_no_ack;
-    get_empty += other.get_empty;
-    ack += other.ack;
-    redeliver += other.redeliver;
-    return *this;
-}
-
-PublishStats& PublishStats::operator+=(const PublishStats& other) {
-    publish += other.publish;
-    confirm += other.confirm;
-    return_unroutable += other.return_unroutable;
-    drop_unroutable += other.drop_unroutable;
-    return *this;
-}
-
-DeliveryStats VhostStats::all_deliveries() const {
-    DeliveryStats all = deliveries[0];
-    return all += deliveries[1];
-}
-
-VhostStats& VhostStats::operator+=(const VhostStats& other) {
-    publishes += other.publishes;
-    received_confirm += other.received_confirm;
-    routed += other.routed;
-    for (std::size_t i = 0; i < deliveries.size(); ++i) deliveries[i] += other.deliveries[i];
-    closed_recv_oct += other.closed_recv_oct;
-    closed_send_oct += other.closed_send_oct;
-    return *this;
-}
-
 QueueReading stats_of(const Queue& queue) {
     const DeliveryStats& d = queue.stats.deliveries;
     return {
@@ -192,10 +160,10 @@ VhostReading stats_of(const VirtualHost& vhost) {
             kMessages.size())};
 }
 
-BrokerReading CoreState::stats() const {
-    VhostStats all = core_.stats.deleted_vhosts;
+BrokerReading stats_of(const Topology& topology, const BrokerStats& stats, const Sampled& sampled) {
+    VhostStats all = stats.deleted_vhosts;
     QueueTotals totals;
-    for (const auto& [name, vhost] : core_.topology.vhosts()) {
+    for (const auto& [name, vhost] : topology.vhosts()) {
         all += vhost->stats;
         totals.messages_ready += vhost->totals.messages_ready;
         totals.messages_unacknowledged += vhost->totals.messages_unacknowledged;
@@ -210,8 +178,8 @@ BrokerReading CoreState::stats() const {
              d.deliver,
              d.deliver_get(),
              d.deliver_no_ack,
-             core_.stats.disk_reads,
-             core_.stats.disk_writes,
+             stats.disk_reads,
+             stats.disk_writes,
              p.drop_unroutable,
              d.get,
              d.get_empty,
@@ -219,34 +187,19 @@ BrokerReading CoreState::stats() const {
              p.publish,
              d.redeliver,
              p.return_unroutable},
-            sampler_.broker()),
-        lengths(totals, sampler_.broker(), kBrokerMessages.size() + kChurn.size()),
+            sampled),
+        lengths(totals, sampled, kBrokerMessages.size() + kChurn.size()),
         reading(
             kChurn,
-            {core_.stats.channels.closed,
-             core_.stats.channels.opened,
-             core_.stats.connections.closed,
-             core_.stats.connections.opened,
-             core_.stats.queues_created,
-             core_.stats.queues_declared,
-             core_.stats.queues_deleted},
-            sampler_.broker(),
+            {stats.channels.closed,
+             stats.channels.opened,
+             stats.connections.closed,
+             stats.connections.opened,
+             stats.queues_created,
+             stats.queues_declared,
+             stats.queues_deleted},
+            sampled,
             kBrokerMessages.size())};
-}
-
-void CoreState::take_samples() {
-    if (sampler_.walk(sessions_.all(), core_.topology, core_.now.monotonic))
-        sampler_.finish(stats(), core_.now.monotonic);
-}
-
-ObjectTotals CoreState::object_totals() const {
-    ObjectTotals totals{
-        core_.stats.connections.open(), core_.stats.channels.open(), consumers_.count(), 0, 0};
-    for (const auto& [name, vhost] : core_.topology.vhosts()) {
-        totals.exchanges += vhost->exchanges().size() + 1;
-        totals.queues += vhost->queues().size();
-    }
-    return totals;
 }
 
 bool StatsReading::any() const {
