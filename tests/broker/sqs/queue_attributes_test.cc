@@ -34,7 +34,7 @@ TEST_F(QueueAttributesTest, AllOfThem) {
             {"ReceiveMessageWaitTimeSeconds", "0"},
             {"MessageRetentionPeriod", "345600"},
             {"MaximumMessageSize", "1048576"},
-            {"SqsManagedSseEnabled", "false"},
+            {"SqsManagedSseEnabled", "true"},
             {"ApproximateNumberOfMessages", "0"},
             {"ApproximateNumberOfMessagesNotVisible", "0"},
             {"ApproximateNumberOfMessagesDelayed", "0"},
@@ -92,8 +92,8 @@ TEST_F(QueueAttributesTest, ChangesAtOnceDoNotUndoEachOther) {
 
 // Terraform sets it, and waits until it reads the same.
 TEST_F(QueueAttributesTest, AFlagForEncryptionIsKept) {
-    create("q", {{"SqsManagedSseEnabled", "true"}});
-    EXPECT_EQ(attribute("q", "SqsManagedSseEnabled"), "true");
+    create("q", {{"SqsManagedSseEnabled", "false"}});
+    EXPECT_EQ(attribute("q", "SqsManagedSseEnabled"), "false");
 }
 
 class CreatingQueuesTest : public EndpointTest {
@@ -220,6 +220,30 @@ TEST_F(QueueAttributesTest, RightsAreThoseOfTheUser) {
     EXPECT_EQ(error("DeleteQueue", {{"QueueUrl", "q"}}), ErrorCode::access_denied);
     EXPECT_EQ(error("CreateQueue", {{"QueueName", "r"}}), ErrorCode::access_denied);
     EXPECT_EQ(error("ReceiveMessage", {{"QueueUrl", "r"}}), ErrorCode::access_denied);
+}
+
+using AttributeNameTest = EndpointTest;
+
+TEST_F(AttributeNameTest, NamesBeyondTheLengthOfAnAmqpHeaderComeBack) {
+    create("q");
+    boost::json::object attributes;
+    for (const std::string& name : {std::string(256, 'n'), "x-" + std::string(252, 'n')})
+        attributes[name] = {{"DataType", "Number.int"}, {"StringValue", "7"}};
+    const auto sent = send("q", "a", {{"MessageAttributes", attributes}});
+    const auto got = receive("q");
+    EXPECT_EQ(got.at(0).at("MessageAttributes"), attributes);
+    EXPECT_EQ(got.at(0).at("MD5OfMessageAttributes"), sent.at("MD5OfMessageAttributes"));
+}
+
+TEST_F(AttributeNameTest, TheTypeOfAQueueCannotChange) {
+    create("q");
+    create("q.fifo", {{"FifoQueue", "true"}});
+    const auto change = [this](const char* queue, const char* value) {
+        return error(
+            "SetQueueAttributes", {{"QueueUrl", queue}, {"Attributes", {{"FifoQueue", value}}}});
+    };
+    EXPECT_EQ(change("q", "true"), ErrorCode::invalid_attribute_name);
+    EXPECT_EQ(change("q.fifo", "false"), ErrorCode::invalid_attribute_value);
 }
 
 }  // namespace
