@@ -1,10 +1,13 @@
 #include "broker/app/application.h"
 
+#include "broker/app/cluster/cluster_clock.h"
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/cluster/failure_response.h"
 #include "broker/app/cluster/member_replacement.h"
+#include "broker/app/cluster/replica_guard.h"
 #include "broker/app/cluster/shard_founding.h"
 #include "broker/app/control/broker_control.h"
+#include "broker/app/control/replica_requests.h"
 #include "broker/app/http/management_server.h"
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
@@ -12,8 +15,10 @@
 #include "broker/app/node/data_directory.h"
 #include "broker/app/node/durable_storage.h"
 #include "broker/app/node/node_reset.h"
+#include "broker/app/node/storage_watch.h"
 #include "broker/config/host/descriptor_shares.h"
 #include "broker/config/host/machine.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/management/json/global_parameters.h"
 #include "protocol/base/assert.h"
 #include "storage/posix_fs.h"
@@ -40,7 +45,7 @@ CoreOptions core_options(
     else
         options.default_pass.clear();
     // Definitions bring their own.
-    if (config.load_definitions.empty())
+    if (config.load_definitions.empty() || config.definitions_are_unnamed)
         options.default_vhost = config.default_user.vhost;
     else
         options.default_vhost.clear();
@@ -49,6 +54,12 @@ CoreOptions core_options(
     options.default_write = config.default_user.write;
     options.default_read = config.default_user.read;
     options.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
+    options.rules = config.rules;
+    options.rules.node_name = config.node_name;
+    options.compatibility = config.compatibility;
+    options.features = config.features;
+    options.node_name = config.node_name;
+    options.consumer_timeout = config.consumer_timeout;
     options.close_barrier = config.close_barrier;
     options.slow_start_window = config.slow_start.enabled ? config.slow_start.initial_window : 0;
     options.slow_start_interval = config.slow_start.interval;
@@ -70,9 +81,13 @@ SessionOptions session_options(const Config& config) {
     SessionOptions options;
     options.product = config.server.product;
     options.version = config.server.version;
+    options.compatibility = config.compatibility;
+    options.anonymous_user = config.anonymous_user;
+    options.anonymous_password = config.anonymous_password;
     options.cluster_name =
         config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
     options.channel_max = config.channel_max;
+    options.consumers_per_channel_max = config.rules.limits.consumers_per_channel;
     options.frame_max = config.frame_max;
     options.heartbeat_s = config.heartbeat_s;
     options.initial_frame_max = config.initial_frame_max;
@@ -150,6 +165,8 @@ Result<void> Application::build() {
             "default_pass: {}: where '{}' is made now, it cannot log in with a password",
             fault,
             config.default_user.name);
+    if (Bytes fault = fault_in_vhost_defaults(config.rules.vhost_defaults); !fault.empty())
+        return Error{ErrorKind::invalid, std::move(fault)};
     LVT_TRY(finish_reset(config.data_dir, log_));
     Result<Budgets> budgets = measure_budgets(config);
     if (budgets.has_error()) return std::move(budgets).error();
@@ -170,10 +187,15 @@ Result<void> Application::build() {
             *watch_,
             {[this] { return accepting_; },
              [this] { return control_ && control_->under_maintenance(); },
-             [this] { return prometheus_listener(); },
+             [this] { return prometheus_listeners(); },
              [this] { return certificates(); },
              [this] { return cluster_status(); },
-             members()});
+             members(),
+             [this](NodeFacts& facts) { add_storage_problems(facts); },
+             [this] { return suspended_; },
+             make_replica_requests(*core_, *core_thread_, members(), config.node_name, [this] {
+                 return cluster_status();
+             })});
         const auto on_sqs_request = [this](std::size_t bytes) {
             watch_->wake();
             watch_->count_read(bytes);
@@ -191,6 +213,7 @@ Result<void> Application::build() {
 Result<void> Application::open_store() {
     storage::Lsn last;
     if (!options_.config.data_dir.empty()) {
+        budgets_.store.is_replica = cluster_ != nullptr;
         store_ = make_durable_store(budgets_.store, log_);
         core_thread_->set_store(*store_);
         if (cluster_) core_->set_node(cluster_->node());
@@ -205,7 +228,7 @@ Result<void> Application::open_store() {
     LVT_TRY(core_->finish_recovery(last, clock_.now()));
     LVT_TRY(check_definitions());
     if (cluster_) LVT_TRY(cluster_->restore(core_->take_group_log()));
-    if (store_) LVT_TRY(store_->start(core_thread_->store_events()));
+    if (store_) LVT_TRY(start_store(last));
     return {};
 }
 
@@ -229,27 +252,19 @@ Result<void> Application::make_entrance() {
 }
 
 Result<void> Application::bind_listeners() {
+    LVT_TRY(open_cluster());
     LVT_TRY(bind(options_.config.listeners, false));
     LVT_TRY(bind(options_.config.tls_listeners, true));
     Result<std::unique_ptr<ManagementServer>> management = ManagementServer::bind(
         {options_.config, *core_, *core_thread_, http_loop_, clock_, *options_.log, listeners_});
     if (management.has_error()) return management.error();
     management_ = std::move(*management);
-    if (ClusterServer::is_wanted(options_.config)) {
-        auto cluster = ClusterServer::open(options_.config, clock_, log_);
-        if (cluster.has_error()) return std::move(cluster).error();
-        cluster_ = std::move(*cluster);
-        founding_ = std::make_unique<ShardFounding>(
-            options_.config, *core_, *core_thread_, *cluster_, random_, clock_, log_);
-        // With its port, where that is not everybody's.
-        options_.config.node_name = cluster_->status().self;
-    }
     if (options_.config.sqs.is_served() || cluster_) {
         auto sqs = SqsServer::bind({options_.config, *core_, *core_thread_, clock_, log_});
         if (sqs.has_error()) return std::move(sqs).error();
         sqs_ = std::move(*sqs);
     }
-    if (!options_.config.prometheus.listener) return {};
+    if (!options_.config.prometheus.is_served()) return {};
     Result<std::unique_ptr<PrometheusServer>> prometheus =
         PrometheusServer::bind(options_.config, clock_, log_);
     if (prometheus.has_error()) return prometheus.error();
@@ -303,7 +318,10 @@ void Application::make_lanes() {
                 bodies_->set_alarm(alarm.memory);
                 core_thread_->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
             },
-            [this] { bodies_->look(); },
+            [this] {
+                bodies_->look();
+                check_storage();
+            },
             [this] { return store_ && store_->is_full(); }});
     const std::uint64_t of_one = std::max(budgets_.body_bytes_max, config.max_message_size);
     bodies_ = std::make_unique<BodyBudget>(budgets_.body_bytes_max, of_one, [this] {
@@ -333,7 +351,7 @@ Result<void> Application::open_control() {
         clock_,
         *watch_,
         listeners_,
-        log_,
+        *options_.log,
         ControlHooks{
             options_.on_stop_requested,
             [this](std::function<void()> done) { stop_app(std::move(done)); },
@@ -350,9 +368,9 @@ Result<void> Application::open_control() {
             options_.app_stopped,
             options_.set_log_level,
             options_.rotate_logs,
-            [this] {
-                return definitions_ == Definitions::importing || !definition_files_.empty();
-            }});
+            [this] { return definitions_ == Definitions::importing || !definition_files_.empty(); },
+            [this] { accept_lost_messages(); },
+            [this](bool suspended) { return suspend_listeners(suspended); }});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);
     return {};

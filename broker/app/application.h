@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/app/node/resource_watch.h"
+#include "broker/app/node/startup_definitions.h"
 #include "broker/auth/password_rule.h"
 #include "broker/config/budgets.h"
 #include "broker/config/config.h"
@@ -15,6 +16,7 @@
 #include "protocol/base/random.h"
 #include "storage/durable_store.h"
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -32,6 +34,7 @@ struct Question;
 namespace lvt::broker {
 
 class BrokerControl;
+class ClusterClock;
 class ClusterServer;
 struct ClusterHooks;
 struct ClusterStatus;
@@ -39,9 +42,14 @@ class ManagementServer;
 class MemberReplacement;
 struct Members;
 class PrometheusServer;
+class ReplicaGuard;
 class FailureResponse;
 class ShardFounding;
 class SqsServer;
+class StorageWatch;
+struct NodeFacts;
+struct PeerFacts;
+struct ToldFacts;
 
 struct ApplicationOptions {
     Config config;
@@ -57,6 +65,9 @@ struct ApplicationOptions {
     std::function<void()> on_stop_requested;
     /// The data was given up (`leveret ctl reset`): stop(), and start anew with `app_stopped`. On one of its threads.
     std::function<void()> on_restart_requested;
+    /// The member's data is damaged. The owner must stop() and start anew, which sets the data
+    /// aside. It is called on any thread. Without it, the application fails.
+    std::function<void()> on_rejoin_requested;
     /// What `leveret ctl` does to the log; null: the log is somebody else's business.
     std::function<void(std::optional<LogLevel>)> set_log_level;
     std::function<void()> rotate_logs;
@@ -80,8 +91,8 @@ public:
     const Config& config() const { return options_.config; }
     /// Those without TLS first, in the order of the configuration, with their real ports.
     const std::vector<std::shared_ptr<Listener>>& listeners() const { return listeners_; }
-    /// Where Prometheus finds the metrics: "127.0.0.1:15692"; empty: nowhere.
-    std::string prometheus_listener() const;
+    /// Returns the listeners of the metrics, the one without TLS first.
+    std::vector<std::shared_ptr<Listener>> prometheus_listeners() const;
     /// Where clients of SQS connect: "sqs://127.0.0.1:9324".
     std::vector<std::string> sqs_listeners() const;
     /// Where peers connect: "127.0.0.1:25672"; empty: nowhere.
@@ -99,6 +110,7 @@ private:
     Result<void> make_entrance();
     std::vector<TlsCertificate> certificates() const;
     Result<void> bind_listeners();
+    Result<void> open_cluster();
     Result<void> bind(const std::vector<ListenAddress>& addresses, bool tls);
     Result<void> open_control();
     void make_lanes();
@@ -117,6 +129,20 @@ private:
     void add_queue_link_hooks(ClusterHooks& hooks);
     /// What the other members are told of this node.
     void tell_facts(bool at_once);
+    // application_storage.cc; all but start_store() and rejoin() run on the core's thread.
+    Result<void> start_store(storage::Lsn recovered);
+    /// Ends this member, so that the next start sets its data aside.
+    void rejoin(const std::string& reason);
+    void check_storage();
+    /// Runs a member's periodic checks of its disk, its data and its clock.
+    void check_member();
+    /// Returns true if the member is about to be replaced.
+    bool check_member_data();
+    void hand_over_shards(const std::vector<PeerFacts>& peers);
+    void check_message_clock();
+    void add_storage_facts(ToldFacts& facts) const;
+    void add_storage_problems(NodeFacts& facts) const;
+    void accept_lost_messages();
     // application_members.cc
     Members members();
     /// Any thread: another member's.
@@ -129,6 +155,11 @@ private:
     Result<void> read_definition_files();
     /// Imports the files one after the other, then opens the ports.
     void import_definition_files();
+    /// Logs the fault of a file that no setting names, and returns any other as an error.
+    Result<void> judge_import_fault(Error fault);
+    Result<void> suspend_listeners(bool suspended);
+    /// Binds the AMQP ports again and accepts clients. If one fails, all stay closed.
+    Result<void> reopen_listeners();
     /// Opens a node without a cluster.
     void open_alone();
     /// Continues the start once the node is a member and the cluster has its first definitions.
@@ -178,16 +209,23 @@ private:
     std::unique_ptr<ShardFounding> founding_;
     std::unique_ptr<FailureResponse> failures_;
     std::unique_ptr<MemberReplacement> replacement_;
+    /// Null for a broker in memory.
+    std::unique_ptr<StorageWatch> storage_watch_;
+    /// These two are null without a cluster.
+    std::unique_ptr<ReplicaGuard> guard_;
+    std::unique_ptr<ClusterClock> cluster_clock_;
+    const Milliseconds started_ = clock_.now().monotonic;
+    Milliseconds next_handover_{0};
+    /// How many of StorageFindings::rolled_back the guard has been given.
+    std::size_t rollbacks_seen_ = 0;
+    bool clock_is_set_ = false;
+    std::atomic<bool> rejoins_{false};
     std::unique_ptr<BrokerControl> control_;
     std::size_t next_lane_ = 0;
     /// The node is a member of its cluster; the core's thread.
     bool joined_ = false;
     /// By peer: the stream that the core knows of.
     std::map<cluster::NodeId, std::uint64_t> streams_;
-    struct DefinitionFile {
-        std::string path;
-        ChangeDefinitions import;
-    };
     /// The files of load_definitions that wait for their import, in order.
     std::deque<DefinitionFile> definition_files_;
     enum class Definitions : std::uint8_t { waiting, importing, imported };
@@ -197,6 +235,8 @@ private:
     bool app_wanted_ = true;
     /// Between start and stop_app(); the core's thread.
     bool accepting_ = false;
+    /// `leveret ctl suspend_listeners` has closed the AMQP listeners.
+    bool suspended_ = false;
     /// Drops the connections that are still open some time after stop_app().
     std::unique_ptr<LoopTimer> app_timer_;
     std::function<void()> app_stopped_;

@@ -108,9 +108,10 @@ struct Endpoint {
     std::string protocol;
 };
 
-std::vector<Endpoint> endpoints(VerbContext& context) {
+/// Returns the AMQP listeners, or those under another key of the status.
+std::vector<Endpoint> endpoints(VerbContext& context, const char* key = "listeners") {
     std::vector<Endpoint> out;
-    const json::value& listeners = context.status["listeners"];
+    const json::value& listeners = context.status[key];
     if (!listeners.is_array()) return out;
     for (const json::value& row : listeners.get_array()) {
         const json::object* const object = row.if_object();
@@ -121,6 +122,13 @@ std::vector<Endpoint> endpoints(VerbContext& context) {
              cell_text(object->at("port")),
              protocol ? cell_text(*protocol) : "amqp"});
     }
+    return out;
+}
+
+/// Returns the listeners of AMQP, HTTP, the metrics and the cluster.
+std::vector<Endpoint> all_endpoints(VerbContext& context) {
+    std::vector<Endpoint> out = endpoints(context);
+    for (Endpoint& one : endpoints(context, "other_listeners")) out.push_back(std::move(one));
     return out;
 }
 
@@ -228,7 +236,12 @@ int check_running(VerbContext& context) {
         return verb == "is_running" ? pass(context, text) : fail_check(context, text);
     }
     if (verb == "node_health_check") {
-        const std::string obstacle = serving_obstacle(context);
+        std::string obstacle = serving_obstacle(context);
+        const json::value* const problems = context.status.if_contains("storage_problems");
+        if (obstacle.empty() && problems && problems->is_array()) {
+            for (const json::value& problem : problems->get_array())
+                obstacle.append(obstacle.empty() ? "" : "\n").append(cell_text(problem));
+        }
         if (!obstacle.empty()) return fail_check(context, "Health check failed: " + obstacle);
         return pass(context, "Health check passed");
     }
@@ -257,7 +270,7 @@ int check_port_listener(VerbContext& context) {
     const std::string& port = context.options.args.front();
     context.banner(fmt::format(
         "Asking node {} if there's an active listener on port {} ...", context.node, port));
-    for (const Endpoint& endpoint : endpoints(context))
+    for (const Endpoint& endpoint : all_endpoints(context))
         if (endpoint.port == port)
             return pass(
                 context,
@@ -277,6 +290,7 @@ bool names_protocol(std::string_view asked, const std::string& protocol) {
         return asked == "amqp/ssl" || asked == "amqps" || asked == "amqp091/ssl" ||
                asked == "amqp/tls";
     }
+    if (asked == "prometheus") return protocol == "http/prometheus";
     return asked == protocol || (protocol == "amqp" && asked == "amqp091");
 }
 
@@ -288,7 +302,7 @@ int check_protocol_listener(VerbContext& context) {
         protocol));
     std::string found;
     bool serves = false;
-    for (const Endpoint& endpoint : endpoints(context)) {
+    for (const Endpoint& endpoint : all_endpoints(context)) {
         serves = serves || names_protocol(protocol, endpoint.protocol);
         if (found.find(endpoint.protocol) == std::string::npos)
             found.append(found.empty() ? "" : ", ").append(endpoint.protocol);

@@ -14,7 +14,13 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::string_view kVhostColumns[] = {
-    "name", "tracing", "cluster_state", "description", "tags", "default_queue_type"};
+    "name",
+    "tracing",
+    "cluster_state",
+    "description",
+    "tags",
+    "default_queue_type",
+    "protected_from_deletion"};
 constexpr std::string_view kUserColumns[] = {"user", "tags"};
 
 int run_ping(VerbContext& context) {
@@ -60,6 +66,7 @@ int run_environment(VerbContext& context) {
 }
 
 constexpr std::string_view kLeaderCheckOptions[] = {"across-all-vhosts"};
+constexpr std::string_view kShutdownOptions[] = {"wait", "no-wait"};
 constexpr std::string_view kCertificateOptions[] = {"within", "unit"};
 
 std::optional<ArgumentFault> check_port(const CtlOptions& options) {
@@ -88,10 +95,11 @@ constexpr Verb kVerbs[] = {
      .run = run_stop,
      .without_app = true},
     {.name = "shutdown",
-     .usage = "[--wait]",
+     .usage = "[--wait | --no-wait]",
      .help = "The same as stop",
      .args_max = 1,
      .run = run_stop,
+     .options = kShutdownOptions,
      .without_app = true},
     {.name = "environment",
      .help = "Displays every setting and its source",
@@ -208,9 +216,14 @@ std::span<const Verb> verbs() {
               cluster_verbs(),
               node_verbs(),
               wait_verbs(),
+              deprecated_verbs(),
               drain_verbs(),
               route_verbs(),
               message_verbs(),
+              diagnostic_verbs(),
+              encryption_verbs(),
+              eval_verbs(),
+              script_verbs(),
               quorum_verbs()})
             gathered.insert(gathered.end(), part.begin(), part.end());
         return gathered;
@@ -251,6 +264,7 @@ int run_stop(VerbContext& context) {
             : fmt::format("Stopping and halting node {} ...", context.node));
     const auto answer = context.client.ask("stop", {}, context.timeout(kDefaultTimeout));
     if (answer.has_error()) return complain(context, answer.error());
+    if (context.options.has("no-wait")) return 0;
     if (shutdown) context.banner(fmt::format("Waiting for PID {} to terminate", pid));
     if (!context.client.wait_until_gone(context.timeout(kNoTimeout)))
         return complain(

@@ -5,15 +5,16 @@
 #include "broker/app/cluster/stop_check.h"
 #include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
+#include "broker/config/load/load_config.h"
 #include "broker/core/api/feature_level.h"
 #include "broker/http/server.h"
 #include "broker/management/api/management_api.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/api/slice_queue.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/recent_log.h"
 #include "broker/net/io/socket_address.h"
-#include "storage/named_thread.h"
 
 #include <unistd.h>
 
@@ -44,6 +45,13 @@ ApiOptions api_options(const Config& config) {
     options.path_prefix = config.management.path_prefix;
     options.cors_origins = config.management.cors_origins;
     options.cors_max_age_s = config.management.cors_max_age_s;
+    options.replicas_fixed = config.management.replicas_fixed;
+    options.headers = config.management.headers;
+    options.cluster_tags = config.cluster_tags;
+    options.node_tags = config.node_tags;
+    options.effective_config = format_settings(config, false);
+    options.target_cluster_size = config.target_cluster_size;
+    options.connections_max = config.rules.limits.connections;
     return options;
 }
 
@@ -82,11 +90,11 @@ ManagementServer::ManagementServer(Parts parts)
 Result<std::unique_ptr<ManagementServer>> ManagementServer::bind(Parts parts) {
     std::unique_ptr<ManagementServer> server(new ManagementServer(parts));
     const ManagementConfig& config = parts.config.management;
-    auto listeners = HttpListeners::bind(
+    auto service = HttpService::bind(
         {parts.config, parts.loop, parts.clock, parts.log},
         {"management", config.listener, config.tls_listener, config.tls});
-    if (listeners.has_error()) return std::move(listeners).error();
-    server->listeners_ = std::move(*listeners);
+    if (service.has_error()) return std::move(service).error();
+    server->service_ = std::move(*service);
     return server;
 }
 
@@ -109,22 +117,26 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
         [&thread](std::function<void()> slice) { thread.loop().post(std::move(slice)); });
     stop_check_ = std::make_unique<StopCheck>(
         parts_.core, thread.loop(), hooks_.members, parts_.config.replicate);
-    api_ = std::make_unique<ManagementApi>(Api{
-        api_options(parts_.config),
-        parts_.core,
-        parts_.clock,
-        parts_.log,
-        random_,
-        PidNames{parts_.config.node_name, 0},
-        *caller_,
-        [this](std::function<void()> slice) { slices_->add(std::move(slice)); },
-        [&thread](AdminRequest request, std::function<void(AdminReply)> done) {
-            thread.administer(std::move(request), std::move(done));
-        },
-        [this] { return node_facts(); },
-        [this] { return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts()); },
-        hooks_.members,
-        std::bind_front(&StopCheck::run, stop_check_.get())});
+    api_ = std::make_unique<ManagementApi>(
+        Api{api_options(parts_.config),
+            parts_.core,
+            parts_.clock,
+            parts_.log,
+            random_,
+            PidNames{parts_.config.node_name, 0},
+            *caller_,
+            [this](std::function<void()> slice) { slices_->add(std::move(slice)); },
+            [&thread](AdminRequest request, std::function<void(AdminReply)> done) {
+                thread.administer(std::move(request), std::move(done));
+            },
+            [this] { return node_facts(); },
+            [this] {
+                return cluster_members(hooks_.cluster(), parts_.config.node_name, told_facts());
+            },
+            hooks_.members,
+            hooks_.operate_replicas,
+            std::bind_front(&StopCheck::run, stop_check_.get())},
+        all_endpoints());
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;
     options.body_limit_key = "management.http.max_body_size";
@@ -132,8 +144,8 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
     // All strangers together leave half of it to those who are known.
     options.unasked_body_bytes_max = std::min<std::uint64_t>(
         options.unasked_body_bytes_max, memory_->limit_bytes() / 2 / options.connections_max);
-    server_ = std::make_unique<http::Server>(parts_.loop, parts_.clock, options, *api_);
-    owners_server_ = std::make_unique<http::Server>(parts_.loop, parts_.clock, options, *api_);
+    service_->add_server(options, *api_);
+    owners_server_ = &service_->add_server(options, *api_);
 }
 
 ToldFacts ManagementServer::told_facts() const {
@@ -149,11 +161,12 @@ NodeFacts ManagementServer::node_facts() const {
     for (const auto& listener : parts_.amqp_listeners)
         facts.listeners.push_back(
             listening_at(listener->name(), listener->tls() ? "amqp/ssl" : "amqp"));
-    for (const auto& listener : listeners_->all())
+    for (const auto& listener : service_->all())
         facts.listeners.push_back(
             listening_at(listener->name(), listener->tls() ? "https" : "http"));
-    if (const std::string name = hooks_.prometheus_listener(); !name.empty())
-        facts.listeners.push_back(listening_at(name, "http/prometheus"));
+    for (const auto& listener : hooks_.prometheus_listeners())
+        facts.listeners.push_back(listening_at(
+            listener->name(), listener->tls() ? "https/prometheus" : "http/prometheus"));
     if (const auto cluster = hooks_.cluster(); cluster && !cluster->listener.empty())
         facts.listeners.push_back(listening_at(cluster->listener, "clustering"));
     facts.pid = ::getpid();
@@ -169,33 +182,21 @@ NodeFacts ManagementServer::node_facts() const {
     facts.memory_alarm = watch_->alarm().memory;
     facts.disk_alarm = watch_->alarm().disk;
     facts.accepts_clients = hooks_.accepts_clients();
+    facts.listeners_suspended = hooks_.listeners_suspended();
+    hooks_.add_storage_problems(facts);
     facts.under_maintenance = hooks_.under_maintenance();
     if (const auto cluster = hooks_.cluster())
         facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());
     for (const TlsCertificate& one : hooks_.certificates())
         facts.certificates.push_back({one.file.string(), one.not_after});
-    for (const TlsCertificate& one : listeners_->certificates())
+    for (const TlsCertificate& one : service_->certificates())
         facts.certificates.push_back({one.file.string(), one.not_after});
     return facts;
 }
 
-void ManagementServer::start(bool otherwise, FatalHandler on_fatal) {
-    if (listeners_->empty() && !otherwise) return;
-    listeners_->start([this](Arrival arrival) { adopt(std::move(arrival)); }, on_fatal);
-    thread_ = named_thread("http", [this, on_fatal = std::move(on_fatal)] {
-        run_guarded(parts_.loop, on_fatal);
-        listeners_->close();
-        server_->close();
-        owners_server_->close();
-    });
-}
-
-void ManagementServer::adopt(Arrival arrival) {
-    const SocketEnd& remote = arrival.remote;
-    server_->adopt(
-        std::move(arrival.socket),
-        {host_and_port(remote.address, remote.port), remote.loopback, false},
-        std::move(arrival.tls));
+void ManagementServer::start(bool otherwise, const FatalHandler& on_fatal) {
+    if (service_->empty() && !otherwise) return;
+    service_->start("http", on_fatal);
 }
 
 void ManagementServer::adopt_owner(OwnedFd socket) {
@@ -217,16 +218,14 @@ void ManagementServer::answer_member(
         });
 }
 
-Result<void> ManagementServer::open_ports() { return listeners_->open_ports(); }
+Result<void> ManagementServer::open_ports() { return service_->open_ports(); }
 
-void ManagementServer::close_listeners() { listeners_->close_soon(); }
+void ManagementServer::close_listeners() { service_->close_soon(); }
 
 void ManagementServer::stop() {
-    if (listeners_) listeners_->stop();
-    parts_.loop.stop();
-    if (thread_.joinable()) thread_.join();
+    if (service_) service_->stop();
 }
 
-std::vector<std::string> ManagementServer::urls() const { return listeners_->urls("http"); }
+std::vector<std::string> ManagementServer::urls() const { return service_->urls("http"); }
 
 }  // namespace lvt::broker

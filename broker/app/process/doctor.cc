@@ -3,6 +3,7 @@
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/node/data_directory.h"
 #include "broker/client/server_greeting.h"
+#include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/values.h"
 #include "broker/ctl/control_client.h"
@@ -20,7 +21,7 @@
 namespace lvt::broker {
 namespace {
 
-using Kind = Finding::Kind;
+using FindingKind = Finding::Kind;
 
 /// With fewer, a few hundred clients and RocksDB's files are in each other's way.
 constexpr std::uint64_t kOpenFilesAdvised = 4096;
@@ -54,9 +55,12 @@ std::vector<Port> ports_of(const Config& config) {
     add("management.tcp.port", config.management.listener);
     add("management.ssl.port", config.management.tls_listener);
     add("prometheus.tcp.port", config.prometheus.listener);
+    add("prometheus.ssl.port", config.prometheus.tls_listener);
     add("sqs.tcp.port", config.sqs.listener);
     add("sqs.ssl.port", config.sqs.tls_listener);
-    if (ClusterServer::is_wanted(config)) {
+    // A blank node starts without a listener that only its secret asks for.
+    if (wants_cluster(config) &&
+        (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {
         ListenAddress peers{"::", ClusterServer::kPeerPort};
         const auto given = config.cluster_formation.find("cluster.listener");
         if (given == config.cluster_formation.end() ||
@@ -74,28 +78,30 @@ Finding examine_port(const Port& port) {
     const ListenerOptions options{
         .host = port.address.host, .port = port.address.port, .late = true};
     const auto listener = Listener::bind(options, loop, clock, log);
-    if (listener.has_value()) return {Kind::ok, fmt::format("port {} is free", port.address.port)};
+    if (listener.has_value())
+        return {FindingKind::ok, fmt::format("port {} is free", port.address.port)};
     std::string text = listener.error().message;
     if (port.amqp)
         if (const Result<Bytes> server = server_greeting(port.address.port); server.has_value())
             text += fmt::format(". It answers as {}", *server);
-    return {Kind::problem, fmt::format("{}. Stop it, or set another port ({})", text, port.key)};
+    return {
+        FindingKind::problem, fmt::format("{}. Stop it, or set another port ({})", text, port.key)};
 }
 
 Finding examine_data_directory(const Config& config) {
     if (const Result<void> writable = check_data_directory(config.data_dir); writable.has_error())
-        return {Kind::problem, writable.error().message};
+        return {FindingKind::problem, writable.error().message};
     const Result<Volume> volume = volume_of(config.data_dir);
-    if (volume.has_error()) return {Kind::problem, volume.error().message};
+    if (volume.has_error()) return {FindingKind::problem, volume.error().message};
     const std::string text = fmt::format(
         "data directory {}: {:.1f} GB are free",
         config.data_dir.string(),
         static_cast<double>(volume->free_bytes) / kBytesOfGigabyte);
     if (storage::PosixFs().free_inodes(config.data_dir) == 0u)
-        return {Kind::problem, text + ", but no inodes: delete other files on its volume"};
-    if (volume->free_bytes >= config.disk_free_limit_bytes) return {Kind::ok, text};
+        return {FindingKind::problem, text + ", but no inodes: delete other files on its volume"};
+    if (volume->free_bytes >= config.disk_free_limit_bytes) return {FindingKind::ok, text};
     return {
-        Kind::problem,
+        FindingKind::problem,
         text + fmt::format(
                    ", less than disk_free_limit ({} bytes): publishers will be blocked",
                    config.disk_free_limit_bytes)};
@@ -110,34 +116,35 @@ Finding examine_clock(const Config& config) {
         if (::stat(path.c_str(), &status) != 0) continue;
         if (std::chrono::seconds{status.st_mtim.tv_sec} > now + kClockTolerance)
             return {
-                Kind::problem,
+                FindingKind::problem,
                 fmt::format(
                     "the clock is behind: {} was written later than now. Messages expire too late",
                     path.string())};
     }
     timex kernel{};
     if (::adjtimex(&kernel) == TIME_ERROR && (kernel.status & STA_UNSYNC))
-        return {Kind::warning, "the clock is not synchronized (timedatectl says more)"};
-    return {Kind::ok, "the clock is synchronized"};
+        return {FindingKind::warning, "the clock is not synchronized (timedatectl says more)"};
+    return {FindingKind::ok, "the clock is synchronized"};
 }
 
 Finding examine_open_files() {
     const std::uint64_t most = open_files_max();
     const std::string text = fmt::format("{} files and connections may be open", most);
-    if (most >= kOpenFilesAdvised) return {Kind::ok, text};
-    return {Kind::warning, text + ": raise ulimit -n, or LimitNOFILE= of systemd"};
+    if (most >= kOpenFilesAdvised) return {FindingKind::ok, text};
+    return {FindingKind::warning, text + ": raise ulimit -n, or LimitNOFILE= of systemd"};
 }
 
 }  // namespace
 
 std::vector<Finding> examine(const Config& config) {
     std::vector<Finding> findings;
-    for (const std::string& warning : config.warnings) findings.push_back({Kind::warning, warning});
+    for (const std::string& warning : config.warnings)
+        findings.push_back({FindingKind::warning, warning});
     const bool runs =
         !config.data_dir.empty() && ControlClient::connect(config.data_dir).has_value();
     if (runs)
         findings.push_back(
-            {Kind::ok,
+            {FindingKind::ok,
              fmt::format("a broker runs on {}: it has its ports", config.data_dir.string())});
     else
         for (const Port& port : ports_of(config))
@@ -155,7 +162,7 @@ int report(const std::vector<Finding>& findings) {
                 .c_str(),
             stdout);
     return std::any_of(findings.begin(), findings.end(), [](const Finding& one) {
-        return one.kind == Kind::problem;
+        return one.kind == FindingKind::problem;
     });
 }
 

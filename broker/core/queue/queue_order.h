@@ -39,6 +39,8 @@ public:
     /// no more than an estimate.
     void restore(storage::Seq next, ColdRange cold, bool exact);
 
+    void use_quorum_priorities() { head_.use_quorum_priorities(); }
+
     // What is ready.
 
     /// The seq of the next message.
@@ -129,6 +131,9 @@ public:
     /// Forgets the content of ready messages that the store can give back: durable ones below `stored_end` that were never handed
     /// out, but for the first `keep_bytes`. Answers the octets that it freed.
     std::uint64_t page_out(storage::Seq stored_end, std::uint64_t keep_bytes);
+    /// Makes cold the pages whose messages are all below `stored_end`, as far as they adjoin the
+    /// cold range. Returns these pages, which the caller must drop. No page may be loading.
+    std::vector<storage::PageId> release_pages(storage::Seq stored_end);
     /// Messages from the store, ascending, none settled, for the cold range up to `covered`.
     Recount page_in(std::vector<QueuedMessage> entries, storage::Seq covered);
     /// This one of them, which was read, is done with.
@@ -175,6 +180,8 @@ private:
         return head_.next();
     }
     QueuedMessage take_from(PagedRing& ring);
+    /// Returns whether a new message goes to the head although others wait behind it.
+    bool overtakes(const Message& message);
     /// It was taken out.
     void uncount(const QueuedMessage& entry);
     template <class Visit>
@@ -187,13 +194,18 @@ private:
     void requeue_taken_ahead(std::vector<QueuedMessage>& entries);
     /// From memory to what is cold.
     void swallow(const QueuedMessage& entry);
+    /// Returns true if the store can give it back, and it was never delivered.
+    bool is_evictable(const QueuedMessage& entry, storage::Seq stored_end) const;
+    bool is_evictable(const QueuePage* page, storage::Seq stored_end) const;
     void release_memory();
 
     std::uint64_t& ready_total_;
     ResidentBytes resident_;
     PriorityRings head_;
     ColdMessages cold_;
-    PagedRing tail_;  // with priorities: in no page, and only while something is cold
+    /// With priorities it is used only while something is cold, and has no pages. A quorum queue's
+    /// tail may have pages from before its first message of high priority.
+    PagedRing tail_;
     /// Something is cold, or in the tail.
     bool behind_head_ = false;
     storage::Seq next_seq_ = 1;

@@ -1,11 +1,13 @@
 // /health/checks, those of RabbitMQ 3.10 and of 4.x, and /healthchecks/node of old.
-#include "broker/management/api/management_api.h"
+#include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <optional>
 
@@ -186,8 +188,39 @@ void check_service(const CallPtr& call) {
     pass(call);
 }
 
+void check_ready_for_clients(const CallPtr& call) {
+    if (call->api.node_facts().listeners_suspended)
+        return fail(call, "the client listeners are suspended");
+    const auto limit = call->api.options.connections_max;
+    if (limit && call->api.core.object_totals().connections >= *limit)
+        return fail(call, "node connection limit is reached");
+    check_service(call);
+}
+
 void check_connection_limit(const CallPtr& call) {
-    pass(call, {{"current", call->api.core.object_totals().connections}, {"limit", "infinity"}});
+    const std::uint64_t current = call->api.core.object_totals().connections;
+    const auto limit = call->api.options.connections_max;
+    json::object counts{{"current", current}, {"limit", "infinity"}};
+    if (limit) counts["limit"] = *limit;
+    if (!limit || current < *limit) return pass(call, std::move(counts));
+    fail(call, "node connection limit is reached", std::move(counts));
+}
+
+/// The startup probe of RabbitMQ's cluster operator asks this, without a login.
+void check_cluster_size(const CallPtr& call) {
+    const auto online = std::ranges::count_if(call->api.member_facts(), &MemberFacts::running);
+    const std::uint32_t target = call->api.options.target_cluster_size;
+    if (online >= target) return pass(call);
+    fail(
+        call,
+        fmt::format("target cluster size not reached: {} of {} nodes are online", online, target),
+        {{"online", online}, {"target", target}});
+}
+
+void check_storage(const CallPtr& call) {
+    const std::vector<std::string> problems = call->api.node_facts().storage_problems;
+    if (problems.empty()) return pass(call);
+    fail(call, json_text(problems.front()), {{"problems", json_texts(problems)}});
 }
 
 void check_node(const CallPtr& call) {
@@ -196,6 +229,10 @@ void check_node(const CallPtr& call) {
     const NodeFacts facts = call->api.node_facts();
     if (!facts.cannot_serve.empty())
         return call->value(json::object{{"status", "failed"}, {"reason", facts.cannot_serve}});
+    if (!facts.storage_problems.empty()) {
+        return call->value(
+            json::object{{"status", "failed"}, {"reason", json_text(facts.storage_problems[0])}});
+    }
     if (!facts.memory_alarm && !facts.disk_alarm) return pass(call);
     call->value(json::object{{"status", "failed"}, {"reason", "resource alarm(s) in effect"}});
 }
@@ -210,10 +247,12 @@ constexpr Endpoint kHealthEndpoints[] = {
      check_certificates},
     {Verb::get, "/health/checks/port-listener/{port}", kAnyone, check_port},
     {Verb::get, "/health/checks/protocol-listener/{protocol}", kAnyone, check_protocol},
+    {Verb::get, "/health/checks/storage", kAnyone, check_storage},
     {Verb::get, "/health/checks/virtual-hosts", kAnyone, check_vhosts},
     {Verb::get, "/health/checks/node-is-mirror-sync-critical", kAnyone, check_mirrors},
     {Verb::get, "/health/checks/node-is-quorum-critical", kAnyone, check_quorum},
-    {Verb::get, "/health/checks/ready-to-serve-clients", kAnyone, check_service},
+    {Verb::get, "/health/checks/ready-to-serve-clients", kAnyone, check_ready_for_clients},
+    {Verb::get, "/health/checks/reached-target-cluster-size", Access::open, check_cluster_size},
     {Verb::get, "/health/checks/is-in-service", kAnyone, check_service},
     {Verb::get, "/health/checks/below-node-connection-limit", kAnyone, check_connection_limit},
     {Verb::get, "/health/checks/metadata-store/initialized", kAnyone, check_metadata},
