@@ -15,11 +15,13 @@ LeaderLocator locator_of(
     const auto named_by = [](const Policies::value_type* policy) {
         return make_queue_settings({}, merge_definitions(policy, nullptr)).locator;
     };
-    const auto* const of_quorum = find_policy(policies, PolicySubject::quorum_queue, queue.name);
+    const auto policy_as = [&](PolicySubject subject) {
+        return find_policy(policies, subject, queue.name, topology.compatibility());
+    };
+    const auto* const of_quorum = policy_as(PolicySubject::quorum_queue);
     if (declared_type(queue.arguments) == QueueType::quorum)
         return named_by(of_quorum).value_or(configured);
-    if (const auto own = named_by(find_policy(policies, PolicySubject::classic_queue, queue.name)))
-        return *own;
+    if (const auto own = named_by(policy_as(PolicySubject::classic_queue))) return *own;
     // A policy with queue-leader-locator does not otherwise apply to classic queues.
     if (of_quorum == nullptr || of_quorum->second.apply_to == "quorum_queues") return configured;
     return named_by(of_quorum).value_or(configured);
