@@ -174,13 +174,13 @@ std::optional<ControlFailure> start_recovered(VerbContext& context) {
 }
 
 int run_recover_cluster(VerbContext& context) {
-    const bool dry_run = context.options.has("dry-run");
+    const bool report_only = context.options.has("report-only");
     context.banner(fmt::format(
         "{} node {} the only member of a new cluster ...",
-        dry_run ? "Dry run of making" : "Making",
+        report_only ? "Reporting the effect of making" : "Making",
         context.node));
     json::object args;
-    if (dry_run) args["dry_run"] = true;
+    if (report_only) args["report_only"] = true;
     const auto report =
         context.client.ask("recover_cluster", args, context.timeout(kDefaultTimeout));
     if (report.has_error()) return refused(context, report.error());
@@ -188,7 +188,7 @@ int run_recover_cluster(VerbContext& context) {
         context.out << json::serialize(*report) << '\n';
     else
         print_recovery(context.out, report->as_object());
-    const auto failure = dry_run ? std::nullopt : start_recovered(context);
+    const auto failure = report_only ? std::nullopt : start_recovered(context);
     return failure ? complain(context, *failure) : 0;
 }
 
@@ -230,7 +230,7 @@ constexpr std::string_view kJoinOptions[] = {"disc", "ram"};
 
 constexpr std::string_view kLeaveOptions[] = {"give-up-messages"};
 
-constexpr std::string_view kRecoverOptions[] = {"dry-run"};
+constexpr std::string_view kRecoverOptions[] = {"report-only"};
 
 constexpr Verb kClusterVerbs[] = {
     {.name = "cluster_status",
@@ -271,7 +271,7 @@ constexpr Verb kClusterVerbs[] = {
      .options = kLeaveOptions,
      .without_app = true},
     {.name = "recover_cluster",
-     .usage = "[--dry-run]",
+     .usage = "[--report-only]",
      .help =
          "After the loss of a majority, makes this node a new cluster with the data that it has",
      .run = run_recover_cluster,

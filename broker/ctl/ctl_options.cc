@@ -38,6 +38,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"--disc", "disc", false},
     {"--ram", "ram", false},
     {"--allow-incomplete", "allow-incomplete", false},
+    {"--report-only", "report-only", false},
     {"--give-up-messages", "give-up-messages", false},
     {"-e,--if-empty", "if-empty", false},
     {"-u,--if-unused", "if-unused", false},

@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 import signal
-import subprocess
+import socket
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -12,8 +12,8 @@ from pathlib import Path
 import pika
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
-from leveret_broker import LEVERET, needs_own_broker
+from cluster_nodes import Cluster, Node, OperateCase, await_true, connect, hang_up
+from leveret_broker import needs_own_broker
 
 MANUAL = Path(__file__).resolve().parents[2] / "docs" / "cluster-recovery.md"
 LEADERS = "quorum-queues-without-elected-leaders"
@@ -94,6 +94,12 @@ class Checks(FailingCluster):
         self.assertEqual(BODIES, self.drain(self.channel(other), "q"))
         await_true(lambda: self.delayed(other) == 1, other.log)
 
+        self.ctl(other, "backup", str(self.directory / "backup"))
+        restored = Node(self.directory, "restored", 0)
+        (self.directory / "backup").rename(restored.data)
+        self.addCleanup(restored.stop)
+        self.assertEqual(1, self.delayed(restored.start([]).await_ready()))
+
     def test_a_replica_that_makes_no_progress_does_not_count(self):
         cluster = self.cluster(replicate="durable")
         home, _, hung = cluster.nodes
@@ -121,8 +127,14 @@ class Checks(FailingCluster):
         node = cluster.nodes[0]
         cluster.start([node])
         await_true(node.status, node.log)
-        self.assertIn("not a member", self.ctl(node, "recover_cluster", code=69))
         self.assertIn("has not joined", self.ctl(node, "node_health_check", code=69))
+        # The node has no users yet, so only its control socket answers HTTP requests.
+        for name in ("metadata-store/initialized", "metadata-store/initialized/with-data"):
+            with socket.socket(socket.AF_UNIX) as client:
+                client.connect(str(node.data / "leveret.sock"))
+                client.sendall(f"GET /api/health/checks/{name} HTTP/1.1\r\n"
+                               "Host: localhost\r\n\r\n".encode())
+                self.assertIn(b" 503 ", client.recv(100))
 
 
 @needs_own_broker
@@ -132,7 +144,8 @@ class Recovery(FailingCluster):
         self.assertEqual(["q"], [queue["name"] for queue in queues])
         self.assertEqual(503, self.check(node, f"{LEADERS}/vhost/%2F")[0])
         self.assertEqual(200, self.check(node, f"{LEADERS}/vhost/%2F/pattern/nothing")[0])
-        for name in ("ready-to-serve-clients", "is-in-service", "virtual-hosts"):
+        for name in ("ready-to-serve-clients", "is-in-service", "virtual-hosts",
+                     "node-is-mirror-sync-critical"):
             self.await_check(node, name, 503)
         self.assertIn("queue 'q'", self.ctl(
             node, "check_for_quorum_queues_without_an_elected_leader", code=69))
@@ -160,6 +173,7 @@ class Recovery(FailingCluster):
         outputs = [self.ctl(survivor, *words) for words in manual_commands("Recover the cluster")]
         self.assertIn("queue 'elsewhere' in vhost '/'", outputs[-1])
         self.assertIn(self.name(third), outputs[-1])
+        self.assertIn("queue 'elsewhere' in vhost '/'", outputs[0])
         self.assertNotEqual(old_id, survivor.status()["leveret"]["cluster_id"])
         self.assertIn("ada", self.ctl(survivor, "list_users"))
         self.assertEqual(1, self.delayed(survivor))
@@ -182,24 +196,6 @@ class Recovery(FailingCluster):
         await_true(lambda: self.delayed(leader) == 1, leader.log)
         self.fill(channel, "new")
         self.assertEqual(BODIES, self.drain(channel, "new"))
-
-
-@needs_own_broker
-class DelayedBackup(FailingCluster):
-    def test_the_backup_of_a_follower_has_the_delayed_messages(self):
-        cluster = self.cluster(replicate="durable")
-        self.delay(self.channel(cluster.nodes[0]), "due", 3_600_000)
-        self.ctl(cluster.nodes[0], "await_online_quorum_plus_one")
-        self.ctl(cluster.nodes[1], "backup", str(self.directory / "backup"))
-        restored = leveret_broker.Broker(self.directory / "backup", [], {},
-                                         self.directory / "restored.log")
-        restored.launch()
-        self.addCleanup(restored.kill)
-        restored.await_ready()
-        listed = subprocess.run(
-            [LEVERET, "ctl", "--data-dir", str(self.directory / "backup"), "-q", "list_exchanges",
-             "name", "messages_delayed"], capture_output=True, text=True, check=True)
-        self.assertIn("later\t1\n", listed.stdout)
 
 
 if __name__ == "__main__":

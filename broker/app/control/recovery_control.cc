@@ -62,10 +62,10 @@ bool RecoveryControl::operate(
         done(not_a_member());
         return true;
     }
-    const auto decide =
-        [this, dry_run = args.contains("dry_run"), done](const std::vector<MemberSaid>& replies) {
-            recover(replies, dry_run, done);
-        };
+    const auto decide = [this, report_only = args.contains("report_only"), done](
+                            const std::vector<MemberSaid>& replies) {
+        recover(replies, report_only, done);
+    };
     timer_.await(
         kListeningTime,
         [this] { return clock_.now().monotonic >= started_ + kListeningTime; },
@@ -76,7 +76,7 @@ bool RecoveryControl::operate(
 }
 
 void RecoveryControl::recover(
-    const std::vector<MemberSaid>& replies, bool dry_run, const ControlHandler::Done& done) {
+    const std::vector<MemberSaid>& replies, bool report_only, const ControlHandler::Done& done) {
     const ClusterStatus cluster = hooks_.cluster_status().value_or(ClusterStatus{});
     if (cluster.removed || cluster.cluster_id.empty()) return done(not_a_member());
     std::size_t voters = 0;
@@ -111,7 +111,7 @@ void RecoveryControl::recover(
     report["old_cluster_id"] = cluster.cluster_id;
     report["lost_nodes"] = std::move(lost);
     report["other_survivors"] = std::move(survivors);
-    if (dry_run) return done({std::move(report), {}, 0});
+    if (report_only) return done({std::move(report), {}, 0});
     if (const Result<void> marked = mark_cluster_recovery(data_dir_); marked.has_error())
         return done(ControlAnswer::refusal(marked.error().message, kRecoveryFailed));
     log_.log(LogLevel::warning, "cluster: recover_cluster: {}", boost::json::serialize(report));

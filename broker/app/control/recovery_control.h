@@ -42,7 +42,7 @@ public:
 
 private:
     void recover(
-        const std::vector<MemberSaid>& replies, bool dry_run, const ControlHandler::Done& done);
+        const std::vector<MemberSaid>& replies, bool report_only, const ControlHandler::Done& done);
 
     const Core& core_;
     const Clock& clock_;
