@@ -238,9 +238,11 @@ int check_running(VerbContext& context) {
     if (verb == "node_health_check") {
         std::string obstacle = serving_obstacle(context);
         const json::value* const problems = context.status.if_contains("storage_problems");
-        if (obstacle.empty() && problems && problems->is_array()) {
-            for (const json::value& problem : problems->get_array())
-                obstacle.append(obstacle.empty() ? "" : "\n").append(cell_text(problem));
+        if (problems && problems->is_array()) {
+            for (const json::value& problem : problems->get_array()) {
+                const std::string text = cell_text(problem);
+                if (text != obstacle) obstacle.append(obstacle.empty() ? "" : "\n").append(text);
+            }
         }
         if (!obstacle.empty()) return fail_check(context, "Health check failed: " + obstacle);
         return pass(context, "Health check passed");

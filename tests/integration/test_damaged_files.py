@@ -1,5 +1,6 @@
 """A damaged table on a single broker, and a sample of the seeds of file_faults.py."""
 
+import contextlib
 import json
 import unittest
 
@@ -21,11 +22,16 @@ class DamagedTable(BrokerCase):
         return sorted(path for path in self.broker.data_dir.glob("store/*.sst")
                       if path.stat().st_size > 500_000)
 
+    def has_large_table(self):
+        with contextlib.suppress(FileNotFoundError):  # A compaction has removed one.
+            return sum(path.stat().st_size for path in self.large_tables()) > 3_000_000
+        return False
+
     def test_only_its_queue_stops_and_one_command_keeps_the_other_messages(self):
         data = self.broker.data_dir
         publish(self.broker, range(100))
         publish(self.broker, range(5), "other")
-        await_true(lambda: len(self.large_tables()) > 1, self.broker.log_text)
+        await_true(self.has_large_table, self.broker.log_text)
         self.broker.stop()
         table = self.large_tables()[0]
         flip_bit(table, table.stat().st_size // 2)

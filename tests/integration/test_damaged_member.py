@@ -1,5 +1,6 @@
 """Members whose data is damaged, rolled back or cloned, and backups of replicated queues."""
 
+import contextlib
 import json
 import shutil
 import signal
@@ -211,11 +212,18 @@ class DamageWhileRunningTest(ReplicaCase):
         file_faults.publish(node.broker, range(3), "local")
         self.publish(self.nodes[0], [file_faults.body_of(number) for number in range(60)])
 
-        def tables():
-            return [path for path in node.data.glob("store/*.sst") if path.stat().st_size > 500_000]
+        flipped = set()
 
-        await_true(tables, node.log)
-        file_faults.flip_bit(min(tables()), 250_000)
+        def damage_is_found():
+            # A compaction may replace a table before anything reads the damaged block.
+            for path in set(node.data.glob("store/*.sst")) - flipped:
+                with contextlib.suppress(FileNotFoundError):
+                    if path.stat().st_size > 500_000:
+                        file_faults.flip_bit(path, 150_000)
+                        flipped.add(path)
+            return "stored data is damaged" in node.log()
+
+        await_true(damage_is_found, node.log)
         node.await_log("the replicas are complete again")
         node.stop()
         file_faults.flip_bit(node.data / "cluster" / "node", 20)

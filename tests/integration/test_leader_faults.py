@@ -114,7 +114,7 @@ class LeaderFaults(OperateCase):
         self.channel(first).queue_declare("short", durable=True)
         for node in (ahead, behind):
             self.channel(first).basic_publish(
-                "", "short", b"expires", pika.BasicProperties(delivery_mode=2, expiration="2000"))
+                "", "short", b"expires", pika.BasicProperties(delivery_mode=2, expiration="3000"))
             # A node with a disk alarm hands its queues to the one node without.
             for other in self.others(self.group, node):
                 self.ctl(other, "set_disk_free_limit", "1000000GB")

@@ -137,6 +137,11 @@ class Now(PageCase):
              "rabbit@c is down. Queues that only this node has are "
              "unavailable until it is back."],
             self.sentences(nodes=[node, {"name": "rabbit@c"}]))
+        problem = "queue 'q' in vhost '/' is stopped by damaged messages"
+        self.assertEqual(
+            [f"rabbit@b reports that {problem}."],
+            self.sentences(nodes=[{"name": "rabbit@b", "running": True,
+                                   "storage_problems": [problem]}]))
 
         self.browser.click("dead")
         self.browser.reads("Nobody consumes this queue.")

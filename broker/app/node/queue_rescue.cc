@@ -13,7 +13,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <condition_variable>
+#include <exception>
 #include <future>
 #include <limits>
 #include <memory>
@@ -163,10 +165,15 @@ Result<void> rescue_queue(const QueueRescue& rescue, OldStore& old, storage::Tar
 }  // namespace
 
 Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log) {
-    OldStore old(rescue.directory, log);
-    Result<void> result = open_with_loss(old, rescue.directory);
-    for (const storage::Target& queue : rescue.queues)
-        if (result.has_value()) result = rescue_queue(rescue, old, queue);
+    Result<void> result;
+    try {
+        OldStore old(rescue.directory, log);
+        result = open_with_loss(old, rescue.directory);
+        for (const storage::Target& queue : rescue.queues)
+            if (result.has_value()) result = rescue_queue(rescue, old, queue);
+    } catch (const std::exception& failure) {
+        return Error{ErrorKind::io, failure.what()};
+    }
     if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
     log.log(LogLevel::error, "cluster: {}", result.error().message);
     return put_mark(rescue.directory, SetAsideMark::incomplete);
