@@ -110,7 +110,7 @@ class NodeLossTest(OperateCase):
 
     def test_oslo_messaging(self):
         hosts = ",".join(f"guest:guest@127.0.0.1:{port.number}" for port in self.ports)
-        service = self.spawn("oslo_service.py", f"rabbit://{hosts}/", text=True,
+        service = self.spawn("oslo_rpc_app.py", f"rabbit://{hosts}/", text=True,
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
         def check(number):

@@ -41,6 +41,15 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
             order.surely_ready_body_bytes() + bytes > *settings.max_length_bytes);
 }
 
+/// After a failover, the messages that clients hold count as ready until their claims are in. The
+/// queue must not drop them for its length or for their age.
+bool awaits_claims(const Queue& queue, Milliseconds now) {
+    const ShardPlace* const shard = queue.entry.shard;
+    if (!shard) return false;
+    return shard->attaching ||
+           (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
+}
+
 /// What dies stays in the queue then.
 bool keeps_too_many(const Queue& queue) {
     return queue.pending_dead_letters && queue.pending_dead_letters->is_full();
@@ -106,6 +115,7 @@ void QueueLimits::arm(Queue& queue, Milliseconds when) {
 }
 
 void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
+    if (awaits_claims(queue, core_.now.monotonic)) return;
     const auto expired = [&](const QueuedMessage& entry) {
         const auto end = expiry_of(*entry.message, queue);
         return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
@@ -119,6 +129,11 @@ void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t
 
 /// After hand-outs: what a consumer could take at once neither expires nor overflows.
 bool QueueLimits::end_turn(Queue& queue) {
+    if (awaits_claims(queue, core_.now.monotonic)) {
+        // The end of the attach phase runs the queue again.
+        if (!queue.entry.shard->attaching) arm(queue, queue.claims_until);
+        return true;
+    }
     drop_expired(queue, core_.wall_ms());
     if (!queue.refuses_when_full && over_length(queue)) {
         while (over_length(queue) && !core_.work.is_over()) {

@@ -1,6 +1,6 @@
 """An RPC server and a client of oslo.messaging with default options.
 
-    oslo_service.py TRANSPORT_URL
+    oslo_rpc_app.py TRANSPORT_URL
 
 For each line of input, the client calls the server until it has the answer, and prints that.
 """
