@@ -52,9 +52,9 @@ bool consumes_from(const SessionState& session, const Queue& queue) {
 /// Until then it has too few consumers, and counts the messages that they hold as ready.
 template <class M>
 bool wait_for_consumers(
-    Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method) {
-    if (!entry.here || !entry.shard || !entry.shard->attaching || sessions.is_draining())
-        return false;
+    Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method, Milliseconds now) {
+    if (!entry.here || !entry.shard || sessions.is_draining()) return false;
+    if (!entry.shard->attaching && !(entry.here->claimed && entry.here->claimed->awaits() && now < entry.here->claims_until)) return false;
     sessions.park(channel, perform_again(channel, method), ParkReason::queue);
     entry.here->waiting_gets.push_back(key_of(channel));
     return true;
@@ -110,7 +110,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     }
     const QueueEntry* const known = vhost.find_queue(declare.queue);
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
-    if (known && wait_for_consumers(sessions_, channel, *known, method)) return {};
+    if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic)) return {};
     if (method.passive) return look(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     declare = with_default_type(std::move(declare), core_.topology.definitions(vhost.name()));
@@ -197,7 +197,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     const auto found = find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
-    if (wait_for_consumers(sessions_, channel, **found, method)) return {};
+    if (wait_for_consumers(sessions_, channel, **found, method, core_.now.monotonic)) return {};
     Queue& queue = *(*found)->here;
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
@@ -224,7 +224,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (!entry->here && remote_.wait_for_deletion(channel, *entry, method)) return {};
     if (is_locked(*entry, session)) return locked(*entry);
     if (!entry->here) return remote_.remove(channel, *entry, method);
-    if (wait_for_consumers(sessions_, channel, *entry, method)) return {};
+    if (wait_for_consumers(sessions_, channel, *entry, method, core_.now.monotonic)) return {};
     const Queue& queue = *entry->here;
     if (entry->settings.type == QueueType::quorum && (method.if_empty || method.if_unused)) {
         return AmqpError{

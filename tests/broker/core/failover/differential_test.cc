@@ -136,7 +136,7 @@ public:
         for (std::size_t client = 0; client < kClientCount; ++client) reconnect(client, [] {});
         for (const Bytes& queue : queues_) {
             drain(queue);
-            drain(dead_queue_of(queue));
+            compare_dead_letters(dead_queue_of(queue));
         }
     }
 
@@ -227,7 +227,8 @@ private:
         writer.u8(static_cast<std::uint8_t>(pick(3)));
         // A transaction that a queue refuses closes its channel.
         if (clients_[client].transactional && queue == "refuses") return;
-        both(client, "publishes " + body + " to " + queue, true, [&](Observer& one) {
+        // The next leader cannot tell whether a repeated publish was refused, and nacks it.
+        both(client, "publishes " + body + " to " + queue, queue != "refuses", [&](Observer& one) {
             one.client().publish_with(1, "", queue, properties, body);
             commit(client, one);
         });
@@ -239,7 +240,9 @@ private:
             std::next(held.begin(), static_cast<std::ptrdiff_t>(pick(held.size())))->first;
         const std::size_t how = pick(3);
         const Bytes verb = std::array{"acks ", "rejects ", "requeues "}[how];
-        both(client, verb + key, true, [&](Observer& one) {
+        // A requeue has no answer. If its leader is lost, it does not count as a failed delivery.
+        const bool may_fail = how != 2 || !key.starts_with("quorum");
+        both(client, verb + key, may_fail, [&](Observer& one) {
             const std::uint64_t tag = one.held().extract(key).mapped();
             if (how == 0)
                 one.client().ack(1, tag);
@@ -271,6 +274,19 @@ private:
             both(0, "drains " + queue, false, [&](Observer& one) { one.get(queue); });
             more = clients_[0].single.held().size() > before;
         }
+    }
+    /// Messages that die at the same close may do so in any order.
+    void compare_dead_letters(const Bytes& queue) {
+        const auto all_of = [&](Observer& one) {
+            one.client().consume(1, queue, true, "dead" + std::to_string(++published_));
+            nodes_.advance(Milliseconds{250});
+            std::multiset<Bytes> out;
+            for (const auto& [tag, lines] : one.take().lines) out.insert(lines.begin(), lines.end());
+            return out;
+        };
+        if (testing::Test::HasFailure()) return;
+        const std::multiset<Bytes> expected = all_of(clients_[0].single);
+        EXPECT_EQ(all_of(clients_[0].cluster), expected) << history_;
     }
 
     /// Runs the operation on both sides. If `may_fail`, a leader may fail while it is under way.
