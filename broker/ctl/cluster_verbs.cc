@@ -88,7 +88,7 @@ int refused(VerbContext& context, const ControlFailure& failure) {
     return failure.exit_code;
 }
 
-/// forget_cluster_node, forget_cluster, join_cluster, leave_cluster: one change of who belongs to the cluster.
+/// forget_cluster_node, forget_cluster and leave_cluster change the members of the cluster.
 int run_cluster_change(VerbContext& context) {
     const CtlOptions& options = context.options;
     json::object args;
@@ -98,9 +98,6 @@ int run_cluster_change(VerbContext& context) {
         context.banner(fmt::format("Declaring cluster {} dead ...", options.args.front()));
     else if (options.verb == "forget_cluster_node")
         context.banner(fmt::format("Removing node {} from the cluster", options.args.front()));
-    else if (options.verb == "join_cluster")
-        context.banner(
-            fmt::format("Clustering node {} with {}", context.node, options.args.front()));
     else
         context.banner(fmt::format("Node {} leaves its cluster ...", context.node));
     const auto answer = context.client.ask(options.verb, args, context.timeout(kDefaultTimeout));
@@ -177,13 +174,13 @@ std::optional<ControlFailure> start_recovered(VerbContext& context) {
 }
 
 int run_recover_cluster(VerbContext& context) {
-    const bool dry_run = context.options.has("dry-run");
+    const bool report_only = context.options.has("report-only");
     context.banner(fmt::format(
         "{} node {} the only member of a new cluster ...",
-        dry_run ? "Dry run of making" : "Making",
+        report_only ? "Reporting the effect of making" : "Making",
         context.node));
     json::object args;
-    if (dry_run) args["dry_run"] = true;
+    if (report_only) args["report_only"] = true;
     const auto report =
         context.client.ask("recover_cluster", args, context.timeout(kDefaultTimeout));
     if (report.has_error()) return refused(context, report.error());
@@ -191,8 +188,34 @@ int run_recover_cluster(VerbContext& context) {
         context.out << json::serialize(*report) << '\n';
     else
         print_recovery(context.out, report->as_object());
-    const auto failure = dry_run ? std::nullopt : start_recovered(context);
+    const auto failure = report_only ? std::nullopt : start_recovered(context);
     return failure ? complain(context, *failure) : 0;
+}
+
+int run_join_cluster(VerbContext& context) {
+    const json::object args{{"node", context.options.args.front()}};
+    const auto timeout = context.timeout(kDefaultTimeout);
+    context.banner(
+        fmt::format("Clustering node {} with {}", context.node, context.options.args.front()));
+    auto answer = context.client.ask("join_cluster", args, timeout);
+    if (answer.has_value() && answer->is_object() && answer->get_object().contains("reset_first")) {
+        context.banner(
+            "The node is alone and has no queues. It is reset, and takes the users and "
+            "definitions of the cluster.");
+        if (const auto reset = context.client.ask("reset", {}, timeout); reset.has_error())
+            return refused(context, reset.error());
+        if (!await_restart(context))
+            return complain(
+                context, {"the broker has not come back after its reset", kExitTimeout});
+        Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
+        if (client.has_error())
+            return complain(context, {client.error().message, kExitUnavailable});
+        answer = client->ask("join_cluster", args, timeout);
+    }
+    if (answer.has_error()) return refused(context, answer.error());
+    if (!answer->is_string()) return finish(context);
+    print_message(context.out, std::string(answer->get_string()), context.options);
+    return 0;
 }
 
 std::optional<ArgumentFault> check_join(const CtlOptions& options) {
@@ -207,7 +230,7 @@ constexpr std::string_view kJoinOptions[] = {"disc", "ram"};
 
 constexpr std::string_view kLeaveOptions[] = {"give-up-messages"};
 
-constexpr std::string_view kRecoverOptions[] = {"dry-run"};
+constexpr std::string_view kRecoverOptions[] = {"report-only"};
 
 constexpr Verb kClusterVerbs[] = {
     {.name = "cluster_status",
@@ -236,7 +259,7 @@ constexpr Verb kClusterVerbs[] = {
      .help = "Instructs the node to become a member of the cluster that the specified node is in",
      .args_min = 1,
      .args_max = 1,
-     .run = run_cluster_change,
+     .run = run_join_cluster,
      .options = kJoinOptions,
      .check = check_join,
      .without_app = true,
@@ -248,7 +271,7 @@ constexpr Verb kClusterVerbs[] = {
      .options = kLeaveOptions,
      .without_app = true},
     {.name = "recover_cluster",
-     .usage = "[--dry-run]",
+     .usage = "[--report-only]",
      .help =
          "After the loss of a majority, makes this node a new cluster with the data that it has",
      .run = run_recover_cluster,

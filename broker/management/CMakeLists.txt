@@ -29,15 +29,18 @@ leveret_library(leveret_management COLD CORE_HEADERS
         api/call.cc
         api/counted_json.cc
         controllers/definitions_controller.cc
+        controllers/deprecated_controller.cc
         controllers/exchange_controller.cc
         controllers/global_parameter_controller.cc
         api/gzip.cc
         controllers/health_controller.cc
         api/http_login.cc
+        views/deprecated_report.cc
         views/leader_balance.cc
         controllers/log_controller.cc
         api/management_api.cc
         views/members.cc
+        views/memory_breakdown.cc
         controllers/message_controller.cc
         json/message_json.cc
         controllers/node_controller.cc
@@ -54,6 +57,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         views/route_preview.cc
         api/row_order.cc
         views/session_columns.cc
+        controllers/replica_controller.cc
         controllers/session_controller.cc
         api/session_fields.cc
         api/shape.cc

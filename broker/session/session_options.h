@@ -1,6 +1,7 @@
 // SessionOptions: what a lane tells clients of the broker, and the limits it holds them to.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "protocol/amqp/frame.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/bytes.h"
@@ -8,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -26,6 +28,10 @@ struct SessionOptions {
     /// connection_start() for 0-9-1 without TLS and with it, made once for all connections. Empty: each makes its own.
     Bytes plain_start;
     Bytes tls_start;
+    Compatibility compatibility;
+    /// The credentials of a client that logs in with the mechanism ANONYMOUS.
+    Bytes anonymous_user = "guest";
+    Bytes anonymous_password = "guest";
 
     /// Offered in connection.start, in this order; EXTERNAL only where TLS is.
     std::vector<Bytes> mechanisms = {"AMQPLAIN", "PLAIN"};
@@ -35,6 +41,8 @@ struct SessionOptions {
     std::uint16_t channel_max = 2047;
     std::uint32_t frame_max = 131'072;
     std::uint16_t heartbeat_s = 60;
+    /// An empty value means that there is no limit.
+    std::optional<std::uint64_t> consumers_per_channel_max;
     /// Of frames before connection.tune-ok.
     std::uint32_t initial_frame_max = amqp::kFrameMaxLowest;
     /// Octets of a body; a larger one costs the channel (406).

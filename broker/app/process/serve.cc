@@ -6,8 +6,10 @@
 #include "broker/app/process/pid_file.h"
 #include "broker/app/process/service_manager.h"
 #include "broker/app/process/spdlog_sink.h"
+#include "broker/config/load/load_config.h"
 #include "protocol/base/log_text.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -26,20 +28,38 @@ int complain(const Error& error) {
     return error.kind == ErrorKind::invalid ? kConfigExitCode : kFailedExitCode;
 }
 
-void announce(const Application& application) {
+/// Counts the plugins that RabbitMQ would run for the HTTP API and the metrics. Testcontainers for
+/// Rust waits for the count of RabbitMQ's management image, which is four.
+int count_plugins(const Config& config) {
+    const bool management = config.management.listener || config.management.tls_listener;
+    const int own = (management ? 1 : 0) + (config.prometheus.is_served() ? 1 : 0);
+    // Both depend on rabbitmq_management_agent and rabbitmq_web_dispatch.
+    return own > 0 ? own + 2 : 0;
+}
+
+void announce(const Application& application, LogSink& log) {
+    // Testcontainers and start scripts wait for these lines of RabbitMQ's log.
+    for (const auto& listener : application.listeners())
+        log.log(
+            LogLevel::info,
+            "started {} listener on {}",
+            listener->tls() ? "TLS (SSL)" : "TCP",
+            listener->name());
     std::string text;
     for (const auto& listener : application.listeners())
         text += fmt::format(
             "listening {}://{}\n", listener->tls() ? "amqps" : "amqp", listener->name());
-    if (const std::string name = application.prometheus_listener(); !name.empty())
-        text += fmt::format("listening prometheus://{}\n", name);
+    for (const auto& listener : application.prometheus_listeners())
+        text += fmt::format(
+            "listening prometheus{}://{}\n", listener->tls() ? "+tls" : "", listener->name());
     for (const std::string& url : application.sqs_listeners())
         text += fmt::format("listening {}\n", url);
     if (const std::string name = application.cluster_listener(); !name.empty())
         text += fmt::format("listening cluster://{}\n", name);
     for (const std::string& url : application.http_listeners())
         text += fmt::format("listening {}\n", url);
-    text += "Server startup complete; 0 plugins started.\n";
+    text += fmt::format(
+        "Server startup complete; {} plugins started.\n", count_plugins(application.config()));
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
     notify_service_manager("READY=1");
@@ -61,6 +81,8 @@ struct Ended {
     int exit_code = 0;
     /// Its data was given up, and it begins anew.
     bool restart = false;
+    /// It begins anew in order to set its data aside, and serves clients again at once.
+    bool rejoin = false;
 };
 
 Ended serve_once(
@@ -73,8 +95,13 @@ Ended serve_once(
     options.app_stopped = app_stopped;
     // Peer discovery learns late that the configuration is wrong.
     std::atomic<int> exit_code{kFailedExitCode};
+    std::atomic<bool> rejoin{false};
     options.on_fatal = [&](const Error& error) {
         if (error.kind == ErrorKind::invalid) exit_code = kConfigExitCode;
+        if (!rejoin) main_loop.request_stop();
+    };
+    options.on_rejoin_requested = [&] {
+        rejoin = true;
         main_loop.request_stop();
     };
     options.on_ready = [&main_loop] { main_loop.report_ready(); };
@@ -90,9 +117,11 @@ Ended serve_once(
     if (application.has_error()) return {complain(application.error())};
     background.release_caller();
 
-    main_loop.wait_for_stop([&application] { announce(**application); });
-    if (!restart) notify_service_manager("STOPPING=1");
+    main_loop.wait_for_stop([&] { announce(**application, recent_log); });
+    const bool rejoins = rejoin;
+    if (!restart && !rejoins) notify_service_manager("STOPPING=1");
     (*application)->stop();
+    if (rejoins) return {0, true, true};
     if ((*application)->failed()) return {exit_code.load()};
     return {0, restart.load()};
 }
@@ -109,6 +138,8 @@ Result<Config> load_process_config(const ConfigArguments& arguments) {
 }
 
 int run_serve(const ConfigArguments& arguments) {
+    if (arguments.until_input_ends && ::fcntl(STDIN_FILENO, F_GETFD) < 0)
+        return complain({ErrorKind::invalid, "--until-stdin-ends: standard input is not open"});
     // Peer discovery and the notification of systemd read the environment themselves.
     if (arguments.isolated) ::clearenv();
     Background background;
@@ -116,7 +147,6 @@ int run_serve(const ConfigArguments& arguments) {
         if (const std::optional<int> code = background.begin()) return *code;
     Result<Config> config = load_process_config(arguments);
     if (config.has_error()) return complain(config.error());
-    config->log.console_to_stdout = false;
     Result<std::unique_ptr<SpdlogSink>> log = SpdlogSink::open(config->log);
     if (log.has_error()) return complain(log.error());
     const SystemClock clock;
@@ -127,10 +157,15 @@ int run_serve(const ConfigArguments& arguments) {
     const PidFile pid_file(config->pid_file, recent_log);
     MainLoop main_loop(
         arguments.until_input_ends ? STDIN_FILENO : -1, [&log] { (*log)->reopen(); });
-    for (bool app_stopped = false;; app_stopped = true) {
+    for (bool app_stopped = false;;) {
         const Ended ended =
             serve_once(*config, **log, recent_log, app_stopped, main_loop, background);
         if (!ended.restart) return ended.exit_code;
+        app_stopped = !ended.rejoin;
+        // A reset makes a standalone node blank, and a blank node with a secret listens for peers.
+        if (wants_cluster(*config)) continue;
+        Result<Config> again = load_process_config(arguments);
+        if (again.has_value() && again->cluster_listener_is_implied) config = std::move(again);
     }
 }
 

@@ -11,6 +11,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -48,6 +49,7 @@ struct Draft {
     TlsDraft tls;
     TlsDraft management_tls = {.config = {.key = "management.ssl"}};
     TlsDraft sqs_tls = {.config = {.key = "sqs.ssl"}};
+    TlsDraft prometheus_tls = {.config = {.key = "prometheus.ssl"}};
     TlsDraft link_tls = {.config = {.key = "cluster.tls", .verify_peer = true}};
     std::optional<LinkTlsMode> link_tls_mode;
     DecoderSettings decoder;
@@ -70,6 +72,10 @@ struct Draft {
     int linger_timeout_s = 0;
     std::optional<std::uint16_t> prometheus_port;
     std::string prometheus_ip;
+    std::optional<std::uint16_t> prometheus_tls_port;
+    std::string prometheus_tls_ip;
+    /// It is ranch_connection_max, which counts if it is lower than connection_max.
+    CountLimit ranch_connections;
     std::optional<std::uint16_t> sqs_port;
     std::string sqs_ip;
     std::optional<std::uint16_t> sqs_tls_port;
@@ -129,11 +135,24 @@ struct KeyRule {
 [[nodiscard]] std::span<const KeyRule> encryption_key_rules();
 /// Those of the HTTP API.
 [[nodiscard]] std::span<const KeyRule> management_key_rules();
+/// Those of CoreRules.
+[[nodiscard]] std::span<const KeyRule> core_key_rules();
 /// Those of logins.
 [[nodiscard]] std::span<const KeyRule> login_key_rules();
+/// Returns the keys that choose between the behaviours of RabbitMQ's versions.
+[[nodiscard]] std::span<const KeyRule> compatibility_key_rules();
+/// Returns the defaults that depend on other keys, such as rabbitmq_compatibility.
+[[nodiscard]] std::vector<Assignment> dependent_defaults(const Config& config);
+
+/// Returns whether clients are offered the mechanism ANONYMOUS.
+[[nodiscard]] bool offers_anonymous_login(const Draft& draft);
 
 /// What credential_validator.* come to.
 [[nodiscard]] PasswordDemand password_demand(const Draft& draft);
+
+/// Returns a line that names a missing or conflicting TLS key, or an empty string. It does not
+/// open the files.
+[[nodiscard]] std::string fault_of(const TlsConfig& config);
 
 /// Some keys have a second name; this is the first one.
 [[nodiscard]] std::string canonical_key(std::string_view key);

@@ -23,11 +23,18 @@ Seq QueueOrder::enqueue(QueuedMessage&& entry) {
     ++ready_total_;
     resident_.add(*entry.message);
     body_bytes_ += entry.message->body().size();
-    if (behind_head_)
+    if (behind_head_ && !overtakes(*entry.message))
         tail_.push_back(std::move(entry));
     else
         head_.put(std::move(entry));
     return seq;
+}
+
+bool QueueOrder::overtakes(const Message& message) {
+    if (!head_.is_high(message)) return false;
+    head_.add_high_ring();
+    // Older messages of high priority may be cold. They are read first, so the ring stays sorted.
+    return !cold_.active();
 }
 
 void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
@@ -167,15 +174,52 @@ void QueueOrder::swallow(const QueuedMessage& entry) {
     body_bytes_ -= entry.message->body().size();
 }
 
+bool QueueOrder::is_evictable(const QueuedMessage& entry, Seq stored_end) const {
+    return entry.seq < stored_end && entry.seq >= handed_out_end_ && entry.message->persistent();
+}
+
+bool QueueOrder::is_evictable(const QueuePage* page, Seq stored_end) const {
+    if (!page || page->to > stored_end || page->from < handed_out_end_) return false;
+    std::uint64_t persistent = 0;
+    for (const storage::SeqRun& run : page->persistent) persistent += run.count;
+    return persistent == page->count;
+}
+
+std::vector<storage::PageId> QueueOrder::release_pages(Seq stored_end) {
+    std::vector<storage::PageId> released;
+    if (head_.has_priorities()) return released;
+    if (!cold_.active()) {
+        if (!tail_.empty() || !is_evictable(head_.lowest().first_page(), stored_end))
+            return released;
+        head_.lowest().split_at_pages(tail_);
+    }
+    while (tail_.has_pages()) {
+        while (tail_.has_front() && is_evictable(tail_.front(), stored_end))
+            swallow(tail_.pop_front());
+        const QueuePage* const page = tail_.first_page();
+        if (tail_.has_front() || !is_evictable(page, stored_end)) break;
+        cold_.add(
+            {page->persistent.front().first,
+             page->persistent.back().end(),
+             page->count,
+             page->persistent_bytes,
+             page->persistent_body_bytes});
+        paged_bytes_ -= std::min(paged_bytes_, page->persistent_bytes);
+        body_bytes_ -= page->persistent_body_bytes;
+        tail_from_ = page->persistent.back().end();
+        released.push_back(page->id);
+        tail_.page_in({});
+    }
+    note_what_is_behind();
+    return released;
+}
+
 std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
     PagedRing& head = head_.lowest();
     if (head_.has_priorities() || head.has_pages()) return 0;
     if (!cold_.active() && !tail_.empty()) return 0;
     const std::uint64_t before = resident_.bytes();
-    const auto evictable = [&](const QueuedMessage& entry) {
-        return entry.seq < stored_end && entry.seq >= handed_out_end_ &&
-               entry.message->persistent();
-    };
+    const auto evictable = [&](const QueuedMessage& one) { return is_evictable(one, stored_end); };
     if (!cold_.active()) {
         std::size_t keep = 0;
         for (std::uint64_t kept = 0; keep < head.size() && kept < keep_bytes; ++keep)
@@ -210,7 +254,8 @@ Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
     cold_.pass(covered, recount);
     ready_total_ += ready();
     if (cold_.active()) return recount;
-    if (head_.lowest().empty() && !head_.has_priorities()) std::swap(head_.lowest(), tail_);
+    if (head_.lowest().empty() && (!head_.has_priorities() || tail_.has_pages()))
+        std::swap(head_.lowest(), tail_);
     if (!tail_.has_pages()) {
         while (!tail_.empty()) head_.put(tail_.pop_front());
     }
@@ -221,7 +266,7 @@ Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
 std::vector<QueuedMessage> QueueOrder::page_out_to(
     storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes, bool any) {
     std::vector<QueuedMessage> out;
-    if (!head_.has_priorities()) out = tail_.page_out(id, 0, page_bytes, any);
+    if (!head_.has_priorities() || tail_.has_pages()) out = tail_.page_out(id, 0, page_bytes, any);
     head_.for_each([&](PagedRing& ring) {
         if (out.empty()) out = ring.page_out(id, keep_bytes, page_bytes, any);
     });

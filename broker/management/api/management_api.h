@@ -27,6 +27,7 @@ enum class Access : unsigned char {
 /// What a body holds: parsed before the call runs.
 enum class Body : unsigned char {
     object,
+    login_form,   // URL-encoded, with `username` and `password`
     definitions,  // of the whole broker, or of the virtual host that the path names
 };
 
@@ -39,26 +40,10 @@ struct Endpoint {
     Body body = Body::object;
 };
 
-// The controllers, one file each.
-std::span<const Endpoint> binding_endpoints();
-std::span<const Endpoint> definition_endpoints();
-std::span<const Endpoint> exchange_endpoints();
-std::span<const Endpoint> global_parameter_endpoints();
-std::span<const Endpoint> health_endpoints();
-std::span<const Endpoint> log_endpoints();
-std::span<const Endpoint> node_endpoints();
-std::span<const Endpoint> permission_endpoints();
-std::span<const Endpoint> policy_endpoints();
-std::span<const Endpoint> queue_endpoints();
-std::span<const Endpoint> message_endpoints();
-std::span<const Endpoint> session_endpoints();
-std::span<const Endpoint> user_endpoints();
-std::span<const Endpoint> vhost_endpoints();
-
 class ManagementApi final : public http::Handler {
 public:
-    /// Must outlive what it has begun.
-    explicit ManagementApi(Api api);
+    /// It must outlive the calls that it has begun, and the endpoints must outlive it.
+    ManagementApi(Api api, const std::vector<std::span<const Endpoint>>& controllers);
 
     // The server's thread.
     /// Long bodies come from users who may do what they ask.
@@ -107,6 +92,9 @@ bool authorise(const CallPtr& call, Access access);
 
 /// A browser that saves a file sends no headers of a page's: RabbitMQ's page puts the login into the address, as `auth`.
 void take_login_of_query(http::Request& request);
+
+/// Turns the body of a login form into an Authorization header.
+void take_login_of_form(http::Request& request);
 
 /// Headers that let pages of other origins see the answer; see ApiOptions::cors_origins.
 http::Headers cors_headers(const ApiOptions& options, const http::Request& request);
