@@ -26,6 +26,13 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
     return end < *ttl ? std::nullopt : std::optional(end);
 }
 
+bool awaits_claims(const Queue& queue, Milliseconds now) {
+    const ShardPlace* const shard = queue.entry.shard;
+    if (!shard) return false;
+    return shard->attaching ||
+           (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
+}
+
 namespace {
 
 /// With so much more than is ready.
@@ -39,15 +46,6 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
     return (settings.max_length && order.surely_ready() + messages > *settings.max_length) ||
            (settings.max_length_bytes &&
             order.surely_ready_body_bytes() + bytes > *settings.max_length_bytes);
-}
-
-/// After a failover, the messages that clients hold count as ready until their claims are in. The
-/// queue must not drop them for its length or for their age.
-bool awaits_claims(const Queue& queue, Milliseconds now) {
-    const ShardPlace* const shard = queue.entry.shard;
-    if (!shard) return false;
-    return shard->attaching ||
-           (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
 }
 
 /// What dies stays in the queue then.

@@ -13,6 +13,9 @@ namespace lvt::broker {
 
 /// Returns the time on the message clock at which the message expires, if it ever does.
 std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queue);
+/// Returns whether a new leader still counts messages that clients hold as ready. Until their
+/// claims are in, the queue must not drop, purge or count its messages. `now` is monotonic.
+bool awaits_claims(const Queue& queue, Milliseconds now);
 
 class QueueLimits {
 public:

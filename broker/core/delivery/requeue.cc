@@ -111,6 +111,8 @@ void Requeue::give_back(Queue& queue, std::vector<QueuedMessage> entries, Return
             queue.changes.pass_over(moved.seq);
         }
     }
+    // No node repeats a requeue after a failover, so its count is committed at once.
+    if (is_quorum && queue.entry.replicated) core_.commits.request();
     core_.list_to_run(queue);
 }
 

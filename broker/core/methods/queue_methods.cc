@@ -63,9 +63,9 @@ bool consumes_from(const SessionState& session, const Queue& queue) {
 /// Until then it has too few consumers, and counts the messages that they hold as ready.
 template <class M>
 bool wait_for_consumers(
-    Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method, Milliseconds now) {
-    if (!entry.here || !entry.shard || sessions.is_draining()) return false;
-    if (!entry.shard->attaching && !(entry.here->claimed && entry.here->claimed->awaits() && now < entry.here->claims_until)) return false;
+    Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method,
+    Milliseconds now) {
+    if (!entry.here || !awaits_claims(*entry.here, now) || sessions.is_draining()) return false;
     sessions.park(channel, perform_again(channel, method), ParkReason::queue);
     entry.here->waiting_gets.push_back(key_of(channel));
     return true;
@@ -121,7 +121,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     }
     const QueueEntry* const known = vhost.find_queue(declare.queue);
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
-    if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic)) return {};
+    if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic))
+        return {};
     if (method.passive) return look(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     complete_queue_type(declare, vhost, core_.topology, core_.options.features);

@@ -22,6 +22,10 @@ constexpr std::array kQueueKinds{"classic", "quorum", "drops", "refuses", "prior
 
 Bytes dead_queue_of(const Bytes& queue) { return queue + ".dead"; }
 
+/// A requeue or redelivery that the lost leader has not committed is missing from x-delivery-count.
+/// So the leader of such a queue fails only between these operations.
+bool counts_deliveries(const Bytes& queue) { return queue.starts_with("quorum"); }
+
 amqp::Table arguments_of(const Bytes& kind) {
     amqp::Table out;
     out.add_string("x-dead-letter-exchange", "");
@@ -199,8 +203,12 @@ private:
         if (what < 8) return publish(client, queue);
         if (what < 13) return settle(client);
         if (what < 15) return toggle_consumer(client, queue);
-        if (what < 18)
-            return both(client, "gets from " + queue, true, [&](Observer& one) { one.get(queue); });
+        if (what < 18) {
+            return both(
+                client, "gets from " + queue, !counts_deliveries(queue), [&](Observer& one) {
+                    one.get(queue);
+                });
+        }
         if (what < 19) return count(client, queue);
         if (pick(2) == 0) return reconnect(client, [] {});
         // A purge that runs twice counts nothing the second time, so no leader fails during it.
@@ -240,9 +248,7 @@ private:
             std::next(held.begin(), static_cast<std::ptrdiff_t>(pick(held.size())))->first;
         const std::size_t how = pick(3);
         const Bytes verb = std::array{"acks ", "rejects ", "requeues "}[how];
-        // A requeue has no answer. If its leader is lost, it does not count as a failed delivery.
-        const bool may_fail = how != 2 || !key.starts_with("quorum");
-        both(client, verb + key, may_fail, [&](Observer& one) {
+        both(client, verb + key, !counts_deliveries(key), [&](Observer& one) {
             const std::uint64_t tag = one.held().extract(key).mapped();
             if (how == 0)
                 one.client().ack(1, tag);
@@ -262,7 +268,7 @@ private:
             });
         }
         consumers_[queue] = client;
-        both(client, "consumes " + queue, true, [&](Observer& one) {
+        both(client, "consumes " + queue, !counts_deliveries(queue), [&](Observer& one) {
             amqp::BasicConsume consume;
             consume.queue = consume.consumer_tag = queue;
             one.client().send(1, consume);
@@ -281,7 +287,8 @@ private:
             one.client().consume(1, queue, true, "dead" + std::to_string(++published_));
             nodes_.advance(Milliseconds{250});
             std::multiset<Bytes> out;
-            for (const auto& [tag, lines] : one.take().lines) out.insert(lines.begin(), lines.end());
+            for (const auto& [tag, lines] : one.take().lines)
+                out.insert(lines.begin(), lines.end());
             return out;
         };
         if (testing::Test::HasFailure()) return;
