@@ -15,7 +15,12 @@ namespace lvt::broker {
 namespace {
 
 namespace json = boost::json;
-using EvalResult = boost::system::result<std::string, ControlFailure>;
+/// A result needs an error type that cannot be constructed from its value, as an aggregate can.
+struct EvalFailure : ControlFailure {
+    EvalFailure() = default;
+    EvalFailure(const ControlFailure& failure) : ControlFailure(failure) {}
+};
+using EvalResult = boost::system::result<std::string, EvalFailure>;
 
 bool is_name_character(char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == ':';
