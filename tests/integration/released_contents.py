@@ -31,7 +31,7 @@ BACKLOG = 60_000
 # The exporting broker describes itself with these.
 ABOUT_THE_BROKER = {
     "rabbit_version", "rabbitmq_version", "product_name", "product_version",
-    "original_vhost_name", "explanation"}
+    "original_vhost_name", "explanation", "rabbitmq_definition_format"}
 # A message that has not come by then does not come.
 GIVE_UP_S = 60
 

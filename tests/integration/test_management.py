@@ -518,7 +518,7 @@ class Sessions(ManagementCase):
                          (one["name"], one["prefetch_count"], one["consumer_count"]))
         self.assertEqual(one["name"], self.get(f"/channels/{quoted(one['name'])}")["name"])
         consumer, = self.get("/consumers/%2F")
-        self.assertEqual("undefined", consumer["consumer_timeout"])
+        self.assertEqual(0, consumer["consumer_timeout"])
         self.assertEqual(("ctx", {"name": "q", "vhost": "/"}, one["name"]),
                          (consumer["consumer_tag"], consumer["queue"],
                           consumer["channel_details"]["name"]))

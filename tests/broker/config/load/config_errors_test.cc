@@ -177,17 +177,19 @@ TEST_F(ConfigErrors, AMisspeltKeyAmongThoseWithoutEffectIsSaid) {
         "own");
 }
 
-TEST_F(ConfigErrors, AnonymousLoginsOfRabbitMq4AreNotOffered) {
+TEST_F(ConfigErrors, AnonymousIsOfferedLastAndNeverAlone) {
     file("auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = ANONYMOUS\n");
     const Config config = load();
-    EXPECT_EQ(config.auth_mechanisms, std::vector<std::string>{"PLAIN"});
-    EXPECT_EQ(
-        config.warnings,
-        std::vector<std::string>{
-            "auth_mechanisms.2: ANONYMOUS is never offered, nobody logs in without a name"});
+    EXPECT_EQ(config.auth_mechanisms, (std::vector<std::string>{"PLAIN", "ANONYMOUS"}));
+    EXPECT_TRUE(config.warnings.empty());
     sources_.files.clear();
     file("auth_mechanisms.1 = ANONYMOUS\n");
     EXPECT_EQ(error(), "auth_mechanisms: none of PLAIN, AMQPLAIN, EXTERNAL is named");
+}
+
+TEST_F(ConfigErrors, CompatibilityHasTwoValues) {
+    file("rabbitmq_compatibility = 4.3\n");
+    EXPECT_NE(error().find("3.13, 4.2"), std::string::npos) << error();
 }
 
 TEST_F(ConfigErrors, SourcesOfRevocationListsAreNotPassedOver) {
@@ -292,7 +294,7 @@ TEST_F(ConfigErrors, ALocatorIsOneOfRabbitMqsValues) {
 }
 
 TEST_F(ConfigErrors, KeysWithoutEffectSayWhy) {
-    file("mirroring_sync_batch_size = 100\nconsumer_timeout = 1800000\n");
+    file("mirroring_sync_batch_size = 100\nnum_acceptors.tcp = 4\n");
     const Config config = load();
     ASSERT_EQ(config.warnings.size(), 2u);
     EXPECT_EQ(
@@ -301,7 +303,7 @@ TEST_F(ConfigErrors, KeysWithoutEffectSayWhy) {
         "decide what is replicated");
     EXPECT_EQ(
         shown(config.warnings[1]),
-        "DIR/r.conf:2: consumer_timeout has no effect: the ack timeout is off");
+        "DIR/r.conf:2: num_acceptors.tcp has no effect: accepting needs no pool here");
 }
 
 TEST_F(ConfigErrors, DoubleQuotesStayAndAreSaidAloud) {

@@ -26,7 +26,8 @@ TEST_F(ErlangTerms, SayWhatTheirKeysSay) {
     const std::pair<const char*, const char*> cases[] = {
         {"{heartbeat, 30}", "heartbeat=30\n"},
         {"{handshake_timeout, infinity}", "handshake_timeout=infinity\n"},
-        {"{consumer_timeout, undefined}", ""},
+        {"{heartbeat, undefined}", ""},
+        {"{consumer_timeout, undefined}", "consumer_timeout=undefined\n"},
         {"{tcp_listeners, [5672, {\"127.0.0.1\", 5673}, {\"::1\", 5674}]}",
          "listeners.tcp.1=5672\nlisteners.tcp.2=127.0.0.1:5673\nlisteners.tcp.3=[::1]:5674\n"},
         {"{tcp_listeners, []}", "listeners.tcp=none\n"},
