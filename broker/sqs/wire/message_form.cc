@@ -373,7 +373,9 @@ broker::MessagePtr moved_message(
     amqp::Table headers;
     if (const auto all = amqp::Properties(message.properties()).headers()) {
         for (const auto& [name, value] : amqp::TableView(*all)) {
-            const bool is_death = name.starts_with("x-death") || name.starts_with("x-first-death");
+            const bool is_death = name.starts_with("x-death") ||
+                                  name.starts_with("x-first-death") ||
+                                  name.starts_with("x-last-death");
             if (!is_death && !is_of_delivery(name)) headers.add_value(name, value);
         }
     }
@@ -384,7 +386,8 @@ broker::MessagePtr dead_letter_of(
     broker::MessagePool& pool, const Handout& handout, ByteView source, const MoveTarget& target) {
     const broker::Message& message = *handout.message;
     const amqp::Table with_deaths =
-        broker::DeathHeaders(message, source, "rejected", Milliseconds(handout.received_ms))
+        broker::DeathHeaders(
+            message, source, "rejected", Milliseconds(handout.received_ms), broker::Compatibility())
             .build(true);
     amqp::Table headers;
     for (const auto& [name, value] : with_deaths.view())

@@ -1,4 +1,5 @@
 // Requeued messages that wait before their next delivery (x-delayed-retry-*).
+#include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
 namespace lvt::broker {
