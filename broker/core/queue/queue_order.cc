@@ -33,8 +33,7 @@ Seq QueueOrder::enqueue(QueuedMessage&& entry) {
 bool QueueOrder::overtakes(const Message& message) {
     if (!head_.is_high(message)) return false;
     head_.add_high_ring();
-    // Older messages of high priority may be cold. They are read first, so the ring stays sorted.
-    return !cold_.active();
+    return true;
 }
 
 void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
@@ -244,13 +243,19 @@ Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
     Recount recount;
     if (!cold_.active()) return recount;
     ready_total_ -= ready();
+    // Newer messages of high priority may have overtaken these, so they are merged in.
+    std::vector<QueuedMessage> high;
     for (auto& entry : entries) {
         if (entry.seq < cold_.range().from || entry.seq >= cold_.range().to) continue;
         resident_.add(*entry.message);
         body_bytes_ += entry.message->body().size();
         cold_.take(entry, recount);
-        head_.put(std::move(entry));
+        if (overtakes(*entry.message))
+            high.push_back(std::move(entry));
+        else
+            head_.put(std::move(entry));
     }
+    if (!high.empty()) head_.merge(std::move(high));
     cold_.pass(covered, recount);
     ready_total_ += ready();
     if (cold_.active()) return recount;

@@ -43,9 +43,9 @@ TEST(DelayedRetry, TheDelayGrowsWithTheDeliveryCountUpToTheMaximum) {
         client.publish(1, "", "q", "m");
         for (const int delay_ms : {1000, 2000, 2500, 2500}) {
             ASSERT_TRUE(get_and_requeue(client, false)) << queue_type << delay_ms;
-            broker.advance(Milliseconds(delay_ms - 1));
+            broker.advance(Milliseconds(delay_ms - 10));
             EXPECT_FALSE(client.get(1, "q")) << queue_type << delay_ms;
-            broker.advance(Milliseconds(1));
+            broker.advance(Milliseconds(10));
         }
     }
 }

@@ -123,7 +123,8 @@ TEST_F(RabbitMq4, PrioritiesLoseNothingOfABacklogThatIsOutOfMemory) {
         const auto is_high = [](const Bytes& body) {
             return std::stoi(body) >= 1500 && std::stoi(body) % 100 == 0;
         };
-        EXPECT_LT(std::ranges::find(got, "1900") - got.begin(), 1900) << restarts;
+        // After a restart, the queue finds the first high message only when it reads that far.
+        EXPECT_LT(std::ranges::find(got, "1900") - got.begin(), restarts ? 1510 : 10) << restarts;
         std::erase_if(got, is_high);
         EXPECT_TRUE(std::ranges::is_sorted(got, {}, [](const Bytes& b) { return std::stoi(b); }));
     }
