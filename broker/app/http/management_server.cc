@@ -164,8 +164,9 @@ NodeFacts ManagementServer::node_facts() const {
     for (const auto& listener : service_->all())
         facts.listeners.push_back(
             listening_at(listener->name(), listener->tls() ? "https" : "http"));
-    if (const std::string name = hooks_.prometheus_listener(); !name.empty())
-        facts.listeners.push_back(listening_at(name, "http/prometheus"));
+    for (const auto& listener : hooks_.prometheus_listeners())
+        facts.listeners.push_back(listening_at(
+            listener->name(), listener->tls() ? "https/prometheus" : "http/prometheus"));
     if (const auto cluster = hooks_.cluster(); cluster && !cluster->listener.empty())
         facts.listeners.push_back(listening_at(cluster->listener, "clustering"));
     facts.pid = ::getpid();
@@ -182,6 +183,7 @@ NodeFacts ManagementServer::node_facts() const {
     facts.disk_alarm = watch_->alarm().disk;
     facts.accepts_clients = hooks_.accepts_clients();
     facts.listeners_suspended = hooks_.listeners_suspended();
+    hooks_.add_storage_problems(facts);
     facts.under_maintenance = hooks_.under_maintenance();
     if (const auto cluster = hooks_.cluster())
         facts.cannot_serve = cluster_obstacle(*cluster, parts_.core.topology());
