@@ -79,9 +79,8 @@ TEST_F(StandardQueueTest, VisibilityIsChanged) {
     call("ChangeMessageVisibility", change(got[0], 0));
     const auto again = receive("q");
     EXPECT_EQ(bodies(again), "a");
-    // The old handle is over.
-    EXPECT_EQ(
-        error("ChangeMessageVisibility", change(got[0], 5)), ErrorCode::invalid_parameter_value);
+    // The previous handle changes the visibility too.
+    call("ChangeMessageVisibility", change(got[0], 5));
     advance(1s);
     EXPECT_EQ(
         error("ChangeMessageVisibility", change(again[0], 43'200)),
