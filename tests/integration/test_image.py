@@ -127,6 +127,23 @@ rabbitmq-server $@ >/tmp/out
             SERVE + "rabbitmqctl -q list_vhosts\nrabbitmqctl -q stop")
         self.assertIn("shop\n", said)
 
+    def test_unnamed_definitions_neither_end_the_start_nor_lock_out(self):
+        self.image.write("etc/rabbitmq/rabbitmq.conf",
+                         "default_user = app\ndefault_pass = pw\n")
+        for text, expected in (
+                ('{"queues": [{"name": "jobs", "vhost": "/"}], "users": '
+                 '[{"name": "app", "password": "old"}]}', "jobs\t0"),
+                ('{"queues": [{"name": "q", "vhost": "absent"}]}', "skipped"),
+                ("{", "skipped")):
+            with self.subTest(text):
+                self.image.write("etc/rabbitmq/definitions.json", text)
+                said = self.image.run(
+                    SERVE + "rabbitmqctl authenticate_user app pw\n"
+                    "rabbitmqctl list_queues\nrabbitmqctl -q stop\n"
+                    "cat /tmp/out")
+                self.assertIn("Success", said)
+                self.assertIn(expected, said)
+
 
 if __name__ == "__main__":
     leveret_broker.main()

@@ -92,7 +92,7 @@ void add_http_values(const Draft& draft, ValuesInForce& values) {
     values.add(
         "management.restrictions.quorum_queue_replica_operations.disabled",
         management.replicas_fixed);
-    values.add("management.path_prefix", management.path_prefix);
+    values.add("management.path_prefix", "/");
     values.add("management.cors.max_age", management.cors_max_age_s);
     values.add("management.http.max_body_size", management.body_bytes_max);
 

@@ -4,6 +4,7 @@
 #include "broker/management/api/http_login.h"
 #include "broker/management/api/management_api.h"
 #include "protocol/base/base64.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 
@@ -136,7 +137,9 @@ void take_login_of_form(http::Request& request) {
     const http::Query form("?" + request.body);
     const auto user = form.find("username");
     if (!user) return;
-    std::erase_if(request.headers, [](const auto& one) { return one.first == "authorization"; });
+    std::erase_if(request.headers, [](const auto& one) {
+        return equal_ignoring_case(one.first, "authorization");
+    });
     const std::string login = std::string(*user).append(":").append(form.text("password"));
     request.headers.emplace_back("authorization", "Basic " + base64_encoded(login));
 }

@@ -229,7 +229,7 @@ TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
     EXPECT_EQ(
         shown(config.warnings[0]),
         "DIR/r.conf:4: management.oauth_enabled: the rest of the HTTP API comes with a later "
-        "version: management.tcp.* and management.ssl.* serve it");
+        "version: the web page has no OAuth 2 login");
     EXPECT_EQ(
         shown(config.warnings[1]),
         "DIR/r.conf:1: mqtt.listeners.tcp.1 (and 1 more): any other protocol comes with a later "
