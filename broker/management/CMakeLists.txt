@@ -66,4 +66,4 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/vhost_controller.cc
         api/web_page.cc
         ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    LIBRARIES leveret_definitions leveret_local leveret_metrics leveret_http ZLIB::ZLIB)
+    LIBRARIES leveret_definitions leveret_config leveret_local leveret_metrics leveret_http ZLIB::ZLIB)
