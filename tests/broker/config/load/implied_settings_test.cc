@@ -46,8 +46,11 @@ TEST_F(ImpliedSettings, ThePrintedValuesAreAValidConfiguration) {
     sources_.set.clear();
     file(format_settings(config, false));
     const Config again = load();
-    for (const Setting& one : config.settings)
-        EXPECT_TRUE(setting(again, one.key).starts_with(shown(one.value) + " from ")) << one.key;
+    for (const Setting& one : config.settings) {
+        // A password is masked once a file sets it.
+        const std::string value = one.key.ends_with("_pass") ? "********" : shown(one.value);
+        EXPECT_TRUE(setting(again, one.key).starts_with(value + " from ")) << one.key;
+    }
 }
 
 TEST_F(ImpliedSettings, TheLowerConnectionLimitCounts) {
