@@ -56,7 +56,8 @@ void give_default_type(
         features.quorum_by_default);
     if (type.empty()) return;
     declare.arguments.add_string(kQueueTypeArgument, type);
-    queue.arguments = std::move(declare.arguments);
+    if (check_queue_arguments(declare, queue.name, queue.vhost).has_value())
+        queue.arguments = std::move(declare.arguments);
 }
 
 }  // namespace lvt::broker

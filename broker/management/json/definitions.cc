@@ -22,12 +22,13 @@ namespace {
 
 namespace json = boost::json;
 
-/// Files often list these exchanges. Every virtual host has them, so skipping them loses nothing.
+/// Files often list these exchanges. The broker itself defines them, so skipping them loses nothing.
 constexpr std::string_view kBuiltInExchanges[] = {
     "amq.direct",
     "amq.fanout",
     "amq.headers",
     "amq.match",
+    "amq.rabbitmq.log",
     "amq.rabbitmq.trace",
     "amq.topic",
     kEventExchange};

@@ -177,13 +177,13 @@ TEST_F(ConfigErrors, AMisspeltKeyAmongThoseWithoutEffectIsSaid) {
         "own");
 }
 
-TEST_F(ConfigErrors, AnonymousIsOfferedLastAndNeverAlone) {
+TEST_F(ConfigErrors, AnonymousIsOfferedLastUnlessItHasNoUser) {
     file("auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = ANONYMOUS\n");
     const Config config = load();
     EXPECT_EQ(config.auth_mechanisms, (std::vector<std::string>{"PLAIN", "ANONYMOUS"}));
     EXPECT_TRUE(config.warnings.empty());
     sources_.files.clear();
-    file("auth_mechanisms.1 = ANONYMOUS\n");
+    file("auth_mechanisms.1 = ANONYMOUS\nanonymous_login_user = none\n");
     EXPECT_EQ(error(), "auth_mechanisms: none of PLAIN, AMQPLAIN, EXTERNAL is named");
 }
 
