@@ -47,7 +47,7 @@ class Definitions(Case):
         self.restart()
         again = self.get("/definitions")
         for kind in ("exchanges", "queues", "bindings", "policies", "parameters", "topic_permissions"):
-            wanted = [one for one in export[kind] 
+            wanted = [one for one in export[kind]
                       if "federat" not in json.dumps(one) and one.get("name") != "amq.rabbitmq.log"]
             self.assertTrue(wanted, kind)
             for one in wanted:
