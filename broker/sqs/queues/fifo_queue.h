@@ -32,7 +32,8 @@ public:
     void remove_all() override;
     std::uint64_t held() const override { return entries_.size() - leases_.size(); }
     bool is_idle() const override {
-        return !active_ && calls_.empty() && slots_.empty() && LeasedQueue::is_idle();
+        return !active_ && calls_.empty() && slots_.empty() && !rest_timer_ && !search_timer_ &&
+               LeasedQueue::is_idle();
     }
 
     void on_deliver(broker::Deliver& deliver) override;
