@@ -26,6 +26,13 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
     return end < *ttl ? std::nullopt : std::optional(end);
 }
 
+bool awaits_claims(const Queue& queue, Milliseconds now) {
+    const ShardPlace* const shard = queue.entry.shard;
+    if (!shard) return false;
+    return shard->attaching ||
+           (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
+}
+
 namespace {
 
 /// With so much more than is ready.
@@ -117,6 +124,7 @@ void QueueLimits::arm(Queue& queue, Milliseconds when) {
 }
 
 void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
+    if (awaits_claims(queue, core_.now.monotonic)) return;
     const auto expired = [&](const QueuedMessage& entry) {
         const auto end = expiry_of(*entry.message, queue);
         return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
@@ -130,6 +138,11 @@ void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t
 
 /// After hand-outs: what a consumer could take at once neither expires nor overflows.
 bool QueueLimits::end_turn(Queue& queue) {
+    if (awaits_claims(queue, core_.now.monotonic)) {
+        // The end of the attach phase runs the queue again.
+        if (!queue.entry.shard->attaching) arm(queue, queue.claims_until);
+        return true;
+    }
     drop_expired(queue, core_.wall_ms());
     if (!queue.refuses_when_full && over_length(queue)) {
         while (over_length(queue) && !core_.work.is_over()) {
