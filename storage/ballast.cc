@@ -89,7 +89,7 @@ bool Ballast::grow(std::uint64_t bytes) {
     if (file.has_error()) return false;
     Result<void> grown;
     for (std::uint64_t size = size_; size < bytes && grown.has_value();) {
-        size = std::min(bytes, size + kBallastExtentBytes);
+        size = std::min(bytes, (size / kBallastExtentBytes + 1) * kBallastExtentBytes);
         grown = (*file)->allocate(size);
     }
     // Synced, so that it is there after a power failure, when it may be needed to start.
@@ -107,8 +107,11 @@ bool Ballast::grow(std::uint64_t bytes) {
 
 bool Ballast::give(std::uint64_t bytes, std::uint64_t rest) {
     const std::lock_guard lock(mutex_);
+    // A ballast of several extents is cut only between them.
+    const std::uint64_t unit = bytes_ < kInitialBytes ? 1 : kBallastExtentBytes;
+    rest = (rest + unit - 1) / unit * unit;
     if (size_ <= rest) return false;
-    const std::uint64_t left = size_ - std::min(bytes, size_ - rest);
+    const std::uint64_t left = (size_ - std::min(bytes, size_ - rest)) / unit * unit;
     if (left == 0) {
         if (fs_.remove(path_).has_error()) return false;
     } else {

@@ -1,6 +1,8 @@
 """A queue's leader whose disk hangs or is full, whose machine sleeps, or whose clock is wrong."""
 
 import json
+import math
+import os
 import signal
 import struct
 import subprocess
@@ -91,12 +93,12 @@ class LeaderFaults(OperateCase):
         deliveries = old.consume("q")
         held = next(deliveries)[0]
         first.broker.process.send_signal(signal.SIGSTOP)
+        os.waitpid(first.broker.process.pid, os.WUNTRACED)
         began = time.monotonic()
         # The leader reads this acknowledgement first when it wakes, and has credit again.
         old.basic_ack(held.delivery_tag)
         await_true(lambda: other.basic_get("q", auto_ack=True)[2] == b"4", self.logs)
-        time.sleep(1 - (time.monotonic() - began) % 1)
-        self.set_faults(suspended_s=round(time.monotonic() - began))
+        self.set_faults(suspended_s=math.ceil(time.monotonic() - began))
         first.broker.process.send_signal(signal.SIGCONT)
         other.basic_publish("", "q", b"new", PERSISTENT)
         self.assertEqual(b"new", next(deliveries)[2])
