@@ -273,6 +273,8 @@ rocksdb::DBOptions ChunkDbOfRocks::database_options() {
     options.max_background_jobs = 2;
     options.max_open_files = options_.open_tables_max == 0 ? -1 : options_.open_tables_max;
     options.bytes_per_sync = 1 << 20;
+    // The default of 4 MB would take the space that a start on full btrfs needs for its writes.
+    options.manifest_preallocation_size = 64 << 10;
     options.db_write_buffer_size = options_.memtable_bytes;
     options.allow_concurrent_memtable_write = false;
     options.avoid_flush_during_recovery = true;
