@@ -63,12 +63,19 @@ void Application::open_alone() {
 
 void Application::open_if_ready() {
     if (opened_ || !joined_ || !app_wanted_ || !core_->topology().applied().seeded) return;
+    if (!clock_is_set_) check_message_clock();
+    if (check_member_data()) return;
     if (definitions_ == Definitions::imported) return open_to_clients();
     if (definitions_ == Definitions::importing || founding_->is_awaited()) return;
-    founding_->warn();
-    definitions_ = Definitions::importing;
-    if (const Result<void> read = read_definition_files(); read.has_error())
-        return fail(read.error());
+    if (definition_files_.empty()) {
+        founding_->warn();
+        if (const Result<void> read = read_definition_files(); read.has_error()) {
+            definitions_ = Definitions::importing;
+            return fail(read.error());
+        }
+    }
+    for (const DefinitionFile& file : definition_files_)
+        if (founding_->awaits_support(file.import.commands)) return;
     import_definition_files();
 }
 
@@ -129,8 +136,9 @@ Result<void> Application::open_cluster() {
     return {};
 }
 
-std::string Application::prometheus_listener() const {
-    return prometheus_ ? prometheus_->name() : std::string();
+std::vector<std::shared_ptr<Listener>> Application::prometheus_listeners() const {
+    if (!prometheus_) return {};
+    return prometheus_->service().all();
 }
 
 std::vector<std::string> Application::sqs_listeners() const {
@@ -143,10 +151,13 @@ std::string Application::cluster_listener() const {
 
 std::vector<std::string> Application::http_listeners() const { return management_->urls(); }
 
-/// That clients of AMQP and SQS see.
+/// Returns the certificates of AMQP, SQS and the metrics.
 std::vector<TlsCertificate> Application::certificates() const {
     std::vector<TlsCertificate> out;
     if (tls_) out = tls_->certificates();
+    if (prometheus_)
+        for (TlsCertificate& one : prometheus_->service().certificates())
+            out.push_back(std::move(one));
     if (!sqs_) return out;
     for (TlsCertificate& one : sqs_->certificates()) out.push_back(std::move(one));
     return out;

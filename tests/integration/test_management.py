@@ -518,7 +518,7 @@ class Sessions(ManagementCase):
                          (one["name"], one["prefetch_count"], one["consumer_count"]))
         self.assertEqual(one["name"], self.get(f"/channels/{quoted(one['name'])}")["name"])
         consumer, = self.get("/consumers/%2F")
-        self.assertEqual("undefined", consumer["consumer_timeout"])
+        self.assertEqual(0, consumer["consumer_timeout"])
         self.assertEqual(("ctx", {"name": "q", "vhost": "/"}, one["name"]),
                          (consumer["consumer_tag"], consumer["queue"],
                           consumer["channel_details"]["name"]))
@@ -723,7 +723,7 @@ class Administration(ManagementCase):
 
     def test_routes_of_newer_versions(self):
         self.assertEqual(self.get("/overview")["product_version"], self.get("/version", user=None))
-        self.assertEqual([], self.get("/deprecated-features"))
+        self.assertIn("global_qos", [one["name"] for one in self.get("/deprecated-features")])
         self.assertEqual([], self.get("/deprecated-features/used"))
         hashed = self.get("/auth/hash_password/s%2Fp")["ok"]
         self.done(201, "PUT", "/users/u", {"password_hash": hashed, "tags": "management"})

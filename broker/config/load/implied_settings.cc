@@ -92,7 +92,7 @@ void add_http_values(const Draft& draft, ValuesInForce& values) {
     values.add(
         "management.restrictions.quorum_queue_replica_operations.disabled",
         management.replicas_fixed);
-    values.add("management.path_prefix", management.path_prefix);
+    values.add("management.path_prefix", "/");
     values.add("management.cors.max_age", management.cors_max_age_s);
     values.add("management.http.max_body_size", management.body_bytes_max);
 
@@ -143,14 +143,6 @@ void add_storage_values(const Config& config, ValuesInForce& values) {
 }
 
 }  // namespace
-
-bool wants_cluster(const Config& config) {
-    return std::ranges::any_of(config.cluster_formation, [](const auto& one) {
-        return one.first == "cluster.listener" ||
-               one.first == "cluster_formation.peer_discovery_backend" ||
-               one.first.starts_with("cluster_formation.classic_config.nodes");
-    });
-}
 
 bool implies_cluster_listener(const Config& config) {
     const auto secret = config.cluster_formation.find("cluster.secret");

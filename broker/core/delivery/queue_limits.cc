@@ -26,6 +26,13 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
     return end < *ttl ? std::nullopt : std::optional(end);
 }
 
+bool awaits_claims(const Queue& queue, Milliseconds now) {
+    const ShardPlace* const shard = queue.entry.shard;
+    if (!shard) return false;
+    return shard->attaching ||
+           (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
+}
+
 namespace {
 
 /// With so much more than is ready.
@@ -51,9 +58,20 @@ bool keeps_too_many(const Queue& queue) {
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     const bool is_like = like && like->arguments == entry.arguments && like->policy == entry.policy;
     entry.settings = is_like ? like->settings : make_queue_settings(entry.arguments, entry.policy);
+    QueueSettings& settings = entry.settings;
+    const Compatibility& compatibility = core_.options.compatibility;
+    const bool is_quorum = settings.type == QueueType::quorum;
+    if (is_quorum && !settings.delivery_limit && !settings.lifts_delivery_limit &&
+        compatibility.default_delivery_limit >= 0)
+        settings.delivery_limit = compatibility.default_delivery_limit;
+    settings.default_consumer_timeout_ms =
+        static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
     if (!entry.here) return;
     Queue& queue = *entry.here;
-    const QueueSettings& settings = entry.settings;
+    if (is_quorum && compatibility.quorum_queues_have_priorities)
+        queue.order.use_quorum_priorities();
+    queue.consumers.set_active_by_priority(
+        is_quorum && compatibility.active_consumer_follows_priority);
     const bool limited = settings.max_length || settings.max_length_bytes;
     queue.refuses_when_full = settings.overflow != Overflow::drop_head && limited;
     queue.needs_upkeep =
@@ -76,7 +94,7 @@ std::optional<Milliseconds> QueueLimits::release_held(
     Queue& queue, std::unique_ptr<ReservedMessages>& held) {
     std::vector<QueuedMessage> due = held->take_due(core_.wall_ms());
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
-    if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::loss);
+    if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::broker);
     if (const auto end = held->next_end())
         return core_.now.monotonic +
                Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
@@ -106,6 +124,7 @@ void QueueLimits::arm(Queue& queue, Milliseconds when) {
 }
 
 void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
+    if (awaits_claims(queue, core_.now.monotonic)) return;
     const auto expired = [&](const QueuedMessage& entry) {
         const auto end = expiry_of(*entry.message, queue);
         return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
@@ -119,6 +138,11 @@ void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t
 
 /// After hand-outs: what a consumer could take at once neither expires nor overflows.
 bool QueueLimits::end_turn(Queue& queue) {
+    if (awaits_claims(queue, core_.now.monotonic)) {
+        // The end of the attach phase runs the queue again.
+        if (!queue.entry.shard->attaching) arm(queue, queue.claims_until);
+        return true;
+    }
     drop_expired(queue, core_.wall_ms());
     if (!queue.refuses_when_full && over_length(queue)) {
         while (over_length(queue) && !core_.work.is_over()) {
@@ -135,6 +159,10 @@ bool QueueLimits::end_turn(Queue& queue) {
         const auto end = expiry_of(message, queue);
         if (end && (!next || *end < *next)) next = end;
     });
+    if (const auto end = queue.held ? queue.held->next_end() : std::nullopt) {
+        const auto wait = static_cast<std::int64_t>(*end - core_.wall_ms());
+        arm(queue, core_.now.monotonic + Milliseconds(wait));
+    }
     if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
         arm(queue, *queue.pending_dead_letters->next_try());
     if (next && !keeps_too_many(queue)) {

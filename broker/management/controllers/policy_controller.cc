@@ -1,7 +1,7 @@
 // /policies, /operator-policies, /parameters.
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
-#include "broker/management/api/management_api.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 
@@ -74,7 +74,8 @@ void put_policy_from(
     if (!call->require({"pattern", "definition"})) return;
     policy.pattern = call->text_field("pattern").value_or("");
     policy.apply_to = call->text_field("apply-to").value_or("all");
-    if (call->body.contains("priority")) {
+    if (const json::value* const value = given.if_contains("priority");
+        value && !value->is_null()) {
         const auto priority = call->number_field("priority");
         if (!priority || *priority < INT32_MIN || *priority > INT32_MAX)
             return refuse_policy(call, "priority should be number");

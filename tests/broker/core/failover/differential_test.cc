@@ -22,6 +22,10 @@ constexpr std::array kQueueKinds{"classic", "quorum", "drops", "refuses", "prior
 
 Bytes dead_queue_of(const Bytes& queue) { return queue + ".dead"; }
 
+/// A requeue or redelivery that the lost leader has not committed is missing from x-delivery-count.
+/// So the leader of such a queue fails only between these operations.
+bool counts_deliveries(const Bytes& queue) { return queue.starts_with("quorum"); }
+
 amqp::Table arguments_of(const Bytes& kind) {
     amqp::Table out;
     out.add_string("x-dead-letter-exchange", "");
@@ -136,7 +140,7 @@ public:
         for (std::size_t client = 0; client < kClientCount; ++client) reconnect(client, [] {});
         for (const Bytes& queue : queues_) {
             drain(queue);
-            drain(dead_queue_of(queue));
+            compare_dead_letters(dead_queue_of(queue));
         }
     }
 
@@ -199,8 +203,12 @@ private:
         if (what < 8) return publish(client, queue);
         if (what < 13) return settle(client);
         if (what < 15) return toggle_consumer(client, queue);
-        if (what < 18)
-            return both(client, "gets from " + queue, true, [&](Observer& one) { one.get(queue); });
+        if (what < 18) {
+            return both(
+                client, "gets from " + queue, !counts_deliveries(queue), [&](Observer& one) {
+                    one.get(queue);
+                });
+        }
         if (what < 19) return count(client, queue);
         if (pick(2) == 0) return reconnect(client, [] {});
         // A purge that runs twice counts nothing the second time, so no leader fails during it.
@@ -227,7 +235,8 @@ private:
         writer.u8(static_cast<std::uint8_t>(pick(3)));
         // A transaction that a queue refuses closes its channel.
         if (clients_[client].transactional && queue == "refuses") return;
-        both(client, "publishes " + body + " to " + queue, true, [&](Observer& one) {
+        // The next leader cannot tell whether a repeated publish was refused, and nacks it.
+        both(client, "publishes " + body + " to " + queue, queue != "refuses", [&](Observer& one) {
             one.client().publish_with(1, "", queue, properties, body);
             commit(client, one);
         });
@@ -239,7 +248,7 @@ private:
             std::next(held.begin(), static_cast<std::ptrdiff_t>(pick(held.size())))->first;
         const std::size_t how = pick(3);
         const Bytes verb = std::array{"acks ", "rejects ", "requeues "}[how];
-        both(client, verb + key, true, [&](Observer& one) {
+        both(client, verb + key, !counts_deliveries(key), [&](Observer& one) {
             const std::uint64_t tag = one.held().extract(key).mapped();
             if (how == 0)
                 one.client().ack(1, tag);
@@ -259,7 +268,7 @@ private:
             });
         }
         consumers_[queue] = client;
-        both(client, "consumes " + queue, true, [&](Observer& one) {
+        both(client, "consumes " + queue, !counts_deliveries(queue), [&](Observer& one) {
             amqp::BasicConsume consume;
             consume.queue = consume.consumer_tag = queue;
             one.client().send(1, consume);
@@ -271,6 +280,20 @@ private:
             both(0, "drains " + queue, false, [&](Observer& one) { one.get(queue); });
             more = clients_[0].single.held().size() > before;
         }
+    }
+    /// Messages that die at the same close may do so in any order.
+    void compare_dead_letters(const Bytes& queue) {
+        const auto all_of = [&](Observer& one) {
+            one.client().consume(1, queue, true, "dead" + std::to_string(++published_));
+            nodes_.advance(Milliseconds{250});
+            std::multiset<Bytes> out;
+            for (const auto& [tag, lines] : one.take().lines)
+                out.insert(lines.begin(), lines.end());
+            return out;
+        };
+        if (testing::Test::HasFailure()) return;
+        const std::multiset<Bytes> expected = all_of(clients_[0].single);
+        EXPECT_EQ(all_of(clients_[0].cluster), expected) << history_;
     }
 
     /// Runs the operation on both sides. If `may_fail`, a leader may fail while it is under way.
