@@ -1,5 +1,6 @@
-// Where clients come in, from when on, and whose certificates they see. The ports open after the
-// import of load_definitions: before it, a publisher could get a confirm for an unroutable message.
+// Opens the application's listeners, and reports their addresses and certificates. The ports open
+// after the import of load_definitions: before it, a publisher could get a confirm for an
+// unroutable message.
 #include "broker/app/application.h"
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/cluster/shard_founding.h"

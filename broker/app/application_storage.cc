@@ -1,4 +1,4 @@
-// What the application does about a disk that hangs, damaged data and clocks that differ.
+// Handles a disk that hangs, damaged data, and clocks that differ between members.
 #include "broker/app/application.h"
 #include "broker/app/cluster/cluster_clock.h"
 #include "broker/app/cluster/cluster_server.h"
@@ -94,9 +94,9 @@ void Application::hand_over_shards(const std::vector<PeerFacts>& peers) {
     const Milliseconds now = clock_.now().monotonic;
     if (now < next_handover_) return;
     if (storage_watch_->is_stalled() && cluster_->status().leads_all_members) {
-        const auto heir = std::ranges::find_if(
+        const auto successor = std::ranges::find_if(
             peers, [](const PeerFacts& peer) { return peer.voter && has_sound_disk(peer); });
-        if (heir != peers.end()) cluster_->hand_over(heir->id);
+        if (successor != peers.end()) cluster_->hand_over(successor->id);
     }
     for (const ShardStatus& shard : core_->shard_status()) {
         if (shard.state != cluster::GroupState::leader) continue;

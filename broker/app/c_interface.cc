@@ -1,4 +1,4 @@
-// leveret/leveret.h over leveret::Broker.
+// Implements leveret/leveret.h with leveret::Broker.
 #include "broker/config/syntax/conf_file.h"
 #include "leveret/broker.h"
 #include "leveret/leveret.h"
@@ -16,7 +16,7 @@ struct leveret_broker {
 
 namespace {
 
-/// Throws std::runtime_error where it cannot start.
+/// Throws std::runtime_error if the broker cannot start.
 leveret_broker* start_broker(const char* settings) {
     leveret::BrokerOptions options;
     const auto lines = lvt::broker::parse_conf(settings ? settings : "", "settings");

@@ -24,10 +24,10 @@ struct ReplicaReport {
 };
 
 /// Parses a member's reply to "shard_status" (see QuorumControl).
-std::optional<ReplicaReport> parse_replica_report(const MemberSaid& said) {
-    if (!said.told || said.told->code != 0) return std::nullopt;
+std::optional<ReplicaReport> parse_replica_report(const MemberSaid& reply) {
+    if (!reply.told || reply.told->code != 0) return std::nullopt;
     boost::system::error_code error;
-    const boost::json::value parsed = boost::json::parse(said.told->text, error);
+    const boost::json::value parsed = boost::json::parse(reply.told->text, error);
     if (error || !parsed.is_object()) return std::nullopt;
     const boost::json::object& row = parsed.get_object();
     const auto* const state = row.if_contains("Raft State");
@@ -36,7 +36,7 @@ std::optional<ReplicaReport> parse_replica_report(const MemberSaid& said) {
     if (state == nullptr || term == nullptr || last == nullptr) return std::nullopt;
     if (!state->is_string() || !term->is_int64() || !last->is_int64()) return std::nullopt;
     return ReplicaReport{
-        said.id,
+        reply.id,
         state->get_string() == "leader",
         static_cast<std::uint64_t>(term->get_int64()),
         static_cast<std::uint64_t>(last->get_int64())};
@@ -53,8 +53,8 @@ std::optional<ShardStatus> own_replica(const Core& core, cluster::NodeId shard) 
 std::optional<std::uint64_t> find_read_index(
     const Core& core, cluster::NodeId shard, const std::vector<MemberSaid>& replies) {
     std::vector<ReplicaReport> reports;
-    for (const MemberSaid& said : replies)
-        if (const auto report = parse_replica_report(said)) reports.push_back(*report);
+    for (const MemberSaid& reply : replies)
+        if (const auto report = parse_replica_report(reply)) reports.push_back(*report);
     if (const auto own = own_replica(core, shard))
         reports.push_back(
             {core.topology().node(),

@@ -18,14 +18,14 @@ namespace lvt::broker {
 class CatchUpBarrier {
 public:
     struct Outcome {
-        /// False if no majority of the cluster has answered.
+        /// It is false if no majority of the cluster has replied.
         bool has_definitions = true;
         /// These shards have no leader, or this node's replica has not caught up with it in time.
         std::set<cluster::NodeId> lagging;
     };
     using Done = std::function<void(const Outcome&)>;
 
-    /// The references must outlive it and every wait.
+    /// The references must outlive the barrier and every wait.
     CatchUpBarrier(const Core& core, CoreThread& thread, Members members)
         : core_(core), thread_(thread), members_(std::move(members)), timer_(thread.loop()) {}
 

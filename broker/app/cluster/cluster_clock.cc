@@ -24,7 +24,7 @@ void ClusterClock::take_readings(Milliseconds now, const std::vector<PeerFacts>&
         if (!peer.running || !peer.facts || peer.facts->message_clock_ms == 0) continue;
         const ToldFacts& facts = *peer.facts;
         const auto known = readings_.find(peer.id);
-        // A report that repeats is older than it was at the last check.
+        // A repeated report is stale, so the earlier reading stays.
         const bool repeats =
             known != readings_.end() && known->second.reported_ms == facts.clock_ms;
         readings[peer.id] = repeats ? known->second
@@ -52,7 +52,7 @@ std::optional<Milliseconds> ClusterClock::check(
     const Milliseconds now = own.now.monotonic;
     take_readings(now, peers);
     const bool is_first = std::exchange(is_first_, false);
-    // A member that starts has no say against one whose clock has been running.
+    // The clock of a member that has been running takes precedence over that of one that starts.
     const Milliseconds uptime = is_first ? Milliseconds::min() : own.uptime - now;
     const Reading self{own.message_time - now, own.now.wall - now, uptime};
     Milliseconds target = median(self, &Reading::message);

@@ -61,11 +61,11 @@ void FailureResponse::hand_over_shards(const std::vector<NodeId>& candidates) {
     for (const ShardStatus& shard : core_.shard_status()) {
         const ShardPlace& place = core_.topology().shards().at(shard.shard);
         if (place.server != core_.topology().node()) continue;
-        const auto heir = std::ranges::find_if(candidates, [&](NodeId id) {
+        const auto successor = std::ranges::find_if(candidates, [&](NodeId id) {
             const ShardPlace::Member* const member = place.find(id);
             return member && member->part == ShardPart::keeps && member->votes && member->online;
         });
-        if (heir != candidates.end()) handovers.push_back({shard.shard, *heir});
+        if (successor != candidates.end()) handovers.push_back({shard.shard, *successor});
     }
     for (const HandOverShard& handover : handovers) {
         log_.log(

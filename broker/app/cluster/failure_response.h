@@ -1,5 +1,5 @@
-// FailureResponse: what a node does when the cluster loses a member or a single link. It runs on
-// the core's thread.
+// FailureResponse decides what a node does when the cluster loses a member or a single link. It
+// runs on the core's thread.
 #pragma once
 
 #include "broker/app/cluster/cluster_server.h"
@@ -14,7 +14,7 @@ namespace lvt::broker {
 
 class FailureResponse {
 public:
-    /// All arguments must outlive it.
+    /// All arguments must outlive this object.
     FailureResponse(
         const Core& core, CoreThread& thread, ClusterServer& cluster, const Clock& clock,
         LogSink& log)

@@ -246,7 +246,7 @@ bool MemberReplacement::are_replicas_complete(cluster::NodeId old) const {
         if (place.find(old) == nullptr) continue;
         // The shard's leader reports the departure only after the other replicas have committed it.
         if (place.has(old) || place.keepers() < ShardPlace::kCopies) return false;
-        // Only a leader that serves is known to have every message.
+        // Only an active leader is known to have every message.
         if (place.server == cluster::NodeId{}) return false;
         if (place.has(self) && !place.find(self)->votes) return false;
     }

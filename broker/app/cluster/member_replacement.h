@@ -59,7 +59,7 @@ private:
     /// Blocks until the payload is durable. Returns false if the node stops.
     bool store_rescued(Bytes payload);
     void on_rescued(OldMember& old, const Result<void>& result);
-    /// Makes this node the home of the queues.
+    /// Makes this node the owner of the queues.
     void take_over(OldMember& old, const std::vector<const QueueEntry*>& queues);
     /// Moves the replicas of a member that has to stay in the cluster to other nodes.
     void release_replicas(OldMember& old);

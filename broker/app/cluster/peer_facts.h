@@ -1,4 +1,4 @@
-// The facts that the other members have last reported, decoded.
+// Decodes the facts that the other members have last reported.
 #pragma once
 
 #include "broker/management/api/node_facts.h"
@@ -15,7 +15,7 @@ struct PeerFacts {
     cluster::NodeId id;
     bool running = false;
     bool voter = false;
-    /// Nothing if the member has not reported since this node started.
+    /// It is empty if the member has not reported since this node started.
     std::optional<ToldFacts> facts;
 };
 

@@ -45,7 +45,7 @@ public:
     bool can_be_replaced(const Peers& peers, const Shards& shards) const;
     /// Returns true if can_be_replaced() may be acted on.
     bool is_announced(Milliseconds now) const { return now >= damaged_at_ + kAnnouncement; }
-    /// Returns a member with a sound disk that can lead the shard. Successive calls rotate.
+    /// Returns a member with a healthy disk that can lead the shard. Successive calls rotate.
     std::optional<cluster::NodeId> choose_leader(const ShardPlace& shard, const Peers& peers);
 
     /// Adds this member's part to its facts. `stored` must be nothing until observe() has run

@@ -12,13 +12,13 @@ namespace lvt::broker {
 
 namespace {
 
-/// How long the first clients wait for shards where nobody founds them.
-constexpr Milliseconds kFoundingPatience{5000};
-/// Between the first further shards; twice as long with each one that a node has.
+/// The first clients wait at most this long for shards to be created.
+constexpr Milliseconds kShardFoundingTimeout{5000};
+/// This is the initial interval between further shards. It doubles with each such shard per node.
 constexpr Milliseconds kFurtherInterval{1000};
 constexpr std::size_t kDoublingsMax = 20;
 /// A node that the configuration expects may run an earlier version. It has this long to join.
-constexpr Milliseconds kLevelPatience{30'000};
+constexpr Milliseconds kFeatureLevelTimeout{30'000};
 
 bool all_know_level(const ClusterStatus& cluster) {
     return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
@@ -29,7 +29,7 @@ bool all_know_level(const ClusterStatus& cluster) {
     });
 }
 
-bool all_say(const ClusterStatus& cluster, bool ToldFacts::*knows) {
+bool all_members_report(const ClusterStatus& cluster, bool ToldFacts::*knows) {
     return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
         if (node.id == cluster.self_id) return true;
         const auto facts = decode_node_facts(node.facts);
@@ -45,13 +45,13 @@ Replicate ShardFounding::wanted() const {
 
 bool ShardFounding::is_possible(const ClusterStatus& cluster) const {
     const std::size_t nodes = cluster.nodes.size();
-    // Two of three found a cluster. The third one gets its share when it comes.
+    // Two of three nodes can form a cluster. The third one gets its replicas when it joins.
     if (nodes < 2 || std::max(nodes, cluster.nodes_wanted) < ShardPlace::kCopies) return false;
-    return all_say(cluster, &ToldFacts::knows_shards);
+    return all_members_report(cluster, &ToldFacts::knows_shards);
 }
 
 void ShardFounding::note_versions() {
-    all_know_policy_ = all_say(cluster_.status(), &ToldFacts::replicates_by_policy);
+    all_know_policy_ = all_members_report(cluster_.status(), &ToldFacts::replicates_by_policy);
     core_.note_policy_known(all_know_policy_);
 }
 
@@ -60,8 +60,8 @@ void ShardFounding::raise_feature_level(const ClusterStatus& cluster) {
     if (!cluster.leads_all_members || !all_know_level(cluster)) return;
     if (!core_.topology().applied().seeded) return;
     const Milliseconds now = clock_.now().monotonic;
-    if (!level_patience_ends_) level_patience_ends_ = now + kLevelPatience;
-    if (cluster.nodes.size() < cluster.nodes_wanted && now < *level_patience_ends_) return;
+    if (!level_deadline_) level_deadline_ = now + kFeatureLevelTimeout;
+    if (cluster.nodes.size() < cluster.nodes_wanted && now < *level_deadline_) return;
     level_proposed_ = true;
     log_.log(
         LogLevel::info,
@@ -76,7 +76,7 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     if (!core_.topology().applied().seeded) return;
     raise_feature_level(cluster_.status());
     const auto& shards = core_.topology().shards();
-    const QueueMigration& old_queues = move_in_.look(core_.topology(), wanted());
+    const QueueMigration& old_queues = migration_.look(core_.topology(), wanted());
     ChangeDefinitions change{old_queues.moves, {}};
     std::ranges::move(
         place_shards(shards, members, old_queues.alone, sharing_.bereaved()),
@@ -87,11 +87,11 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     if (wanted() != Replicate::none && is_possible(cluster_.status())) {
         const bool further = all_know_policy_ && clock_.now().monotonic >= next_further_;
         if (auto found = found_shards(shards, members, random_, old_queues.alone, further)) {
-            if (further) put_off_further(members.size());
+            if (further) defer_further_shards(members.size());
             change.commands.push_back(std::move(*found));
         }
     }
-    // A cluster of an earlier version has what its nodes' files say.
+    // A cluster of an earlier version has no stored value, so it gets that of the configuration.
     if (config_.replicate && !agreed_replicate(core_.topology()) &&
         (all_know_policy_ || config_.replicate != Replicate::policy))
         change.commands.emplace_back(replicate_parameter(*config_.replicate));
@@ -102,8 +102,8 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     thread_.administer(std::move(change), [this](const AdminReply&) { proposed_ = false; });
 }
 
-/// Each change of policies may want one, and they stay.
-void ShardFounding::put_off_further(std::size_t nodes) {
+/// Each change of policies may ask for another shard, and shards are permanent, so this backs off.
+void ShardFounding::defer_further_shards(std::size_t nodes) {
     const auto& shards = core_.topology().shards();
     const auto count = static_cast<std::size_t>(
         std::ranges::count_if(shards, [](const auto& one) { return is_further_shard(one.first); }));
@@ -128,8 +128,8 @@ bool ShardFounding::is_awaited() {
     if (!awaits_versions() && !awaits_shards() && !awaits_feature_level()) return false;
     look();
     const Milliseconds now = clock_.now().monotonic;
-    if (!patience_ends_) patience_ends_ = now + kFoundingPatience;
-    return now < *patience_ends_;
+    if (!founding_deadline_) founding_deadline_ = now + kShardFoundingTimeout;
+    return now < *founding_deadline_;
 }
 
 bool ShardFounding::awaits_support(const std::vector<MetadataCommand>& commands) {
@@ -138,7 +138,8 @@ bool ShardFounding::awaits_support(const std::vector<MetadataCommand>& commands)
     };
     if (cluster_.node().starts != 1 || std::ranges::all_of(commands, is_supported)) return false;
     const Milliseconds now = clock_.now().monotonic;
-    if (!support_awaited_until_) support_awaited_until_ = now + kLevelPatience + kFoundingPatience;
+    if (!support_awaited_until_)
+        support_awaited_until_ = now + kFeatureLevelTimeout + kShardFoundingTimeout;
     return now < *support_awaited_until_;
 }
 
@@ -155,20 +156,20 @@ bool ShardFounding::awaits_feature_level() const {
     return cluster.nodes.size() >= cluster.nodes_wanted && all_know_level(cluster);
 }
 
-/// A blank node's definitions may say what nodes of earlier versions would refuse.
+/// The definitions that a blank node imports may contain what nodes of earlier versions reject.
 bool ShardFounding::awaits_versions() const {
     return !config_.load_definitions.empty() && cluster_.node().starts == 1 && !all_know_policy_;
 }
 
 void ShardFounding::warn() const {
-    const auto agreed = agreed_replicate(core_.topology());
-    if (!agreed || !config_.replicate || agreed == config_.replicate) return;
+    const auto committed = agreed_replicate(core_.topology());
+    if (!committed || !config_.replicate || committed == config_.replicate) return;
     log_.log(
         LogLevel::warning,
         "cluster: the file says cluster.replicate = {}, but the cluster has agreed on {}, and that "
         "counts. `leveret ctl set_global_parameter {} '\"{}\"'` changes it for all nodes",
         name_of(*config_.replicate),
-        name_of(*agreed),
+        name_of(*committed),
         kReplicateParameter,
         name_of(*config_.replicate));
 }

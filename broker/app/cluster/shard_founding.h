@@ -1,5 +1,5 @@
-// ShardFounding: replicated queues need shards, and shards need nodes that know of them. The node that leads the cluster's definitions founds
-// them, and gives a share to who joins.
+// ShardFounding creates the shards that replicated queues need, once all nodes support them. The
+// leader of the metadata group creates them, and assigns replicas to nodes that join.
 #pragma once
 
 #include "broker/app/cluster/cluster_server.h"
@@ -13,10 +13,10 @@
 
 namespace lvt::broker {
 
-/// The core's thread.
+/// All calls are made on the core's thread.
 class ShardFounding {
 public:
-    /// All must outlive it.
+    /// All arguments must outlive this object.
     ShardFounding(
         const Config& config, Core& core, CoreThread& thread, const ClusterServer& cluster,
         Random& random, const Clock& clock, LogSink& log)
@@ -28,28 +28,30 @@ public:
           clock_(clock),
           log_(log) {}
 
-    /// The core is to know what the other nodes know.
+    /// Tells the core whether all members support replication by policy.
     void note_versions();
-    /// This node leads, or the members have changed: who was removed is replaced.
+    /// Is called when this node becomes the metadata leader, or when the members change. Proposes
+    /// new shards, and replacements for the replicas of removed members.
     void on_leading(const std::vector<cluster::NodeId>& members);
-    /// Once in a while: other nodes may have been upgraded.
+    /// Must be called periodically, because other nodes may have been upgraded.
     void look();
-    /// What clients declare before there are shards would live on one node. For some seconds that is worth waiting.
+    /// Returns whether clients should still wait. A queue that is declared before there are shards
+    /// would have only one copy, which justifies a delay of some seconds.
     bool is_awaited();
     /// Returns whether an import should wait, because it needs a feature level that a new cluster
     /// is about to reach. The wait is bounded, and the import then leaves those definitions out.
     bool awaits_support(const std::vector<MetadataCommand>& commands);
-    /// The cluster may have agreed on another value than the file has.
+    /// Logs a warning if the cluster's cluster.replicate differs from the configuration file's.
     void warn() const;
 
 private:
-    /// For new queues.
+    /// Returns which new queues are replicated.
     Replicate wanted() const;
-    /// There are enough nodes, or there will be, and all know what a shard is.
+    /// Returns whether there are, or will be, enough nodes, and all of them support shards.
     bool is_possible(const ClusterStatus& cluster) const;
     /// Proposes this build's feature level if this node leads and every member has reported it.
     void raise_feature_level(const ClusterStatus& cluster);
-    void put_off_further(std::size_t nodes);
+    void defer_further_shards(std::size_t nodes);
     bool awaits_shards() const;
     bool awaits_versions() const;
     bool awaits_feature_level() const;
@@ -65,14 +67,14 @@ private:
     bool level_proposed_ = false;
     std::optional<Milliseconds> support_awaited_until_;
     /// Until this monotonic time, expected nodes that have not joined yet hold the level back.
-    std::optional<Milliseconds> level_patience_ends_;
-    MigrationWatch move_in_;
+    std::optional<Milliseconds> level_deadline_;
+    MigrationWatch migration_;
     ShardSharing sharing_;
     /// See ToldFacts::replicates_by_policy.
     bool all_know_policy_ = false;
-    /// Monotonic: until then no node founds a further shard.
+    /// No further shard is created before this monotonic time.
     Milliseconds next_further_{0};
-    std::optional<Milliseconds> patience_ends_;
+    std::optional<Milliseconds> founding_deadline_;
 };
 
 }  // namespace lvt::broker

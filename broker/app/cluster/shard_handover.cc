@@ -9,7 +9,7 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr Milliseconds kHandoverPatience{60'000};
+constexpr Milliseconds kReplicaHandoverTimeout{60'000};
 
 }  // namespace
 
@@ -23,7 +23,7 @@ void ShardHandover::begin(
             return shard.second.has(topology.node());
         });
     };
-    timer_.await(kHandoverPatience, is_relieved, std::move(done));
+    timer_.await(kReplicaHandoverTimeout, is_relieved, std::move(done));
 }
 
 }  // namespace lvt::broker

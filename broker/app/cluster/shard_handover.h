@@ -1,4 +1,5 @@
-// ShardHandover: before a node leaves its cluster, others come to have the queues that it keeps with them. The core's thread only.
+// ShardHandover moves this node's replicas to other members before the node leaves its cluster. It
+// runs on the core's thread.
 #pragma once
 
 #include "broker/app/node/condition_timer.h"
@@ -12,11 +13,12 @@ namespace lvt::broker {
 
 class ShardHandover {
 public:
-    /// Both must outlive it.
+    /// Both arguments must outlive this object.
     ShardHandover(const Core& core, CoreThread& thread)
         : core_(core), thread_(thread), timer_(thread.loop()) {}
 
-    /// The cluster's other members are `others`. `done` is called once: false where they do not have all in time. What has begun goes on then.
+    /// `others` are the cluster's other members. Calls `done` once, with false if the replicas have
+    /// not moved in time. Moves that have begun continue in that case.
     void begin(const std::vector<cluster::NodeId>& others, std::function<void(bool)> done);
 
 private:

@@ -1,5 +1,5 @@
-// VersionGate: keeps nodes out of the cluster that are too old for its feature level. It runs on
-// the cluster's thread.
+// VersionGate keeps nodes out of the cluster that are too old for its feature level. It runs on the
+// cluster's thread.
 #pragma once
 
 #include "broker/core/api/feature_level.h"

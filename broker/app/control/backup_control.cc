@@ -16,7 +16,7 @@ constexpr int kBackupUsage = 64;
 constexpr int kBackupUnavailable = 69;
 constexpr int kBackupFailed = 70;
 
-/// Or the same.
+/// Returns whether `path` is `directory` or lies below it.
 bool is_inside(const std::filesystem::path& path, const std::filesystem::path& directory) {
     std::error_code error;
     const std::filesystem::path inner = std::filesystem::weakly_canonical(path, error);

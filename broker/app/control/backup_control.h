@@ -1,4 +1,4 @@
-// BackupControl: the verb `backup` of `leveret ctl`. The core's thread only.
+// BackupControl handles `leveret ctl backup` on the core's thread.
 #pragma once
 
 #include "broker/app/cluster/catch_up_barrier.h"
@@ -23,7 +23,7 @@ public:
           data_dir_(std::move(data_dir)),
           store_(std::move(store)) {}
 
-    /// `done` is called once. False, and nothing is called: no such verb.
+    /// Calls `done` once, or returns false without calling it if the verb is another one.
     bool operate(
         const std::string& verb, const boost::json::object& args, ControlHandler::Done& done);
 

@@ -11,7 +11,7 @@ namespace {
 std::function<void(OwnedFd)> on_loop(EventLoop& loop, const std::function<void(OwnedFd)>& take) {
     if (!take) return nullptr;
     return [&loop, take](OwnedFd socket) {
-        // What is posted must be copyable.
+        // A posted function must be copyable.
         auto shared = std::make_shared<OwnedFd>(std::move(socket));
         loop.post([take, shared] { take(std::move(*shared)); });
     };
@@ -41,9 +41,9 @@ Result<void> ControlThread::start(
 }
 
 void ControlThread::control(const std::string& verb, const boost::json::object& args, Done done) {
-    // `answer` goes before the loop.
-    Done kept = [loop = loop_, answer = std::move(done)](ControlAnswer said) {
-        answer(std::move(said));
+    // `answer` must be destroyed before the loop.
+    Done kept = [loop = loop_, answer = std::move(done)](ControlAnswer reply) {
+        answer(std::move(reply));
     };
     if (parts_.aside && parts_.aside(verb, args, kept)) return;
     parts_.core_loop.post(

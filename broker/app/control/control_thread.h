@@ -1,4 +1,5 @@
-// ControlThread: the control socket on a thread of its own, so that long requests are read, and long answers written, while the core goes on.
+// ControlThread runs the control socket on a thread of its own, so that long requests and replies
+// do not block the core.
 #pragma once
 
 #include "broker/ctl/control_server.h"
@@ -16,19 +17,20 @@ namespace lvt::broker {
 class ControlThread final : ControlHandler {
 public:
     struct Parts {
-        /// Where `handler` and the takers of sockets are called.
+        /// `handler`, `speaks_http` and `speaks_amqp` are called on this loop.
         EventLoop& core_loop;
         ControlHandler& handler;
-        /// Asked first, on this thread; true: it does it, and calls `done`. May be null.
+        /// Gets each request first, on the control thread. It returns true if it handles the
+        /// request and will call `done`. It may be null.
         std::function<bool(const std::string& verb, const boost::json::object& args, Done& done)>
             aside;
         ControlServer::SpeaksHttp speaks_http;
         ControlServer::SpeaksAmqp speaks_amqp;
     };
 
-    /// All of them must outlive it.
+    /// The references in `parts` must outlive this object.
     explicit ControlThread(Parts parts) : parts_(std::move(parts)) {}
-    /// What was answered is written first.
+    /// Writes the replies that are ready, and then joins the thread.
     ~ControlThread() override;
 
     [[nodiscard]] Result<void> start(
@@ -38,7 +40,7 @@ private:
     void control(const std::string& verb, const boost::json::object& args, Done done) override;
 
     const Parts parts_;
-    /// Answers that are still to come hold it, too: clients' sockets belong to it.
+    /// Pending replies share ownership of the loop, because the clients' sockets belong to it.
     const std::shared_ptr<EventLoop> loop_ = std::make_shared<EventLoop>();
     std::unique_ptr<ControlServer> server_;
     std::thread thread_;

@@ -14,10 +14,10 @@ namespace json = boost::json;
 
 namespace {
 
-// Exit codes of rabbitmqctl.
+// These are rabbitmqctl's exit codes.
 constexpr int kMessageData = 65;
 constexpr int kMessageUnavailable = 69;
-/// Octets of a body that are shown.
+/// At most this many bytes of a body are shown.
 constexpr std::size_t kShownMax = 1000;
 
 constexpr std::string_view kMessageVerbs[] = {
@@ -28,7 +28,7 @@ Bytes text_arg(const json::object& args, std::string_view key) {
     return value && value->is_string() ? Bytes(value->get_string()) : Bytes();
 }
 
-/// All, where none is given.
+/// Returns the maximum if the request has no count.
 std::uint64_t count_arg(const json::object& args) {
     const json::value* const value = args.if_contains("count");
     boost::system::error_code error;

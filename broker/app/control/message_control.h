@@ -1,4 +1,4 @@
-// MessageControl: verbs of `leveret ctl` for the messages of one queue that lives here.
+// MessageControl handles the verbs of `leveret ctl` for the messages of a queue on this node.
 #pragma once
 
 #include "broker/core/api/admin_request.h"
@@ -14,11 +14,11 @@ namespace lvt::broker {
 
 class MessageControl {
 public:
-    /// It must outlive what is under way.
+    /// `thread` must outlive all requests in progress.
     explicit MessageControl(CoreThread& thread) : thread_(thread) {}
 
     static bool knows(std::string_view verb);
-    /// Requires that it knows the verb. `done` is called once.
+    /// Requires knows(verb). Calls `done` once.
     void operate(
         const std::string& verb, const boost::json::object& args, const ControlHandler::Done& done);
 

@@ -11,7 +11,7 @@ namespace json = boost::json;
 
 namespace {
 
-constexpr int kHomeUnavailable = 69;
+constexpr int kOwnerUnavailable = 69;
 
 }  // namespace
 
@@ -33,15 +33,17 @@ bool ask_home(
         InquiryKind::control,
         json::serialize(json::object{{"verb", question.verb}, {"args", question.args}}),
         queue->server,
-        [done, otherwise = std::move(otherwise), name = queue->name](std::vector<MemberSaid> said) {
-            if (!said.empty() && said.front().told) return done(answer_of(*said.front().told));
+        [done, otherwise = std::move(otherwise), name = queue->name](
+            std::vector<MemberSaid> replies) {
+            if (!replies.empty() && replies.front().told)
+                return done(answer_of(*replies.front().told));
             if (otherwise) return otherwise();
             done(ControlAnswer::refusal(
                 fmt::format(
                     "queue '{}' lives at {}, which is down",
                     name,
-                    said.empty() ? "a node" : said.front().node),
-                kHomeUnavailable));
+                    replies.empty() ? "a node" : replies.front().node),
+                kOwnerUnavailable));
         });
     return true;
 }

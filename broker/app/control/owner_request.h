@@ -1,4 +1,5 @@
-// What concerns one queue is done by the node that serves it, whichever node was asked. The core's thread only.
+// Forwards a control request about one queue to the queue's leader or owner. All calls are made on
+// the core's thread.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -18,13 +19,14 @@ struct OwnerRequest {
     const boost::json::object& args;
 };
 
-/// False: the queue is here, or unknown, or another member asks already ("local"). Else the node that serves it answers `done`. `otherwise` is done where that node is
-/// down; null: that is refused.
+/// Returns false if the queue is here or unknown, or if another member has forwarded the request
+/// ("local"). Otherwise `done` gets the reply of the queue's node. If that node is down,
+/// `otherwise` is called; if it is null, the request fails.
 bool ask_home(
     const Topology& topology, const Members& members, const OwnerRequest& question,
     const ControlHandler::Done& done, std::function<void()> otherwise);
 
-/// As the other node would have answered ctl.
+/// Converts another member's reply into the reply for ctl.
 ControlAnswer answer_of(const MemberSaid::Told& told);
 
 }  // namespace lvt::broker

@@ -21,12 +21,12 @@ namespace {
 
 namespace json = boost::json;
 
-// Exit codes of rabbitmqctl.
+// These are rabbitmqctl's exit codes.
 constexpr int kDataFault = 65;
 constexpr int kRefused = 69;
 constexpr auto kParameterPresent = ChangeDefinitions::Require::present;
 
-/// Of RabbitMQ's and its plugins', here or not.
+/// These are the components of RabbitMQ and its plugins, whether they are implemented here or not.
 constexpr std::string_view kComponents[] = {
     "vhost-limits",
     "operator_policy",
@@ -44,7 +44,7 @@ std::vector<std::string> words_of(const json::object& args) {
     return out;
 }
 
-/// The JSON that a parameter has as its value.
+/// Parses the JSON value of a parameter.
 Result<json::value> value_of_text(std::string_view text) {
     boost::system::error_code error;
     json::value value = json::parse(json::string_view(text), error);
@@ -60,7 +60,7 @@ bool ParameterControl::operate(
     const Bytes vhost = named && named->is_string() ? Bytes(named->get_string()) : Bytes("/");
     if (list(verb, vhost, done)) return true;
     Words words = words_of(args);
-    // As many as any of them has.
+    // No verb has more than three arguments.
     words.resize(std::max<std::size_t>(words.size(), 3));
     if (verb == "set_cluster_name")
         set_global(
@@ -132,7 +132,7 @@ void ParameterControl::set_global(
         done);
 }
 
-/// What definitions can hold can be set one by one.
+/// Sets the parameter by importing it, so it accepts whatever a definitions file may contain.
 void ParameterControl::set(
     const Bytes& vhost, const Words& words, const ControlHandler::Done& done) {
     Result<json::value> value = value_of_text(words[2]);
@@ -150,7 +150,7 @@ void ParameterControl::set(
     if (read->commands.empty() || std::ranges::find(kComponents, words[0]) == std::end(kComponents))
         return done(ControlAnswer::refusal(
             fmt::format("Validation failed\n\ncomponent {} not found\n", words[0]), kRefused));
-    // One that is kept and does nothing.
+    // The operator is warned about a parameter that is stored but has no effect.
     json::array warnings;
     for (const std::string& line : read->ignored) warnings.push_back(json_text(line));
     send(
@@ -168,7 +168,7 @@ void ParameterControl::clear(
         return send({DeletePolicy{vhost, words[1], true}}, kParameterPresent, done);
     if (words[0] == "vhost-limits" && words[1] == "limits")
         return send({PutLimits{false, vhost, {}}}, kParameterPresent, done);
-    // One that is kept for a part that is not here.
+    // Parameters of the other components are stored as global parameters.
     if (auto kept = global_name({vhost, words[0], words[1]}))
         return send({DeleteGlobalParameter{std::move(*kept)}}, kParameterPresent, done);
     done(ControlAnswer::refusal("Parameter does not exist", kRefused));

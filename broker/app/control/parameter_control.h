@@ -1,4 +1,5 @@
-// ParameterControl: verbs about runtime parameters, global ones, the cluster's name and feature flags. The core's thread only.
+// ParameterControl handles the verbs for runtime parameters, global parameters, the cluster's name
+// and feature flags. It runs on the core's thread.
 #pragma once
 
 #include "broker/auth/password_rule.h"
@@ -16,7 +17,8 @@ namespace lvt::broker {
 
 class ParameterControl {
 public:
-    /// All must outlive it and what it has begun. `cluster_name`: the one that holds as long as nobody has set another.
+    /// The references must outlive this object and its requests. `cluster_name` applies until an
+    /// operator sets another name.
     ParameterControl(
         const Core& core, CoreThread& thread, std::string cluster_name, std::string version)
         : core_(core),
@@ -24,7 +26,8 @@ public:
           cluster_name_(std::move(cluster_name)),
           version_(std::move(version)) {}
 
-    /// `args` as AdminControl::administer() has them. False, and nothing is called: no such verb.
+    /// `args` has the same form as for AdminControl::administer(). Returns false without calling
+    /// `done` if the verb is another one.
     bool operate(
         const std::string& verb, const boost::json::object& args, const ControlHandler::Done& done);
 

@@ -6,7 +6,7 @@ namespace json = boost::json;
 
 namespace {
 
-/// What everything matches need not be looked for.
+/// This pattern matches every name, so it is not evaluated.
 constexpr std::string_view kAnyName = ".*";
 
 Result<std::optional<Regex>> pattern_argument(const json::object& args, std::string_view key) {

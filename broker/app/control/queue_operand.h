@@ -1,4 +1,4 @@
-// The queue that an operator's verb names.
+// Reads the arguments with which a control request names queues.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -10,13 +10,13 @@
 
 namespace lvt::broker {
 
-/// Empty: it is not there, or no text.
+/// Returns an empty string if the argument is absent or not a string.
 Bytes text_argument(const boost::json::object& args, std::string_view key);
-/// Null: there is none of that name.
+/// Returns null if the queue does not exist.
 const QueueEntry* queue_argument(const Topology& topology, const boost::json::object& args);
-/// Of type quorum, or kept by several nodes.
+/// Returns whether the queue is a quorum queue or is replicated.
 bool has_quorum(const QueueEntry& queue);
-/// "type", "vhost_pattern" and "queue_pattern". invalid: a pattern that is none.
+/// Reads "type", "vhost_pattern" and "queue_pattern". Fails with `invalid` for a malformed pattern.
 Result<QueueChoice> choice_argument(const boost::json::object& args);
 
 }  // namespace lvt::broker

@@ -19,13 +19,13 @@ using cluster::NodeId;
 
 namespace {
 
-// Exit codes of rabbitmq-queues.
+// These are the exit codes of rabbitmq-queues.
 constexpr int kQuorumData = 65;
 constexpr int kQuorumRefused = 69;
-/// For leaders to change, however busy the nodes are.
-constexpr Milliseconds kRebalancePatience{15'000};
-/// A node that has not handed over by then is asked again.
-constexpr Milliseconds kAskAgain{2000};
+/// A rebalance waits this long for the leaders to change, which allows for busy nodes.
+constexpr Milliseconds kRebalanceTimeout{15'000};
+/// The request is repeated if a node has not transferred its leadership within this time.
+constexpr Milliseconds kRebalanceRetryInterval{2000};
 
 ControlAnswer refused_with(std::string text) {
     return ControlAnswer::refusal(std::move(text), kQuorumRefused);
@@ -44,7 +44,7 @@ std::string_view state_name(const ShardStatus& status) {
     return "follower";
 }
 
-/// Of a member that says nothing of itself but its state.
+/// Returns the row of a member of which only the state is known.
 json::object status_row(const std::string& node, json::value state) {
     return {
         {"Node Name", node},
@@ -67,17 +67,18 @@ json::object status_row(const std::string& node, const ShardStatus& status) {
     return out;
 }
 
-/// What a member answered to "shard_status", under the name by which this node knows it.
-json::object told_row(const MemberSaid& said) {
-    if (!said.told) return status_row(said.node, json::array{"nodedown", json::value(said.node)});
+/// Converts a member's reply to "shard_status" into a row, with this node's name for the member.
+json::object member_status_row(const MemberSaid& reply) {
+    if (!reply.told)
+        return status_row(reply.node, json::array{"nodedown", json::value(reply.node)});
     boost::system::error_code error;
-    json::value row = json::parse(said.told->text, error);
-    if (said.told->code != 0 || error || !row.is_object()) return status_row(said.node, "noproc");
-    row.get_object()["Node Name"] = said.node;
+    json::value row = json::parse(reply.told->text, error);
+    if (reply.told->code != 0 || error || !row.is_object()) return status_row(reply.node, "noproc");
+    row.get_object()["Node Name"] = reply.node;
     return std::move(row.get_object());
 }
 
-/// [[["Node name", NODE], ["Number of quorum queues", COUNT], ...], ...], as RabbitMQ has it.
+/// Returns RabbitMQ's form: [[["Node name", NODE], ["Number of quorum queues", COUNT], ...], ...].
 json::array leader_table(
     const Topology& topology, const QueueChoice& choice, const std::string& node) {
     struct Led {
@@ -131,7 +132,7 @@ void QuorumControl::quorum_status(const json::object& args, const ControlHandler
         return done(refused_with("Cannot get quorum status of a classic queue"));
     if (!queue->shard) {
         if (ask_home(core_.topology(), members_, {"quorum_status", args}, done, nullptr)) return;
-        // One node alone has no log to agree on.
+        // A queue that is not replicated has no Raft log.
         return done({json::array{status_row(node_, "leader")}, {}, 0});
     }
     const NodeId shard = queue->home;
@@ -141,19 +142,19 @@ void QuorumControl::quorum_status(const json::object& args, const ControlHandler
         InquiryKind::control,
         json::serialize(question),
         std::nullopt,
-        [this, shard, done](const std::vector<MemberSaid>& said) {
+        [this, shard, done](const std::vector<MemberSaid>& replies) {
             json::array rows;
             const auto place = core_.topology().shards().find(shard);
             if (place == core_.topology().shards().end()) return done(refused_with("not_found"));
             const std::vector<ShardStatus> own = core_.shard_status();
             for (const ShardPlace::Member& member : place->second.members) {
                 if (member.part == ShardPart::left) continue;
-                const auto told = std::ranges::find(said, member.id, &MemberSaid::id);
+                const auto reply = std::ranges::find(replies, member.id, &MemberSaid::id);
                 const auto here = std::ranges::find(own, shard, &ShardStatus::shard);
                 if (member.id == members_.self && here != own.end())
                     rows.push_back(status_row(node_, *here));
-                else if (told != said.end())
-                    rows.push_back(told_row(*told));
+                else if (reply != replies.end())
+                    rows.push_back(member_status_row(*reply));
                 else
                     rows.push_back(status_row(
                         member.id == members_.self ? node_ : Bytes(member.name), "noproc"));
@@ -216,7 +217,8 @@ void QuorumControl::rebalance(const json::object& args, const ControlHandler::Do
             if (shard != shards.end() && shard->second.server != one.to) left.push_back(one);
         }
         const Milliseconds now = SystemClock().now().monotonic;
-        if (!left.empty() && (asked_at == Milliseconds::min() || now - asked_at >= kAskAgain)) {
+        if (!left.empty() &&
+            (asked_at == Milliseconds::min() || now - asked_at >= kRebalanceRetryInterval)) {
             asked_at = now;
             hand_over(
                 left,
@@ -226,7 +228,7 @@ void QuorumControl::rebalance(const json::object& args, const ControlHandler::Do
         }
         return left.empty();
     };
-    timer_.await(kRebalancePatience, holds, [this, done, choice = std::move(*choice)](bool) {
+    timer_.await(kRebalanceTimeout, holds, [this, done, choice = std::move(*choice)](bool) {
         rebalances_ = false;
         done({leader_table(core_.topology(), choice, node_), {}, 0});
     });
@@ -246,7 +248,7 @@ void QuorumControl::reclaim_memory(const json::object& args, const ControlHandle
     if (!queue) return done(refused_with("not_found"));
     if (!has_quorum(*queue))
         return done(refused_with("This operation is not applicable to classic queues"));
-    // What one node alone keeps of its queues is bounded by itself.
+    // A queue that is not replicated has no Raft log to shorten.
     if (!queue->shard) return done({true, {}, 0});
     const NodeId shard = queue->home;
     const json::object question{
@@ -259,7 +261,7 @@ void QuorumControl::reclaim_memory(const json::object& args, const ControlHandle
 }
 
 void QuorumControl::shorten_shard_log(NodeId shard, const ControlHandler::Done& done) {
-    // A node that keeps nothing of it has nothing to do.
+    // A node without a replica of the shard has nothing to do, and succeeds too.
     thread_.administer(ShortenShardLog{shard}, [done](const AdminReply&) { done({true, {}, 0}); });
 }
 

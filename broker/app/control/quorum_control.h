@@ -1,4 +1,5 @@
-// QuorumControl: verbs of `rabbitmq-queues` that look at replicated queues or move their leaders. The core's thread only.
+// QuorumControl handles the verbs of `rabbitmq-queues` that inspect replicated queues or move their
+// leaders. It runs on the core's thread.
 #pragma once
 
 #include "broker/app/node/condition_timer.h"
@@ -15,7 +16,7 @@ namespace lvt::broker {
 
 class QuorumControl {
 public:
-    /// All must outlive it and what it has begun. `node`: the name of this one.
+    /// The references must outlive this object and its requests. `node` is this node's name.
     QuorumControl(const Core& core, CoreThread& thread, Members members, std::string node)
         : core_(core),
           thread_(thread),
@@ -23,12 +24,12 @@ public:
           node_(std::move(node)),
           timer_(thread.loop()) {}
 
-    /// `done` is called once. False, and nothing is called: no such verb.
+    /// Calls `done` once, or returns false without calling it if the verb is another one.
     bool operate(
         const std::string& verb, const boost::json::object& args, ControlHandler::Done& done);
 
 private:
-    /// A message that is looked for, by how many stand before it.
+    /// Identifies the wanted message by the number of messages before it.
     struct Peek {
         Bytes vhost;
         Bytes queue;
@@ -41,9 +42,9 @@ private:
     void rebalance(const boost::json::object& args, const ControlHandler::Done& done);
     void reclaim_memory(const boost::json::object& args, const ControlHandler::Done& done);
 
-    // For other members.
+    // These handle requests from other members.
 
-    /// Of this node's part of a shard.
+    /// Reports the state of this node's replica of a shard.
     ControlAnswer shard_status(const boost::json::object& args) const;
     void hand_over_shard(const boost::json::object& args, const ControlHandler::Done& done);
     void shorten_shard_log(cluster::NodeId shard, const ControlHandler::Done& done);

@@ -24,7 +24,7 @@ ControlAnswer not_a_member() {
     return ControlAnswer::refusal("this node is not a member of a cluster", kRecoveryRefused);
 }
 
-/// Sorts the durable queues by how much of them this node has.
+/// Groups the durable queues by how much of their data this node has.
 boost::json::object recovery_report(const Core& core) {
     const Topology& topology = core.topology();
     const std::vector<ShardStatus> replicas = core.shard_status();

@@ -18,18 +18,18 @@ using cluster::NodeId;
 
 namespace {
 
-// Exit codes of rabbitmq-queues.
+// These are the exit codes of rabbitmq-queues.
 constexpr int kReplicaData = 65;
 constexpr int kReplicaRefused = 69;
-/// For a leader that leaves to hand over first.
-constexpr Milliseconds kReplicaPatience{20'000};
+/// This leaves time for a leader that is removed to transfer its leadership first.
+constexpr Milliseconds kReplicaChangeTimeout{20'000};
 
 ControlAnswer not_changed(std::string text) {
     return ControlAnswer::refusal(std::move(text), kReplicaRefused);
 }
 
-/// Nothing: the verb can go on with the queue.
-std::optional<ControlAnswer> fault_in(const QueueEntry* queue) {
+/// Returns an error unless the queue exists and can have replicas.
+std::optional<ControlAnswer> replica_change_error(const QueueEntry* queue) {
     if (!queue) return not_changed("not_found");
     if (!has_quorum(*queue)) return not_changed("Cannot add members to a classic queue");
     return std::nullopt;
@@ -42,7 +42,7 @@ std::string full_text(const ShardPlace& place, ByteView queue) {
         queue);
 }
 
-/// What became of one queue: {"vhost", "name", "size", "result"}.
+/// Returns the outcome for one queue: {"vhost", "name", "size", "result"}.
 json::object result_row(const QueueEntry& queue, json::value size, std::string_view result) {
     return {
         {"vhost", json_text(queue.vhost->name())},
@@ -76,7 +76,7 @@ ReplicaControl::Found ReplicaControl::find_node(const std::string& name) const {
     if (name == node_ || (cluster && name == cluster->self)) return {core_.topology().node(), true};
     Found out;
     if (cluster) {
-        // Of two nodes of that name one has lost its disk, and the other runs.
+        // If two members have this name, one has lost its disk. The running one is meant.
         for (const ClusterStatus::Node& one : cluster->nodes)
             if ((one.name == name || one.id == name) && !out.running)
                 out = {id_of(one.id), one.running};
@@ -104,12 +104,12 @@ void ReplicaControl::change(
         return std::ranges::all_of(
             shards, [&](const NodeId shard) { return is_changed(shard, node, part); });
     };
-    timer_.await(kReplicaPatience, holds, [done = std::move(done)](bool) { done(); });
+    timer_.await(kReplicaChangeTimeout, holds, [done = std::move(done)](bool) { done(); });
 }
 
 void ReplicaControl::add_member(const json::object& args, const ControlHandler::Done& done) {
     const QueueEntry* const queue = queue_argument(core_.topology(), args);
-    if (auto fault = fault_in(queue)) return done(std::move(*fault));
+    if (auto fault = replica_change_error(queue)) return done(std::move(*fault));
     const Found node = find_node(text_argument(args, "node"));
     if (!node.running) return done(not_changed("node_not_running"));
     if (!queue->shard) {
@@ -135,7 +135,7 @@ void ReplicaControl::add_member(const json::object& args, const ControlHandler::
 
 void ReplicaControl::delete_member(const json::object& args, const ControlHandler::Done& done) {
     const QueueEntry* const queue = queue_argument(core_.topology(), args);
-    if (auto fault = fault_in(queue)) return done(std::move(*fault));
+    if (auto fault = replica_change_error(queue)) return done(std::move(*fault));
     const Found node = find_node(text_argument(args, "node"));
     const bool alone = !queue->shard && queue->server == node.id;
     const ShardPlace::Member* const member = queue->shard ? queue->shard->find(node.id) : nullptr;
@@ -156,7 +156,7 @@ void ReplicaControl::grow(const json::object& args, const ControlHandler::Done& 
     const Found node = find_node(text_argument(args, "node"));
     if (!node.running) return done({json::array{}, {}, 0});
     const bool even = text_argument(args, "strategy") == "even";
-    /// By shard: how many kept it.
+    /// This is the number of replicas of each shard before the change.
     std::map<NodeId, std::size_t> sizes;
     std::vector<NodeId> shards;
     core_.topology().for_each_entry([&](const QueueEntry& queue) {

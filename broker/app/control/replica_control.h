@@ -1,5 +1,5 @@
-// ReplicaControl: verbs of `rabbitmq-queues` that change which nodes keep replicated queues. What changes is a shard, with all of its queues. The core's thread
-// only.
+// ReplicaControl handles the verbs of `rabbitmq-queues` that add and remove replicas. A change
+// applies to a whole shard, with all of its queues. It runs on the core's thread.
 #pragma once
 
 #include "broker/app/cluster/cluster_server.h"
@@ -21,7 +21,8 @@ class ReplicaControl {
 public:
     using Cluster = std::function<std::optional<ClusterStatus>()>;
 
-    /// All must outlive it and what it has begun. `node`: the name of this one; `cluster`: nothing where there is none.
+    /// The references must outlive this object and its requests. `node` is this node's name.
+    /// `cluster` returns nothing on a standalone broker.
     ReplicaControl(const Core& core, CoreThread& thread, std::string node, Cluster cluster)
         : core_(core),
           thread_(thread),
@@ -29,7 +30,7 @@ public:
           cluster_(std::move(cluster)),
           timer_(thread.loop()) {}
 
-    /// `done` is called once. False, and nothing is called: no such verb.
+    /// Calls `done` once, or returns false without calling it if the verb is another one.
     bool operate(
         const std::string& verb, const boost::json::object& args, ControlHandler::Done& done);
 
@@ -39,13 +40,14 @@ private:
         bool running = false;
     };
 
-    /// Id 0: no node is called so.
+    /// The result's ID is 0 if no node has that name.
     Found find_node(const std::string& name) const;
     void add_member(const boost::json::object& args, const ControlHandler::Done& done);
     void delete_member(const boost::json::object& args, const ControlHandler::Done& done);
     void grow(const boost::json::object& args, const ControlHandler::Done& done);
     void shrink(const boost::json::object& args, const ControlHandler::Done& done);
-    /// Has the node come to these shards or leave them. `done` is called when the cluster has agreed, and who leaves has left, or when that takes too long.
+    /// Adds the node to these shards or removes it from them. Calls `done` when the change is
+    /// committed and a removed node has left, or after a timeout.
     void change(
         const std::vector<cluster::NodeId>& shards, cluster::NodeId node, ShardPart part,
         std::function<void()> done);

@@ -15,7 +15,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// Under way at once, about 50 KB each.
+/// Limits the concurrent handshakes, which take about 50 KB each.
 constexpr std::size_t kHandshakesMax = 256;
 
 }  // namespace
@@ -79,7 +79,7 @@ void HttpService::start(
             parts_.log,
             on_fatal);
         handshakes_->start([this](Arrival arrival) {
-            // What is posted must be copyable.
+            // A posted function must be copyable.
             auto shared = std::make_shared<Arrival>(std::move(arrival));
             parts_.loop.post([this, shared] { adopt(std::move(*shared)); });
         });

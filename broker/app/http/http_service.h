@@ -1,5 +1,5 @@
-// HttpService: the listeners, thread and connections of one HTTP port pair (plain and TLS). The
-// HTTP API, the SQS API and the metrics each have one. TLS handshakes run on a second thread.
+// HttpService owns the listeners, thread and connections of one pair of HTTP ports (plain and TLS).
+// The HTTP API, the SQS API and the metrics each have one. TLS handshakes run on a second thread.
 #pragma once
 
 #include "broker/config/config.h"
@@ -54,7 +54,8 @@ public:
         const char* thread_name, const FatalHandler& on_fatal,
         std::function<void(int fd, const std::string& peer)> on_client = nullptr);
     /// Opens the ports that refuse connections until load_definitions is imported, as those of a
-    /// node without a cluster do. Does nothing for other ports, or after a close. Any thread.
+    /// node without a cluster do. Does nothing for other ports, or after a close. Any thread may
+    /// call it.
     [[nodiscard]] Result<void> open_ports();
     /// Stops accepting, and abandons the handshakes in progress. Any thread may call it.
     void close_soon();
@@ -62,10 +63,10 @@ public:
     void stop();
 
     bool empty() const { return listeners_.empty(); }
-    /// The plain one first.
+    /// Returns the listeners, the plain one first.
     const std::vector<std::shared_ptr<Listener>>& all() const { return listeners_; }
     std::vector<TlsCertificate> certificates() const;
-    /// "http://127.0.0.1:15672"; the scheme of those with TLS has an s more.
+    /// Returns URLs such as "http://127.0.0.1:15672". A TLS listener's scheme gets an "s" appended.
     std::vector<std::string> urls(std::string_view scheme) const;
 
 private:
@@ -82,13 +83,13 @@ private:
     std::mutex mutex_;
     bool closed_ = false;  // guarded by mutex_
     std::vector<std::shared_ptr<Listener>> listeners_;
-    /// Null where no listener wants it.
+    /// It is null if there is no TLS listener.
     std::shared_ptr<TlsContext> tls_;
-    /// Connections of one source under way through their handshake.
+    /// Limits the concurrent handshakes from one source address.
     AdmissionControl admission_;
     std::function<void(int, const std::string&)> on_client_;
     std::vector<std::unique_ptr<http::Server>> servers_;
-    /// Null before start(), and where there is no TLS.
+    /// It is null before start(), and without TLS.
     std::unique_ptr<HandshakeThread> handshakes_;
     std::thread thread_;
 };

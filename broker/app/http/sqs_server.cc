@@ -15,7 +15,7 @@ namespace {
 
 /// Long polls hold a connection each.
 constexpr std::size_t kSqsConnectionsMax = 4096;
-/// A batch of a megabyte, each character written as six.
+/// This fits a batch of one megabyte in which every character is escaped as six.
 constexpr std::uint64_t kSqsBodyBytesMax = 6 * 1024 * 1024 + 64 * 1024;
 
 }  // namespace
@@ -123,7 +123,8 @@ void SqsServer::note_client(int fd, const std::string& peer) {
     sockets_[peer] = fd;
 }
 
-/// The server owns the socket and may have closed it: then the descriptor leads to nobody, or to another client.
+/// The HTTP server owns the socket and may have closed it. The descriptor is then invalid, or
+/// belongs to another client.
 std::function<bool()> SqsServer::watch(const std::string& peer) const {
     const auto found = sockets_.find(peer);
     if (found == sockets_.end()) return nullptr;

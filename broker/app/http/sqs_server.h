@@ -1,4 +1,5 @@
-// SqsServer: Amazon SQS's API. Requests are read and answers written on a thread of its own; the endpoint works on the core's.
+// SqsServer serves Amazon SQS's API. It reads requests and writes responses on a thread of its own,
+// and runs the endpoint on the core's thread.
 #pragma once
 
 #include "broker/app/http/http_service.h"
@@ -30,7 +31,7 @@ namespace lvt::broker {
 
 class SqsServer {
 public:
-    /// All must outlive its thread.
+    /// These references must outlive the server's thread.
     struct Parts {
         const Config& config;
         const Core& core;
@@ -39,42 +40,43 @@ public:
         LogSink& log;
     };
 
-    /// Binds where the configuration says so. The error's text names the key.
+    /// Binds the configured ports. The error's text names the key.
     [[nodiscard]] static Result<std::unique_ptr<SqsServer>> bind(Parts parts);
-    /// Not before the core's loop is gone, which may hold answers under way.
+    /// Requires that the core's loop is destroyed, because it may hold pending responses.
     ~SqsServer();
     SqsServer(const SqsServer&) = delete;
     SqsServer& operator=(const SqsServer&) = delete;
 
-    /// Before the core's thread starts. Both functions are called on that thread.
+    /// Must be called before the core's thread starts. Both functions are called on that thread.
     void open(std::function<bool()> accepts_clients, std::function<void(std::size_t)> on_request);
-    /// Starts the thread and accepts. `memory`: of all that speak HTTP with this node.
+    /// Starts the thread and accepts clients. `memory` is shared by all HTTP servers of the node.
     void start(std::shared_ptr<http::MemoryBudget> memory, const FatalHandler& on_fatal);
     /// See HttpService::open_ports().
     [[nodiscard]] Result<void> open_ports() { return service_->open_ports(); }
-    /// Any thread: nobody is accepted any more.
+    /// Stops accepting clients. Any thread may call it.
     void close_listeners();
-    /// After the core's thread has ended.
+    /// Requires that the core's thread has ended.
     void stop();
-    /// "sqs://127.0.0.1:9324", "sqss://[::]:9325".
+    /// Returns URLs such as "sqs://127.0.0.1:9324" and "sqss://[::]:9325".
     std::vector<std::string> urls() const;
     std::vector<TlsCertificate> certificates() const { return service_->certificates(); }
 
 private:
     explicit SqsServer(Parts parts);
     void note_client(int fd, const std::string& peer);
-    /// The server's thread: tells, on any, whether the client has hung up.
+    /// Runs on the server's thread. Any thread may call the result to check whether the client has
+    /// disconnected.
     std::function<bool()> watch(const std::string& peer) const;
     void arm();
 
     const Parts parts_;
     EventLoop loop_;
-    sqs::RandomStock random_;  // the core's thread
+    sqs::RandomStock random_;  // Only the core's thread uses it.
     std::unique_ptr<sqs::Endpoint> endpoint_;
-    /// Made on the core's thread when it is needed first.
+    /// It is created on the core's thread when it is first needed.
     std::unique_ptr<LoopTimer> timer_;
     std::unique_ptr<sqs::Handler> handler_;
-    /// Descriptors by the names of those who came on them; some may be somebody else's by now.
+    /// Maps the clients' names to their descriptors. A descriptor may have been reused since.
     std::unordered_map<std::string, int> sockets_;
     std::unordered_map<int, std::string> peers_;
     /// It is the last member, so that its connections end before their handler.

@@ -13,23 +13,23 @@ Milliseconds condition_now() { return SystemClock().now().monotonic; }
 }  // namespace
 
 void ConditionTimer::await(
-    Milliseconds patience, std::function<bool()> holds, std::function<void(bool)> done) {
+    Milliseconds timeout, std::function<bool()> holds, std::function<void(bool)> done) {
     const Milliseconds now = condition_now();
-    awaited_.push_back({now + patience, std::move(holds), std::move(done)});
+    awaited_.push_back({now + timeout, std::move(holds), std::move(done)});
     timer_.arm_at_latest(now, now);
 }
 
-void ConditionTimer::look() {
+void ConditionTimer::check() {
     const Milliseconds now = condition_now();
     std::vector<Awaited> left;
     for (Awaited& one : std::exchange(awaited_, {})) {
         const bool holds = one.holds();
-        if (holds || now >= one.gives_up_at)
+        if (holds || now >= one.deadline)
             one.done(holds);
         else
             left.push_back(std::move(one));
     }
-    // Who was told may have begun to wait for something else.
+    // A callback may have added new conditions to awaited_.
     for (Awaited& one : left) awaited_.push_back(std::move(one));
     if (!awaited_.empty()) timer_.arm_at_latest(now + kConditionInterval, now);
 }

@@ -1,4 +1,5 @@
-// ConditionTimer: looks now and then whether what was asked for has come about, for those who wait for it. The core's thread only.
+// ConditionTimer polls conditions on behalf of the requests that wait for them. It runs on the
+// core's thread.
 #pragma once
 
 #include "broker/net/io/event_loop.h"
@@ -11,19 +12,20 @@ namespace lvt::broker {
 
 class ConditionTimer {
 public:
-    explicit ConditionTimer(EventLoop& loop) : timer_(loop, [this] { look(); }) {}
+    explicit ConditionTimer(EventLoop& loop) : timer_(loop, [this] { check(); }) {}
 
-    /// `done` is called once, later: true as soon as `holds()`, false where it does not in time.
-    void await(Milliseconds patience, std::function<bool()> holds, std::function<void(bool)> done);
+    /// Calls `done` once, after it returns: with true as soon as `holds()`, or with false after the
+    /// timeout.
+    void await(Milliseconds timeout, std::function<bool()> holds, std::function<void(bool)> done);
 
 private:
     struct Awaited {
-        Milliseconds gives_up_at;
+        Milliseconds deadline;
         std::function<bool()> holds;
         std::function<void(bool)> done;
     };
 
-    void look();
+    void check();
 
     std::vector<Awaited> awaited_;
     LoopTimer timer_;

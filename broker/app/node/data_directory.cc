@@ -16,8 +16,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// Empty where this process may do there what a broker does; or there is nothing.
-/// `missing` is the data directory if it has to be created below `path`, and otherwise empty.
+/// Returns an empty string if this process has the access that a broker needs, or if `path` does
+/// not exist. `missing` is the data directory if it has to be created below `path`, and otherwise
+/// empty.
 std::string fault_at(const fs::path& path, const fs::path& missing = {}) {
     struct stat status {};
     const bool seen = ::stat(path.c_str(), &status) == 0;
@@ -46,7 +47,7 @@ std::string fault_at(const fs::path& path, const fs::path& missing = {}) {
 
 Result<void> check_data_directory(const fs::path& directory) {
     if (directory.empty()) return {};
-    // What is not there yet is made in its nearest parent.
+    // A missing directory will be created in its nearest existing parent.
     fs::path there = fs::absolute(directory);
     std::error_code error;
     while (!fs::exists(there, error) && !error && there.has_relative_path())

@@ -1,4 +1,4 @@
-// What has to be true of the data directory before anything is opened in it.
+// Checks the data directory's permissions before anything in it is opened.
 #pragma once
 
 #include "protocol/base/result.h"
@@ -7,8 +7,9 @@
 
 namespace lvt::broker {
 
-/// `invalid` where this process may not write there, or to what an earlier one left: the text says whose it is and what to do. Other faults are the
-/// store's to tell. Changes nothing.
+/// Fails with `invalid` if this process may not write to the directory or to an earlier process's
+/// files. The text names the owner and the remedy. The store reports other errors. The check
+/// changes nothing.
 [[nodiscard]] Result<void> check_data_directory(const std::filesystem::path& directory);
 
 }  // namespace lvt::broker

@@ -30,7 +30,7 @@ constexpr std::size_t kRescueReadBytes = 1 << 20;
 constexpr std::uint64_t kRescueMemoryBytes = 8 << 20;
 constexpr std::uint64_t kLastLsn = std::numeric_limits<std::uint64_t>::max();
 
-/// The old store, with calls that block.
+/// Wraps the old store in calls that block.
 class OldStore {
 public:
     OldStore(std::filesystem::path directory, LogSink& log)

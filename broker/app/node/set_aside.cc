@@ -97,7 +97,7 @@ Result<void> set_aside(
         "replicated queues from the others",
         reason,
         target.string());
-    // These go first, which makes room on a full disk.
+    // These files are deleted first, which frees space on a full disk.
     std::error_code ignored;
     for (const char* const name : {"ballast", "scratch", "copying"})
         std::filesystem::remove_all(data_dir / name, ignored);

@@ -29,7 +29,7 @@ enum class SetAsideMark : std::uint8_t {
 [[nodiscard]] bool has_mark(const std::filesystem::path& directory, SetAsideMark mark);
 void remove_mark(const std::filesystem::path& directory, SetAsideMark mark);
 
-/// Whether the directory belongs to a member whose cluster has a majority without it.
+/// Returns whether the directory belongs to a member whose cluster has a majority without it.
 [[nodiscard]] bool can_set_aside(const std::filesystem::path& data_dir);
 
 /// Moves the member's data aside, and logs `reason`. Requires that no store has the directory open.

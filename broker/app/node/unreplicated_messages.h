@@ -1,4 +1,4 @@
-// What would be lost with this node's data: the messages of its queues are nowhere else.
+// Lists the messages that would be lost with this node's data, because no other node has them.
 #pragma once
 
 #include "broker/core/core.h"
@@ -7,7 +7,8 @@
 
 namespace lvt::broker {
 
-/// "3 in queue 'a' in vhost '/', ...", the first ones by name; empty: none. Exclusive queues go with their connections in any case.
+/// Returns "3 in queue 'a' in vhost '/', ..." for the first queues, or an empty string if there are
+/// none. It skips exclusive queues, which end with their connections anyway.
 [[nodiscard]] std::string describe_held_messages(const Core& core);
 
 }  // namespace lvt::broker

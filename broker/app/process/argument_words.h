@@ -1,4 +1,4 @@
-// ArgumentWords: a command line in the form in which main() takes one.
+// ArgumentWords holds a command line in the form of main()'s arguments.
 #pragma once
 
 #include <string>
@@ -17,7 +17,7 @@ public:
     ArgumentWords& operator=(const ArgumentWords&) = delete;
 
     int argc() const { return static_cast<int>(words_.size()); }
-    /// The words live as long as this.
+    /// The pointers are valid as long as this object lives.
     char** argv() { return pointers_.data(); }
     const std::vector<std::string>& words() const { return words_; }
 

@@ -12,13 +12,13 @@ namespace lvt::broker {
 
 namespace {
 
-/// As a shell has it for a process that a signal has ended.
+/// A shell adds this to the number of the signal that has ended a process.
 constexpr int kSignalled = 128;
 
 int exit_code_of(int released, pid_t child) {
-    char told = 0;
+    char byte = 0;
     ssize_t size = 0;
-    do size = ::read(released, &told, 1);
+    do size = ::read(released, &byte, 1);
     while (size < 0 && errno == EINTR);
     if (size == 1) return 0;
     int status = 0;

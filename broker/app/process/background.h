@@ -1,4 +1,4 @@
-// Background: a process that goes on after its caller's command has ended, as `rabbitmq-server -detached`.
+// Background detaches the process from its caller, as `rabbitmq-server -detached` does.
 #pragma once
 
 #include "protocol/base/owned_fd.h"
@@ -9,11 +9,13 @@ namespace lvt::broker {
 
 class Background {
 public:
-    /// Nothing: this is the new process, in a session of its own. The caller's gets an exit code as soon as release_caller() was called, 0,
-    /// or the new process has ended before, its own. Before any thread is started.
+    /// Forks, so it must be called before any thread starts. Returns nothing in the child, which
+    /// has a session of its own. In the parent it returns 0 once the child calls release_caller(),
+    /// or the child's exit code if the child ends before that.
     [[nodiscard]] std::optional<int> begin();
 
-    /// Standard streams lead nowhere from here on. Without begin(), and a second time, it does nothing.
+    /// Redirects the standard streams to /dev/null, and lets the parent exit. Does nothing without
+    /// begin(), or when it is called again.
     void release_caller();
 
 private:

@@ -49,7 +49,7 @@ void add_serve_options(CLI::App& serve, Options& options) {
         "stop when standard input ends: the broker does not outlive the program that started it");
 }
 
-/// Empty where a --set is not KEY=VALUE.
+/// Returns nothing if a --set is not KEY=VALUE.
 std::optional<ConfigArguments> config_arguments(const Options& options) {
     ConfigArguments result;
     if (!options.file.empty()) result.file = options.file;

@@ -1,4 +1,4 @@
-// The command line of `leveret serve`, `config` and `doctor`.
+// Parses the command line of `leveret serve`, `config` and `doctor`.
 #pragma once
 
 #include "broker/app/process/serve.h"
@@ -16,8 +16,8 @@ struct CommandLine {
     bool json = false;
 };
 
-/// argv[0] is the program. Where there is nothing to run (--help, a wrong option) it has printed why
-/// and answers the process's exit code.
+/// argv[0] is the program. If there is nothing to run (--help, or an invalid option), it prints the
+/// reason and returns the process's exit code.
 std::variant<CommandLine, int> parse_command_line(int argc, const char* const* argv);
 
 }  // namespace lvt::broker

@@ -23,11 +23,11 @@ namespace {
 
 using FindingKind = Finding::Kind;
 
-/// With fewer, a few hundred clients and RocksDB's files are in each other's way.
+/// A lower limit does not suffice for a few hundred clients and RocksDB's files.
 constexpr std::uint64_t kOpenFilesAdvised = 4096;
 constexpr Milliseconds kClockTolerance{60'000};
 constexpr double kBytesOfGigabyte = 1e9;
-/// By Finding::Kind.
+/// The index is a Finding::Kind.
 constexpr std::array kFindingWords{"ok", "warning", "problem"};
 
 class Silence final : public LogSink {
@@ -36,7 +36,7 @@ public:
     bool enabled(LogLevel) const override { return false; }
 };
 
-/// A port that the broker will open, and the key that gives it another.
+/// A port that the broker will open, and the key that configures it.
 struct Port {
     std::string_view key;
     ListenAddress address;
@@ -58,7 +58,7 @@ std::vector<Port> ports_of(const Config& config) {
     add("prometheus.ssl.port", config.prometheus.tls_listener);
     add("sqs.tcp.port", config.sqs.listener);
     add("sqs.ssl.port", config.sqs.tls_listener);
-    // A blank node starts without a listener that only its secret asks for.
+    // A blank node can start without a listener that only its secret implies.
     if (wants_cluster(config) &&
         (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {
         ListenAddress peers{"::", ClusterServer::kPeerPort};
@@ -107,7 +107,7 @@ Finding examine_data_directory(const Config& config) {
                    config.disk_free_limit_bytes)};
 }
 
-/// Nothing that is written already was written later than now.
+/// Detects a clock that is behind: no existing file may have been written in the future.
 Finding examine_clock(const Config& config) {
     const Milliseconds now = SystemClock{}.now().wall;
     for (const std::filesystem::path& path :

@@ -1,4 +1,5 @@
-// `leveret doctor`: what would keep a broker with this configuration from starting, or from staying well. It changes nothing.
+// `leveret doctor` finds what would keep a broker with this configuration from starting or from
+// staying healthy. It changes nothing.
 #pragma once
 
 #include "broker/config/config.h"
@@ -14,10 +15,11 @@ struct Finding {
     std::string text;
 };
 
-/// Its ports, its data directory, the clock, the limit of open files.
+/// Checks the ports, the data directory, the clock and the limit of open files.
 [[nodiscard]] std::vector<Finding> examine(const Config& config);
 
-/// One line a finding on standard output. Answers the exit code: 1 where there is a problem, else 0.
+/// Prints one line per finding to standard output. Returns the exit code: 1 if there is a problem,
+/// otherwise 0.
 [[nodiscard]] int report(const std::vector<Finding>& findings);
 
 }  // namespace lvt::broker

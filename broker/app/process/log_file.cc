@@ -12,12 +12,12 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr mode_t kLogFileMode = 0666;  // less the umask
+constexpr mode_t kLogFileMode = 0666;  // The umask applies.
 
 }  // namespace
 
 Result<LogFile> LogFile::open(std::filesystem::path path, Complain complain) {
-    std::error_code ignored;  // To open it says what is wrong.
+    std::error_code ignored;  // Opening the file reports any error.
     std::filesystem::create_directories(path.parent_path(), ignored);
     LogFile file{std::move(path), std::move(complain)};
     if (const int error = file.open_path()) return Error{ErrorKind::io, std::strerror(error)};

@@ -1,4 +1,5 @@
-// LogFile: lines appended to a file whose volume may be full, read-only or gone. Nothing that happens to it stops the broker.
+// LogFile appends lines to a file whose volume may be full, read-only or unmounted. No error of the
+// file stops the broker.
 #pragma once
 
 #include "protocol/base/owned_fd.h"
@@ -12,31 +13,32 @@
 
 namespace lvt::broker {
 
-/// One thread at a time.
+/// Only one thread at a time may use it.
 class LogFile {
 public:
-    /// Told why lines are missing from now on, and when the file takes them again. Not once a line.
+    /// Is called once when writes begin to fail, with the reason, and once when they succeed again.
     using Complain = std::function<void(const std::string& complaint)>;
 
-    /// Makes its directory where there is none. The error's text has no path.
+    /// Creates the file's directory if necessary. The error's text does not contain the path.
     [[nodiscard]] static Result<LogFile> open(std::filesystem::path path, Complain complain);
 
     /// Writes one line, which ends with a newline, or counts it as missing. `gap` is a notice about
     /// the missing lines. It is written first, and is never counted.
     void append(std::string_view line, std::string_view gap = {});
-    /// The file has been renamed, or will be: opens the path anew. Where that fails the old file goes on, and each line tries again.
+    /// Opens the path again, for log rotation. If that fails, the old file stays in use, and each
+    /// line retries.
     void reopen();
 
-    /// Lines that are missing since the last one that was written.
+    /// Returns the number of lines that were lost since the last successful write.
     std::uint64_t missing() const { return missing_; }
 
 private:
     LogFile(std::filesystem::path path, Complain complain)
         : path_(std::move(path)), complain_(std::move(complain)) {}
 
-    /// 0, or errno.
+    /// Returns 0 or errno.
     int open_path();
-    /// The same. It leaves in `text` what is not written.
+    /// Returns 0 or errno, and leaves the unwritten rest in `text`.
     int write(std::string_view& text);
 
     std::filesystem::path path_;

@@ -1,4 +1,4 @@
-// MainLoop: the event loop of the process's main thread, which waits for a reason to stop.
+// MainLoop is the event loop of the process's main thread, which waits for a reason to stop.
 #pragma once
 
 #include "broker/net/io/event_loop.h"

@@ -1,4 +1,5 @@
-// PidFile: the number of this process in a file, for `rabbitmqctl wait FILE` and for who wants to send a signal.
+// PidFile writes the process ID to a file, for `rabbitmqctl wait FILE` and for scripts that send
+// signals.
 #pragma once
 
 #include "protocol/base/log_sink.h"
@@ -9,9 +10,10 @@ namespace lvt::broker {
 
 class PidFile {
 public:
-    /// Makes its directory where there is none. Empty: nothing is written. A file that cannot be written is a line of the log.
+    /// Creates the file's directory if necessary. Does nothing if `path` is empty. A failed write
+    /// is only logged.
     PidFile(std::filesystem::path path, LogSink& log);
-    /// Removes it, unless another process has written its own.
+    /// Removes the file, unless another process has written its own ID to it.
     ~PidFile();
     PidFile(const PidFile&) = delete;
     PidFile& operator=(const PidFile&) = delete;

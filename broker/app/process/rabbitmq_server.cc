@@ -21,7 +21,7 @@ std::vector<std::string> words_of_serve(int argc, char** argv) {
             erlangs.append(erlangs.empty() ? "" : " ").append(word);
         } else {
             words.emplace_back(word);
-            // "--set KEY=VALUE"
+            // These options have their value in the next word, as in "--set KEY=VALUE".
             const bool has_value = word == "--set" || word == "--config" || word == "--data-dir";
             if (has_value && i + 1 < argc) words.emplace_back(argv[++i]);
         }

@@ -1,15 +1,17 @@
-// What `rabbitmq-server` is called with, as the command line of `leveret serve`.
+// Translates the arguments of `rabbitmq-server` into those of `leveret serve`:
 //
-//     rabbitmq-server -detached                                     leveret serve --detached
-//     rabbitmq-server --set heartbeat=30                            leveret serve --set heartbeat=30
-//     rabbitmq-server -rabbit heartbeat 30 -setcookie secret        Erlang's own: the environment's RABBITMQ_SERVER_START_ARGS has them, too
+//   rabbitmq-server -detached             leveret serve --detached
+//   rabbitmq-server --set heartbeat=30    leveret serve --set heartbeat=30
+//
+// Erlang's arguments, such as `-rabbit heartbeat 30 -setcookie secret`, are appended to the
+// environment variable RABBITMQ_SERVER_START_ARGS.
 #pragma once
 
 #include "broker/app/process/argument_words.h"
 
 namespace lvt::broker {
 
-/// Is the program called by that name, through a link?
+/// Returns whether the program was started as `rabbitmq-server`, through a link.
 [[nodiscard]] bool acts_as_rabbitmq_server(const char* argv0);
 
 class RabbitmqServerArguments : public ArgumentWords {
