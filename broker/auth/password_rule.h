@@ -1,4 +1,5 @@
-// PasswordRule: what a new password in clear must be like (RabbitMQ's credential validators). Hashes are taken as they are.
+// PasswordRule checks new plaintext passwords, as RabbitMQ's credential validators do. Password
+// hashes are not checked.
 #pragma once
 
 #include "broker/auth/regex.h"
@@ -12,12 +13,13 @@ namespace lvt::broker {
 
 class PasswordRule {
 public:
-    /// Takes every password.
+    /// Accepts every password.
     PasswordRule() = default;
-    /// invalid where the pattern is no regular expression; the text names the key.
+    /// Fails with `invalid` if the pattern is not a regular expression. The text names the key.
     [[nodiscard]] static Result<PasswordRule> make(const PasswordDemand& demand);
 
-    /// Why the password is not taken, in RabbitMQ's words; empty: it is.
+    /// Returns why the password is rejected, in RabbitMQ's words, or an empty string if it is
+    /// valid.
     [[nodiscard]] std::string fault_of(ByteView password) const;
 
 private:
