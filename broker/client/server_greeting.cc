@@ -13,7 +13,7 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::size_t kGreetingBytesMax = 128 * 1024;
-constexpr timeval kPatience{.tv_sec = 2, .tv_usec = 0};
+constexpr timeval kGreetingTimeout{.tv_sec = 2, .tv_usec = 0};
 
 Bytes property(const amqp::Table& table, ByteView name) {
     const auto value = table.find(name);
@@ -26,7 +26,7 @@ Result<Bytes> server_greeting(std::uint16_t port) {
     const Error silent{ErrorKind::io, "no AMQP 0-9-1 is spoken there"};
     const OwnedFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
-        ::setsockopt(socket.get(), SOL_SOCKET, option, &kPatience, sizeof kPatience);
+        ::setsockopt(socket.get(), SOL_SOCKET, option, &kGreetingTimeout, sizeof kGreetingTimeout);
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_port = htons(port);

@@ -1,4 +1,4 @@
-// What an AMQP server says of itself before anybody logs in.
+// Reads the product and version that an AMQP server announces before login.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -8,7 +8,8 @@
 
 namespace lvt::broker {
 
-/// "RabbitMQ 3.6.6", from the server on this port of 127.0.0.1. An error where nobody answers within two seconds, or not in AMQP 0-9-1.
+/// Returns a string such as "RabbitMQ 3.6.6" for the server on this port of 127.0.0.1. Fails if
+/// there is no AMQP 0-9-1 reply within two seconds.
 [[nodiscard]] Result<Bytes> server_greeting(std::uint16_t port);
 
 }  // namespace lvt::broker
