@@ -1,4 +1,4 @@
-// Compatibility: the one table of the conflicts between RabbitMQ 3.13 and 4.2, which the key
+// Compatibility is the one table of the conflicts between RabbitMQ 3.13 and 4.2, which the key
 // rabbitmq_compatibility decides. Other code reads its rows and never compares versions.
 #pragma once
 
@@ -54,7 +54,7 @@ public:
 
     // Dead letters.
 
-    /// The counts in an x-death header that a client has published go on at the next death.
+    /// The counts in an x-death header that a client has published continue at the next death.
     bool continues_published_deaths = pick(true, false);
     /// Each death reverses the older entries of x-death and sorts the keys of the new one.
     bool reorders_deaths = pick(true, false);

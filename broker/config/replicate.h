@@ -5,12 +5,13 @@
 
 namespace lvt::broker {
 
-/// Which new queues several nodes keep, in a cluster that has shards: never exclusive, transient or auto-delete ones.
+/// Selects the new queues that are replicated in a cluster with shards. Exclusive, transient and
+/// auto-delete queues never are.
 enum class Replicate : std::uint8_t {
     none,
-    quorum,   // those of that type
-    policy,   // those, and what a policy's ha-mode wants more than one copy of
-    durable,  // all
+    quorum,   // Only quorum queues are replicated.
+    policy,   // So are queues for which a policy's ha-mode asks for more than one copy.
+    durable,  // All durable queues are replicated.
 };
 
 /// RabbitMQ's queue_leader_locator decides which shard gets a new replicated queue.

@@ -9,7 +9,7 @@ namespace {
 
 constexpr int kReservedMin = 32;
 constexpr int kReservedMax = 4096;
-/// With as many as this the store's tables are no matter: 64 MB each.
+/// With this many descriptors, the store's tables of 64 MB each need no limit.
 constexpr int kPlenty = 65'536;
 
 }  // namespace

@@ -12,9 +12,9 @@
 namespace lvt::broker {
 namespace {
 
-/// Of one user's entry.
+/// Limits the size of one user's passwd entry.
 constexpr std::size_t kPasswdEntryBytesMax = 16'384;
-/// TCP_LISTEN of the kernel's tcp_states.h.
+/// This is TCP_LISTEN in the kernel's tcp_states.h.
 constexpr std::string_view kListening = "0A";
 
 struct SocketRow {
@@ -23,7 +23,8 @@ struct SocketRow {
     bool listening = false;
 };
 
-/// A line of /proc/net/tcp: "0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 1000 0 12345 ...".
+/// Parses a line of /proc/net/tcp, and returns nothing unless it has this local port:
+///   0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 1000 0 12345 ...
 std::optional<SocketRow> socket_on(const std::string& line, std::uint16_t port) {
     std::istringstream words(line);
     std::string number, local, remote, state, queues, timer, retransmits, timeout;
@@ -38,7 +39,7 @@ std::optional<SocketRow> socket_on(const std::string& line, std::uint16_t port) 
     return found == port ? std::optional{row} : std::nullopt;
 }
 
-/// One that listens wins over a connection that left from the port.
+/// Prefers a listening socket to a connection that uses the port.
 std::optional<SocketRow> find_socket(const std::filesystem::path& proc, std::uint16_t port) {
     std::optional<SocketRow> best;
     for (const char* const table : {"net/tcp", "net/tcp6"}) {
@@ -61,7 +62,8 @@ bool has_socket(const std::filesystem::path& process, const std::string& link) {
     return false;
 }
 
-/// "beam.smp (process 812)"; empty where none shows that it has the socket.
+/// Returns a string such as "beam.smp (process 812)", or an empty one if no visible process has the
+/// socket.
 std::string process_with(const std::filesystem::path& proc, const std::string& inode) {
     const std::string link = fmt::format("socket:[{}]", inode);
     std::error_code error;

@@ -1,4 +1,4 @@
-// Who holds a TCP port of this machine, as /proc tells it.
+// Finds the process that holds a TCP port of this machine, by reading /proc.
 #pragma once
 
 #include <sys/types.h>
@@ -9,11 +9,12 @@
 
 namespace lvt::broker {
 
-/// "rabbitmq (112)", or the number alone where the system knows no name.
+/// Returns a string such as "rabbitmq (112)", or only the number if the user has no name.
 [[nodiscard]] std::string user_text(uid_t user);
 
-/// "beam.smp (process 812) of user rabbitmq (112)". Only root sees another user's process: for anybody else the answer is
-/// "a process of user rabbitmq (112)". Empty where no socket holds the port, or /proc is not there.
+/// Returns a string such as "beam.smp (process 812) of user rabbitmq (112)". Only root sees another
+/// user's processes; others get "a process of user rabbitmq (112)". The result is empty if no
+/// socket holds the port, or if /proc is not mounted.
 [[nodiscard]] std::string port_owner(std::uint16_t port, const std::filesystem::path& root = "/");
 
 }  // namespace lvt::broker

@@ -1,5 +1,6 @@
-// AuthChain: auth_backends.* of rabbitmq.conf. Users are those of the broker itself here (`internal`): where the file asks for somebody else
-// alone, nobody may get in by another way, and the start is refused.
+// AuthChain holds the auth_backends.* keys of rabbitmq.conf. Only the `internal` backend exists. If
+// the configuration names only other backends, the broker does not start, because it would admit
+// users in a way that was not asked for.
 #pragma once
 
 #include <map>
@@ -9,14 +10,14 @@
 
 namespace lvt::broker {
 
-/// One place of the chain.
+/// One entry of the chain.
 struct AuthBackend {
-    /// Who checks the password, and who the rights; empty: not said, the other one does both.
+    /// These backends check the password and the permissions. If one is empty, the other does both.
     std::string authn;
     std::string authz;
 };
 
-/// Last words of keys of a list: "2" comes before "10".
+/// Orders the last words of a list's keys numerically: "2" comes before "10".
 struct ByNumber {
     bool operator()(const std::string& left, const std::string& right) const {
         return left.size() != right.size() ? left.size() < right.size() : left < right;
@@ -25,24 +26,24 @@ struct ByNumber {
 
 class AuthChain {
 public:
-    /// `key`: what its keys begin with.
+    /// `key` is the common prefix of the chain's keys.
     explicit AuthChain(std::string key) : key_(std::move(key)) {}
 
-    /// By the number of its place; "" for the only one.
+    /// Returns the entry with this number. A key without a number has "".
     AuthBackend& at(const std::string& number) { return places_[number]; }
 
-    /// What is asked for and not here.
+    /// A backend that is configured but not implemented.
     struct Missing {
         std::string key;
         std::string backend;
     };
-    /// `cached`: who stands behind the backend `cache`.
+    /// `cached` is the chain behind the backend `cache`.
     [[nodiscard]] std::vector<Missing> missing(const AuthChain& cached) const;
-    /// Does some place let the broker's own users in without asking anybody else? Also where nothing is said.
+    /// Returns whether the chain is empty, or has an entry that needs only the internal backend.
     [[nodiscard]] bool lets_own_users_in(const AuthChain& cached) const;
 
 private:
-    /// Nothing: the place asks for nobody who is not here.
+    /// Returns nothing if all backends of the entry are implemented.
     [[nodiscard]] std::optional<Missing> missing_at(
         const std::string& number, const AuthBackend& place, const AuthChain* cached) const;
 

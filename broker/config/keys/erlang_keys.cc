@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::string_view kFormationPrefix = "cluster_formation.";
 
-/// Where keys of rabbitmq.conf have another name. The longest that a term begins with counts; what follows it stays.
+/// Maps the prefix of a term to that of its key. The longest matching prefix is replaced, and the
+/// rest of the name stays.
 struct Renamed {
     std::string_view term;
     std::string_view key;
@@ -67,7 +68,7 @@ constexpr Renamed kRenamed[] = {
     {"kernel.inet_dist_use_interface", "distribution.listener.interface"},
     {"kernel.inet_dist_listen_", "distribution.listener.port_range."},
     {"kernel.net_ticktime", "net_ticktime"},
-    // The plugin of 3.6 from which RabbitMQ's own discovery came.
+    // autocluster is the plugin for RabbitMQ 3.6 from which RabbitMQ's peer discovery came.
     {"autocluster.", "cluster_formation."},
     {"autocluster.backend", "cluster_formation.peer_discovery_backend"},
     {"autocluster.autocluster_host", "cluster_formation.dns.hostname"},
@@ -105,7 +106,8 @@ bool is_key(const std::string& given) {
 
 std::string key_of_term(const std::string& path) {
     std::string key = key_of_path(path);
-    // "cluster_formation.etcd.etcd_host" and "cluster_formation.etcd_host" are "cluster_formation.etcd.host".
+    // Both "cluster_formation.etcd.etcd_host" and "cluster_formation.etcd_host" become
+    // "cluster_formation.etcd.host".
     if (!key.starts_with(kFormationPrefix) || is_key(key)) return key;
     for (const std::string_view mechanism : {"etcd", "consul", "k8s", "aws"}) {
         const std::size_t at = key.find(fmt::format("{}_", mechanism));

@@ -1,17 +1,18 @@
-// Which key of rabbitmq.conf says the same as a term of an application's environment.
+// Maps the terms of an Erlang application's environment to the equivalent keys of rabbitmq.conf.
 #pragma once
 
 #include <string>
 
 namespace lvt::broker {
 
-/// `path`: "rabbitmq_management.listener.port". Most keys have their term's name; the others are listed. Empty: nothing here reads the
-/// application. It need not be a key that there is.
+/// `path` is for example "rabbitmq_management.listener.port". Most keys have their term's name, and
+/// a table lists the others. Returns an empty string for an unknown application. The returned key
+/// need not exist.
 [[nodiscard]] std::string key_of_term(const std::string& path);
 
-/// Is there such a key, whether it has an effect or not?
+/// Returns whether the key exists, with or without an effect.
 [[nodiscard]] bool is_key(const std::string& key);
-/// Is it accepted without looking at its value?
+/// Returns whether the key is accepted and its value ignored.
 [[nodiscard]] bool is_idle_key(const std::string& key);
 
 }  // namespace lvt::broker

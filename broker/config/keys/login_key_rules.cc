@@ -1,16 +1,16 @@
-// The keys that say who may log in, and what a password must be like.
+// The keys for authentication backends and password rules.
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
 
 namespace lvt::broker {
 namespace {
 
-/// Where only the validator is named.
+/// This minimum applies if the length validator is configured without a length.
 constexpr std::uint32_t kPasswordBytesMin = 5;
 
 constexpr std::int64_t kPasswordBytesMax = 1024;
 
-/// RabbitMQ's names of its validators.
+/// Parses RabbitMQ's names of the credential validators.
 Expected take_validator(const std::string& value, Draft& draft) {
     std::size_t choice = 0;
     Expected expected = parse_choice(
@@ -23,7 +23,7 @@ Expected take_validator(const std::string& value, Draft& draft) {
     return expected;
 }
 
-/// One asks a backend for passwords and rights alike.
+/// Sets one backend for both authentication and authorization.
 Expected take_backend(const std::string& value, AuthBackend& place) {
     Expected expected = take_text(value, kNameMax, place.authn);
     place.authz = place.authn;

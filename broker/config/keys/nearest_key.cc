@@ -19,11 +19,11 @@
 namespace lvt::broker {
 namespace {
 
-/// Texts are alike where at most every fourth character has to change.
+/// Two strings are similar if at most every fourth character has to change.
 constexpr std::size_t kCharactersPerEdit = 4;
 constexpr std::size_t kKeyBytesMax = 200;
 
-/// How many characters are to be added, taken away, replaced, or swapped with their neighbour.
+/// Returns the edit distance: insertions, deletions, replacements and swaps of neighbours.
 std::size_t edits_between(std::string_view from, std::string_view to) {
     std::vector<std::size_t> before_last;
     std::vector<std::size_t> last;
@@ -45,7 +45,7 @@ std::size_t edits_between(std::string_view from, std::string_view to) {
 
 using Words = std::vector<std::string>;
 
-/// The pattern with the key's own words in the places that are free; empty: the key has no words there.
+/// Fills the pattern's wildcards with the key's words. Returns no words if the key is too short.
 Words filled(std::string_view pattern, const Words& key) {
     Words out = split_key(pattern);
     const bool is_open = out.back() == "*";
@@ -65,7 +65,7 @@ std::vector<Words> known_keys(const Words& key) {
     for (const KeyRule& rule : key_rules()) out.push_back(filled(rule.pattern, key));
     for (const IdleKey& idle : idle_keys()) out.push_back(filled(idle.pattern, key));
     const auto add = [&](std::string_view prefix, const discovery::SettingSpec& spec) {
-        // Lists and maps have a word more.
+        // The keys of lists and maps have one more word.
         for (const char* const more : {"", ".$"})
             out.push_back(filled(fmt::format("{}.{}{}", prefix, spec.name, more), key));
     };
@@ -76,7 +76,8 @@ std::vector<Words> known_keys(const Words& key) {
     return out;
 }
 
-/// How many edits lead from one to the other; nothing: they are not alike. Words that both begin or end with don't make them so.
+/// Returns the edit distance, or nothing if the keys are not similar. Common leading and trailing
+/// words do not count towards the similarity.
 std::optional<std::size_t> edits_if_alike(
     std::span<std::string> given, std::span<std::string> known) {
     while (!given.empty() && !known.empty() && given.front() == known.front()) {

@@ -1,4 +1,4 @@
-// Which key may have been meant by one that does not exist.
+// Suggests the key that a misspelt key was meant to be.
 #pragma once
 
 #include <string>
@@ -6,10 +6,10 @@
 
 namespace lvt::broker {
 
-/// The known key that is written most like it; empty: none is like it. Upper case counts as lower case.
+/// Returns the most similar known key, ignoring case, or an empty string if none is similar.
 [[nodiscard]] std::string nearest_key(std::string_view key);
 
-/// The key with an effect from which one slip of the fingers in one word leads to it; empty: there is none.
+/// Returns the effective key that differs by a single typo in one word, or an empty string.
 [[nodiscard]] std::string slipped_key(std::string_view key);
 
 }  // namespace lvt::broker

@@ -9,7 +9,7 @@
 namespace lvt::broker {
 namespace {
 
-// RabbitMQ's ports.
+// These are RabbitMQ's default ports.
 constexpr std::uint16_t kManagementPort = 15672;
 constexpr std::uint16_t kManagementTlsPort = 15671;
 constexpr std::uint16_t kPrometheusPort = 15692;
@@ -32,9 +32,9 @@ std::string source_of(const SettingMap& settings, const std::string& key) {
 std::vector<Assignment> management_over_tls(
     const std::vector<Assignment>& given, const EnvironmentSettings& environment) {
     std::vector<Assignment> out = environment.management_tls;
-    const bool is_served =
+    const bool is_enabled =
         environment.management_tls_is_named || std::ranges::any_of(given, is_of_management);
-    if (out.empty() || !is_served) return {};
+    if (out.empty() || !is_enabled) return {};
     const std::string source = out.front().source;
     out.push_back({"management.tcp", "none", source, Level::environment});
     out.push_back(
@@ -75,11 +75,11 @@ Result<std::optional<Assignment>> links_listener(
     const auto& formation = draft.config.cluster_formation;
     const std::optional<Assignment> nothing;
     if (!wants_cluster(draft.config)) return nothing;
-    if (const auto said = settings.find("cluster.listener");
-        said != settings.end() && said->second.value == "none")
+    if (const auto setting = settings.find("cluster.listener");
+        setting != settings.end() && setting->second.value == "none")
         return Error{
             ErrorKind::invalid,
-            said->second.source + ": cluster.listener: peer discovery needs a listener"};
+            setting->second.source + ": cluster.listener: peer discovery needs a listener"};
     if (!encrypted_by.empty() && draft.link_tls_mode.value_or(LinkTlsMode::off) == LinkTlsMode::off)
         return Error{
             ErrorKind::invalid,
@@ -89,11 +89,11 @@ Result<std::optional<Assignment>> links_listener(
                 encrypted_by)};
     if (draft.links_ip.empty()) return nothing;
     ListenAddress bound{"::", kDefaultPeerPort};
-    if (const auto said = formation.find("cluster.listener"); said != formation.end()) {
-        const Expected fault = parse_listen_address(said->second, bound);
+    if (const auto setting = formation.find("cluster.listener"); setting != formation.end()) {
+        const Expected fault = parse_listen_address(setting->second, bound);
         ASSERT(fault.empty());
     }
-    // An address of its own is nearer.
+    // An explicit address in cluster.listener takes precedence.
     if (!is_any_host(bound.host)) return nothing;
     const bool is_v6 = draft.links_ip.find(':') != std::string::npos;
     return std::optional{Assignment{
@@ -117,7 +117,7 @@ Result<LinkTlsConfig> finish_link_tls(
     if (out.mode == LinkTlsMode::off) return out;
     TlsConfig& tls = out.tls;
     tls.between_nodes = true;
-    // Both sides are of this broker.
+    // Both ends are Leveret nodes, which support TLS 1.3.
     tls.tls_1_2 = false;
     tls.fail_if_no_peer_cert = tls.verify_peer;
     if (tls.identity.certfile.empty() && tls.identity.keyfile.empty())
@@ -153,11 +153,12 @@ void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral)
         draft.management_tls_port = free_or(is_old ? kManagementPort : kManagementTlsPort);
     if (draft.management_enabled && !draft.management_tls_port && !draft.management_port)
         draft.management_port = free_or(kManagementPort);
-    // Of two that want one port the plain one would let in those whom the other keeps out.
+    // If both listeners have the same port, TLS wins: the plain one would admit clients that TLS
+    // keeps out.
     if (draft.management_port && draft.management_port != 0 &&
         draft.management_port == draft.management_tls_port)
         draft.management_port.reset();
-    // Served over TLS in place of it: for the same clients.
+    // A TLS listener that replaces the plain one binds the same address.
     if (settings.contains("management.tcp") && draft.management_tls_ip.empty())
         draft.management_tls_ip = draft.management_ip;
     if (!is_old) return;
@@ -167,7 +168,7 @@ void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral)
         tls.identity = amqp.identity;
         if (tls.cacertfile.empty()) tls.cacertfile = amqp.cacertfile;
     }
-    // Whoever looks at certificates here wants one.
+    // With the old management.listener keys, verify_peer also requires a certificate by default.
     if (source_of(settings, "management.ssl.fail_if_no_peer_cert").empty())
         tls.fail_if_no_peer_cert = tls.verify_peer;
 }
@@ -210,7 +211,7 @@ Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral
         if (!fault.empty()) return Error{ErrorKind::invalid, fault};
         return {};
     }
-    // There is no port that everybody knows.
+    // SQS has no well-known TLS port that could be the default.
     const auto first = settings.lower_bound("sqs.ssl.");
     if (first == settings.end() || !first->first.starts_with("sqs.ssl.")) return {};
     return Error{

@@ -1,4 +1,5 @@
-// What the keys about access come to together, once all are read: a key that keeps somebody out is obeyed, or the start is refused.
+// Checks the access-related keys together, after all sources are read. A key that restricts access
+// is either obeyed, or the broker does not start.
 #pragma once
 
 #include "broker/config/keys/key_rules.h"
@@ -12,32 +13,37 @@
 
 namespace lvt::broker {
 
-/// Every key that has a value.
+/// Holds every key that has a value.
 using SettingMap = std::map<std::string, Setting>;
 
-/// Where a key, or else the first one that begins with it, was set; empty: it was not.
+/// Returns the source of the key, or else of the first key with that prefix. The result is empty if
+/// none is set.
 [[nodiscard]] std::string source_of(const SettingMap& settings, const std::string& key);
 
-/// Where the environment names certificates, an HTTP API that `given` (the files) asks for is served over TLS alone: what is to be assigned.
+/// Returns the assignments that restrict the HTTP API to TLS. There are some only if the
+/// environment names certificates, and it or the files (`given`) enable the API.
 [[nodiscard]] std::vector<Assignment> management_over_tls(
     const std::vector<Assignment>& given, const EnvironmentSettings& environment);
 
-/// Users are those of the broker itself: nobody gets in by another way than the files name. Adds warnings.
+/// Fails if the configured backends do not admit the broker's own users, which are the only ones
+/// that it knows. Adds warnings to the draft.
 [[nodiscard]] Result<void> check_logins(Draft& draft, const SettingMap& settings);
 
-/// Where peers connect, by distribution.listener.interface; and links that are to be encrypted must be. `encrypted_by`: the variable that says so.
+/// Returns the cluster.listener that distribution.listener.interface implies, if any. Fails if the
+/// variable `encrypted_by` asks for encrypted links and they are not configured.
 [[nodiscard]] Result<std::optional<Assignment>> links_listener(
     const Draft& draft, const SettingMap& settings, const std::string& encrypted_by);
 
-/// How links between nodes are encrypted: with what `clients` are shown, but for what cluster.tls.* says. invalid: a key is missing or has no effect.
+/// Returns the TLS settings of the links between nodes. They default to those of `clients`, and
+/// cluster.tls.* overrides them. Fails with `invalid` if a key is missing or has no effect.
 [[nodiscard]] Result<LinkTlsConfig> finish_link_tls(
     Draft& draft, const SettingMap& settings, const TlsConfig& clients);
 
-/// The HTTP API's listeners and what they want of their clients.
+/// Completes the HTTP API's ports and TLS settings.
 void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral);
 /// Sets the listeners of the metrics. It fails if the TLS keys do not fit together.
 [[nodiscard]] Result<void> finish_prometheus(Draft& draft, bool ephemeral);
-/// Those of SQS's API. invalid: a key is missing or has no effect.
+/// Sets the listeners of the SQS API. Fails with `invalid` if a key is missing or has no effect.
 [[nodiscard]] Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral);
 
 }  // namespace lvt::broker

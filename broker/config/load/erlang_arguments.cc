@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kBlanksOfArguments = " \t\r\n";
 
-/// Erlang's arguments as a shell leaves them: blanks within quotes and brackets belong to a word.
+/// Splits the arguments into words. White space within quotes and brackets belongs to a word.
 std::vector<std::string_view> argument_words(std::string_view text) {
     std::vector<std::string_view> words;
     for (std::size_t at = 0;
@@ -38,7 +38,7 @@ std::vector<std::string_view> argument_words(std::string_view text) {
     return words;
 }
 
-/// What a shell has left of a text's quotes is the text.
+/// Parses a word as a term. If that fails because a shell has removed its quotes, it is a string.
 ErlangTerm argument_term(std::string_view word) {
     if (word.starts_with("\\\"")) {
         std::string bare;
@@ -72,7 +72,7 @@ ErlangArguments read_erlang_arguments(std::string_view text) {
         } else if (!words[i].starts_with("-rabbit") && words[i] != "-kernel") {
             out.has_others = true;
         } else {
-            // "-rabbit KEY VALUE KEY VALUE": up to the next flag.
+            // The pairs of "-rabbit KEY VALUE KEY VALUE" extend to the next flag.
             const std::string application{words[i].substr(1)};
             const auto is_flag = [](std::string_view word) {
                 return word.size() > 1 && (word[0] == '-' || word[0] == '+') &&

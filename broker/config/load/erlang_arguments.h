@@ -1,6 +1,7 @@
-// Erlang's arguments, as RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS has them:
+// Reads Erlang's arguments, as RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS has them:
 //
-//     -rabbit heartbeat 30 loopback_users [] -rabbitmq_management load_definitions "/etc/x.json" -setcookie secret
+//   -rabbit heartbeat 30 loopback_users [] -setcookie secret
+//   -rabbitmq_management load_definitions "/etc/x.json"
 #pragma once
 
 #include "broker/config/load/erlang_terms.h"
@@ -11,9 +12,9 @@ namespace lvt::broker {
 
 struct ErlangArguments {
     ErlangSettings settings;
-    /// The links between nodes are encrypted.
+    /// The arguments ask for encrypted links between nodes.
     bool encrypts_links = false;
-    /// Others have no meaning here.
+    /// There are other arguments, which have no meaning here.
     bool has_others = false;
 };
 [[nodiscard]] ErlangArguments read_erlang_arguments(std::string_view text);

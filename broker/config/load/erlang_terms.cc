@@ -18,7 +18,7 @@ using Kind = ErlangTerm::Kind;
 
 constexpr std::string_view kErlangBlanks = " \t\r\n";
 
-/// The last word of terms that keep somebody out.
+/// A term restricts access if its path has one of these words.
 constexpr std::string_view kAboutAccess[] = {
     "auth_backends",
     "auth_mechanisms",
@@ -43,20 +43,20 @@ constexpr std::string_view kAboutAccess[] = {
     "tcp_listeners",
 };
 
-/// What RabbitMQ 3.6 wrote in front of its files' socket options; there is nothing else here.
+/// Files for RabbitMQ 3.6 list these socket options first. They have no alternative here.
 constexpr std::string_view kSocketDefaults[] = {"binary", "packet", "reuseaddr", "active"};
 
-/// Of a name that may hold anything, as a word of a key.
+/// Escapes an arbitrary name, so that it is one word of a key.
 std::string escaped_word(std::string_view name) {
     std::string out;
-    for (const char octet : name) {
-        if (octet == '.' || octet == '\\') out += '\\';
-        out += octet;
+    for (const char byte : name) {
+        if (byte == '.' || byte == '\\') out += '\\';
+        out += byte;
     }
     return out;
 }
 
-/// {127,0,0,1} and {0,0,0,0,0,0,0,1}
+/// Converts an address such as {127,0,0,1} or {0,0,0,0,0,0,0,1}.
 std::optional<std::string> address_text(const ErlangTerm& tuple) {
     constexpr std::size_t kV4 = 4, kV6 = 8;
     const std::size_t size = tuple.items.size();
@@ -73,7 +73,7 @@ std::optional<std::string> address_text(const ErlangTerm& tuple) {
     return out;
 }
 
-/// What a line of rabbitmq.conf would have as its value. Nothing: it would need several.
+/// Returns the value in the syntax of rabbitmq.conf, or nothing if it would need several lines.
 std::optional<std::string> value_text(const ErlangTerm& term) {
     if (term.is_scalar()) return term.text;
     if (term.is_pair() && term.items[0].is_atom("encrypted") && term.items[1].is_scalar())
@@ -81,7 +81,7 @@ std::optional<std::string> value_text(const ErlangTerm& term) {
     return address_text(term);
 }
 
-/// 5672, {"127.0.0.1", 5672} and {{127,0,0,1}, 5672}
+/// Converts a listener such as 5672, {"127.0.0.1", 5672} or {{127,0,0,1}, 5672}.
 std::optional<std::string> listener_text(const ErlangTerm& term) {
     if (term.is_scalar()) return term.text;
     if (term.kind != Kind::tuple || term.items.size() != 2 || !term.items[1].is_scalar())
@@ -92,7 +92,7 @@ std::optional<std::string> listener_text(const ErlangTerm& term) {
     return fmt::format("{}{}{}:{}", is_v6 ? "[" : "", *host, is_v6 ? "]" : "", term.items[1].text);
 }
 
-/// Properties, as {cacertfile, "x"} and a lone atom, which is one that is true.
+/// Returns whether the term is a list of properties like {cacertfile, "x"}. A lone atom means true.
 bool has_properties(const ErlangTerm& term) {
     return term.kind == Kind::list && std::ranges::any_of(term.items, &ErlangTerm::is_pair) &&
            std::ranges::all_of(term.items, [](const ErlangTerm& item) {
@@ -104,11 +104,11 @@ class Translator {
 public:
     explicit Translator(ErlangSettings& out) : out_(out) {}
 
-    /// `path` is "rabbit.heartbeat".
+    /// `path` is for example "rabbit.heartbeat".
     void take(const std::string& path, const ErlangTerm& value);
 
     void refuse(const std::string& path) {
-        // An option of a listener keeps somebody out as well.
+        // An option of a listener restricts access too, so every word of the path counts.
         const bool about_access = std::ranges::any_of(kAboutAccess, [&](std::string_view word) {
             return ("." + path + ".").find(fmt::format(".{}.", word)) != std::string::npos;
         });
@@ -144,7 +144,7 @@ private:
             add(key, *text);
             return true;
         }
-        // Nothing is said.
+        // An empty list sets nothing.
         if (value.kind == Kind::list && value.items.empty())
             return is_key(key) || is_key(key + ".1");
         const bool is_list = value.kind == Kind::list && is_key(key + ".1") &&
@@ -153,7 +153,7 @@ private:
             add(fmt::format("{}.{}", key, i + 1), value.items[i].text);
         if (is_list) return true;
         if (!is_idle_key(key)) return false;
-        // Whatever it says: the line that tells why it has no effect is enough.
+        // The value does not matter: the key only causes the warning that it has no effect.
         add(key, "...");
         return true;
     }
@@ -175,7 +175,7 @@ private:
         return take_listeners("listeners.ssl", value);
     }
 
-    /// Each name is a word of a key.
+    /// Adds KEY.NAME = true for each name in the list.
     bool take_names(const std::string& key, const ErlangTerm& value) {
         if (value.kind != Kind::list || !std::ranges::all_of(value.items, &ErlangTerm::is_scalar))
             return false;
@@ -190,16 +190,18 @@ private:
     bool take_user_tags(const ErlangTerm& value) { return take_names("default_user_tags", value); }
 
     bool take_permissions(const ErlangTerm& value) {
-        static constexpr std::string_view kRights[] = {"configure", "write", "read"};
-        if (value.kind != Kind::list || value.items.size() != std::size(kRights)) return false;
-        for (std::size_t i = 0; i < std::size(kRights); ++i) {
+        static constexpr std::string_view kPermissionNames[] = {"configure", "write", "read"};
+        if (value.kind != Kind::list || value.items.size() != std::size(kPermissionNames))
+            return false;
+        for (std::size_t i = 0; i < std::size(kPermissionNames); ++i) {
             if (!value.items[i].is_scalar()) return false;
-            add(fmt::format("default_permissions.{}", kRights[i]), value.items[i].text);
+            add(fmt::format("default_permissions.{}", kPermissionNames[i]), value.items[i].text);
         }
         return true;
     }
 
-    /// 0.4, {absolute, "1GiB"}, {relative, 0.4}, {mem_relative, 1.0}. A size by itself is one of the disk's.
+    /// Translates 0.4, {absolute, "1GiB"}, {relative, 0.4} or {mem_relative, 1.0}. A plain number
+    /// is relative for memory, and absolute for the disk.
     bool take_limit(const std::string& key, bool plain_is_relative, const ErlangTerm& value) {
         if (value.is_scalar()) {
             add(key + (plain_is_relative ? ".relative" : ".absolute"), value.text);
@@ -216,7 +218,7 @@ private:
     }
     bool take_disk(const ErlangTerm& value) { return take_limit("disk_free_limit", false, value); }
 
-    /// ['rabbit@a', 'rabbit@b'], or {THAT, disc}
+    /// Translates a list such as ['rabbit@a', 'rabbit@b'], or {LIST, disc}.
     bool take_cluster_nodes(const ErlangTerm& value) {
         const bool has_type = value.kind == Kind::tuple && value.items.size() == 2;
         const ErlangTerm& nodes = has_type ? value.items[0] : value;
@@ -228,7 +230,8 @@ private:
         return true;
     }
 
-    /// [internal, {ldap, internal}]: of a pair the first knows passwords, the second rights.
+    /// Translates [internal, {ldap, internal}]. In a pair, the first backend checks passwords and
+    /// the second one permissions.
     bool take_auth_backends(const ErlangTerm& value) {
         if (value.kind != Kind::list || value.items.empty()) return false;
         for (std::size_t i = 0; i < value.items.size(); ++i) {
@@ -241,10 +244,10 @@ private:
             if (!one.is_pair()) return false;
             const ErlangTerm& second = one.items[1];
             const bool is_list = second.kind == Kind::list && second.items.size() == 1;
-            const ErlangTerm& rights = is_list ? second.items[0] : second;
-            if (rights.kind != Kind::atom) return false;
+            const ErlangTerm& authorizer = is_list ? second.items[0] : second;
+            if (authorizer.kind != Kind::atom) return false;
             add(key + ".authn", one.items[0].text);
-            add(key + ".authz", rights.text);
+            add(key + ".authz", authorizer.text);
         }
         return true;
     }
@@ -262,7 +265,7 @@ private:
         }
         return true;
     }
-    /// {true, 0}
+    /// Translates a pair such as {true, 0}.
     bool take_linger(const ErlangTerm& value) {
         if (!value.is_pair() || !value.items[1].is_scalar()) return false;
         add("tcp_listen_options.linger.on", value.items[0].text);
@@ -270,7 +273,7 @@ private:
         return true;
     }
 
-    /// [{connection, info}, {default, error}], as 3.6 has it.
+    /// Translates RabbitMQ 3.6's form [{connection, info}, {default, error}].
     bool take_log_levels(const ErlangTerm& value) {
         if (value.kind != Kind::list || !std::ranges::all_of(value.items, &ErlangTerm::is_pair))
             return false;
@@ -282,7 +285,7 @@ private:
         return true;
     }
 
-    /// <<"x">> or {file, "/x"}
+    /// Translates <<"x">> or {file, "/x"}.
     bool take_passphrase(const ErlangTerm& value) {
         const std::string key = "config_entry_decoder.passphrase";
         if (value.is_pair() && value.items[0].is_atom("file") && value.items[1].is_scalar()) {
@@ -293,7 +296,7 @@ private:
         return value.kind == Kind::text;
     }
 
-    /// `none` there.
+    /// Translates load_definitions, where the atom `none` means that there is no file.
     bool take_definitions(const ErlangTerm& value) {
         if (!value.is_scalar()) return false;
         if (!value.is_atom("none")) add("load_definitions", value.text);
@@ -324,8 +327,8 @@ const Translator::Special Translator::kSpecial[] = {
 
 void Translator::take(const std::string& path, const ErlangTerm& value) {
     line_ = value.line;
-    // What is not set is as good as not there.
-    // Only the consumer timeout differs: there the atom turns a default off.
+    // `undefined` means that the term is not set. Only the consumer timeout differs: there the atom
+    // turns a default off.
     if (value.is_atom("undefined") && path != "rabbit.consumer_timeout") return;
     for (const Special& one : kSpecial) {
         if (one.path != path) continue;

@@ -1,9 +1,10 @@
-// rabbitmq.config and advanced.config: the environments of RabbitMQ's applications, as lines of rabbitmq.conf.
+// Translates the application environments in rabbitmq.config and advanced.config into lines of
+// rabbitmq.conf:
 //
-//     {rabbit, [{tcp_listeners, [{"127.0.0.1", 5672}]}]}           listeners.tcp.1 = 127.0.0.1:5672
-//     {rabbitmq_management, [{listener, [{port, 15672}]}]}         management.listener.port = 15672
+//   {rabbit, [{tcp_listeners, [{"127.0.0.1", 5672}]}]}      listeners.tcp.1 = 127.0.0.1:5672
+//   {rabbitmq_management, [{listener, [{port, 15672}]}]}    management.listener.port = 15672
 //
-// erlang_keys knows the keys' names, erlang_arguments takes the same terms from Erlang's command line.
+// erlang_keys has the keys' names. erlang_arguments reads the same terms from Erlang's arguments.
 #pragma once
 
 #include "protocol/base/result.h"
@@ -16,20 +17,20 @@ namespace lvt::broker {
 
 struct ErlangTerm;
 
-/// A term as a line of rabbitmq.conf would say it.
+/// A term in the form of a line of rabbitmq.conf.
 struct ErlangSetting {
     std::string key;
     std::string value;
-    /// Of the term, from 1.
+    /// The term's line number starts at 1.
     unsigned line = 0;
 };
 
 /// A term that has no meaning here.
 struct IdleTerm {
-    /// "rabbit.trace_vhosts"
+    /// An example is "rabbit.trace_vhosts".
     std::string name;
     unsigned line = 0;
-    /// It decides who gets in: going on without it would let somebody in.
+    /// The term restricts access, so ignoring it could admit unwanted clients.
     bool about_access = false;
 };
 
@@ -38,16 +39,17 @@ struct ErlangSettings {
     std::vector<IdleTerm> idle;
 };
 
-/// Of a whole file. ErrorKind::invalid: "LINE: what was expected"; no word of the text is in it.
+/// Reads a whole file. An `invalid` error reads "LINE: what was expected", and never quotes the
+/// file.
 [[nodiscard]] Result<ErlangSettings> read_erlang_config(std::string_view text);
 
-/// Do these look like terms, and not like lines of rabbitmq.conf?
+/// Returns whether the text looks like Erlang terms and not like rabbitmq.conf.
 [[nodiscard]] bool is_erlang_config(std::string_view text);
 
-/// Why a start ends that goes by a term which is not understood and decides who gets in.
+/// Returns the error for a term that restricts access and is not understood.
 [[nodiscard]] Error refused_term(const std::string& source, const std::string& name);
 
-/// One of them, as "rabbit.heartbeat" and its value, behind what `out` has.
+/// Translates one term, such as "rabbit.heartbeat" with its value, and appends it to `out`.
 void take_erlang_term(const std::string& path, const ErlangTerm& value, ErlangSettings& out);
 
 }  // namespace lvt::broker

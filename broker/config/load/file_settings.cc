@@ -47,7 +47,8 @@ Result<void> read_config_file(const std::filesystem::path& file, Level level, Fi
     return {};
 }
 
-/// What wins over others of its kind wherever it stands in the files, as in RabbitMQ: it is taken behind them.
+/// Returns whether the assignment overrides related keys regardless of its position, as in
+/// RabbitMQ. Such assignments are applied last.
 bool wins_in_files(const Assignment& one) {
     const std::string key = canonical_key(one.key);
     if (key == "vm_memory_high_watermark.absolute" || key == "disk_free_limit.absolute")

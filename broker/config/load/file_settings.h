@@ -1,4 +1,4 @@
-// What configuration files say: rabbitmq.conf's lines, and Erlang terms.
+// Reads configuration files, which hold lines of rabbitmq.conf or Erlang terms.
 #pragma once
 
 #include "broker/config/config.h"
@@ -12,14 +12,14 @@
 namespace lvt::broker {
 
 struct FileSettings {
-    /// A later one wins.
+    /// A later assignment overrides an earlier one.
     std::vector<Assignment> assignments;
-    /// Those that were read.
+    /// These files were read.
     std::vector<std::filesystem::path> files;
     std::vector<std::string> warnings;
 };
 
-/// `invalid`, with file and line: a file cannot be read, or makes no sense.
+/// Fails with `invalid`, naming the file and line, if a file is unreadable or malformed.
 [[nodiscard]] Result<FileSettings> read_config_files(const ConfigSources& sources);
 
 }  // namespace lvt::broker

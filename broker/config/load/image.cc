@@ -16,7 +16,7 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view kNodeDirectory = "var/lib/rabbitmq";
 constexpr std::string_view kMnesia = "mnesia";
-/// In directories that RabbitMQ's data may be in, too.
+/// The data goes into this subdirectory, because the volume may hold RabbitMQ's data too.
 constexpr std::string_view kOwnDirectory = "leveret";
 constexpr int kOctalDigits = 3;
 constexpr std::size_t kCookieBytesMax = 64 * 1024;
@@ -37,7 +37,7 @@ std::vector<fs::path> mount_points(const std::string& mountinfo) {
     std::vector<fs::path> out;
     std::istringstream lines(mountinfo);
     for (std::string line; std::getline(lines, line);) {
-        // "36 35 98:0 /mnt1 /mnt2 rw,noatime ...": the fifth word; a blank in it is "\040".
+        // The path is the fifth word of "36 35 98:0 /mnt1 /mnt2 rw ...". A space in it is "\040".
         std::istringstream words(line);
         std::string word;
         for (int i = 0; i < 5; ++i) words >> word;
@@ -68,7 +68,7 @@ fs::path Image::data_dir() const {
     std::sort(all.begin(), all.end());
     const fs::path wanted = fs::path{"/"} / kNodeDirectory / kMnesia;
     for (const fs::path& one : all) {
-        // RabbitMQ's directory itself, or that of a node in it.
+        // The mount point may be RabbitMQ's data directory, or a node's directory in it.
         const auto ends = std::mismatch(wanted.begin(), wanted.end(), one.begin(), one.end());
         const fs::path directory = root_ / one.relative_path();
         std::error_code error;
@@ -103,7 +103,7 @@ void Image::add_cookie(ConfigSources& sources) const {
         sources.image_settings.push_back({"cluster.secret", secret, cookie.string()});
 }
 
-/// As RabbitMQ's: the node's data directory with ".pid" behind it.
+/// Returns the node's data directory with ".pid" appended, as in RabbitMQ.
 fs::path Image::pid_file(const ConfigSources& sources) const {
     std::string directory = variable_of(sources.environment, "RABBITMQ_MNESIA_DIR");
     if (directory.empty()) {

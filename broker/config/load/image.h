@@ -1,7 +1,7 @@
-// The image that stands in the place of RabbitMQ's (docker/): where people mount what they have, and what holds where they say nothing.
+// Image has the paths and defaults of the container image that replaces RabbitMQ's (docker/).
 //
-// A process is in it where the image's own settings are, /usr/local/share/leveret/image.conf: `docker exec` and scripts that clear their
-// environment see the same as the broker.
+// A process runs in the image if /usr/local/share/leveret/image.conf exists. So `docker exec` and
+// scripts that clear their environment see the same settings as the broker.
 #pragma once
 
 #include "broker/config/config.h"
@@ -15,19 +15,21 @@ namespace lvt::broker {
 
 class Image {
 public:
-    /// `root`: "/", but for tests.
+    /// `root` is "/" except in tests.
     explicit Image(std::filesystem::path root = "/") : root_(std::move(root)) {}
 
-    /// Is this process in the image?
+    /// Returns whether this process runs in the image.
     [[nodiscard]] bool is_here() const;
-    /// Of rabbitmq.conf, rabbitmq.config, advanced.config, conf.d and definitions.json.
+    /// Returns the directory of rabbitmq.conf, rabbitmq.config, advanced.config, conf.d and
+    /// definitions.json.
     [[nodiscard]] std::filesystem::path config_directory() const;
-    /// Where data lies that nobody has a place for.
+    /// Returns the data directory that is used if no volume is mounted.
     [[nodiscard]] std::filesystem::path usual_data_dir() const;
-    /// `leveret` in what is mounted for RabbitMQ's data; else the usual one.
+    /// Returns `leveret` in the volume for RabbitMQ's data, or else usual_data_dir().
     [[nodiscard]] std::filesystem::path data_dir() const;
 
-    /// The image's own settings, and what is there without being named: definitions.json, the cookie.
+    /// Adds the image's own settings, and the files that count without being named:
+    /// definitions.json and the cookie.
     void add_to(ConfigSources& sources) const;
 
 private:
@@ -38,7 +40,7 @@ private:
     std::filesystem::path root_;
 };
 
-/// Directories at which something is mounted, out of the text of /proc/self/mountinfo.
+/// Returns the mount points in the text of /proc/self/mountinfo.
 [[nodiscard]] std::vector<std::filesystem::path> mount_points(const std::string& mountinfo);
 
 }  // namespace lvt::broker

@@ -1,4 +1,4 @@
-// Settings that no source names, but that follow from the others or from the machine.
+// Completes the settings that no source names, but that follow from others or from the machine.
 #pragma once
 
 #include "broker/config/keys/key_rules.h"

@@ -1,5 +1,6 @@
-// RabbitMQ's plugins: which of them are built into the broker, and the file `enabled_plugins` in
-// which deployment tools record the ones that they want. The file switches nothing on or off.
+// Lists which of RabbitMQ's plugins are built into the broker, and accesses the file
+// `enabled_plugins`, in which deployment tools record the ones that they want. The file switches
+// nothing on or off.
 #pragma once
 
 #include "protocol/base/result.h"
@@ -21,7 +22,7 @@ struct BuiltInPlugin {
 
 using PluginNames = std::set<std::string, std::less<>>;
 
-/// They are sorted by name.
+/// Returns the plugins sorted by name.
 [[nodiscard]] std::span<const BuiltInPlugin> built_in_plugins();
 [[nodiscard]] const BuiltInPlugin* find_built_in_plugin(std::string_view name);
 /// Returns what users of the plugin will miss, or an empty string if the broker does its work.

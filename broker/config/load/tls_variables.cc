@@ -6,13 +6,13 @@ namespace lvt::broker {
 namespace {
 
 struct Variable {
-    /// Behind RABBITMQ_SSL_ and RABBITMQ_MANAGEMENT_SSL_.
+    /// The name follows RABBITMQ_SSL_ or RABBITMQ_MANAGEMENT_SSL_.
     const char* name;
-    /// Behind ssl_options. and management.ssl.
+    /// The key follows "ssl_options." or "management.ssl.".
     const char* key;
-    /// The name in the image's first versions, of files only; else null.
+    /// Variables that name files had this name in the image's first versions. Others have null.
     const char* old_name = nullptr;
-    /// What holds for AMQP and for HTTP where nothing is said; saying so asks for nothing.
+    /// These are the defaults for AMQP and HTTP. A variable with its default does not ask for TLS.
     const char* amqp_fallback = "";
     const char* http_fallback = "";
 
@@ -37,7 +37,7 @@ public:
     const char* fallback(const Variable& one) const {
         return http_ ? one.http_fallback : one.amqp_fallback;
     }
-    /// What says it, as a variable and its value; both are empty where nothing does.
+    /// Returns the name and value of the variable, or two empty strings if it is not set.
     std::pair<std::string, std::string> find(const Variable& one) const {
         for (const char* name : {one.name, one.old_name}) {
             const auto found = name ? environment_.find(prefix_ + name) : environment_.end();
@@ -45,7 +45,7 @@ public:
         }
         return {};
     }
-    /// The first variable that asks for TLS; empty: none does.
+    /// Returns the first variable that asks for TLS, or an empty string.
     std::string request() const {
         for (const Variable& one : kVariables) {
             auto [name, value] = find(one);

@@ -1,4 +1,5 @@
-// RABBITMQ_SSL_* and RABBITMQ_MANAGEMENT_SSL_* of RabbitMQ's image: where one of them asks for TLS, nothing is open without it.
+// Reads the variables RABBITMQ_SSL_* and RABBITMQ_MANAGEMENT_SSL_* of RabbitMQ's image. If one of
+// them asks for TLS, it replaces the plain listener.
 #pragma once
 
 #include "broker/config/keys/key_rules.h"
@@ -11,15 +12,15 @@
 namespace lvt::broker {
 
 struct TlsVariables {
-    /// Listeners and ssl_options.*.
+    /// These set the listeners and ssl_options.*.
     std::vector<Assignment> amqp;
-    /// management.ssl.*, for a broker that serves the HTTP API. The certificate may be AMQP's.
+    /// These set management.ssl.* if the HTTP API is enabled. The certificate may be AMQP's.
     std::vector<Assignment> http;
-    /// A variable speaks of the HTTP API: it is to be served.
+    /// A variable refers to the HTTP API, which enables it.
     bool http_is_named = false;
 };
 
-/// invalid where a certificate is missing beside what was said of it.
+/// Fails with `invalid` if a variable asks for TLS and no certificate is named.
 [[nodiscard]] Result<TlsVariables> read_tls_variables(
     const std::map<std::string, std::string>& environment);
 

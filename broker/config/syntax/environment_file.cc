@@ -20,7 +20,7 @@ bool is_of_name(char c) {
     return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
 }
 
-/// One word of a shell; nothing: it would have to be run, or there is more than a word.
+/// Evaluates one shell word. It has no value if it runs a command, or if more words follow.
 class ShellWord {
 public:
     ShellWord(std::string_view text, const std::map<std::string, std::string>& environment)
@@ -56,7 +56,7 @@ public:
     }
 
 private:
-    /// $NAME or ${NAME}; `at_` stays at its last octet.
+    /// Expands $NAME or ${NAME}, and leaves `at_` at its last byte.
     bool put_variable() {
         const bool braces = text_.substr(at_ + 1).starts_with('{');
         const std::size_t begin = at_ + (braces ? 2 : 1);
@@ -105,7 +105,7 @@ void read_environment_file(
         const bool has_prefix = name.starts_with(kPrefix);
         std::string& variable = environment[has_prefix ? name : std::string{kPrefix} + name];
         if (has_prefix || variable.empty()) variable = *value;
-        // For lines behind it.
+        // Later lines may refer to the variable by the name that it has here.
         environment.emplace(name, *value);
     }
 }

@@ -1,9 +1,9 @@
-// rabbitmq-env.conf: variables of RabbitMQ's environment in a file that its scripts read as a shell does.
+// Reads rabbitmq-env.conf, a file of environment variables that RabbitMQ's scripts source:
 //
-//     # a comment
-//     NODENAME=rabbit@mq                     RABBITMQ_NODENAME, unless the environment has it
-//     export RABBITMQ_NODE_PORT="5673"       with the prefix the file wins
-//     MNESIA_BASE=${HOME}/mnesia             variables that are there are put in
+//   # a comment
+//   NODENAME=rabbit@mq                  sets RABBITMQ_NODENAME, unless the environment has it
+//   export RABBITMQ_NODE_PORT="5673"    overrides the environment, because it has the prefix
+//   MNESIA_BASE=${HOME}/mnesia          expands existing variables
 #pragma once
 
 #include <filesystem>
@@ -13,7 +13,8 @@
 
 namespace lvt::broker {
 
-/// Puts them into `environment`. A line that needs a shell is passed over, and `warnings` has its number. No file: nothing happens.
+/// Adds the file's variables to `environment`. A line that needs a shell is skipped, and reported
+/// in `warnings`. A missing file is no error.
 void read_environment_file(
     const std::filesystem::path& path, std::map<std::string, std::string>& environment,
     std::vector<std::string>& warnings);

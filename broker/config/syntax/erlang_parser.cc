@@ -15,9 +15,9 @@ using Kind = ErlangTerm::Kind;
 constexpr int kBaseMax = 36;
 constexpr int kOctal = 8;
 constexpr int kHexadecimal = 16;
-constexpr std::uint32_t kOctetMax = 255;
+constexpr std::uint32_t kBinaryByteMax = 255;
 constexpr std::uint32_t kCodePointMax = 0x10ffff;
-/// What stands behind a backslash, and what it means.
+/// These are the characters that may follow a backslash, and their meanings.
 constexpr std::string_view kEscapeNames = "bdefnrstv";
 constexpr std::string_view kEscapeMeanings = "\b\x7f\x1b\f\n\r \t\v";
 
@@ -28,7 +28,7 @@ bool is_word(char c) {
 }
 
 void append_utf8(std::string& out, std::uint32_t code) {
-    const auto put = [&out](std::uint32_t octet) { out += static_cast<char>(octet); };
+    const auto put = [&out](std::uint32_t byte) { out += static_cast<char>(byte); };
     const auto more = [&put, code](unsigned shift) { put(0x80 | ((code >> shift) & 0x3f)); };
     if (code < 0x80) {
         put(code);
@@ -66,7 +66,7 @@ public:
     }
 
 private:
-    /// '\0' at the end; the text itself may hold it, and then it is no part of any term.
+    /// Returns '\0' at the end. The text itself may contain '\0', but no term starts with it.
     char next(std::size_t ahead = 0) const {
         return at_ + ahead < text_.size() ? text_[at_ + ahead] : '\0';
     }
@@ -116,7 +116,7 @@ private:
         return true;
     }
 
-    /// Of a list, a tuple or a map, whose pairs are tuples then.
+    /// Reads the elements of a list, tuple or map. A map's pairs become tuples.
     bool read_items(ErlangTerm& out, Kind kind, char end, unsigned depth) {
         out.kind = kind;
         const bool is_map = kind == Kind::list && end == '}';
@@ -144,7 +144,7 @@ private:
         }
     }
 
-    /// <<"text", "more"/utf8, 10>>; "<<" is gone.
+    /// Reads a binary such as <<"text", "more"/utf8, 10>>. The "<<" is already consumed.
     bool read_binary(ErlangTerm& out) {
         out.kind = Kind::text;
         skip_blanks();
@@ -156,13 +156,13 @@ private:
                 if (!read_texts(part)) return false;
                 out.text += part.text;
             } else if (is_digit(next())) {
-                std::uint32_t octet = 0;
+                std::uint32_t byte = 0;
                 if (!read_number(part)) return false;
                 const char* const end = part.text.data() + part.text.size();
-                const auto parsed = std::from_chars(part.text.data(), end, octet);
-                if (parsed.ec != std::errc() || parsed.ptr != end || octet > kOctetMax)
+                const auto parsed = std::from_chars(part.text.data(), end, byte);
+                if (parsed.ec != std::errc() || parsed.ptr != end || byte > kBinaryByteMax)
                     return fail("an octet of a binary");
-                out.text += static_cast<char>(octet);
+                out.text += static_cast<char>(byte);
             } else {
                 return fail("a text or an octet of a binary");
             }
@@ -174,7 +174,7 @@ private:
         }
     }
 
-    /// Texts without anything between them are one.
+    /// Reads adjacent strings and joins them.
     bool read_texts(ErlangTerm& out) {
         out.kind = Kind::text;
         while (next() == '"') {
@@ -184,7 +184,7 @@ private:
         return true;
     }
 
-    /// Between two quotes of the kind that is next.
+    /// Reads from the quote at the current position to the matching one.
     bool read_quoted(std::string& out) {
         const char quote = text_[at_++];
         while (at_ < text_.size() && text_[at_] != quote) {
@@ -202,7 +202,7 @@ private:
         return true;
     }
 
-    /// The backslash is gone.
+    /// Reads an escape sequence whose backslash is already consumed.
     bool read_escape(std::string& out) {
         if (at_ == text_.size()) return fail("something behind '\\'");
         const char c = text_[at_];
@@ -235,7 +235,7 @@ private:
         return true;
     }
 
-    /// $a is the number of a character.
+    /// Reads a character literal such as $a, whose value is the character's code.
     bool read_character(ErlangTerm& out) {
         ++at_;
         std::string character;
@@ -250,7 +250,7 @@ private:
         return true;
     }
 
-    /// Digits of any base, without the '_' between them.
+    /// Reads decimal digits, and skips the '_' between them.
     std::string digits() {
         std::string out;
         while (is_digit(next()) || (next() == '_' && is_digit(next(1)))) {
@@ -268,9 +268,9 @@ private:
             take("+");
         const std::string whole = digits();
         if (next() == '#') return read_based(out, whole);
-        // "1.", the end of a file, is no fraction.
+        // In "1." the period ends the term, and does not start a fraction.
         if (next() != '.' || !is_digit(next(1))) {
-            // As RabbitMQ writes them: without zeros in front.
+            // Leading zeros are dropped, as RabbitMQ does.
             const std::size_t first = std::min(whole.find_first_not_of('0'), whole.size() - 1);
             out.text += whole.substr(first);
             return true;
@@ -286,7 +286,7 @@ private:
         return true;
     }
 
-    /// 16#ff
+    /// Reads the rest of an integer with a base, such as 16#ff.
     bool read_based(ErlangTerm& out, const std::string& base_text) {
         ++at_;
         int base = 0;
