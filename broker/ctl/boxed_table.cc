@@ -6,11 +6,11 @@ namespace lvt::broker {
 
 namespace {
 
-/// Between these a terminal shows letters as lines.
+/// Between these two sequences a terminal shows letters as line characters.
 constexpr const char* kLines = "\033(0";
 constexpr const char* kLetters = "\033(B";
 
-/// In characters of UTF-8.
+/// Returns the number of UTF-8 characters.
 std::size_t shown_width(const std::string& text) {
     return static_cast<std::size_t>(
         std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));

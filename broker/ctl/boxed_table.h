@@ -1,4 +1,4 @@
-// A table as rabbitmq-queues draws it: a box around each cell, in the line characters of a VT100.
+// Prints a table as rabbitmq-queues does: with a box around each cell, in VT100 line characters.
 #pragma once
 
 #include <ostream>
@@ -7,7 +7,7 @@
 
 namespace lvt::broker {
 
-/// Nothing where there are no rows. All rows are as long as `titles`.
+/// Prints nothing if there are no rows. Every row must be as long as `titles`.
 void print_boxed(
     std::ostream& out, const std::vector<std::string>& titles,
     const std::vector<std::vector<std::string>>& rows);

@@ -20,7 +20,7 @@ namespace {
 
 namespace json = boost::json;
 
-/// What the broker takes in one request.
+/// The broker accepts at most this much in one request.
 constexpr std::size_t kImportBytesMax = 64 * 1024 * 1024;
 
 boost::system::result<json::value, ControlFailure> ask_about_definitions(

@@ -1,4 +1,5 @@
-// `leveret ctl drain --from URL`: moves what waits in another broker's queues into the same queues here.
+// `leveret ctl drain --from URL` moves the messages in another broker's queues into the queues of
+// the same names here.
 #include "broker/auth/regex.h"
 #include "broker/client/client_connection.h"
 #include "broker/ctl/control_socket.h"
@@ -23,15 +24,15 @@ namespace {
 namespace json = boost::json;
 
 constexpr int kExitSignal = 128;
-/// Between lines of progress where they go to no terminal.
+/// Progress lines have this interval if the output is not a terminal.
 constexpr Milliseconds kLineInterval{10'000};
-constexpr int kDrainLookMs = 50;
+constexpr int kDrainPollMs = 50;
 constexpr std::size_t kRecordNameBytesMax = 200;
 
 std::atomic<int> caught_signal{0};
 static_assert(std::atomic<int>::is_always_lock_free);
 
-/// SIGINT and SIGTERM ask for an orderly end while it lives.
+/// While this object lives, SIGINT and SIGTERM request an orderly stop.
 class CaughtSignals {
 public:
     CaughtSignals() {
@@ -40,7 +41,7 @@ public:
         action.sa_handler = [](int number) { caught_signal = number; };
         ::sigaction(SIGINT, &action, &interrupt_);
         ::sigaction(SIGTERM, &action, &terminate_);
-        // A broker that closes a TLS connection is an error of that connection.
+        // If a broker closes a TLS connection, only that connection must fail.
         action.sa_handler = SIG_IGN;
         ::sigaction(SIGPIPE, &action, &pipe_);
     }
@@ -58,7 +59,7 @@ private:
     struct sigaction pipe_ {};
 };
 
-/// One line that moves in a terminal, a line now and then elsewhere.
+/// Shows progress: one updated line in a terminal, and periodic lines elsewhere.
 class MoveProgress {
 public:
     MoveProgress(std::ostream& out, bool wanted, const Clock& clock)
@@ -84,7 +85,7 @@ public:
              << (terminal_ ? "\033[K" : "\n") << std::flush;
         moving_ = terminal_;
     }
-    /// Something else is about to be written.
+    /// Erases the progress line before other output.
     void end_line() {
         if (std::exchange(moving_, false)) out_ << "\r\033[K" << std::flush;
     }
@@ -100,10 +101,10 @@ private:
     bool moving_ = false;
 };
 
-/// Of list_queues.
+/// A queue of this broker, from list_queues.
 struct QueueHere {
     std::string name;
-    /// Why it is passed over; empty: it is not.
+    /// The queue is skipped for this reason, unless it is empty.
     std::string fault;
 };
 
@@ -142,7 +143,7 @@ Bytes boot_id() {
     return id;
 }
 
-/// One for each old broker: what comes from another one is no repetition.
+/// Each old broker has its own file, because a message from another one is not a duplicate.
 std::filesystem::path record_file(const std::filesystem::path& data_dir, const AmqpUrl& from) {
     Bytes name = fmt::format("drain-{}-{}-{}", from.host, from.port, from.virtual_host);
     for (char& c : name)
@@ -150,7 +151,7 @@ std::filesystem::path record_file(const std::filesystem::path& data_dir, const A
     return data_dir / (name.substr(0, kRecordNameBytesMax) + ".moved");
 }
 
-/// Everything that one run works with.
+/// Holds the state of one drain.
 class DrainRun {
 public:
     DrainRun(
@@ -185,7 +186,7 @@ public:
             settled = outcome->settled;
             if (!settled || outcome->end == MoveEnd::stopped) break;
         }
-        // It proves that the old broker has seen all acknowledgements.
+        // A clean close proves that the old broker has processed all acknowledgements.
         if (settled && there_.close().has_value()) record_.clear();
         print();
         if (stopped()) {
@@ -250,7 +251,7 @@ private:
     bool left_behind_ = false;
 };
 
-/// What a killed drain has sent may still be on its way into the queues: it comes first.
+/// Waits until a killed drain's connection has ended, so that its messages are enqueued first.
 std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std::string& user) {
     while (caught_signal == 0) {
         const auto rows = context.client.ask(
@@ -262,7 +263,7 @@ std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std:
             return cell_text(row.get_object().at("user")) == user;
         });
         if (!there) break;
-        ::poll(nullptr, 0, kDrainLookMs);
+        ::poll(nullptr, 0, kDrainPollMs);
     }
     return std::nullopt;
 }

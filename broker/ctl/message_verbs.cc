@@ -16,7 +16,7 @@ constexpr std::string_view kPeekColumns[] = {
     "position", "routing_key", "redelivered", "payload_bytes", "payload"};
 constexpr std::uint64_t kPeekedByDefault = 10;
 
-/// The number that may stand at `place`. 0: it is none.
+/// Returns the count at position `place`, nothing if it is absent, and 0 if it is not a number.
 std::optional<std::uint64_t> count_at(const CtlOptions& options, std::size_t place) {
     if (options.args.size() <= place) return std::nullopt;
     const std::string& text = options.args[place];
@@ -66,11 +66,11 @@ int send_messages(VerbContext& context, json::object args, std::size_t count_pla
     const std::string verb = args.contains("to") ? "move_messages" : "retry_messages";
     const auto answer = context.client.ask(verb, args, context.timeout(kDefaultTimeout));
     if (answer.has_error()) return complain(context, answer.error());
-    const json::object* const told = answer->if_object();
-    if (!told || !told->contains("moved") || !told->contains("left"))
+    const json::object* const result = answer->if_object();
+    if (!result || !result->contains("moved") || !result->contains("left"))
         return complain(context, {"the broker's answer is not understood", kExitSoftware});
-    print_rows(context.out, {*told}, {"moved", "left"}, context.options);
-    const json::value* const reason = told->if_contains("reason");
+    print_rows(context.out, {*result}, {"moved", "left"}, context.options);
+    const json::value* const reason = result->if_contains("reason");
     if (reason && reason->is_string() && !reason->get_string().empty())
         context.banner("Left because " + std::string(reason->get_string()));
     return 0;

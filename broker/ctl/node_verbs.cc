@@ -19,7 +19,7 @@ namespace json = boost::json;
 constexpr std::size_t kSaltBytes = 4;
 constexpr std::string_view kLogLevels[] = {"debug", "info", "warning", "error", "critical", "none"};
 
-/// Asks what the command line says, under the verb's own name.
+/// Sends the verb and its arguments to the broker unchanged.
 boost::system::result<json::value, ControlFailure> ask_as_given(VerbContext& context) {
     json::array args;
     for (const std::string& word : context.options.args) args.push_back(json::value(word));
@@ -79,7 +79,7 @@ int run_parameter_list(VerbContext& context) {
     return 0;
 }
 
-/// They are all on; one that there is not is refused.
+/// All flags are always enabled, so only an unknown one fails.
 int run_enable_feature_flag(VerbContext& context) {
     const std::string& flag = context.options.args.front();
     if (flag == "all") {
@@ -140,7 +140,7 @@ std::optional<ArgumentFault> check_no_empty_word(const CtlOptions& options) {
         fmt::format("Bad argument: {} cannot be an empty string.", what), kExitData};
 }
 
-/// One verb of a report, with all its columns.
+/// Runs one verb of the report, with all its columns.
 void report_one(VerbContext& context, std::string_view name, const std::string& vhost) {
     const Verb& verb = *find_verb(name);
     CtlOptions options = context.options;
@@ -150,7 +150,7 @@ void report_one(VerbContext& context, std::string_view name, const std::string& 
     VerbContext part{
         options, context.client, context.node, context.status, context.out, context.err};
     context.out << '\n';
-    // What one of them lacks is said in its place; the others are worth as much.
+    // A verb that fails prints its error, and the report continues.
     verb.run(part);
 }
 
@@ -194,7 +194,7 @@ int run_maintenance(VerbContext& context) {
     return answer.has_error() ? complain(context, answer.error()) : finish(context);
 }
 
-/// There is nothing to do.
+/// The broker needs no step after an upgrade, so this only prints RabbitMQ's banner.
 int run_upgrade_step(VerbContext& context) {
     context.banner("Executing post upgrade tasks...\nRebalancing queue masters...");
     return finish(context);

@@ -160,7 +160,7 @@ private:
         return wanted;
     }
 
-    /// As in RabbitMQ, a plugin takes along those that depend on it.
+    /// As in RabbitMQ, disabling a plugin also disables those that depend on it.
     PluginNames without(const PluginNames& asked) {
         PluginNames wanted;
         for (const std::string& name : named_) {

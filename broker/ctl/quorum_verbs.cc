@@ -44,7 +44,7 @@ void add_patterns(json::object& args, const CtlOptions& options) {
         if (options.has(option)) args[key] = options.given.at(option);
 }
 
-/// A tuple of Erlang: {nodedown,rabbit@h}.
+/// Formats an array as an Erlang tuple, such as {nodedown,rabbit@h}.
 std::string term_text(const json::value& value) {
     const json::array* const parts = value.if_array();
     if (!parts) return cell_text(value);
@@ -81,7 +81,7 @@ int run_quorum_status(VerbContext& context) {
     return 0;
 }
 
-/// Of rows of [KEY, VALUE] pairs, each with the same keys.
+/// Prints rows of [KEY, VALUE] pairs. All rows must have the same keys.
 void print_pairs(std::ostream& out, const json::array& rows) {
     std::vector<std::string> titles;
     std::vector<std::vector<std::string>> cells;
@@ -119,20 +119,20 @@ int run_rebalance(VerbContext& context) {
     return 0;
 }
 
-/// The words of `peek` for what the broker refuses.
+/// Reports the broker's error in the words of `rabbitmq-queues peek`.
 int complain_of_peek(VerbContext& context, const ControlFailure& failure) {
-    ControlFailure told = failure;
+    ControlFailure reported = failure;
     const bool known = failure.message == "not_found" || failure.message == "no_message_at_pos";
     if (failure.message == "not_found")
-        told.message =
+        reported.message =
             fmt::format("Target queue was not found in virtual host '{}'", context.options.vhost);
     else if (failure.message == "no_message_at_pos")
-        told.message = "Target queue does not have a message at that position";
-    if (context.options.formatter != Formatter::json) return complain(context, told);
-    if (!known) told.message = "Failed to perform the operation: " + told.message;
-    context.err << json::serialize(json::object{{"message", told.message}, {"result", "error"}})
+        reported.message = "Target queue does not have a message at that position";
+    if (context.options.formatter != Formatter::json) return complain(context, reported);
+    if (!known) reported.message = "Failed to perform the operation: " + reported.message;
+    context.err << json::serialize(json::object{{"message", reported.message}, {"result", "error"}})
                 << '\n';
-    return told.exit_code;
+    return reported.exit_code;
 }
 
 int run_quorum_peek(VerbContext& context) {
@@ -187,14 +187,14 @@ int run_reclaim(VerbContext& context) {
     const auto answer = context.client.ask(
         "reclaim_quorum_memory", args_of_queue(options), context.timeout(kDefaultTimeout));
     if (!answer.has_error()) return finish(context);
-    ControlFailure told = answer.error();
-    if (told.message == "not_found")
-        told.message =
+    ControlFailure reported = answer.error();
+    if (reported.message == "not_found")
+        reported.message =
             fmt::format("Target queue was not found in virtual host '{}'", options.vhost);
-    return complain(context, told);
+    return complain(context, reported);
 }
 
-/// grow and shrink: a row for each queue.
+/// Runs grow or shrink, and prints a row for each queue.
 int run_resize(VerbContext& context) {
     const CtlOptions& options = context.options;
     json::object args{{"node", options.args.front()}};
@@ -225,7 +225,7 @@ std::optional<ArgumentFault> check_strategy(const CtlOptions& options) {
 std::optional<ArgumentFault> check_position(const CtlOptions& options) {
     const std::string& text = options.args[1];
     std::int64_t position = 0;
-    // What follows the number is passed over there, too.
+    // RabbitMQ also ignores what follows the number.
     (void)std::from_chars(text.data(), text.data() + text.size(), position);
     if (position >= 1) return std::nullopt;
     return ArgumentFault{"\"position value must be a positive integer\""};

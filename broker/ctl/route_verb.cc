@@ -1,4 +1,4 @@
-// `leveret ctl route`: where a message would go, without publishing it.
+// `leveret ctl route` shows where a message would go, without publishing it.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 
@@ -11,7 +11,7 @@ namespace {
 
 namespace json = boost::json;
 
-/// What stands behind the routing key; nothing: it is no object.
+/// Parses the argument after the routing key. Returns nothing if it is not a JSON object.
 std::optional<json::object> headers_of(const CtlOptions& options) {
     if (options.args.size() < 3) return json::object{};
     boost::system::error_code error;

@@ -1,4 +1,5 @@
-// RabbitMQ's verbs that scripts call, and that consist of other requests or have nothing to do here.
+// RabbitMQ's verbs that scripts call, and that consist of other requests or have nothing to do
+// here.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 

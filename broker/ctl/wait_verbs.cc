@@ -1,4 +1,4 @@
-// Verbs that wait: for a broker to start, known by its pid file or its number, and for members of the cluster.
+// Verbs that wait for a broker to start, given its pid file or process ID, or for cluster members.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/target_node.h"
 #include "broker/ctl/verb.h"
@@ -21,22 +21,22 @@ namespace json = boost::json;
 constexpr Milliseconds kWaitDefault{10'000};
 constexpr Milliseconds kAwaitNodesDefault{300'000};
 constexpr Milliseconds kAwaitQuorumDefault{120'000};
-constexpr Milliseconds kLookAgain{50};
+constexpr Milliseconds kWaitPollInterval{50};
 constexpr std::size_t kCountDigitsMax = 9;
 constexpr const char* kAwaitMirrors = "await_online_synchronized_mirror";
 
-/// What is left of the time, in small steps.
-class Patience {
+/// A deadline for a polling loop.
+class PollDeadline {
 public:
-    explicit Patience(Milliseconds limit) : end_(SystemClock{}.now().monotonic + limit) {}
+    explicit PollDeadline(Milliseconds limit) : end_(SystemClock{}.now().monotonic + limit) {}
 
     Milliseconds left() const {
         return std::max(Milliseconds{0}, end_ - SystemClock{}.now().monotonic);
     }
-    /// False: there is none.
+    /// Sleeps for one polling interval. Returns false if the deadline has passed.
     bool wait() const {
         if (left() == Milliseconds{0}) return false;
-        ::poll(nullptr, 0, static_cast<int>(std::min(left(), kLookAgain).count()));
+        ::poll(nullptr, 0, static_cast<int>(std::min(left(), kWaitPollInterval).count()));
         return true;
     }
 
@@ -46,7 +46,7 @@ private:
 
 bool is_alive(int pid) { return ::kill(pid, 0) == 0 || errno == EPERM; }
 
-/// A positive number with a blank or nothing behind it.
+/// Parses the positive number at the start of the text.
 std::optional<int> pid_of(const std::string& text) {
     int pid = 0;
     const auto parsed = std::from_chars(text.data(), text.data() + text.size(), pid);
@@ -59,7 +59,7 @@ public:
     StartupWait(const CtlOptions& options, std::ostream& out, std::ostream& err)
         : options_(options), out_(out), err_(err), limit_(options.timeout.value_or(kWaitDefault)) {
         if (limit_ == kNoTimeout) limit_ = kWaitDefault;
-        patience_.emplace(limit_);
+        deadline_.emplace(limit_);
     }
 
     int run() {
@@ -69,34 +69,34 @@ public:
             pid = pid_of(given->second);
         } else {
             const std::string& file = options_.args.front();
-            say(fmt::format("Waiting for pid file '{}' to appear", file));
+            print_progress(fmt::format("Waiting for pid file '{}' to appear", file));
             if (const int code = await_file(file, pid); code != 0) return code;
-            say(fmt::format("pid is {}", *pid));
+            print_progress(fmt::format("pid is {}", *pid));
         }
-        say(fmt::format(
+        print_progress(fmt::format(
             "Waiting for erlang distribution on node '{}' while OS process '{}' is running",
             options_.node,
             *pid));
         std::optional<ControlClient> client;
         while (!(client = connect())) {
             if (!is_alive(*pid)) return fail("process_not_running", kExitUnavailable);
-            if (!patience_->wait()) return timed_out();
+            if (!deadline_->wait()) return timed_out();
         }
         if (const int code = check_target(*client); code != 0) return code;
-        say(fmt::format(
+        print_progress(fmt::format(
             "Waiting for applications 'rabbit_and_plugins' to start on node '{}'", options_.node));
-        const auto answer = client->ask("await_startup", {}, patience_->left());
+        const auto answer = client->ask("await_startup", {}, deadline_->left());
         if (answer.has_error())
             return answer.error().exit_code == kExitTimeout
                        ? timed_out()
                        : fail(answer.error().message, answer.error().exit_code);
-        say(fmt::format(
+        print_progress(fmt::format(
             "Applications 'rabbit_and_plugins' are running on node '{}'", options_.node));
         return 0;
     }
 
 private:
-    void say(const std::string& line) const {
+    void print_progress(const std::string& line) const {
         if (!options_.no_banner()) out_ << line << std::endl;
     }
     int fail(const std::string& text, int code) const {
@@ -113,7 +113,7 @@ private:
 
     int check_target(ControlClient& client) const {
         if (!options_.node_given) return 0;
-        const auto status = client.ask("status", {}, patience_->left());
+        const auto status = client.ask("status", {}, deadline_->left());
         if (status.has_error())
             return status.error().exit_code == kExitTimeout
                        ? timed_out()
@@ -130,7 +130,7 @@ private:
         return std::move(*client);
     }
 
-    /// A file that a broker has left behind names nobody: it will be written anew.
+    /// A stale file names no running broker, so this waits until the file is rewritten.
     int await_file(const std::string& path, std::optional<int>& pid) const {
         for (;;) {
             std::ifstream file(path);
@@ -140,7 +140,7 @@ private:
                 if (!pid) return fail("garbage in pid file", kExitUnavailable);
                 if (is_alive(*pid) && connect()) return 0;
             }
-            if (!patience_->wait()) return timed_out();
+            if (!deadline_->wait()) return timed_out();
         }
     }
 
@@ -148,7 +148,7 @@ private:
     std::ostream& out_;
     std::ostream& err_;
     Milliseconds limit_;
-    std::optional<Patience> patience_;
+    std::optional<PollDeadline> deadline_;
 };
 
 int run_wait(const CtlOptions& options, std::ostream& out, std::ostream& err) {
@@ -181,12 +181,12 @@ int run_await_online_nodes(VerbContext& context) {
         wanted,
         context.node,
         limit.count() / 1000));
-    const Patience patience{limit};
+    const PollDeadline deadline{limit};
     for (;;) {
         const auto answer = context.client.ask("cluster_status", {}, kDefaultTimeout);
         if (answer.has_error()) return complain(context, answer.error());
         if (running_nodes(*answer) >= wanted) return finish(context);
-        if (!patience.wait())
+        if (!deadline.wait())
             return complain(
                 context,
                 {fmt::format(
@@ -196,10 +196,11 @@ int run_await_online_nodes(VerbContext& context) {
     }
 }
 
-/// Classic queues that several nodes keep would be mirrored in RabbitMQ.
+/// Replicated classic queues correspond to RabbitMQ's mirrored queues.
 bool is_mirrored(const json::value& queue) { return queue.at("type") == "classic"; }
 
-/// Until the node can be stopped, and the cluster and all replicated queues go on, or those that the verb speaks of.
+/// Waits until the cluster and all replicated queues would stay available without this node. The
+/// verb for mirrors considers only classic queues.
 int run_await_quorum(VerbContext& context) {
     const Milliseconds limit = context.timeout(kAwaitQuorumDefault).value_or(kAwaitQuorumDefault);
     const bool mirrors_alone = context.options.verb == kAwaitMirrors;
@@ -208,7 +209,7 @@ int run_await_quorum(VerbContext& context) {
         mirrors_alone ? "a synchronised mirror be online for all classic mirrored queues"
                       : "a quorum + 1 of nodes to be online for all quorum queues",
         limit.count() / 1000));
-    const Patience patience{limit};
+    const PollDeadline deadline{limit};
     for (;;) {
         const auto answer = context.client.ask("quorum_critical", {}, kDefaultTimeout);
         if (answer.has_error()) return complain(context, answer.error());
@@ -224,7 +225,7 @@ int run_await_quorum(VerbContext& context) {
         const bool waits = mirrors_alone ? std::ranges::any_of(queues, is_mirrored)
                                          : answer->at("cluster").as_bool() || !queues.empty();
         if (!waits) return finish(context);
-        if (!patience.wait())
+        if (!deadline.wait())
             return complain(
                 context,
                 {"Error: timed out while waiting: some queues, or the cluster, would have no "
