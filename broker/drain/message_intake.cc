@@ -9,7 +9,7 @@ namespace {
 
 constexpr ByteView kDeliveryCountHeader = "x-delivery-count";
 
-/// 64-bit FNV-1a. Its values are kept in files: it stays what it is.
+/// Computes 64-bit FNV-1a. The hashes are stored in files, so the algorithm must not change.
 class Fnv1a {
 public:
     void add(ByteView bytes) {
@@ -18,7 +18,7 @@ public:
             hash_ *= 0x100000001b3;
         }
     }
-    /// So that "a", "bc" and "ab", "c" differ.
+    /// Adds the length too, so that "a", "bc" and "ab", "c" differ.
     void add_field(ByteView bytes) {
         char size[8];
         store_big_endian(size, std::uint64_t{bytes.size()});
@@ -66,7 +66,7 @@ std::uint64_t fingerprint_of(ByteView queue, const IncomingMessage& message) {
     ByteView properties = message.properties;
     if (const auto headers = amqp::Properties(properties).headers()) {
         const auto at = static_cast<std::size_t>(headers->data() - properties.data());
-        // The flags say whether there are headers, which the count alone may have brought about.
+        // The property flags are skipped, because x-delivery-count alone may set the headers flag.
         hash.add(properties.substr(2, at - 2 - sizeof(std::uint32_t)));
         for (const auto& [name, value] : amqp::TableView(*headers)) {
             if (name == kDeliveryCountHeader) continue;

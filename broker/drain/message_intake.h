@@ -1,4 +1,4 @@
-// MessageIntake: puts the deliveries of one channel together from their frames.
+// MessageIntake assembles the deliveries of one channel from their frames.
 #pragma once
 
 #include "protocol/amqp/frame.h"
@@ -10,12 +10,12 @@
 
 namespace lvt::broker {
 
-/// On a message that another drain may have moved before.
+/// This header marks a message that an earlier drain may have moved already.
 inline constexpr ByteView kMovedAgainHeader = "x-leveret-moved-again";
 
 struct IncomingMessage {
     amqp::BasicDeliver delivery;
-    /// In wire form, valid.
+    /// The properties are in wire format, and have been validated.
     Bytes properties;
     Bytes body;
 };
@@ -23,7 +23,8 @@ struct IncomingMessage {
 class MessageIntake {
 public:
     void begin(amqp::BasicDeliver&& delivery);
-    /// A header or body frame. Answers whether the message is whole; it is until begin() is called.
+    /// Adds a header or body frame. Returns whether the message is complete. A complete message
+    /// stays available until the next begin().
     Result<bool> add(const amqp::Frame& frame);
     const IncomingMessage& message() const { return message_; }
 
@@ -32,11 +33,13 @@ private:
     std::uint64_t body_bytes_ = 0;
 };
 
-/// The same for every delivery of a message from that queue, and practically for no other message
-/// unless the two are equal. x-delivery-count does not count: a quorum queue adds it when it delivers again.
+/// Returns a hash that all deliveries of a message from this queue share, and that different
+/// messages practically never share. It ignores x-delivery-count, which a quorum queue adds on
+/// redelivery.
 std::uint64_t fingerprint_of(ByteView queue, const IncomingMessage& message);
 
-/// What the message has here: all but x-delivery-count, and kMovedAgainHeader where it is `again`.
+/// Returns the properties for this broker: without x-delivery-count, and with kMovedAgainHeader if
+/// `again` is set.
 Bytes properties_here(ByteView properties, bool again);
 
 }  // namespace lvt::broker

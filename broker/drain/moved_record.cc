@@ -16,7 +16,7 @@ namespace lvt::broker {
 struct MovedRecord::File {
     char magic[8];
     std::uint64_t open;
-    /// The machine failed after the last clear(): fingerprints may be missing.
+    /// It is set if the machine failed after the last clear(), so that fingerprints may be missing.
     std::uint64_t unsure;
     std::uint64_t count;
     char boot_id[40];
@@ -46,7 +46,7 @@ Result<MovedRecord> MovedRecord::open(const std::filesystem::path& file, ByteVie
     if (::stat(file.parent_path().c_str(), &directory) == 0 && ::geteuid() == 0 &&
         ::fchown(descriptor.get(), directory.st_uid, directory.st_gid) != 0)
         return record_error(file);
-    // Room on the disk now, not a fault in the middle: mapped memory cannot fail in words.
+    // The space is reserved now, because a write to mapped memory reports a full disk by SIGBUS.
     if (const int code = ::posix_fallocate(descriptor.get(), 0, sizeof(File)); code != 0) {
         errno = code;
         return record_error(file);

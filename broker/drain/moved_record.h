@@ -1,9 +1,11 @@
-// MovedRecord: which messages a drain has moved lately, in a file that outlives the drain.
+// MovedRecord stores the fingerprints of recently moved messages in a file that outlives the drain:
 //
-//   magic "LVTMOVE1" | open u64 | unsure u64 | count u64 | boot id, 40 octets | kEntries fingerprints u64
+//   magic "LVTMOVE1" | open u64 | unsure u64 | count u64 | boot id, 40 bytes |
+//   kEntries fingerprints u64
 //
-// Numbers are the machine's own. Fingerprint n stands at entry n % kEntries. `open` is 0 where nothing can
-// come twice. The file is mapped: it survives the drain's process, but not a failure of the machine.
+// Numbers are in host byte order. Fingerprint n is at entry n % kEntries. `open` is 0 if no message
+// can arrive twice. The file is mapped, so it survives a crash of the process, but not of the
+// machine.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -18,24 +20,25 @@ namespace lvt::broker {
 
 class MovedRecord {
 public:
-    /// More than a drain has under way, and what an old broker that is killed may have forgotten the acknowledgements of.
+    /// This exceeds the messages that a drain has in flight, plus the acknowledgements that an old
+    /// broker may lose when it is killed.
     static constexpr std::uint64_t kEntries = 128 * 1024;
 
-    /// Creates the file where there is none. `boot_id` is another one after each start of the machine. ErrorKind::invalid where another
-    /// drain has it open.
+    /// Creates the file if necessary. `boot_id` must change with each start of the machine. Fails
+    /// with `invalid` if another drain has the file open.
     static Result<MovedRecord> open(const std::filesystem::path& file, ByteView boot_id);
     MovedRecord(MovedRecord&& other) noexcept;
     MovedRecord& operator=(MovedRecord&&) = delete;
     ~MovedRecord();
 
-    /// The last drain was interrupted.
+    /// Returns whether the previous drain was interrupted.
     bool was_interrupted() const { return was_interrupted_; }
-    /// May an interrupted drain have moved it? `place`: how many came from its queue before. Each move
-    /// is good for one answer.
+    /// Returns whether an interrupted drain may have moved the message. `place` counts the earlier
+    /// messages from its queue. Each recorded fingerprint matches only once.
     bool may_come_twice(std::uint64_t fingerprint, bool redelivered, std::uint64_t place);
-    /// It is about to be moved.
+    /// Records a message that is about to be moved.
     void add(std::uint64_t fingerprint);
-    /// All that was moved is acknowledged at the old broker.
+    /// Requires that the old broker has the acknowledgements of all moved messages.
     void clear();
 
 private:

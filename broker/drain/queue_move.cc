@@ -12,21 +12,21 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::uint16_t kMoveChannel = 1;
-/// Until the size of the queue's messages is known.
+/// This prefetch applies until the size of the queue's messages is known.
 constexpr std::uint16_t kFirstPrefetch = 64;
 constexpr std::uint64_t kPrefetchMax = 4000;
-/// Of bodies that are on their way.
+/// Limits the bytes of the bodies in flight.
 constexpr std::uint64_t kWindowBytes = 32 * 1024 * 1024;
 constexpr std::size_t kOutputBytes = 256 * 1024;
 
 constexpr Milliseconds kReportInterval{200};
 constexpr Milliseconds kAskInterval{1000};
 constexpr Milliseconds kAskIntervalIdle{100};
-/// For an old broker that says that messages wait and sends none.
-constexpr Milliseconds kStallPatience{15'000};
-constexpr Milliseconds kLastDrainPatience{5'000};
-/// For an alarm here.
-constexpr Milliseconds kBlockedPatience{10'000};
+/// The move ends after this time if the old broker reports messages but delivers none.
+constexpr Milliseconds kStallTimeout{15'000};
+constexpr Milliseconds kLastDrainTimeout{5'000};
+/// The move ends if an alarm blocks this broker for this long.
+constexpr Milliseconds kBlockedTimeout{10'000};
 
 }  // namespace
 
@@ -46,7 +46,7 @@ Result<MoveOutcome> QueueMove::run() {
     if (found.has_error()) {
         const Error& error = found.error();
         if (error.kind == ErrorKind::io) return error;
-        // The old broker has closed the channel, and waits for the answer before it may be opened again.
+        // The old broker has closed the channel, and needs close-ok before it can be opened again.
         LVT_TRY(there_.send(kMoveChannel, amqp::ChannelCloseOk{}));
         return MoveOutcome{
             error.kind == ErrorKind::not_found ? MoveEnd::missing : MoveEnd::passed_over,
@@ -67,18 +67,19 @@ Result<MoveOutcome> QueueMove::run() {
 
 Result<void> QueueMove::open_there() {
     LVT_TRY(there_.open_channel(kMoveChannel));
-    LVT_TRY(look_there());
-    // The old broker may not have noticed the end of an interrupted drain. What that one had comes first.
+    LVT_TRY(read_queue_state());
+    // The old broker may not have noticed the end of an interrupted drain yet. That drain's
+    // unacknowledged messages must be requeued first.
     const Milliseconds begun = clock_.now().monotonic;
     while (record_.was_interrupted() && consumers_there_ > 0 && !hooks_.wants_stop() &&
-           clock_.now().monotonic - begun < kLastDrainPatience) {
+           clock_.now().monotonic - begun < kLastDrainTimeout) {
         ::poll(nullptr, 0, static_cast<int>(kAskIntervalIdle.count()));
-        LVT_TRY(look_there());
+        LVT_TRY(read_queue_state());
     }
     return {};
 }
 
-Result<void> QueueMove::look_there() {
+Result<void> QueueMove::read_queue_state() {
     amqp::QueueDeclare declare;
     declare.queue = queue_;
     declare.passive = true;
@@ -102,7 +103,7 @@ Result<void> QueueMove::open_here() {
     return {};
 }
 
-/// What has come on the channel keeps its place: the old broker goes on behind it.
+/// Replaces the consumer. Earlier deliveries stay unacknowledged, so the order is preserved.
 Result<void> QueueMove::subscribe(std::uint16_t prefetch) {
     if (subscriptions_ > 0) {
         amqp::BasicCancel cancel;
@@ -118,7 +119,7 @@ Result<void> QueueMove::subscribe(std::uint16_t prefetch) {
     return there_.send(kMoveChannel, consume);
 }
 
-bool QueueMove::over() const { return gives_up_ || (outcome_ && unsettled_ == 0); }
+bool QueueMove::over() const { return aborted_ || (outcome_ && unsettled_ == 0); }
 
 void QueueMove::end(MoveEnd how, std::string reason) {
     if (!outcome_) outcome_ = MoveOutcome{how, std::move(reason)};
@@ -128,17 +129,17 @@ Result<void> QueueMove::turn() {
     now_ = clock_.now().monotonic;
     idle_ = true;
     if (hooks_.wants_stop()) end(MoveEnd::stopped);
-    if (!outcome_) LVT_TRY(take_deliveries());
+    if (!outcome_) LVT_TRY(read_deliveries());
     LVT_TRY(send_here());
-    LVT_TRY(take_confirms());
+    LVT_TRY(read_confirms());
     LVT_TRY(acknowledge_there());
-    if (!outcome_) LVT_TRY(ask_there());
-    look_at_time();
+    if (!outcome_) LVT_TRY(request_queue_state());
+    check_timeouts();
     if (idle_ && !over()) wait();
     return {};
 }
 
-Result<void> QueueMove::take_deliveries() {
+Result<void> QueueMove::read_deliveries() {
     if (pending_bytes_ > kWindowBytes || !output_.empty()) return {};
     const Result<std::size_t> received = there_.receive(ClientConnection::Wait::no);
     if (received.has_error()) return there_.reason(received.error());
@@ -193,8 +194,9 @@ Result<void> QueueMove::on_message() {
     return subscribe(static_cast<std::uint16_t>(fits));
 }
 
-/// The old broker may answer before it sends what it had given to this consumer. It has sent all of that before
-/// it answers the next question: nothing waits where two answers say so and no message came between them.
+/// The old broker may reply before it sends the messages that it has assigned to this consumer, but
+/// it sends them before its next reply. So the queue is empty if two replies say so and no message
+/// arrived between them.
 void QueueMove::on_queue_state(const amqp::QueueDeclareOk& state) {
     asking_ = false;
     counts_.left = state.message_count + pending_.size();
@@ -209,7 +211,7 @@ void QueueMove::on_queue_state(const amqp::QueueDeclareOk& state) {
     }
 }
 
-Result<void> QueueMove::ask_there() {
+Result<void> QueueMove::request_queue_state() {
     const bool at_once = idle_ && pending_.empty() && came_when_empty_.has_value();
     const Milliseconds interval = idle_ && pending_.empty() ? kAskIntervalIdle : kAskInterval;
     if (asking_ || (!at_once && now_ - asked_at_ < interval)) return {};
@@ -233,7 +235,7 @@ Result<void> QueueMove::send_here() {
     return {};
 }
 
-Result<void> QueueMove::take_confirms() {
+Result<void> QueueMove::read_confirms() {
     const Result<std::size_t> received = here_.receive(ClientConnection::Wait::no);
     if (received.has_error()) return here_.reason(received.error());
     if (*received > 0) idle_ = false;
@@ -299,12 +301,12 @@ Result<void> QueueMove::acknowledge_there() {
     return there_.send(kMoveChannel, ack);
 }
 
-void QueueMove::look_at_time() {
-    if (blocked_at_ && now_ - *blocked_at_ > kBlockedPatience) {
+void QueueMove::check_timeouts() {
+    if (blocked_at_ && now_ - *blocked_at_ > kBlockedTimeout) {
         end(MoveEnd::refused, blocked_reason_);
-        gives_up_ = true;
+        aborted_ = true;
     }
-    if (pending_.empty() && counts_.left > 0 && now_ - last_came_at_ > kStallPatience) {
+    if (pending_.empty() && counts_.left > 0 && now_ - last_came_at_ > kStallTimeout) {
         end(MoveEnd::passed_over,
             fmt::format(
                 "{} messages wait there, but the old broker sends none: the queue is a stream, or "
@@ -324,12 +326,12 @@ void QueueMove::wait() const {
     ::poll(sockets, std::size(sockets), static_cast<int>(kAskIntervalIdle.count()));
 }
 
-/// The old broker has counted every acknowledgement when it answers, and takes back what was not acknowledged.
+/// Before it sends close-ok, the old broker applies all acknowledgements and requeues the rest.
 Result<void> QueueMove::close() {
     amqp::ChannelClose close;
     close.reply_code = 200;
     LVT_TRY(there_.call(kMoveChannel, close));
-    if (subscriptions_ > 0 && !gives_up_) LVT_TRY(here_.call(kMoveChannel, close));
+    if (subscriptions_ > 0 && !aborted_) LVT_TRY(here_.call(kMoveChannel, close));
     return {};
 }
 

@@ -1,6 +1,7 @@
-// QueueMove: moves the messages of one queue from one broker to another, in order, until the queue is empty.
+// QueueMove moves the messages of one queue from the old broker ("there") to this one ("here"), in
+// order, until the queue is empty.
 //
-// Both channels are fresh, so that the old broker's delivery tags and the numbers of the confirms here are the same.
+// Both channels are new, so the old broker's delivery tags equal this broker's confirm numbers.
 #pragma once
 
 #include "broker/client/client_connection.h"
@@ -17,47 +18,48 @@
 namespace lvt::broker {
 
 enum class MoveEnd : std::uint8_t {
-    emptied,      // nothing waits there
-    missing,      // there is no such queue there
-    passed_over,  // the old broker does not give its messages
-    refused,      // this broker takes no more
-    stopped,      // it was asked to stop
+    emptied,      // The old broker's queue is empty.
+    missing,      // The old broker has no such queue.
+    passed_over,  // The old broker does not deliver the messages.
+    refused,      // This broker accepts no more messages.
+    stopped,      // The operator has asked to stop.
 };
 
 struct MoveOutcome {
     MoveEnd end = MoveEnd::emptied;
-    /// Cause and remedy; empty where it is emptied or stopped.
+    /// Names the cause and the remedy. It is empty after `emptied` and `stopped`.
     std::string reason;
-    /// Others that take messages of the queue there.
+    /// The queue has this many other consumers at the old broker.
     std::uint32_t consumers_there = 0;
-    /// False where some messages may be here and were not acknowledged there.
+    /// It is false if some messages may have arrived here without being acknowledged there.
     bool settled = true;
 };
 
-/// Acknowledged there.
+/// Counts the messages that were acknowledged at the old broker.
 struct MoveCounts {
     std::uint64_t moved = 0;
-    /// Of them, those with kMovedAgainHeader.
+    /// This many of the moved messages have kMovedAgainHeader.
     std::uint64_t marked = 0;
-    /// What waits there, as far as is known.
+    /// This estimates the messages that remain at the old broker.
     std::uint64_t left = 0;
 };
 
 struct MoveHooks {
     std::function<bool()> wants_stop;
-    /// Some times a second.
+    /// Is called several times per second.
     std::function<void(const MoveCounts&)> on_progress;
 };
 
-/// One thread.
+/// Only one thread may use it.
 class QueueMove {
 public:
-    /// All must outlive it. `here` came through the control socket. Channel 1 of both is free.
+    /// The references must outlive this object. `here` must use the control socket. Channel 1 must
+    /// be free on both connections.
     QueueMove(
         ClientConnection& there, ClientConnection& here, MovedRecord& record, const Clock& clock,
         MoveHooks hooks, Bytes queue);
 
-    /// Fails where a connection is lost; what is not acknowledged then stays there.
+    /// Fails if a connection is lost. Unacknowledged messages then stay at the old broker.
     Result<MoveOutcome> run();
     const MoveCounts& counts() const { return counts_; }
 
@@ -70,24 +72,24 @@ private:
 
     Result<void> open_here();
     Result<void> open_there();
-    Result<void> look_there();
+    Result<void> read_queue_state();
     Result<void> turn();
     Result<void> close();
     bool over() const;
     void end(MoveEnd how, std::string reason = {});
 
     Result<void> subscribe(std::uint16_t prefetch);
-    Result<void> take_deliveries();
+    Result<void> read_deliveries();
     Result<void> on_frame_there(const amqp::Frame& frame);
     Result<void> on_message();
     void on_queue_state(const amqp::QueueDeclareOk& state);
     Result<void> send_here();
-    Result<void> take_confirms();
+    Result<void> read_confirms();
     Result<void> on_method_here(const amqp::Method& method);
     void settle(std::uint64_t number, bool multiple, Pending::State state);
     Result<void> acknowledge_there();
-    Result<void> ask_there();
-    void look_at_time();
+    Result<void> request_queue_state();
+    void check_timeouts();
     void wait() const;
 
     ClientConnection& there_;
@@ -99,7 +101,7 @@ private:
 
     MessageIntake intake_;
     Bytes output_;
-    /// From the oldest that is not acknowledged there; its tag is first_.
+    /// Starts with the oldest message that is not acknowledged there, whose tag is first_.
     std::deque<Pending> pending_;
     std::uint64_t first_ = 1;
     std::uint64_t came_ = 0;
@@ -109,7 +111,7 @@ private:
     std::uint64_t subscriptions_ = 0;
 
     bool asking_ = false;
-    /// What had come when the old broker last said that nothing waits.
+    /// Holds the value of came_ when the old broker last reported an empty queue.
     std::optional<std::uint64_t> came_when_empty_;
     bool idle_ = false;
     Milliseconds now_{0};
@@ -121,7 +123,7 @@ private:
 
     std::optional<MoveOutcome> outcome_;
     std::uint32_t consumers_there_ = 0;
-    bool gives_up_ = false;
+    bool aborted_ = false;
     MoveCounts counts_;
 };
 
