@@ -12,10 +12,11 @@ namespace lvt::http {
 
 namespace {
 
-/// How long a client that was refused may take to hear it: many say all that they have to say first.
+/// A rejected client has this long to read the response. Many clients send their whole request
+/// first.
 constexpr Milliseconds kLeaveTimeout{5'000};
 constexpr std::size_t kReadBytes = 64 * 1024;
-/// Less than this between two looks is next to nothing.
+/// A connection that transfers fewer bytes between two checks counts as stalled.
 constexpr std::uint64_t kMovedMin = 16 * 1024;
 constexpr unsigned kFirstFailure = 400;
 
@@ -33,7 +34,7 @@ Connection::Connection(
       answer_memory_(server_->options.memory.get()) {}
 
 void Connection::start() {
-    among_ = &server_->strangers;
+    among_ = &server_->unauthenticated;
     place_ = among_->insert(among_->end(), shared_from_this());
     read_head();
 }
@@ -47,16 +48,17 @@ void Connection::close() {
     place_.reset();
 }
 
-bool Connection::look(bool memory_is_wanted) {
+bool Connection::check_stall(bool memory_is_wanted) {
     const std::uint64_t held = answer_memory_.bytes() + (memory_ ? memory_->bytes() : 0);
     const bool holds = waits_for_client_ && held > 0;
     const bool moves = std::exchange(moved_bytes_, 0) >= kMovedMin;
-    idle_looks_ = holds && !moves ? idle_looks_ + 1 : 0;
-    if (memory_is_wanted && idle_looks_ >= kIdleLooksMax) close();
+    idle_checks_ = holds && !moves ? idle_checks_ + 1 : 0;
+    if (memory_is_wanted && idle_checks_ >= kIdleChecksMax) close();
     return holds;
 }
 
-/// Any thread. The step is left out where the client has gone by then.
+/// Runs `step` on the loop's thread, unless the connection is closed by then. Any thread may call
+/// it.
 void Connection::later(std::function<void()> step) {
     server_->loop.post([self = shared_from_this(), step = std::move(step)] {
         if (!self->is_closed()) step();
@@ -77,15 +79,15 @@ void Connection::wait_for_client() {
 
 void Connection::on_readable() {
     if (is_closed()) return;
-    std::array<char, kReadBytes> octets;
+    std::array<char, kReadBytes> buffer;
     const ssize_t size = tls_ && !is_leaving_
-                             ? tls_->receive(octets.data(), octets.size())
-                             : ::recv(socket_.fd(), octets.data(), octets.size(), MSG_DONTWAIT);
+                             ? tls_->receive(buffer.data(), buffer.size())
+                             : ::recv(socket_.fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (size < 0 && is_for_later(errno)) return wait_readable();
     if (size <= 0) return close();
     if (is_leaving_) return wait_readable();
-    input_.append(octets.data(), static_cast<std::size_t>(size));
-    if (!reader_->has_head()) return go_on_with_head();
+    input_.append(buffer.data(), static_cast<std::size_t>(size));
+    if (!reader_->has_head()) return parse_head();
     waits_for_client_ = false;
     moved_bytes_ += static_cast<std::size_t>(size);
     read_body();
@@ -105,12 +107,12 @@ void Connection::read_head() {
     memory_ = std::make_shared<MemoryShare>(options.memory.get());
     form_ = {};
     expect_within(options.header_timeout);
-    // Nobody keeps what a long body needed.
+    // An idle connection must not keep the buffer of a long body.
     if (input_.empty()) input_.shrink_to_fit();
-    go_on_with_head();
+    parse_head();
 }
 
-void Connection::go_on_with_head() {
+void Connection::parse_head() {
     input_.erase(0, reader_->take(input_));
     if (reader_->fault() != RequestReader::Fault::none) return refuse_fault();
     if (!reader_->has_head()) return wait_readable();
@@ -120,10 +122,10 @@ void Connection::go_on_with_head() {
     ask_for_admission();
 }
 
-/// Those that say nothing go before it.
+/// Moves the connection to the end of its list, so that idle connections are closed before it.
 void Connection::become_busy() { among_->splice(among_->end(), *among_, *place_); }
 
-/// It is not the first to go where there are too many.
+/// Moves the connection to the list that a flood of new connections cannot displace.
 void Connection::become_known() {
     server_->known.splice(server_->known.end(), *among_, *place_);
     among_ = &server_->known;
@@ -154,15 +156,15 @@ void Connection::begin_body() {
 void Connection::read_body() {
     input_.erase(0, reader_->take(input_));
     if (reader_->fault() != RequestReader::Fault::none) return refuse_fault();
-    if (reader_->comes_in_chunks() && !has_room_for_chunks()) return;
+    if (reader_->comes_in_chunks() && !reserve_for_chunks()) return;
     if (reader_->is_done()) return perform();
     wait_for_client();
     wait_readable();
 }
 
-/// Else the client is told.
-bool Connection::has_room_for_chunks() {
-    // A text that grows is there twice for a moment.
+/// Reserves memory for the chunks read so far. If that fails, it rejects the request.
+bool Connection::reserve_for_chunks() {
+    // A growing string exists twice for a moment.
     const std::uint64_t needed = 2 * reader_->request().body.capacity();
     const std::uint64_t more = needed - std::min(needed, memory_->bytes());
     if (memory_->add(more)) return true;
@@ -186,7 +188,7 @@ void Connection::perform() {
     server_->handler->handle(std::move(request), respond_with(&Connection::write));
 }
 
-/// `write` has what is answered, on the loop's thread.
+/// Returns a callback that passes the response to `write` on the loop's thread.
 Respond Connection::respond_with(void (Connection::*write)(Response)) {
     return [self = shared_from_this(), write](MakeResponse make) {
         self->later([connection = self.get(), write, make = std::move(make)] {
@@ -203,7 +205,7 @@ void Connection::write(Response response) {
     send_part();
 }
 
-/// The rest of the request is not wanted.
+/// Sends the response, and discards the rest of the request.
 void Connection::refuse(Response response) {
     reader_.reset();
     form_.keep_alive = false;
@@ -266,7 +268,7 @@ void Connection::send() {
 }
 
 void Connection::all_is_sent() {
-    // It was told to go on.
+    // If a request is still being read, the output was "100 Continue".
     if (reader_) return read_body();
     if (more_) return ask_for_more();
     if (!form_.keep_alive) return leave();
@@ -285,13 +287,14 @@ void Connection::ask_for_more() {
     });
 }
 
-/// Says that it is over, and waits for the client to hear it: to close while there is something to read would take the answer back.
+/// Shuts the sending side down, and waits for the client to close. Closing a socket with unread
+/// input would reset the connection and discard the response.
 void Connection::leave() {
     is_leaving_ = true;
     input_.clear();
     input_.shrink_to_fit();
     expect_within(kLeaveTimeout);
-    // A socket that is full would not take TLS's goodbye.
+    // A full socket would not accept TLS's close_notify.
     if (tls_) return socket_.wait_writable(shared_from_this());
     say_goodbye();
 }

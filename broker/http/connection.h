@@ -1,4 +1,5 @@
-// Connection: one client of a Server: its requests come in, one at a time, and their answers go out.
+// Connection serves one client of a Server. It reads one request at a time, and writes the
+// response.
 #pragma once
 
 #include "broker/http/connections.h"
@@ -16,12 +17,12 @@
 
 namespace lvt::http {
 
-/// The loop's thread only. It stands in one of the lists of Connections from start() to close().
+/// Only the loop's thread may use it. From start() to close() it is in a list of Connections.
 class Connection final : public broker::SocketEvents,
                          public ListedConnection,
                          public std::enable_shared_from_this<Connection> {
 public:
-    /// `tls`: null where the client speaks plainly.
+    /// `tls` is null for a plain connection.
     Connection(
         std::shared_ptr<Connections> server, OwnedFd socket, Peer peer,
         std::unique_ptr<broker::TlsStream> tls);
@@ -29,7 +30,7 @@ public:
     void start();
     void close() override;
     std::optional<Milliseconds> deadline() const override { return deadline_; }
-    bool look(bool memory_is_wanted) override;
+    bool check_stall(bool memory_is_wanted) override;
 
     void on_readable() override;
     void on_writable() override;
@@ -41,20 +42,20 @@ private:
     void wait_readable();
     void wait_for_client();
 
-    // The request.
+    // These functions read the request.
     void read_head();
-    void go_on_with_head();
+    void parse_head();
     void become_busy();
     void become_known();
     void ask_for_admission();
     void begin_body();
     void read_body();
-    bool has_room_for_chunks();
-    /// With what is known of the client.
+    bool reserve_for_chunks();
+    /// Adds what is known about the client to the request.
     Request introduced(Request request) const;
     void perform();
 
-    // The answer.
+    // These functions write the response.
     Respond respond_with(void (Connection::*write)(Response));
     void write(Response response);
     void refuse(Response response);
@@ -66,7 +67,7 @@ private:
     void all_is_sent();
     void ask_for_more();
 
-    // The end.
+    // These functions end the connection.
     void leave();
     void say_goodbye();
 
@@ -74,30 +75,30 @@ private:
     broker::WatchedSocket socket_;
     const std::unique_ptr<broker::TlsStream> tls_;
     const Peer peer_;
-    /// In the list that it stands in; nothing once it is not there any more.
+    /// This is the connection's position in its list. It is empty after close().
     std::optional<Connections::List::iterator> place_;
     Connections::List* among_ = nullptr;
-    /// Nobody waits for the client without one.
+    /// It is always set while the connection waits for its client.
     std::optional<Milliseconds> deadline_;
 
-    /// What was read and belongs to no request yet.
+    /// Holds the bytes that were read and that no request has consumed yet.
     std::string input_;
-    /// While a request comes.
+    /// It is set while a request is being read.
     std::unique_ptr<RequestReader> reader_;
-    /// Of the request that comes; its handler has it then.
+    /// Counts the memory of the request that is being read, and passes to the handler with it.
     std::shared_ptr<MemoryShare> memory_;
 
     AnswerForm form_;
     ResponseWriter writer_;
     std::function<void(GivePart)> more_;
     MemoryShare answer_memory_;
-    /// Nothing is said any more, and what comes is forgotten.
+    /// The connection sends nothing more, and discards its input.
     bool is_leaving_ = false;
 
-    // See look().
+    // check_stall() uses these members.
     bool waits_for_client_ = false;
     std::uint64_t moved_bytes_ = 0;
-    int idle_looks_ = 0;
+    int idle_checks_ = 0;
 };
 
 }  // namespace lvt::http

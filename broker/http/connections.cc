@@ -13,36 +13,36 @@ Connections::Connections(
       handler(&handler),
       clock_(clock),
       late_ones_(loop, [this] { end_late_ones(); }),
-      looks_(loop, [this] { look_at_memory(); }) {}
+      stall_timer_(loop, [this] { check_stalls(); }) {}
 
-/// A flood of strangers leaves half of the places to those who are known.
-void Connections::make_room() {
-    if (strangers.size() + known.size() < options.connections_max) return;
-    const bool is_flood = strangers.size() > options.connections_max / 2;
+/// A flood of unauthenticated connections leaves half of the limit to the known ones.
+void Connections::evict_if_full() {
+    if (unauthenticated.size() + known.size() < options.connections_max) return;
+    const bool is_flood = unauthenticated.size() > options.connections_max / 2;
     const std::shared_ptr<ListedConnection> oldest =
-        (is_flood || known.empty() ? strangers : known).front();
+        (is_flood || known.empty() ? unauthenticated : known).front();
     oldest->close();
 }
 
 void Connections::watch_memory() {
     if (!options.memory || std::exchange(watches_memory_, true)) return;
     const Milliseconds now = clock_.now().monotonic;
-    looks_.arm_at_latest(now + options.look_interval, now);
+    stall_timer_.arm_at_latest(now + options.look_interval, now);
 }
 
-void Connections::look_at_memory() {
+void Connections::check_stalls() {
     watches_memory_ = false;
     if (!handler) return;
     const std::uint64_t refusals = options.memory->refusals();
     if (std::exchange(refusals_seen_, refusals) != refusals)
-        wanted_looks_ = ListedConnection::kIdleLooksMax + 1;
-    const bool wanted = wanted_looks_ > 0 && wanted_looks_-- > 0;
+        shortage_checks_ = ListedConnection::kIdleChecksMax + 1;
+    const bool wanted = shortage_checks_ > 0 && shortage_checks_-- > 0;
     bool any_holds = false;
-    for (List* const all : {&strangers, &known}) {
-        // Who is closed leaves the list.
+    for (List* const all : {&unauthenticated, &known}) {
+        // A connection that closes removes itself from the list.
         for (auto at = all->begin(); at != all->end();) {
             const std::shared_ptr<ListedConnection> connection = *at++;
-            any_holds |= connection->look(wanted);
+            any_holds |= connection->check_stall(wanted);
         }
     }
     if (any_holds) watch_memory();
@@ -57,7 +57,7 @@ Milliseconds Connections::call_after(Milliseconds time) {
 void Connections::end_late_ones() {
     const Milliseconds now = clock_.now().monotonic;
     std::optional<Milliseconds> next;
-    for (List* const all : {&strangers, &known}) {
+    for (List* const all : {&unauthenticated, &known}) {
         for (auto at = all->begin(); at != all->end();) {
             const std::shared_ptr<ListedConnection> connection = *at++;
             const std::optional<Milliseconds> deadline = connection->deadline();
@@ -74,7 +74,7 @@ void Connections::end_late_ones() {
 
 void Connections::close() {
     handler = nullptr;
-    for (List* const all : {&strangers, &known}) {
+    for (List* const all : {&unauthenticated, &known}) {
         for (const auto& connection : *all) connection->close();
         all->clear();
     }

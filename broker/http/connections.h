@@ -1,4 +1,5 @@
-// Connections: the clients of one Server: how many may stay, who goes first, and what each of them has to be done with by when.
+// Connections enforces the limits on the clients of one Server: their number, the order in which
+// they are evicted, and their deadlines.
 #pragma once
 
 #include "broker/http/message.h"
@@ -15,20 +16,20 @@ namespace lvt::http {
 class ListedConnection {
 public:
     /// While memory is short, a connection that stalls for this many checks in a row is closed.
-    static constexpr int kIdleLooksMax = 3;
+    static constexpr int kIdleChecksMax = 3;
 
     /// Closes the socket at once, and removes the connection from its list.
     virtual void close() = 0;
     /// Returns the time at which the connection is to be closed, if it waits for its client.
     virtual std::optional<Milliseconds> deadline() const = 0;
     /// Returns whether it holds memory while it waits. If others need that, a stalled one closes.
-    virtual bool look(bool memory_is_wanted) = 0;
+    virtual bool check_stall(bool memory_is_wanted) = 0;
 
 protected:
     ~ListedConnection() = default;
 };
 
-/// The loop's thread only. Everything that its handlers hold on to.
+/// Holds the state that a Server's connections share. Only the loop's thread may use it.
 class Connections : public std::enable_shared_from_this<Connections> {
 public:
     using List = std::list<std::shared_ptr<ListedConnection>>;
@@ -36,35 +37,37 @@ public:
     Connections(
         broker::EventLoop& loop, const Clock& clock, ServerOptions options, Handler& handler);
 
-    /// Closes the oldest connection if there is no place for one more.
-    void make_room();
+    /// Closes the oldest connection if the limit allows no further one.
+    void evict_if_full();
     void close();
 
-    /// Somebody holds memory, and waits for its client.
+    /// Starts the periodic check for stalls. A connection calls it when it waits for its client.
     void watch_memory();
-    /// Connection::end_if_late() is called when so much time has passed, or sooner. Answers when that is.
+    /// Makes sure that deadlines are checked when `time` has passed, or sooner. Returns that
+    /// monotonic time.
     Milliseconds call_after(Milliseconds time);
 
     broker::EventLoop& loop;
     const ServerOptions options;
-    /// Null once closed.
+    /// It is null after close().
     Handler* handler;
-    /// Who has not been given what it asked for yet, and who has. In each those that wait for a request, the longest first; then
-    /// those that have one in hand.
-    List strangers;
+    /// A connection moves from the first list to the second with its first successful response.
+    /// Each list is ordered by the start of the latest request, the oldest first.
+    List unauthenticated;
     List known;
 
 private:
-    void look_at_memory();
+    void check_stalls();
     void end_late_ones();
 
     const Clock& clock_;
     broker::LoopTimer late_ones_;
-    broker::LoopTimer looks_;
+    broker::LoopTimer stall_timer_;
     bool watches_memory_ = false;
     std::uint64_t refusals_seen_ = 0;
-    /// Looks for which somebody who was refused may come again.
-    int wanted_looks_ = 0;
+    /// After a refusal, memory counts as short for this many more checks, because the client may
+    /// retry.
+    int shortage_checks_ = 0;
 };
 
 }  // namespace lvt::http

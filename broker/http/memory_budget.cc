@@ -9,7 +9,7 @@ namespace lvt::http {
 namespace {
 
 constexpr const char* kRetryAfter = "5";
-/// What every request may have, whatever others hold: this part of the limit, and no more than that.
+/// Every request may use this fraction of the limit, up to kOwnBytesMax, whatever others hold.
 constexpr std::uint64_t kOwnShare = 1024;
 constexpr std::uint64_t kOwnBytesMax = 16 * 1024;
 

@@ -1,7 +1,9 @@
-// MemoryBudget: what all clients of HTTP together may make the broker hold: bodies that come, what is parsed of them, answers that are made or wait to be taken.
+// MemoryBudget limits the memory that all HTTP clients together make the broker hold: request
+// bodies, their parsed form, and responses that are being built or sent.
 //
-// What does not fit is refused, and the client is told the limit, its value and what changes it. While anybody is refused, the server ends clients that neither
-// take their answers nor send their bodies.
+// A request that does not fit is rejected, with the limit's name and value. While requests are
+// being rejected, the server closes connections that neither read their responses nor send their
+// bodies.
 #pragma once
 
 #include "broker/http/message.h"
@@ -12,16 +14,17 @@
 
 namespace lvt::http {
 
-/// Any thread.
+/// Any thread may use it.
 class MemoryBudget {
 public:
-    /// `origin`: where the limit comes from, in words for those who are refused: "half of vm_memory_high_watermark".
+    /// `origin` explains the limit to rejected clients, for example "half of
+    /// vm_memory_high_watermark".
     MemoryBudget(std::uint64_t limit_bytes, std::string origin)
         : limit_bytes_(limit_bytes), origin_(std::move(origin)) {}
 
     std::uint64_t limit_bytes() const { return limit_bytes_; }
     std::uint64_t used_bytes() const { return used_bytes_.load(std::memory_order_relaxed); }
-    /// How often there was no room.
+    /// Returns how often a reservation has failed.
     std::uint64_t refusals() const { return refusals_.load(std::memory_order_relaxed); }
 
 private:
@@ -33,23 +36,24 @@ private:
     std::atomic<std::uint64_t> refusals_{0};
 };
 
-/// One request's or answer's part. Any thread.
+/// The part of the budget that one request or response holds. Any thread may use it.
 class MemoryShare {
 public:
-    /// Null: unlimited.
+    /// A null `budget` means no limit.
     explicit MemoryShare(MemoryBudget* budget = nullptr) : budget_(budget) {}
     ~MemoryShare() { remove(bytes()); }
     MemoryShare(const MemoryShare&) = delete;
     MemoryShare& operator=(const MemoryShare&) = delete;
 
     std::uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
-    /// False where there is no room: nothing was added.
+    /// Returns false, and adds nothing, if the bytes do not fit.
     [[nodiscard]] bool add(std::uint64_t bytes);
-    /// For what is there already, or is small.
+    /// Ignores the limit. It is for memory that is small or already allocated.
     void add_anyway(std::uint64_t bytes);
     void remove(std::uint64_t bytes);
 
-    /// What a client is told whose request needs so much more than it has: 413 where it can never have it, else 503.
+    /// Returns the response to a request that needs `more_bytes` in addition: 413 if it can never
+    /// fit, otherwise 503.
     [[nodiscard]] Response refusal(std::uint64_t more_bytes) const;
 
 private:

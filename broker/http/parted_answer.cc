@@ -5,7 +5,7 @@
 namespace lvt::http {
 
 void PartedAnswer::give(std::string part) {
-    // It may lie there for long.
+    // The part may wait for a slow client for a long time.
     part.shrink_to_fit();
     if (begun_) return std::exchange(give_, nullptr)(std::move(part));
     begun_ = true;
@@ -26,7 +26,7 @@ void PartedAnswer::end(std::string part) {
     });
 }
 
-/// On the server's thread.
+/// Is called on the server's thread.
 void PartedAnswer::ask(GivePart give) {
     post_([self = shared_from_this(), give = std::move(give)] {
         if (self->ended_) return give({});

@@ -1,4 +1,5 @@
-// PartedAnswer: an answer that is made part by part, each when the client has taken the one before. A client that does not read costs one part.
+// PartedAnswer produces a response in parts, each one after the client has received the previous
+// one. A client that does not read costs the memory of one part.
 #pragma once
 
 #include "broker/http/message.h"
@@ -10,13 +11,13 @@
 
 namespace lvt::http {
 
-/// The maker's thread. Made by make_shared.
+/// It must be created by make_shared, and is used on the thread that produces the parts.
 class PartedAnswer : public std::enable_shared_from_this<PartedAnswer> {
 public:
-    /// Worth a way to the client and back.
+    /// A part of this size is worth the round trip to the server's thread.
     static constexpr std::size_t kPartBytes = 64 * 1024;
 
-    /// Runs what it is given on the maker's thread.
+    /// Runs a function on the producing thread.
     using Post = std::function<void(std::function<void()>)>;
 
     PartedAnswer(Respond respond, Post post, std::string content_type)
@@ -28,18 +29,18 @@ public:
     PartedAnswer& operator=(const PartedAnswer&) = delete;
 
 protected:
-    /// Leads to one more give() or end(), now or later.
+    /// Must lead to one more call of give() or end(), now or later.
     virtual void go_on() = 0;
 
-    /// The client is told that it went well.
+    /// Returns whether the response has begun with status 200.
     bool begun() const { return begun_; }
-    /// In place of an answer that has not begun.
+    /// Sends another response. Requires that this one has not begun.
     void refuse(MakeResponse make) { respond_(std::move(make)); }
-    /// go_on() is called when the client has taken it. Not empty.
+    /// Sends a part, which must not be empty. go_on() is called when it has been sent.
     void give(std::string part);
-    /// The last one.
+    /// Sends the last part.
     void end(std::string part);
-    /// go_on() is called behind what else there is to do.
+    /// Yields to the thread's other work, and then calls go_on().
     void go_on_later() {
         post_([self = shared_from_this()] { self->go_on(); });
     }
@@ -52,7 +53,7 @@ private:
     const std::string content_type_;
     bool begun_ = false;
     bool ended_ = false;
-    /// Set while the client waits for a part.
+    /// It is set while the connection waits for a part.
     GivePart give_;
 };
 

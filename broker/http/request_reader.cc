@@ -37,7 +37,7 @@ Verb verb_of(beast::http::verb verb) {
 
 }  // namespace
 
-/// Beast knows the grammar; what it finds goes into the request at once.
+/// Beast parses the syntax, and the callbacks write directly into the request.
 class RequestReader::Parser final : public beast::http::basic_parser<true> {
 public:
     Request request;
@@ -54,20 +54,20 @@ private:
     }
     void on_response_impl(int, Text, int, error_code&) override {}
     void on_field_impl(beast::http::field, Text name, Text value, error_code&) override {
-        // What follows the last chunk has not been seen by whoever admitted the request.
+        // Trailers are dropped, because the handler did not see them when it admitted the request.
         if (!is_header_done()) request.headers.emplace_back(name, value);
     }
     void on_header_impl(error_code&) override {}
     void on_body_init_impl(const boost::optional<std::uint64_t>& length, error_code&) override {
         if (length) request.body.reserve(static_cast<std::size_t>(*length));
     }
-    std::size_t on_body_impl(Text octets, error_code&) override {
-        request.body.append(octets);
-        return octets.size();
+    std::size_t on_body_impl(Text bytes, error_code&) override {
+        request.body.append(bytes);
+        return bytes.size();
     }
     void on_chunk_header_impl(std::uint64_t, Text, error_code&) override {}
-    std::size_t on_chunk_body_impl(std::uint64_t, Text octets, error_code& error) override {
-        return on_body_impl(octets, error);
+    std::size_t on_chunk_body_impl(std::uint64_t, Text bytes, error_code& error) override {
+        return on_body_impl(bytes, error);
     }
     void on_finish_impl(error_code&) override {}
 };
@@ -80,17 +80,17 @@ RequestReader::RequestReader(std::uint32_t head_bytes_max, std::uint64_t body_by
 
 RequestReader::~RequestReader() = default;
 
-std::size_t RequestReader::take(ByteView octets) {
+std::size_t RequestReader::take(ByteView bytes) {
     const bool had_head = has_head();
     std::size_t taken = 0;
     error_code error;
-    while (!error && taken < octets.size() && !is_done() && has_head() == had_head)
-        taken += parser_->put({octets.data() + taken, octets.size() - taken}, error);
+    while (!error && taken < bytes.size() && !is_done() && has_head() == had_head)
+        taken += parser_->put({bytes.data() + taken, bytes.size() - taken}, error);
     if (error == beast::http::error::need_more) error = {};
     if (!had_head && !error) {
-        // Beast forgets the lines that it has taken; all together have to keep the limit.
+        // Beast does not count the lines that it has consumed, but the limit is for the whole head.
         head_bytes_ += taken;
-        const std::size_t seen = head_bytes_ + (has_head() ? 0 : octets.size() - taken);
+        const std::size_t seen = head_bytes_ + (has_head() ? 0 : bytes.size() - taken);
         if (seen > head_bytes_max_) error = beast::http::error::header_limit;
     }
     if (!error) return taken;

@@ -1,4 +1,5 @@
-// RequestReader: octets in, one request out. It does no I/O; whoever feeds it keeps what it has not taken and adds what comes next.
+// RequestReader parses bytes into one request. It does no I/O. The caller keeps the bytes that were
+// not consumed, and appends new input to them.
 #pragma once
 
 #include "broker/http/message.h"
@@ -21,28 +22,29 @@ public:
     RequestReader& operator=(const RequestReader&) = delete;
     ~RequestReader();
 
-    /// Answers how many octets it has taken. It stops where the head ends, where the request ends, and at a fault.
-    [[nodiscard]] std::size_t take(ByteView octets);
+    /// Returns the number of bytes consumed. It stops at the end of the head, at the end of the
+    /// request, and at an error.
+    [[nodiscard]] std::size_t take(ByteView bytes);
 
     Fault fault() const { return fault_; }
-    /// What is malformed, in words.
+    /// Describes what is malformed.
     const std::string& fault_text() const { return fault_text_; }
     bool has_head() const;
     bool is_done() const;
 
-    // Once the head is there.
+    // The following functions require has_head().
 
-    /// Without a body, until that has come.
+    /// The request's body is incomplete until is_done().
     const Request& request() const;
-    /// The body that is announced; 0 where it comes in chunks.
+    /// Returns the announced size of the body, or 0 if it is chunked.
     std::uint64_t body_bytes() const;
     bool comes_in_chunks() const;
-    /// The client sends its body once it is told to go on.
+    /// Returns whether the client waits for "100 Continue" before it sends the body.
     bool waits_for_continue() const;
     bool speaks_http_1_1() const;
     bool keeps_alive() const;
 
-    /// Once it is done.
+    /// Requires is_done().
     [[nodiscard]] Request release();
 
 private:

@@ -37,7 +37,7 @@ void ResponseWriter::begin(Response& response, const AnswerForm& form) {
     for (const auto& [name, value] : response.headers) add_header(text_, name, value);
     if (!response.content_type.empty()) add_header(text_, "Content-Type", response.content_type);
     add_header(text_, "Server", "Leveret");
-    // Each version tells what the other one takes for granted.
+    // The header is needed only if it differs from the default of the HTTP version.
     if (form.is_http_1_1 != form.keep_alive)
         add_header(text_, "Connection", form.keep_alive ? "keep-alive" : "close");
     // A 204 has no length (RFC 9110 8.6).
@@ -73,7 +73,7 @@ void ResponseWriter::consume(std::size_t bytes) {
     sent_ += bytes;
     if (sent_ < text_.size() + part_.size()) return;
     sent_ = 0;
-    // It may take long until there is more.
+    // The buffers are freed, because the next output may be a long time away.
     for (std::string* const all : {&text_, &part_}) {
         all->clear();
         all->shrink_to_fit();

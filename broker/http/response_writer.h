@@ -1,4 +1,5 @@
-// ResponseWriter: an answer as octets, its head and what its maker gives of the body, part by part. It does no I/O.
+// ResponseWriter encodes a response as bytes: the head, and then the body part by part. It does no
+// I/O.
 #pragma once
 
 #include "broker/http/message.h"
@@ -9,38 +10,38 @@
 
 namespace lvt::http {
 
-/// What a request says about the form of its answer.
+/// The properties of a request that determine the form of its response.
 struct AnswerForm {
-    /// Else 1.0, which has no chunks: the end of a long answer is that of the connection.
+    /// HTTP/1.0 has no chunks, so closing the connection ends a long response there.
     bool is_http_1_1 = true;
     bool keep_alive = false;
-    /// HEAD: the length is told, the body is not.
+    /// The response to HEAD has the body's length, but no body.
     bool head_only = false;
 };
 
 class ResponseWriter {
 public:
-    /// "Go on": the client may send its body.
+    /// Writes "100 Continue", which lets the client send its body.
     void begin_continue();
-    /// Takes the body of `response`; parts of a longer one follow by add().
+    /// Moves the body out of `response`. Further parts follow through add().
     void begin(Response& response, const AnswerForm& form);
-    /// Once all is sent. Empty: that was the end.
+    /// Requires that all output is sent. An empty part ends the body.
     void add(std::string part);
 
-    /// What lies together of the octets to send next. Empty: all are sent.
+    /// Returns the next contiguous bytes to send, or an empty view if all are sent.
     ByteView output() const;
     void consume(std::size_t bytes);
 
-    /// The memory that it takes.
+    /// Returns the memory that the buffers take.
     std::size_t bytes() const { return text_.capacity() + part_.capacity(); }
 
 private:
     void add_body(std::string body);
 
-    /// The head and what is short; then what is long.
+    /// text_ holds the head and short bodies. A long body follows in part_.
     std::string text_;
     std::string part_;
-    /// Of both together.
+    /// Counts the sent bytes of both buffers together.
     std::size_t sent_ = 0;
     bool in_chunks_ = false;
 };

@@ -30,7 +30,7 @@ struct ServerOptions {
 
 /// Describes the client at the other end of a socket.
 struct Peer {
-    /// "127.0.0.1:53211".
+    /// An example is "127.0.0.1:53211".
     std::string name;
     /// The client runs on this machine.
     bool loopback = false;
