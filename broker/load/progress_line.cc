@@ -8,7 +8,7 @@
 namespace lvt::broker::load {
 namespace {
 
-/// Where standard error is a file or a pipe.
+/// This interval applies if standard error is a file or a pipe.
 constexpr double kSecondsBetweenLines = 10;
 
 }  // namespace

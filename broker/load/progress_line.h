@@ -1,4 +1,4 @@
-// How far a run is, for whoever waits for it.
+// Shows the progress of a benchmark run.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -14,17 +14,19 @@ struct RunProgress {
     std::uint64_t consumed = 0;
 };
 
-/// Called about once a second while a run goes on.
+/// Is called about once per second during a run.
 using OnProgress = std::function<void(const RunProgress&)>;
 
-/// "  3 s  published 120000 (40000/s)  consumed 119500 (39800/s)"; the rates are those since `before`.
+/// Returns a line such as "  3 s  published 120000 (40000/s)  consumed 119500 (39800/s)". The rates
+/// are those since `before`.
 [[nodiscard]] Bytes progress_text(const RunProgress& now, const RunProgress& before);
 
-/// Writes to standard error: one line that moves in a terminal, a line every ten seconds elsewhere.
+/// Writes to standard error: one updated line in a terminal, and a line every ten seconds
+/// elsewhere.
 class ProgressLine {
 public:
     ProgressLine();
-    /// Takes the line away.
+    /// Erases the line in a terminal.
     ~ProgressLine();
 
     void show(const RunProgress& now);
