@@ -13,11 +13,11 @@ namespace json = boost::json;
 
 namespace {
 
-/// What the allocator adds to a piece.
+/// The allocator adds this much to each allocation.
 constexpr std::size_t kPieceOverhead = 16;
-/// For definitions, where nobody knows how much there is.
+/// This limit for definitions applies if the broker's memory is unknown.
 constexpr std::uint64_t kWhereUnknown = std::uint64_t{1} << 30;
-/// Shorter strings are in their value.
+/// Strings up to this size are stored inside their value.
 constexpr std::size_t kShortString = 14;
 
 class CountedMemory final : public json::memory_resource {
@@ -25,7 +25,7 @@ public:
     explicit CountedMemory(std::shared_ptr<http::MemoryShare> share) : share_(std::move(share)) {}
 
 private:
-    // No piece needs more than new's own alignment.
+    // No allocation needs more than the default alignment of new.
     void* do_allocate(std::size_t bytes, std::size_t /*alignment*/) override {
         if (!share_->add(bytes + kPieceOverhead)) throw NoRoom(own_bytes_ + bytes + kPieceOverhead);
         own_bytes_ += bytes + kPieceOverhead;
@@ -41,7 +41,7 @@ private:
     }
 
     const std::shared_ptr<http::MemoryShare> share_;
-    /// Of values that one thread at a time works with.
+    /// It needs no lock, because only one thread at a time uses the values.
     std::uint64_t own_bytes_ = 0;
 };
 
@@ -99,7 +99,7 @@ RequestJson read_request_json(std::string_view text, std::shared_ptr<http::Memor
     options.max_depth = 2 * amqp::kNestingMax;
     const json::storage_ptr storage = counted_storage(std::move(memory));
     try {
-        // What is parsed lies on a pile first; that counts too.
+        // The parser's temporary stack is charged too.
         json::parser parser(storage, options);
         parser.reset(storage);
         boost::system::error_code error;

@@ -1,4 +1,5 @@
-// JSON whose memory is counted with the request that it belongs to: a few letters of text can become a hundred times as much.
+// Parses JSON whose memory is charged to its request, because parsed JSON can take a hundred times
+// the size of its text.
 #pragma once
 
 #include "broker/http/memory_budget.h"
@@ -14,7 +15,8 @@
 
 namespace lvt::broker {
 
-/// What the memory of counted_storage() throws where there is no room. `bytes`: with all that the value has taken so far, which is given back.
+/// counted_storage() throws this if the budget is exhausted. `bytes` includes what the value has
+/// allocated so far, which is freed.
 struct NoRoom : std::bad_alloc {
     explicit NoRoom(std::uint64_t wanted_bytes) : bytes(wanted_bytes) {}
     const char* what() const noexcept override { return "no room for JSON"; }
@@ -22,29 +24,31 @@ struct NoRoom : std::bad_alloc {
     std::uint64_t bytes;
 };
 
-/// For values that count all they take on `memory`, as long as they live. Null: the usual, uncounted one.
+/// Returns a storage that charges its values to `memory` as long as they live. If `memory` is null,
+/// it returns the default storage.
 [[nodiscard]] boost::json::storage_ptr counted_storage(std::shared_ptr<http::MemoryShare> memory);
 
-/// What a value of the usual storage takes, about.
+/// Estimates the memory of a value in the default storage.
 [[nodiscard]] std::uint64_t memory_of(const boost::json::value& value);
 [[nodiscard]] std::uint64_t memory_of(const boost::json::object& object);
 
 /// The body of a PUT, POST or DELETE.
 struct RequestJson {
-    /// Empty where there is no body, or a fault.
+    /// It is empty if there is no body, or after an error.
     boost::json::object object;
-    /// What is wrong with the text; empty: it is sound.
+    /// Describes the error in the text. It is empty if the text is valid.
     std::string_view fault = {};
-    /// It takes more memory than there is: so much beside the text.
+    /// If the memory did not suffice, the value needs at least this much in addition to the text.
     std::uint64_t missing_bytes = 0;
 };
 [[nodiscard]] RequestJson read_request_json(
     std::string_view text, std::shared_ptr<http::MemoryShare> memory = nullptr);
 
-/// What definitions may take while they are read, where nothing else takes much. `total_bytes`: what the broker may use; 0: nobody knows.
+/// Returns the memory that definitions may take while they are read, at a time when little else is
+/// in use. `total_bytes` is the broker's memory, or 0 if that is unknown.
 [[nodiscard]] std::uint64_t definitions_memory_max(std::uint64_t total_bytes);
 
-/// As read_definitions; invalid too where it takes more than so much memory.
+/// Works like read_definitions(), but also fails with `invalid` above `memory_max` bytes.
 [[nodiscard]] Result<ReadDefinitions> read_definitions_within(
     std::uint64_t memory_max, std::string_view text, std::string_view vhost, Random& random,
     const PasswordRule& passwords);

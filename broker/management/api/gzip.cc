@@ -10,15 +10,15 @@ namespace lvt::broker {
 
 namespace {
 
-/// Shorter ones fit into a packet as they are.
+/// Shorter bodies fit into one packet anyway.
 constexpr std::size_t kWorthIt = 1024;
-/// Twice as quick as zlib's usual 6, and a tenth longer.
+/// This level is twice as fast as zlib's default of 6, and its output is a tenth longer.
 constexpr int kLevel = 3;
-/// Of deflateInit2: a window of 32 KiB, with gzip's head and check sum.
+/// This argument of deflateInit2 selects a window of 32 KiB, with gzip's header and checksum.
 constexpr int kGzipWindow = 15 + 16;
 constexpr int kMemoryLevel = 8;
 
-/// "q=0" or "q=0.000": not this one.
+/// Returns whether the weight is zero, as in "q=0" or "q=0.000".
 bool is_refused(std::string_view parameters) {
     const std::string_view weight = trimmed(parameters);
     return weight.starts_with("q=0") && weight.find_first_not_of("0.", 2) == std::string_view::npos;

@@ -1,4 +1,4 @@
-// gzip as the coding of an answer, where the client accepts it.
+// Compresses responses with gzip for clients that accept it.
 #pragma once
 
 #include "broker/http/message.h"
@@ -7,7 +7,7 @@ namespace lvt::broker {
 
 bool accepts_gzip(const http::Request& request);
 
-/// Packs the body. Left as they are: short ones, those that are packed already, and answers in parts.
+/// Compresses the body, unless it is short, already compressed, or sent in parts.
 void pack(http::Response& response);
 
 }  // namespace lvt::broker

@@ -15,7 +15,7 @@ HttpLogin log_in(
     LogSink& log) {
     const auto credentials = http::basic_credentials(request.header("authorization"));
     const User* const user = credentials ? topology.find_user(credentials->user) : nullptr;
-    // A user who is not there takes as long.
+    // The check takes as long for an unknown user, so that timing reveals no names.
     const bool proved = verify_password(
         credentials ? credentials->password : std::string(), user ? user->password_hash : Bytes());
     if (!user || !proved) {

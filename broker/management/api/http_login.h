@@ -1,4 +1,4 @@
-// Logging in over HTTP with a name and a password (RFC 7617). The core's thread only.
+// Authenticates HTTP clients by name and password (RFC 7617), on the core's thread.
 #pragma once
 
 #include "broker/http/message.h"
@@ -15,18 +15,19 @@ class Topology;
 struct User;
 
 struct HttpLogin {
-    /// Null: refused.
+    /// It is null if the login has failed.
     const User* user = nullptr;
-    /// What the client is told then.
+    /// The client gets this reason if the login has failed.
     std::string_view refusal = {};
 };
 
-/// By the Authorization header, which is there. `loopback_users` come from the machine itself only.
+/// Requires an Authorization header. `loopback_users` may log in only from this machine.
 [[nodiscard]] HttpLogin log_in(
     const Topology& topology, const std::set<Bytes>& loopback_users, const http::Request& request,
     LogSink& log);
 
-/// For what only those may see who watch the broker (tags monitoring, administrator): how anybody else is answered.
+/// Returns the response that rejects the client, unless its user has the tag monitoring or
+/// administrator.
 [[nodiscard]] std::optional<http::Response> refuse_unless_monitor(
     const Topology& topology, const std::set<Bytes>& loopback_users, const http::Request& request,
     LogSink& log, std::string_view realm);

@@ -1,5 +1,6 @@
-// OrderedSource: the rows of another source in the order, and on the page, that a query asks for. It looks at each row for its place in that order alone and
-// makes only what is shown, so that a page of many rows costs little time and memory.
+// OrderedSource yields the rows of another source in the order and on the page that a query asks
+// for. It computes only the sort key of each row, and builds only the rows that are shown. So one
+// page of a long list costs little time and memory.
 #pragma once
 
 #include "broker/management/api/fields.h"
@@ -19,7 +20,7 @@ class OrderedSource {
 public:
     using Row = typename Source::Row;
 
-    /// `shape`: without a fault.
+    /// `shape` must be valid.
     OrderedSource(const Core& core, Source source, Shape shape)
         : core_(core),
           source_(std::move(source)),
@@ -45,7 +46,7 @@ public:
 
 private:
     using Ref = decltype(row_ref(std::declval<const Row&>()));
-    /// With its key, about.
+    /// This estimates the memory of a reference with its sort key.
     static constexpr std::uint64_t kRefBytes = sizeof(Ref) + 96;
 
     struct Collector {
@@ -62,7 +63,7 @@ private:
         ++total_;
         if (!context_) {
             context_.emplace(rows.context());
-            // Samples are dear, and most orders need none.
+            // Samples are expensive, and most orders need none.
             if (!shape_.orders_by_samples()) context_->stats = StatsView{rows.context().stats.now};
         }
         const boost::json::object keys = keys_.object(row, *context_);
@@ -76,7 +77,7 @@ private:
         ++new_refs_;
     }
 
-    /// What stands around the items.
+    /// Writes the JSON that surrounds the items of a page.
     void write_frame(RowSink<Row>& rows) const {
         constexpr std::string_view kItems = R"("items":[)";
         std::string text = boost::json::serialize(
@@ -101,14 +102,14 @@ private:
     Source source_;
     Shape shape_;
     FieldChoice<Row> keys_;
-    /// What keys are made with; set with the first row.
+    /// Sort keys are computed with this context, which the first row sets.
     std::optional<ColumnContext> context_;
     RowOrder order_;
     std::vector<Ref> refs_;
     std::size_t new_refs_ = 0;
     std::size_t total_ = 0;
     bool is_slow_ = false;
-    /// Once all have been looked at.
+    /// It is set when all rows have been collected.
     std::optional<Shape::Extent> extent_;
     std::size_t at_ = 0;
 };

@@ -1,4 +1,4 @@
-// Lists of rows as answers, made between the core's turns. The core's thread only.
+// Builds responses that list rows, between the core's turns and on the core's thread.
 #pragma once
 
 #include "broker/http/parted_answer.h"
@@ -12,7 +12,7 @@
 
 namespace lvt::broker {
 
-/// Makes the rows of a source between the core's turns, and the answer of them.
+/// Builds the rows of a source in slices, and sends them as the response.
 template <class Source>
 class RowAnswer final : public http::PartedAnswer {
 public:
@@ -43,10 +43,11 @@ public:
     }
 
 private:
-    /// Rows that fit into this are one answer, which is packed: a twentieth is left. Parts go out as they are.
+    /// Rows up to this size are sent as one response, which gzip shrinks to a twentieth. Parts of
+    /// longer ones are not compressed.
     static constexpr std::size_t kPackedBytes = 1024 * 1024;
 
-    /// What has been written since this was asked last.
+    /// Returns the number of bytes written since the last call.
     std::uint64_t more_text() {
         if (sink_.keeps_all()) return 0;
         const std::size_t before = std::exchange(text_bytes_, sink_.text_bytes());
@@ -61,7 +62,7 @@ private:
     std::size_t text_bytes_ = 0;
 };
 
-/// `others`: rows of other members.
+/// `others` holds the rows of the other members.
 template <class Source>
 void answer_from(
     const CallPtr& call, Source source, RowSink<typename Source::Row> sink,
@@ -74,12 +75,12 @@ void answer_from(
             return answer->go_on();
         }
     }
-    // They become values in the end.
-    constexpr std::uint64_t kValueBytesAnOctet = 4;
+    // The other members' text will be parsed into values, which take more memory.
+    constexpr std::uint64_t kValueBytesPerTextByte = 4;
     std::uint64_t others_bytes = 0;
     if (others)
         for (const std::string& one : *others) others_bytes += one.size();
-    if (!call->make_room(others_bytes * kValueBytesAnOctet)) return;
+    if (!call->make_room(others_bytes * kValueBytesPerTextByte)) return;
     const bool keeps_rows = sink.keeps_rows();
     const auto answer = std::make_shared<RowAnswer<Source>>(
         call, std::move(source), std::move(sink), std::move(others));
@@ -90,7 +91,7 @@ void answer_from(
     });
 }
 
-/// One source of rows behind the other, as of each virtual host.
+/// Concatenates several sources of rows, for example one per virtual host.
 template <class Source>
 struct Sources {
     using Row = typename Source::Row;
@@ -105,7 +106,8 @@ struct Sources {
     }
 };
 
-/// Of a cluster: the rows of all its nodes, where each makes its own.
+/// Responds with the rows of a source. In a cluster, it adds the other members' rows if each node
+/// has its own.
 template <class Source>
 void answer_rows(
     const CallPtr& call, Source source,
@@ -122,7 +124,7 @@ void answer_rows(
     call->ask_members(std::nullopt, [run](std::vector<MemberSaid> others) { run(&others); });
 }
 
-/// The rows of these virtual hosts.
+/// Responds with the rows of these virtual hosts.
 template <class Source>
 void answer_rows_of(
     const CallPtr& call, std::vector<Bytes> vhosts,
@@ -132,7 +134,7 @@ void answer_rows_of(
     answer_rows(call, std::move(all), std::move(keep));
 }
 
-/// The rows of every virtual host that the call is about and whose contents the user may see.
+/// Responds with the rows of every virtual host that the call refers to and the user may see.
 template <class Source>
 void answer_rows_of_vhosts(
     const CallPtr& call, typename RowSink<typename Source::Row>::Keep keep = nullptr) {

@@ -1,5 +1,5 @@
-// RowOrder: numbers of rows in the order of a column, without the rows. It is made and read in small steps: each step's rows are sorted by themselves, and
-// the runs that come of it are merged as they are read.
+// RowOrder sorts row numbers by a key, without holding the rows. It works in small steps: the rows
+// of each step are sorted into a run, and the runs are merged as they are read.
 #pragma once
 
 #include <boost/json/value.hpp>
@@ -13,15 +13,15 @@ namespace lvt::broker {
 
 class RowOrder {
 public:
-    /// The last comes first; also among equal ones.
+    /// `reverses` reverses the whole order, including that of rows with equal keys.
     explicit RowOrder(bool reverses) : reverses_(reverses) {}
 
-    /// The next row: the first one has number 0. Those that are equal stay in this order.
+    /// Adds the next row. Rows are numbered from 0, and the sort is stable.
     void add(boost::json::value key);
-    /// A step is over.
+    /// Ends a step, and sorts its rows.
     void end_run();
 
-    /// Behind the last end_run(), until there is nothing more.
+    /// Returns the next row, or nothing at the end. Call it only after the last end_run().
     std::optional<std::size_t> next();
 
 private:
@@ -29,11 +29,11 @@ private:
         boost::json::value key;
         std::size_t row;
     };
-    /// The next one to be read stands at the end.
+    /// The next entry to be read is at the back.
     using Run = std::vector<Entry>;
 
     bool comes_first(const Entry& a, const Entry& b) const;
-    /// For heaps of runs.
+    /// Compares two runs for the heap.
     bool comes_later(std::size_t a, std::size_t b) const {
         return comes_first(runs_[b].back(), runs_[a].back());
     }
@@ -42,7 +42,7 @@ private:
     std::size_t rows_ = 0;
     Run run_;
     std::vector<Run> runs_;
-    /// A heap of runs that are not read to the end; the one with the next row is first.
+    /// This heap holds the unfinished runs. The run with the next row is on top.
     std::vector<std::size_t> heap_;
 };
 

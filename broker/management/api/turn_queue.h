@@ -1,4 +1,4 @@
-// TurnQueue: work that takes much memory, one after the other.
+// TurnQueue runs memory-intensive work one piece at a time.
 #pragma once
 
 #include <deque>
@@ -9,15 +9,16 @@
 
 namespace lvt::broker {
 
-/// Any thread. Made by make_shared; turns may outlive it.
+/// Any thread may use it. It must be created by make_shared, and turns may outlive it.
 class TurnQueue : public std::enable_shared_from_this<TurnQueue> {
 public:
-    /// It ends with its last copy.
+    /// A turn ends when its last copy is destroyed.
     using Turn = std::shared_ptr<const void>;
     using Begin = std::function<void(Turn)>;
     using Post = std::function<void(std::function<void()>)>;
 
-    /// Calls `begin` at once where nobody has the turn, else by `post` when those before it are done.
+    /// Calls `begin` at once if no turn is active, and otherwise through `post` when the earlier
+    /// turns have ended.
     void enter(const Post& post, Begin begin) {
         {
             const std::lock_guard lock(mutex_);

@@ -8,18 +8,18 @@ namespace lvt::broker {
 
 namespace {
 
-/// The page talks to its own broker alone, runs nothing but its own files, and stands in no frame.
+/// The page may connect only to its own broker, run only its own files, and appear in no frame.
 constexpr const char* kPolicy =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// "/rabbit" -> "rabbit/": relative, for a proxy may have put more before it.
+/// Redirects "/rabbit" to "rabbit/". The location is relative, because a proxy may add a prefix.
 http::Response to_folder(std::string_view target) {
     const std::string_view path = target.substr(0, target.find('?'));
     return {301, {{"location", std::string(path.substr(path.rfind('/') + 1)) + "/"}}, {}, {}};
 }
 
-/// All files stand below the first one's digest.
+/// Returns the page's ETag, which is the digest in the paths of the other files.
 std::string page_tag() {
     const std::string_view path = web_files().back().path;
     return '"' + std::string(path.substr(0, path.rfind('/'))) + '"';

@@ -1,4 +1,4 @@
-// /deprecated-features.
+// The endpoints below /deprecated-features.
 #include "broker/management/api/management_api.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/views/deprecated_report.h"
@@ -44,8 +44,8 @@ void list_used_features(const CallPtr& call) {
     if (call->for_member) return call->list(std::move(uses));
     if (!call->is_of_all()) return list_with_clients(call, uses);
     call->ask_members(
-        std::nullopt, [call, uses = std::move(uses)](std::vector<MemberSaid> said) mutable {
-            for (const std::string& array : arrays_of(said)) append_objects(uses, array);
+        std::nullopt, [call, uses = std::move(uses)](std::vector<MemberSaid> replies) mutable {
+            for (const std::string& array : arrays_of(replies)) append_objects(uses, array);
             list_with_clients(call, uses);
         });
 }

@@ -1,4 +1,4 @@
-// /nodes/{node}/log: the last lines of a node's log, for administrators.
+// The endpoint /nodes/{node}/log returns the last lines of a node's log to administrators.
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
 
@@ -12,7 +12,7 @@ using http::Verb;
 
 namespace {
 
-/// Nothing: it is none.
+/// Returns nothing if the text is not a number.
 std::optional<std::uint64_t> log_position(std::string_view text) {
     std::uint64_t position = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), position);
@@ -35,14 +35,15 @@ void get_log_of_member(const CallPtr& call) {
     const auto members = call->api.member_facts();
     const auto is_named = [&](const MemberFacts& one) { return one.name == call->names[0]; };
     if (!call->is_of_all() || std::ranges::none_of(members, is_named)) return call->not_found();
-    call->ask_members(std::nullopt, [call](std::vector<MemberSaid> said) {
-        for (MemberSaid& one : said)
+    call->ask_members(std::nullopt, [call](std::vector<MemberSaid> replies) {
+        for (MemberSaid& one : replies)
             if (one.told && one.told->code != 404) return call->pass_on(std::move(*one.told));
         call->fail(503, "service_unavailable", "the node does not answer");
     });
 }
 
-/// Nobody waits for lines to come: whoever follows the log asks again, for those behind the position that was told last.
+/// The request never waits for new lines. A client follows the log by polling with the position
+/// from the last response.
 void get_log(const CallPtr& call) {
     if (call->names[0] != call->api.options.node_name) return get_log_of_member(call);
     const std::optional<std::uint64_t> after = log_position(call->query.text("after", "0"));
@@ -50,7 +51,7 @@ void get_log(const CallPtr& call) {
     const auto excerpt = std::make_shared<RecentLog::Excerpt>(call->api.log.lines_after(*after));
     std::uint64_t bytes = 0;
     for (const RecentLog::Line& one : excerpt->lines) bytes += sizeof one + one.text.size();
-    // They become values, and these the answer.
+    // The lines are copied into JSON values, and these into the response.
     if (!call->make_room(4 * bytes)) return;
     call->respond([excerpt] { return log_response(*excerpt); });
 }

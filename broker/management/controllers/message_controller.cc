@@ -1,4 +1,5 @@
-// What people do with the messages of a queue: peek, move, pause, tail. The node that has them does it, whoever is asked.
+// The endpoints for a queue's messages: peek, move, pause and tail. Requests are forwarded to the
+// node that has the queue.
 #include "broker/core/context/permission_check.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/message_preview.h"
@@ -23,7 +24,7 @@ constexpr std::uint64_t kPeekedByDefault = 50;
 constexpr std::uint64_t kPeekedMax = 1000;
 constexpr std::size_t kPositionsMax = 10'000;
 
-/// False: the client has been told why not, or the queue's node answers it.
+/// Returns false if the request was rejected, or forwarded to the queue's node.
 bool is_for_here(const CallPtr& call, Right right) {
     const QueueEntry* const queue = call->find_vhost()->find_queue(call->names[1]);
     if (!queue) return call->not_found(), false;
@@ -36,18 +37,18 @@ bool is_for_here(const CallPtr& call, Right right) {
         return false;
     }
     if (call->api.members.is_here(*queue) || !call->is_of_all()) return true;
-    call->ask_members(queue->server, [call](std::vector<MemberSaid> said) {
-        if (said.empty() || !said.front().told)
+    call->ask_members(queue->server, [call](std::vector<MemberSaid> replies) {
+        if (replies.empty() || !replies.front().told)
             return call->fail(503, "service_unavailable", "the node that has the queue is away");
-        call->pass_on(std::move(*said.front().told));
+        call->pass_on(std::move(*replies.front().told));
     });
     return false;
 }
 
-/// {"next":..., "messages":[...]}, part by part.
-class SeenText {
+/// Writes {"next":..., "messages":[...]} part by part.
+class PreviewListText {
 public:
-    SeenText(const std::shared_ptr<const MessagePreviews>& seen, std::uint64_t payload_max)
+    PreviewListText(const std::shared_ptr<const MessagePreviews>& seen, std::uint64_t payload_max)
         : list_(
               as_got(*seen), GetForm{false, payload_max},
               [seen](std::size_t at, json::object& out) {
@@ -89,8 +90,9 @@ private:
     bool ended_ = false;
 };
 
-void tell_seen(const CallPtr& call, const AdminReply& reply, std::uint64_t payload_max) {
-    const auto text = std::make_shared<SeenText>(reply.seen, payload_max);
+void respond_with_previews(
+    const CallPtr& call, const AdminReply& reply, std::uint64_t payload_max) {
+    const auto text = std::make_shared<PreviewListText>(reply.seen, payload_max);
     call->respond([text] {
         http::Response response{200, {}, "application/json", text->next_part()};
         for (int part = 0; part < 2; ++part) {
@@ -103,7 +105,7 @@ void tell_seen(const CallPtr& call, const AdminReply& reply, std::uint64_t paylo
     });
 }
 
-/// Nothing: it is no such number, and the client has been told.
+/// Returns nothing, and rejects the request, if the field is not a non-negative number.
 std::optional<std::uint64_t> number_or(
     const CallPtr& call, std::string_view key, std::uint64_t otherwise) {
     if (const json::value* const value = call->body.if_contains(key); !value || value->is_null())
@@ -127,11 +129,11 @@ void peek(const CallPtr& call) {
         *from,
         call->text_field("search").value_or("")};
     call->administer(std::move(request), [call, most = *truncate](const AdminReply& reply) {
-        tell_seen(call, reply, most);
+        respond_with_previews(call, reply, most);
     });
 }
 
-/// False: they make no sense, and the client has been told.
+/// Returns false, and rejects the request, if the positions are invalid.
 bool read_positions(const CallPtr& call, MoveMessages& out) {
     const json::value* const positions = call->body.if_contains("positions");
     if (!positions) return true;
@@ -199,7 +201,7 @@ void tail(const CallPtr& call) {
     }
     call->administer(
         TailQueue{call->vhost, call->names[1], after},
-        [call](const AdminReply& reply) { tell_seen(call, reply, ~std::uint64_t{0}); });
+        [call](const AdminReply& reply) { respond_with_previews(call, reply, ~std::uint64_t{0}); });
 }
 
 constexpr Endpoint kMessageEndpoints[] = {

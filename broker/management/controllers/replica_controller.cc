@@ -1,4 +1,4 @@
-// /queues/quorum: the state of a queue's replicas, and the requests that add or remove one.
+// The endpoints below /queues/quorum show the state of a queue's replicas, and add or remove one.
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"

@@ -25,7 +25,7 @@ bool is_begin_of_value(char c) {
     return c == '"' || c == '{' || c == '[' || c == '-' || (c >= '0' && c <= '9');
 }
 
-/// What somebody who writes by hand has most likely done there.
+/// Guesses the mistake that a person has made at this position.
 std::string cause_at(
     std::string_view text, std::size_t at, const boost::system::error_code& error) {
     if (at >= text.size()) return "the text ends in the middle";

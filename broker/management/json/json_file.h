@@ -1,4 +1,5 @@
-// JSON as people keep it in files: with a byte order mark, comments, and commas behind the last element.
+// Parses JSON files that people edit, which may have a byte order mark, comments and trailing
+// commas.
 #pragma once
 
 #include "protocol/base/result.h"
@@ -9,7 +10,8 @@
 
 namespace lvt::broker {
 
-/// An empty file is an empty object, as in RabbitMQ. invalid: where and why it is no JSON ("not JSON: line 3, column 7: ...").
+/// An empty file is an empty object, as in RabbitMQ. An `invalid` error has the position and the
+/// cause: "not JSON: line 3, column 7: ...".
 [[nodiscard]] Result<boost::json::value> parse_json_file(
     std::string_view text, boost::json::storage_ptr storage = {});
 

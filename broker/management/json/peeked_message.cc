@@ -26,7 +26,7 @@ constexpr std::string_view kPeekedProperties[] = {
     "content_encoding",
     "content_type"};
 constexpr std::size_t kPeekedBytes = 64;
-constexpr std::string_view kHandOuts = "x-delivery-count";
+constexpr std::string_view kPeekedCountHeader = "x-delivery-count";
 
 }  // namespace
 
@@ -47,9 +47,9 @@ json::array peeked_fields(const MessagePreview& seen) {
     const json::value* const headers = properties.if_contains("headers");
     if (headers && headers->is_object()) {
         for (const auto& [name, value] : headers->get_object())
-            if (name != kHandOuts) add("header." + std::string(name), value);
+            if (name != kPeekedCountHeader) add("header." + std::string(name), value);
     }
-    add("header." + std::string(kHandOuts), seen.delivery_count);
+    add("header." + std::string(kPeekedCountHeader), seen.delivery_count);
     return out;
 }
 

@@ -1,4 +1,4 @@
-// A message as `rabbitmq-queues peek` shows it.
+// Formats a message as `rabbitmq-queues peek` shows it.
 #pragma once
 
 #include "broker/core/message/message_preview.h"
@@ -7,7 +7,8 @@
 
 namespace lvt::broker {
 
-/// [[KEY, VALUE], ...] in RabbitMQ's order: properties, where it was published, the first octets of its payload, headers.
+/// Returns [[KEY, VALUE], ...] in RabbitMQ's order: the properties, the routing key and exchange,
+/// the first bytes of the payload, and the headers.
 [[nodiscard]] boost::json::array peeked_fields(const MessagePreview& seen);
 
 }  // namespace lvt::broker

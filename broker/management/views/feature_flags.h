@@ -1,4 +1,4 @@
-// RabbitMQ's feature flags, all of them on: tools ask for them before an upgrade.
+// Lists RabbitMQ's feature flags, which tools check before an upgrade. All of them are enabled.
 #pragma once
 
 #include <algorithm>

@@ -24,7 +24,7 @@ using Loads = std::map<NodeId, std::uint64_t>;
 struct Move {
     LedShard* shard = nullptr;
     NodeId to;
-    /// Of the two nodes, the one that serves more afterwards.
+    /// This is the larger of the two nodes' loads after the move.
     std::uint64_t larger = 0;
 };
 
@@ -32,7 +32,8 @@ bool may_lead(const ShardPlace::Member& member) {
     return member.part == ShardPart::keeps && member.online;
 }
 
-/// Queues count first. Shards that have as many are spread too: the next queues go where a node leads.
+/// A shard's weight depends mainly on its queues. Shards without queues are spread too, because new
+/// queues go to a shard that the declaring node leads.
 std::vector<LedShard> led_shards(const Topology& topology, const QueueChoice& choice) {
     struct Count {
         std::uint64_t all = 0;
@@ -76,7 +77,7 @@ std::vector<HandOverShard> balance_leaders(const Topology& topology, const Queue
     std::vector<LedShard> shards = led_shards(topology, choice);
     Loads loads;
     for (const LedShard& shard : shards) loads[shard.leader] += shard.weight;
-    // Each move makes the larger of two loads smaller, so there is a last one.
+    // Each move reduces the larger of two loads, so the loop ends.
     for (Move move = best_move(shards, loads); move.shard; move = best_move(shards, loads)) {
         loads[move.shard->leader] -= move.shard->weight;
         loads[move.to] += move.shard->weight;

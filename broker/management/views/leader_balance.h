@@ -1,4 +1,5 @@
-// Leader balance: each node is to serve as many of the replicated queues as the next one. What moves is a shard, with all of its queues.
+// Balances the leaders, so that each node leads about the same number of replicated queues.
+// Leadership moves per shard, with all of its queues.
 #pragma once
 
 #include "broker/core/api/admin_request.h"
@@ -12,19 +13,20 @@
 
 namespace lvt::broker {
 
-/// What has to be handed over. Shards in which none of the chosen queues is stay where they are, unless they have no queue at all.
+/// Returns the necessary leadership transfers. A shard that has queues, but none of the chosen
+/// ones, is not moved.
 [[nodiscard]] std::vector<HandOverShard> balance_leaders(
     const Topology& topology, const QueueChoice& choice);
 
-/// Asks the nodes that serve the shards. Whether they have done so shows in the topology.
+/// Asks the shards' leaders to transfer their leadership. The topology shows the outcome later.
 void hand_over(
     const std::vector<HandOverShard>& plan, const Topology& topology, const Members& members,
     const std::function<void(AdminRequest, std::function<void(AdminReply)>)>& administer);
 
-// Nodes and shards in what members ask each other.
+// These convert the IDs of nodes and shards for requests between members.
 
 [[nodiscard]] std::string id_text(cluster::NodeId id);
-/// 0: it is none.
+/// Returns ID 0 if the text is malformed.
 [[nodiscard]] cluster::NodeId id_of(std::string_view text);
 
 }  // namespace lvt::broker

@@ -1,4 +1,4 @@
-// QueueChoice: the replicated queues that an operator means, by their type and by patterns.
+// QueueChoice selects replicated queues by type and by name patterns.
 #pragma once
 
 #include "broker/auth/regex.h"
@@ -10,9 +10,9 @@
 namespace lvt::broker {
 
 struct QueueChoice {
-    /// Nothing: both.
+    /// If it is empty, both types match.
     std::optional<QueueType> type;
-    /// Nothing: all. Found anywhere in the name.
+    /// A pattern may match anywhere in the name. Without a pattern, every name matches.
     std::optional<Regex> vhosts;
     std::optional<Regex> queues;
 

@@ -1,4 +1,4 @@
-// What the health checks of ctl and the HTTP API report about replicated queues.
+// Builds what the health checks of ctl and the HTTP API report about replicated queues.
 #pragma once
 
 #include "broker/core/topology/topology.h"

@@ -40,7 +40,7 @@ void RecentLog::write(LogLevel level, std::string_view line) {
 
 RecentLog::Excerpt RecentLog::lines_after(std::uint64_t position) const {
     const std::lock_guard lock(mutex_);
-    // From before a restart, by a clock that was ahead.
+    // Such a position is from before a restart, when the clock was ahead.
     if (position > last_position_) position = 0;
     const auto first = std::ranges::upper_bound(lines_, position, {}, &Line::position);
     return {{first, lines_.end()}, last_position_, position != 0 && position < last_dropped_};

@@ -1,4 +1,4 @@
-// RecentLog: a log whose last lines can be read again, as the HTTP API does for administrators.
+// RecentLog keeps the last lines of the log, which the HTTP API shows to administrators.
 #pragma once
 
 #include "protocol/base/clock.h"
@@ -14,31 +14,31 @@
 
 namespace lvt::broker {
 
-/// Hands every line on to another log, and keeps the last ones in memory: those of level info and above always, others where that log takes
-/// them. Any thread.
+/// Passes every line to another log, and keeps the last ones in memory. Lines below level info are
+/// kept only if that log enables them. Any thread may use it.
 class RecentLog final : public LogSink {
 public:
     static constexpr std::size_t kLinesMax = 2000;
     static constexpr std::size_t kBytesMax = 512 * 1024;
 
     struct Line {
-        /// The microsecond, since 1970, in which it was written, or a later one where that is taken: it grows from line to line, and from
-        /// one start of the broker to the next.
+        /// This is the time of the line in microseconds since 1970, raised if necessary to be
+        /// unique. It grows from line to line, and across restarts.
         std::uint64_t position = 0;
         LogLevel level = LogLevel::info;
-        /// UTF-8 without control characters.
+        /// The text is UTF-8 without control characters.
         std::string text;
     };
 
     struct Excerpt {
         std::vector<Line> lines;
-        /// What to ask for the lines that follow.
+        /// Pass this position to lines_after() for the following lines.
         std::uint64_t end = 0;
-        /// Lines in front of these are not kept any more.
+        /// Some of the requested lines have already been dropped.
         bool has_gap = false;
     };
 
-    /// Both must outlive it.
+    /// Both arguments must outlive this object.
     RecentLog(LogSink& next, const Clock& clock) : next_(next), clock_(clock) {}
 
     void write(LogLevel level, std::string_view line) override;
@@ -46,7 +46,7 @@ public:
         return level >= LogLevel::info || next_.enabled(level);
     }
 
-    /// Lines behind a position; 0: all that are kept.
+    /// Returns the lines after a position, or all kept lines for position 0.
     Excerpt lines_after(std::uint64_t position) const;
 
 private:
@@ -59,11 +59,11 @@ private:
     std::deque<Line> lines_;
     std::size_t bytes_ = 0;
     std::uint64_t last_position_ = 0;
-    /// Of the last line that had to go.
+    /// This is the position of the last line that was dropped.
     std::uint64_t last_dropped_ = 0;
 };
 
-/// "info", as lines of the log have it.
+/// Returns the level's name in log lines, such as "info".
 std::string_view name_of(LogLevel level);
 
 }  // namespace lvt::broker

@@ -45,7 +45,7 @@ RoutePreview preview_route(
     }
     std::unordered_set<const void*> seen{exchange};
     std::vector<Destination> found;
-    // Exchanges that are found are looked at in their turn.
+    // The loop also visits the exchanges that it appends.
     for (std::size_t i = 0; i < out.exchanges.size(); ++i) {
         const Exchange& from = *out.exchanges[i];
         found.clear();

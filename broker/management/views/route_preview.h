@@ -1,4 +1,5 @@
-// Where a message would go if it were published: the same way as VirtualHost::route, without a trace of it. The core's thread only.
+// Computes where a message would be routed, like VirtualHost::route but without side effects. All
+// calls are made on the core's thread.
 #pragma once
 
 #include "broker/core/message/message.h"
@@ -11,27 +12,29 @@
 namespace lvt::broker {
 
 struct RoutePreview {
-    /// Each once, in the order in which they are found.
+    /// Each queue appears once, in the order in which it is found.
     std::vector<const QueueEntry*> queues;
-    /// Exchanges on the way, the first one included; null stands for the default exchange.
+    /// The message passes these exchanges, including the first. Null is the default exchange.
     std::vector<const Exchange*> exchanges;
 };
 
-/// Null `exchange`: the default exchange. Where one chooses at random, another message may go elsewhere.
+/// A null `exchange` is the default exchange. If an exchange routes at random, a real message may
+/// go elsewhere.
 RoutePreview preview_route(
     const VirtualHost& vhost, const Exchange* exchange, const Message& message);
 
-/// What a message without a body is routed by.
+/// The parts of a message that determine its route.
 struct RouteQuestion {
     /// "" and "amq.default" are the default exchange.
     Bytes exchange;
     Bytes routing_key;
-    /// As properties_of() takes them.
+    /// They have the form that properties_of() reads.
     boost::json::object properties;
 };
 
-/// As the HTTP API and `leveret ctl` tell it: "routed", "queue_count", "queues" (the first 500), "exchanges". not_found: there is no such
-/// exchange; invalid: what is wrong with the rest.
+/// Returns "routed", "queue_count", "queues" (the first 500) and "exchanges", for the HTTP API and
+/// `leveret ctl`. Fails with `not_found` for an unknown exchange, and with `invalid` for other bad
+/// input.
 [[nodiscard]] Result<boost::json::object> describe_route(
     const VirtualHost& vhost, const RouteQuestion& question);
 

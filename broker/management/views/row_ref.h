@@ -1,4 +1,5 @@
-// How rows of lists are found again between two turns; whatever is gone by then is null. The core's thread only.
+// References by which the rows of a list are found again in a later turn. find_row() returns null
+// if the object has been deleted. All calls are made on the core's thread.
 #pragma once
 
 #include "broker/core/context/session_state.h"
@@ -42,7 +43,7 @@ inline const ChannelState* find_row(const Core& core, const ChannelRef& ref) {
     return is_there ? found->second.get() : nullptr;
 }
 
-/// Of which there can be very many, and which are looked at in pages.
+/// Holds for the types of rows that can be very numerous, and are therefore read in pages.
 template <class Row>
 concept FoundAgain = requires(const Row& row) {
     row_ref(row);
