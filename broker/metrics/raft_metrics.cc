@@ -44,7 +44,7 @@ double value_of(const RaftMetric& metric, std::span<const ShardStatus> shards) {
     double sum = 0;
     std::size_t count = 0;
     for (const ShardStatus& shard : shards) {
-        // Only who makes entries knows how long they take.
+        // Only a leader knows how long commits take.
         if (metric.is_average && !shard.commit_time) continue;
         sum += metric.value(shard);
         ++count;

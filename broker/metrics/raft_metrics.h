@@ -1,4 +1,5 @@
-// What is measured of the logs of replicated queues. A queue shares its log with the others of its shard.
+// Defines the metrics of the Raft logs. A replicated queue shares its log with the other queues of
+// its shard.
 #pragma once
 
 #include "broker/core/api/shard_status.h"
@@ -13,12 +14,12 @@ struct RaftMetric {
     MetricType type;
     std::string_view help;
     double (*value)(const ShardStatus& shard);
-    /// Of several logs the average is shown, else the sum.
+    /// The values of several logs are averaged instead of summed.
     bool is_average = false;
 };
 
 std::span<const RaftMetric> raft_metrics();
-/// Of all the logs that a node keeps.
+/// Combines the metric over all logs of a node.
 double value_of(const RaftMetric& metric, std::span<const ShardStatus> shards);
 
 }  // namespace lvt::broker
