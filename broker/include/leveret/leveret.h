@@ -1,11 +1,16 @@
-/* A whole AMQP 0-9-1 broker inside this process, for every language that calls C. C++ has leveret/broker.h.
+/* Runs a complete AMQP 0-9-1 broker inside this process, for any language that can call C.
+ * C++ programs can use leveret/broker.h instead.
  *
  *     char error[256];
- *     leveret_broker* broker = leveret_start(NULL, error, sizeof error);   in memory, loopback, a free port
- *     connect_to(leveret_url(broker));                                     amqp://guest:guest@127.0.0.1:41235/%2F
+ *     leveret_broker* broker = leveret_start(NULL, error, sizeof error);
+ *     connect_to(leveret_url(broker));
  *     leveret_stop(broker);
  *
- * Link with -lleveret. Any number of brokers may live in one process. Any thread may call these functions.
+ * This broker keeps everything in memory, and listens on a free loopback port. Its URL looks like
+ * amqp://guest:guest@127.0.0.1:41235/%2F.
+ *
+ * Link with -lleveret. A process may run any number of brokers, and any thread may call these
+ * functions.
  */
 #pragma once
 
@@ -17,17 +22,20 @@ extern "C" {
 
 typedef struct leveret_broker leveret_broker;
 
-/* Returns when clients can connect. `settings` is text in the syntax of leveret.conf, for example
- * "listeners.tcp.default = 127.0.0.1:5672\ndata_dir = /srv/queues\n", or NULL. Without data_dir the broker keeps everything in memory and
- * writes no file. Environment and files are not looked at.
+/* Starts a broker, and returns when clients can connect. `settings` is NULL, or text in the syntax
+ * of leveret.conf, for example "listeners.tcp.default = 127.0.0.1:5672\ndata_dir = /srv/queues\n".
+ * Without data_dir the broker keeps everything in memory and writes no file. It reads no
+ * environment variables or configuration files.
  *
- * Returns NULL where the broker cannot start; `error` (of `error_size` bytes, may be NULL) then has one line that says why. */
+ * Returns NULL if the broker cannot start. `error`, which has `error_size` bytes and may be NULL,
+ * then holds one line with the reason. */
 leveret_broker* leveret_start(const char* settings, char* error, size_t error_size);
 
-/* With the default user and virtual host. Empty where the settings leave no listener. Valid until leveret_stop(). */
+/* Returns the broker's URL with the default user and virtual host, or an empty string if the
+ * settings leave no listener. The string is valid until leveret_stop(). */
 const char* leveret_url(const leveret_broker* broker);
 
-/* Ends all connections, makes everything durable, and frees the broker. NULL is allowed. */
+/* Closes all connections, makes everything durable, and frees the broker. NULL is allowed. */
 void leveret_stop(leveret_broker* broker);
 
 #ifdef __cplusplus
