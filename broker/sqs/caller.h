@@ -1,4 +1,4 @@
-// Caller: the client of a request, and the way in which it gets its answer.
+// Caller describes the client of a request, and Done passes the response back to it.
 #pragma once
 
 #include "broker/sqs/wire/request.h"

@@ -72,7 +72,7 @@ namespace {
 template <class One, class... Of>
 constexpr bool kIsOneOf = (std::is_same_v<One, Of> || ...);
 
-/// Reads what is known of the queue, and writes it anew.
+/// These actions read and then rewrite a queue's notes, so they run one at a time per queue.
 template <class One>
 constexpr bool kChangesQueue = kIsOneOf<
     One, CreateQueue, DeleteQueue, SetQueueAttributes, TagQueue, UntagQueue, AddPermission,
@@ -171,7 +171,7 @@ bool Endpoint::may(ByteView user, Right right, ByteView queue) const {
             broker::has_right(topology, user, *vhost, right, "amq.default"));
 }
 
-/// Queues that belong to one connection, or that go when nobody consumes them, are none of SQS's.
+/// Exclusive, transient and auto-delete queues are invisible to SQS clients.
 const broker::QueueEntry* Endpoint::find(ByteView queue) const {
     const broker::VirtualHost* const vhost = parts_.core.topology().find_vhost(parts_.vhost);
     const broker::QueueEntry* const found = vhost ? vhost->find_queue(queue) : nullptr;
@@ -206,7 +206,7 @@ std::int64_t Endpoint::wall_s() const {
 }
 
 LeasedQueue& Endpoint::leased(const Bytes& queue) {
-    // Each has a channel, of which there are 65,535.
+    // Each LeasedQueue uses one of the session's 65,535 channels.
     constexpr std::size_t leased_max = 4096;
     const auto known = leased_.find(queue);
     if (known != leased_.end()) {
@@ -231,7 +231,7 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
             const broker::QueueEntry* const found = find(name);
             return found && contents_of(*found).held;
         },
-        [this](auto... place) { return look(place...); }};
+        [this](auto... place) { return find_reserved(place...); }};
     std::unique_ptr<LeasedQueue> made;
     if (is_fifo(queue))
         made = std::make_unique<FifoQueue>(tools, queue);
@@ -240,7 +240,7 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
     return *(leased_[queue] = std::move(made));
 }
 
-std::optional<ReservedMessage> Endpoint::look(
+std::optional<ReservedMessage> Endpoint::find_reserved(
     broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const {
     const broker::Unacked* const held =
         find_unacked(parts_.core, parts_.lane, session_.id(), channel, slot, index);

@@ -1,5 +1,6 @@
-// Endpoint: carries out SQS's actions on the broker's queues. No socket, no lock: requests, effects of the core and the time come in; answers and commands
-// go out. The core's thread only.
+// Endpoint carries out SQS's actions on the broker's queues. Requests, the core's effects and the
+// time go in; responses and commands come out. It has no socket or lock, and runs on the core's
+// thread.
 #pragma once
 
 #include "broker/core/context/permission_check.h"
@@ -19,17 +20,18 @@
 
 namespace lvt::sqs {
 
-/// All of it must outlive the endpoint. The functions are called on the core's thread and must not call back before they return.
+/// The references must outlive the endpoint. The functions are called on the core's thread, and
+/// must not call back before they return.
 struct EndpointParts {
     const broker::Core& core;
     const Clock& clock;
     Random& random;
     Bytes vhost = "/";
-    /// A queue that a client names and that is not there is made.
+    /// A queue is created when a client names one that does not exist.
     bool creates_queues = false;
-    /// Takes commands of the lane that is the endpoint's alone.
+    /// Submits commands on the endpoint's own lane.
     CoreSession::Submit submit;
-    /// Which that is.
+    /// This is the index of the endpoint's lane.
     broker::LaneIndex lane = 0;
     std::function<void(broker::AdminRequest, std::function<void(broker::AdminReply)>)> administer;
     /// These limits are in bytes of memory; 0 means none.
@@ -46,15 +48,16 @@ public:
     explicit Endpoint(EndpointParts parts);
     ~Endpoint();
 
-    /// Between two turns of the core. `done` is called once; not at all where the broker stops before.
+    /// Must be called between two turns of the core. Calls `done` once, unless the broker stops
+    /// first.
     void perform(const Caller& caller, Action action, const Done& done);
-    /// The lane's effects, within a turn.
+    /// Handles the lane's effects, within a turn.
     void on_effects(broker::EffectBatch& batch);
     /// Handles TurnOutput::relayed, within a turn or after it.
     void on_relayed(const broker::Relayed& relayed);
-    /// When next_deadline() has come; calls that are early do no harm.
+    /// Must be called at next_deadline(). Earlier calls do no harm.
     void on_timer();
-    /// Monotonic.
+    /// Returns a monotonic time.
     std::optional<Milliseconds> next_deadline() const { return timetable_.next(); }
 
 private:
@@ -73,7 +76,7 @@ private:
     void carry_out(const Caller& caller, DeleteMessages& action, const Done& done);
     void carry_out(const Caller& caller, ChangeVisibility& action, const Done& done);
     void send(const Caller& caller, const std::shared_ptr<Sending>& sending);
-    /// What is wrong with it; nothing: it is on its way.
+    /// Publishes one entry, or returns the reason why it cannot be sent.
     std::optional<ApiError> send_one(
         const Caller& caller, const QueueNotes& notes, const std::shared_ptr<Sending>& sending,
         std::size_t place);
@@ -85,8 +88,8 @@ private:
     Publisher::Done in_leadership(const Bytes& queue, Publisher::Done done) const;
     template <class Settles, class Settle>
     void settle(const Caller& caller, const Settles& action, const Done& done, Settle settle_one);
-    /// What the core knows of a message that the endpoint has in hand.
-    std::optional<ReservedMessage> look(
+    /// Returns the core's state of a message that the endpoint has not acknowledged yet.
+    std::optional<ReservedMessage> find_reserved(
         broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const;
     LeasedQueue& leased(const Bytes& queue);
 
@@ -97,7 +100,7 @@ private:
     MoveTarget move_target(const Bytes& queue) const;
     /// See Receive::dead_letter.
     bool dead_letter(
-        const Bytes& source, const Bytes& target, const Handout& handout,
+        const Bytes& source, const Bytes& target, const ReceivedMessage& delivery,
         std::function<void(bool)> done);
 
     // endpoint_queues.cc
@@ -115,9 +118,9 @@ private:
     void declare(const Caller& caller, const CreateQueue& action, const Done& done);
     Bytes made_attribute(
         const Caller& caller, const broker::QueueEntry& queue, ByteView name) const;
-    /// Writes them, with the policy that a RedrivePolicy needs.
+    /// Stores the notes, together with the policy that a RedrivePolicy needs.
     void write(const Bytes& queue, const QueueNotes& notes, Answer answer_then, const Done& done);
-    /// Of attributes that speak of other queues or of users.
+    /// Checks the attributes that refer to other queues or to users.
     std::optional<ApiError> fault_of_relations(
         const Caller& caller, const Bytes& queue, const Texts& attributes) const;
     std::optional<ApiError> fault_of_redrive(
@@ -132,7 +135,8 @@ private:
     void set_policy(const Bytes& queue, ApiResult<Bytes> policy, const Done& done);
 
     // endpoint.cc
-    /// Null where there is none that SQS's clients see, or the user may not do this with it; `done` was told.
+    /// Returns null, and passes an error to `done`, if SQS clients see no such queue or the user
+    /// lacks the permission.
     const broker::QueueEntry* find(
         const Caller& caller, const Bytes& queue, Right right, const Done& done) const;
     const broker::QueueEntry* find(ByteView queue) const;
@@ -155,7 +159,7 @@ private:
     Router router_;
 };
 
-/// The exchange that holds a queue's messages back (DelaySeconds).
+/// Returns the name of the exchange that delays a queue's messages (DelaySeconds).
 [[nodiscard]] Bytes delay_exchange(ByteView queue);
 
 }  // namespace lvt::sqs

@@ -1,4 +1,4 @@
-// Messages: sent, received, deleted, given back.
+// The endpoint's actions on messages: send, receive, delete and change visibility.
 #include "broker/core/topology/virtual_host.h"
 #include "broker/local/amqp_call.h"
 #include "broker/sqs/endpoint.h"
@@ -27,7 +27,7 @@ json::object failed_json(const Bytes& id, const ApiError& error) {
         {"Message", error.message}};
 }
 
-/// Lists without elements are left out: some clients do not take them.
+/// Empty lists are left out, because some clients reject them.
 json::object batch_json(json::array successful, json::array failed) {
     json::object out;
     if (!successful.empty()) out["Successful"] = std::move(successful);
@@ -103,7 +103,7 @@ bool has_delay_exchange(const broker::QueueEntry& queue) {
     });
 }
 
-/// What `wait` and the like say, or the queue's own.
+/// Returns the request's own number of seconds, or else the queue's attribute.
 Milliseconds seconds_or(
     const std::optional<std::int64_t>& own, const QueueNotes& notes, ByteView attribute) {
     return std::chrono::seconds(own ? *own : notes.number(attribute));
@@ -117,7 +117,7 @@ std::int64_t delay_of(const SendEntry& entry, const QueueNotes& notes, bool fifo
 
 }  // namespace
 
-/// One SendMessage or batch on its way.
+/// The state of one SendMessage or batch in progress.
 struct Endpoint::Sending {
     SendMessages action;
     Done done;
@@ -185,7 +185,7 @@ void Endpoint::send(const Caller& caller, const std::shared_ptr<Sending>& sendin
     const QueueNotes notes = notes_of(sending->action.queue);
     const std::size_t count = sending->action.entries.size();
     sending->errors.resize(count);
-    // One more, so that it does not end before all are under way.
+    // The extra count keeps the request from finishing before all entries are published.
     sending->waiting = count + 1;
     for (std::size_t i = 0; i < count; ++i) {
         auto fault = send_one(caller, notes, sending, i);
@@ -259,7 +259,7 @@ void Endpoint::publish_fifo(
     Publisher::Done done) {
     const Leadership leadership = Leadership::of(&queue);
     Publisher::Done ended = [this, leadership, id, done = std::move(done)](PublishEnd end) {
-        // The message may be sent again then.
+        // A message that was not stored may be sent again.
         if (end != PublishEnd::durable) sent_.remove(leadership, id.key);
         done(end);
     };
@@ -301,21 +301,22 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
     receive.attempt_id = action.attempt_id;
     if (const auto redrive = redrive_of(*queue)) {
         receive.receives_max = static_cast<std::uint64_t>(redrive->receives_max);
-        receive.dead_letter = [this, source = queue->name, target = redrive->dead_letter_queue](
-                                  const Handout& handout, std::function<void(bool)> ended) {
-            return dead_letter(source, target, handout, std::move(ended));
-        };
+        receive.dead_letter =
+            [this, source = queue->name, target = redrive->dead_letter_queue](
+                const ReceivedMessage& delivery, std::function<void(bool)> ended) {
+                return dead_letter(source, target, delivery, std::move(ended));
+            };
     }
     receive.is_gone = caller.is_gone;
     receive.done = [done, action = std::move(action), region = caller.region](
-                       ApiResult<std::vector<Handout>> got) {
+                       ApiResult<std::vector<ReceivedMessage>> got) {
         if (got.has_error()) return answer(done, std::move(got).error());
         done([action, region, got = std::move(*got)]() -> Answer {
             json::object out;
-            // Without any there is no list either: some clients do not take an empty one.
+            // An empty list is left out, because some clients reject it.
             if (got.empty()) return out;
             json::array& messages = out["Messages"].emplace_array();
-            for (const Handout& one : got)
+            for (const ReceivedMessage& one : got)
                 messages.push_back(received_message(one, action, region));
             return out;
         });
@@ -351,7 +352,7 @@ void Endpoint::settle(
     }
     if (action.is_batch) result = batch_json(std::move(successful), std::move(failed));
     queue.when_tasks_end(task_before, [&queue, replicates, done, result = std::move(result)] {
-        // A delete waits for no disk, unless another node could take over without it.
+        // A delete does not wait for the disk, unless a failover could lose it.
         if (std::is_same_v<Settles, DeleteMessages> && !replicates) return answer(done, result);
         const auto then = [done, result](bool safe) {
             answer(done, safe ? result : Answer(stops()));

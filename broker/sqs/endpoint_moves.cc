@@ -1,4 +1,4 @@
-// Moves between queues: dead letters, and StartMessageMoveTask with its siblings.
+// The endpoint's moves between queues: dead letters, and the actions on message move tasks.
 #include "broker/core/topology/virtual_host.h"
 #include "broker/sqs/endpoint.h"
 
@@ -34,13 +34,13 @@ MoveTarget Endpoint::move_target(const Bytes& queue) const {
 }
 
 bool Endpoint::dead_letter(
-    const Bytes& source, const Bytes& target, const Handout& handout,
+    const Bytes& source, const Bytes& target, const ReceivedMessage& delivery,
     std::function<void(bool)> done) {
     const broker::QueueEntry* const queue = find(target);
     const bool has_leader = queue && (queue->here || queue->server.value() != 0);
     if (!has_leader || target == source || is_alarmed()) return false;
     publisher_.publish(
-        dead_letter_of(session_.pool(), handout, source, move_target(target)),
+        dead_letter_of(session_.pool(), delivery, source, move_target(target)),
         [this, target, uid = queue->uid, ended = std::move(done)](PublishEnd end) {
             // A publish to a queue that was deleted meanwhile is confirmed too.
             const broker::QueueEntry* const still = find(target);

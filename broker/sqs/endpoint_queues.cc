@@ -1,4 +1,4 @@
-// Queues: made, found, changed, deleted.
+// The endpoint's actions that create, list, change and delete queues.
 #include "broker/core/topology/virtual_host.h"
 #include "broker/local/amqp_call.h"
 #include "broker/sqs/auth/access_policy.h"
@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::size_t kTagsMax = 50;
 constexpr std::int64_t kListedMax = 1000;
-/// Above the policies that people write: of all that match a queue, one holds.
+/// Only one policy applies to a queue, so this priority is above those that operators use.
 constexpr std::int32_t kPolicyPriority = 1'000'000;
 
 Bytes policy_name(ByteView queue) { return Bytes("sqs.") + Bytes(queue); }
@@ -96,7 +96,7 @@ void Endpoint::carry_out(const Caller& caller, CreateQueue& action, const Done& 
         return answer(done, ApiError{ErrorCode::access_denied, "Access to the queue is denied."});
     const auto notes = find_notes(parts_.core.topology(), parts_.vhost, action.queue);
     if (!notes) {
-        // A client of AMQP made it, and had no say in this.
+        // An AMQP client has declared the queue, and could not set any SQS attributes.
         const QueueNotes made{action.attributes, action.tags, wall_s(), wall_s()};
         return write(action.queue, made, url_json(caller, action.queue), done);
     }
@@ -127,7 +127,7 @@ void Endpoint::declare(const Caller& caller, const CreateQueue& action, const Do
     method.queue = action.queue;
     method.durable = true;
     const Bytes& type = parts_.core.topology().definitions(parts_.vhost).default_queue_type;
-    // Quorum queues put at their end what comes back.
+    // A quorum queue would requeue messages at its tail, which breaks the FIFO order.
     if (is_fifo(action.queue) && (!type.empty() || parts_.core.features().quorum_by_default))
         method.arguments.add_string("x-queue-type", "classic");
     std::vector<amqp::Method> methods;
@@ -175,7 +175,7 @@ std::optional<ApiError> Endpoint::fault_of_redrive(
         fmt::format("Value {} for parameter RedrivePolicy is invalid. Reason: {}", policy, reason)};
 }
 
-/// A policy gives no rights: what it says must hold anyway.
+/// A Policy grants nothing by itself, so the users must already have the permissions that it names.
 std::optional<ApiError> Endpoint::fault_of_policy(const Bytes& queue, const Bytes& policy) const {
     const auto grants = read_policy(policy, queue);
     if (grants.has_error()) return grants.error();
@@ -222,7 +222,7 @@ void Endpoint::set_policy(const Bytes& queue, ApiResult<Bytes> policy, const Don
     write(queue, notes, json::object(), done);
 }
 
-/// As clients of SQS set it, or what the queue's arguments and policies come to.
+/// Returns the RedrivePolicy, or else the equivalent of the queue's AMQP arguments and policies.
 std::optional<Redrive> Endpoint::redrive_of(const broker::QueueEntry& queue) const {
     const QueueNotes notes = notes_of(queue.name);
     const auto policy = notes.attributes.find("RedrivePolicy");
@@ -302,7 +302,7 @@ void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& d
             [](PublishEnd) {});
     amqp::QueuePurge queue;
     queue.queue = action.queue;
-    // With all that it holds back. The next delayed message makes it anew.
+    // Deleting the exchange drops the delayed messages. The next delayed send declares it again.
     amqp::ExchangeDelete delayed;
     delayed.exchange = delay_exchange(action.queue);
     std::vector<amqp::Method> methods;
@@ -382,7 +382,7 @@ void Endpoint::carry_out(
         urls.push_back(url_json(caller, queue.name)["QueueUrl"]);
         return true;
     });
-    // The one list that may be empty, and that begins with a small letter.
+    // This is the only list that is sent when empty, and whose name starts in lower case.
     json::object out{{"queueUrls", std::move(urls)}};
     if (more && action.results_max) out["NextToken"] = last;
     answer(done, std::move(out));

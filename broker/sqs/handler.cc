@@ -9,7 +9,7 @@ namespace lvt::sqs {
 
 namespace {
 
-/// A request on its way over the core's thread.
+/// A request that is passed to the core's thread.
 struct ApiCall {
     ApiRequest request;
     std::optional<Signature> signature;
@@ -30,7 +30,7 @@ struct ApiCall {
     }
 };
 
-/// The name under which the client knows the broker: queues' URLs begin with it.
+/// Returns the URL by which the client has reached the broker. Queue URLs begin with it.
 Bytes base_url_of(const http::Request& request) {
     const bool tls = request.tls || request.header("x-forwarded-proto") == "https";
     return fmt::format("{}://{}", tls ? "https" : "http", request.header("host"));
@@ -48,7 +48,7 @@ bool is_local_program(const http::Request& request) {
 }  // namespace
 
 void Handler::admit(http::Request head, std::function<void()> proceed, http::Respond refuse) {
-    // Its signature is looked at with the body.
+    // Only the key is checked here, because the signature covers the body.
     auto signature = read_signature(head);
     const bool loopback = is_local_program(head);
     const Protocol protocol = protocol_of(head);
@@ -84,15 +84,15 @@ http::Response Handler::refuse_body(const http::Request& head, http::Response re
     return write_answer(protocol_of(head), {}, error, {});
 }
 
-/// For whoever looks whether the broker serves clients. Anybody may ask.
-void Handler::tell_health(http::Respond respond) {
+/// Responds to a health check, which needs no authentication.
+void Handler::report_health(http::Respond respond) {
     parts_.post([this, respond = std::move(respond)] {
-        const bool serves = parts_.accepts_clients();
-        respond([serves] {
+        const bool is_ready = parts_.accepts_clients();
+        respond([is_ready] {
             http::Response response;
-            response.status = serves ? 200 : 503;
+            response.status = is_ready ? 200 : 503;
             response.content_type = "text/plain";
-            response.body = serves ? "OK" : "The broker serves nobody now.";
+            response.body = is_ready ? "OK" : "The broker serves nobody now.";
             return response;
         });
     });
@@ -100,8 +100,8 @@ void Handler::tell_health(http::Respond respond) {
 
 void Handler::handle(http::Request request, http::Respond respond) {
     if (request.verb == http::Verb::get && request.target == "/health")
-        return tell_health(std::move(respond));
-    // What is posted must be copyable.
+        return report_health(std::move(respond));
+    // A posted function must be copyable.
     const auto call = std::make_shared<ApiCall>(ApiCall{
         read_request(request),
         read_signature(request),

@@ -1,4 +1,5 @@
-// Handler: between the HTTP server, whose thread reads requests and writes answers, and the endpoint on the core's.
+// Handler connects the HTTP server, whose thread reads requests and writes responses, to the
+// endpoint on the core's thread.
 #pragma once
 
 #include "broker/http/message.h"
@@ -15,20 +16,22 @@ struct HandlerParts {
     const broker::Core& core;
     const Clock& clock;
     AccessRules access;
-    /// Runs it on the core's thread, between two turns. Any thread.
+    /// Runs a function on the core's thread, between two turns. Any thread may call it.
     std::function<void(std::function<void()>)> post;
-    /// The core's thread: no client is served after `ctl stop_app`, or before a node has its cluster.
+    /// Is called on the core's thread. It returns false after `ctl stop_app`, and before the node
+    /// has joined its cluster.
     std::function<bool()> accepts_clients;
-    /// The server's thread: tells, on any, whether the client of that name has hung up.
+    /// Is called on the server's thread. Any thread may call the result to check whether the client
+    /// of that name has disconnected.
     std::function<std::function<bool()>(const std::string& peer)> watch;
     /// Reports the size of each request to the watcher of memory and disk, on the core's thread.
     std::function<void(std::size_t bytes)> on_request;
 };
 
-/// The server's thread.
+/// All calls are made on the server's thread.
 class Handler final : public http::Handler {
 public:
-    /// All must outlive it and what waits on the core's thread.
+    /// The references must outlive the handler and the work that it posts to the core's thread.
     explicit Handler(HandlerParts parts) : parts_(std::move(parts)) {}
 
     void admit(http::Request head, std::function<void()> proceed, http::Respond refuse) override;
@@ -36,7 +39,7 @@ public:
     void handle(http::Request request, http::Respond respond) override;
 
 private:
-    void tell_health(http::Respond respond);
+    void report_health(http::Respond respond);
 
     const HandlerParts parts_;
     RandomStock random_;

@@ -1,5 +1,5 @@
-// RandomStock: the operating system's random numbers, fetched 32 at a time. Each message needs two, and a call of the kernel for each of them costs more than
-// the rest of its id.
+// RandomStock fetches the operating system's random numbers 32 at a time. Each message needs two,
+// and a system call for each would cost more than the rest of its ID.
 #pragma once
 
 #include "protocol/base/assert.h"
@@ -12,16 +12,16 @@
 
 namespace lvt::sqs {
 
-/// One thread.
+/// Only one thread may use it.
 class RandomStock final : public Random {
 public:
     std::uint64_t next() override {
         if (left_ == 0) {
-            // So few octets come whole.
+            // getrandom() never returns a short result for up to 256 bytes.
             ASSERT(::getrandom(stock_.data(), sizeof stock_, 0) == sizeof stock_);
             left_ = stock_.size();
         }
-        // Receipt handles have secrets in them: what was given out does not stay here.
+        // A used number is erased, because it may be the secret of a receipt handle.
         return std::exchange(stock_[--left_], 0);
     }
 

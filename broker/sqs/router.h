@@ -1,6 +1,6 @@
-// Router: takes each request to the leader of its queue, which alone has the queue's receipt
+// Router takes each request to the leader of its queue, which alone has the queue's receipt
 // handles, group locks, deduplication IDs and counts. It repeats a request at the next leader if
-// the leadership changes before the answer. It also serves the requests of other nodes.
+// the leadership changes before the answer. It also handles the requests of other nodes.
 #pragma once
 
 #include "broker/core/api/turn.h"

@@ -1,4 +1,5 @@
-// Access: as which user a client of SQS acts. Keys belong to users; they are parameters of the virtual host (component "sqs-key").
+// Determines the user as which an SQS client acts. Access keys belong to users, and are stored as
+// parameters of the virtual host (component "sqs-key").
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -11,7 +12,7 @@
 namespace lvt::sqs {
 
 struct AccessKey {
-    /// What clients name.
+    /// Clients name the key by this ID.
     Bytes id;
     Bytes secret;
     Bytes user;
@@ -23,13 +24,13 @@ struct AccessKey {
 
 struct AccessRules {
     Bytes vhost = "/";
-    /// Who a client of the machine itself is, whatever key it names.
+    /// A client on this machine acts as this user, unless it names a known key.
     Bytes default_user = "guest";
-    /// Clients of the machine itself need a key too.
+    /// Clients on this machine need a key too.
     bool keys_only = false;
     /// A client of any machine that signs with an unknown key acts as the default user.
     bool accepts_any_key = false;
-    /// Users that may log in from the machine itself only.
+    /// These users may log in only from this machine.
     std::set<Bytes> loopback_users;
 };
 

@@ -20,9 +20,9 @@ namespace {
 
 struct PolicyAction {
     ByteView name;
-    /// Nothing: everybody may.
+    /// It is empty if the action needs no permission.
     std::optional<Right> right;
-    /// AddPermission takes it.
+    /// AddPermission accepts this action.
     bool shared = false;
 };
 constexpr PolicyAction kPolicyActions[] = {
@@ -48,10 +48,10 @@ constexpr PolicyAction kPolicyActions[] = {
     {"ListQueues", std::nullopt},
 };
 
-/// Of a service that has the message from elsewhere.
+/// These condition keys describe where a service got its message from.
 constexpr ByteView kSourceKeys[] = {
     "aws:sourcearn", "aws:sourceaccount", "aws:sourceowner", "aws:sourceorgid"};
-/// They do not hold where the request has no such value.
+/// These operators are false if the request lacks the key.
 constexpr ByteView kOperators[] = {
     "stringequals", "stringequalsignorecase", "stringlike", "arnequals", "arnlike"};
 
@@ -64,7 +64,7 @@ ApiError invalid_policy() {
     return {ErrorCode::invalid_attribute_value, "Invalid value for the parameter Policy."};
 }
 
-ApiError unsaid(const json::object& statement, ByteView what) {
+ApiError inexpressible(const json::object& statement, ByteView what) {
     const json::value* const label = statement.if_contains("Sid");
     const auto* const text = label ? label->if_string() : nullptr;
     return {
@@ -75,7 +75,7 @@ ApiError unsaid(const json::object& statement, ByteView what) {
             what)};
 }
 
-/// A text, or a list of some. Nothing where it is neither.
+/// Reads a string or a list of strings. Returns nothing for any other value.
 std::optional<std::vector<Bytes>> words_of(const json::value* value) {
     std::vector<Bytes> out;
     if (!value) return out;
@@ -90,7 +90,7 @@ std::optional<std::vector<Bytes>> words_of(const json::value* value) {
     return out;
 }
 
-/// "sqs:SendMessage", "SQS:*" and "sqs:Get*".
+/// Returns the actions that match a pattern such as "sqs:SendMessage", "SQS:*" or "sqs:Get*".
 std::vector<const PolicyAction*> actions_of(ByteView pattern) {
     Bytes wanted = lower_case(pattern);
     if (wanted.starts_with("sqs:")) wanted.erase(0, 4);
@@ -109,7 +109,8 @@ bool is_account(ByteView text) {
            std::all_of(text.begin(), text.end(), [](unsigned char c) { return std::isdigit(c); });
 }
 
-/// "shop" of "arn:aws:iam::000000000000:user/team/shop"; empty: an account's. Nothing: neither.
+/// Returns "shop" for "arn:aws:iam::000000000000:user/team/shop", an empty string for an account,
+/// and nothing for any other principal.
 std::optional<Bytes> user_of_principal(ByteView principal) {
     if (is_account(principal)) return Bytes();
     constexpr ByteView beginning = "arn:aws:iam::";
@@ -123,7 +124,7 @@ std::optional<Bytes> user_of_principal(ByteView principal) {
     return Bytes(principal.substr(principal.rfind('/') + 1));
 }
 
-/// Only a service's requests could have what the condition asks for.
+/// Returns whether only the request of an AWS service could satisfy the condition.
 bool never_holds(const json::object& condition) {
     return std::any_of(condition.begin(), condition.end(), [](const auto& one) {
         const auto* const keys = one.value().if_object();
@@ -140,21 +141,21 @@ bool concerns(const std::vector<Bytes>& resources, ByteView queue) {
     });
 }
 
-/// The users whom the statement names; accounts and services are none.
+/// Returns the users that the statement names, without accounts and services.
 ApiResult<std::vector<Bytes>> users_of(const json::object& statement) {
     const json::value* const principal = statement.if_contains("Principal");
     if (!principal) return invalid_policy();
     const auto* const kinds = principal->if_object();
-    if (!kinds) return unsaid(statement, "Principal = *: only a client with a key is known");
+    if (!kinds) return inexpressible(statement, "Principal = *: only a client with a key is known");
     std::vector<Bytes> out;
     for (const auto& [kind, value] : *kinds) {
         if (kind == "Service") continue;
-        if (kind != "AWS") return unsaid(statement, fmt::format("Principal {}", kind));
+        if (kind != "AWS") return inexpressible(statement, fmt::format("Principal {}", kind));
         const auto names = words_of(&value);
         if (!names) return invalid_policy();
         for (const Bytes& name : *names) {
             auto user = user_of_principal(name);
-            if (!user) return unsaid(statement, fmt::format("Principal {}", name));
+            if (!user) return inexpressible(statement, fmt::format("Principal {}", name));
             if (!user->empty()) out.push_back(std::move(*user));
         }
     }
@@ -163,10 +164,10 @@ ApiResult<std::vector<Bytes>> users_of(const json::object& statement) {
 
 std::optional<ApiError> fault_of_words(const json::object& statement) {
     for (const char* const word : {"NotPrincipal", "NotAction", "NotResource"})
-        if (statement.contains(word)) return unsaid(statement, word);
+        if (statement.contains(word)) return inexpressible(statement, word);
     const json::value* const effect = statement.if_contains("Effect");
     if (!effect || !effect->is_string()) return invalid_policy();
-    if (effect->get_string() == "Deny") return unsaid(statement, "Effect = Deny");
+    if (effect->get_string() == "Deny") return inexpressible(statement, "Effect = Deny");
     if (effect->get_string() != "Allow") return invalid_policy();
     return std::nullopt;
 }
@@ -180,7 +181,7 @@ ApiResult<std::vector<Grant>> grants_of(const json::object& statement, ByteView 
     if (const json::value* const condition = statement.if_contains("Condition")) {
         if (!condition->is_object()) return invalid_policy();
         if (never_holds(condition->get_object())) return out;
-        if (!condition->get_object().empty()) return unsaid(statement, "Condition");
+        if (!condition->get_object().empty()) return inexpressible(statement, "Condition");
     }
     const auto users = users_of(statement);
     if (users.has_error()) return users.error();
@@ -195,7 +196,8 @@ ApiResult<std::vector<Grant>> grants_of(const json::object& statement, ByteView 
     return out;
 }
 
-/// Its list of statements, which may be a single one. Null: it is no policy.
+/// Returns the policy's statements, and wraps a single one in a list. Returns null if the policy is
+/// malformed.
 json::array* statements_in(json::value& policy) {
     auto* const fields = policy.if_object();
     json::value* const statements = fields ? fields->if_contains("Statement") : nullptr;

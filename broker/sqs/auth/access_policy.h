@@ -1,5 +1,6 @@
-// AccessPolicy: a queue's Policy, in which AWS writes who may do what with it. The broker's own permissions decide over AMQP and here, so a policy is
-// taken where they say the same, and refused where they do not.
+// Reads and edits a queue's Policy attribute, AWS's form of access control. The broker's own
+// permissions decide for both AMQP and SQS. So a policy is accepted if they grant the same, and
+// rejected otherwise.
 #pragma once
 
 #include "broker/core/context/permission_check.h"
@@ -7,23 +8,25 @@
 
 namespace lvt::sqs {
 
-/// What a policy says that a user may do.
+/// An action that a policy allows a user.
 struct Grant {
     Bytes user;
-    /// "ReceiveMessage".
+    /// An example is "ReceiveMessage".
     Bytes action;
     broker::Right right = broker::Right::read;
 };
 
-/// Of all statements that let somebody in. Accounts have none: they stand for the broker's users, each with its permissions. Nor have services, like
-/// sns.amazonaws.com, and conditions on where such a service had its message from: none comes here. invalid_attribute_value where `policy` is none, and
-/// unsupported_operation where it says what permissions have no word for.
+/// Returns the grants of all Allow statements. An account gets none, because it stands for the
+/// broker's users with their own permissions. Services such as sns.amazonaws.com, and conditions on
+/// a service's source, get none because no service calls the broker. Fails with
+/// invalid_attribute_value for a malformed policy, and with unsupported_operation for one that
+/// permissions cannot express.
 [[nodiscard]] ApiResult<std::vector<Grant>> read_policy(ByteView policy, ByteView queue);
 
-/// The policy with one statement more, as AddPermission makes it; `arn`: the queue's.
+/// Returns the policy with the statement that AddPermission adds. `arn` is the queue's.
 [[nodiscard]] ApiResult<Bytes> with_statement(
     ByteView policy, const AddPermission& statement, ByteView arn);
-/// ... and without the one of that label; empty where none is left.
+/// Returns the policy without the statement of that label, or an empty string if none is left.
 [[nodiscard]] ApiResult<Bytes> without_statement(ByteView policy, ByteView label);
 
 }  // namespace lvt::sqs

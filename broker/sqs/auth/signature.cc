@@ -31,7 +31,7 @@ std::vector<ByteView> split_at(ByteView text, char separator) {
     }
 }
 
-/// "b" of "Credential=a, SignedHeaders=b, Signature=c".
+/// Returns "b" for the name "SignedHeaders=" in "Credential=a, SignedHeaders=b, Signature=c".
 ByteView part_named(ByteView header, ByteView name) {
     const std::size_t found = header.find(name);
     if (found == ByteView::npos) return {};
@@ -41,7 +41,7 @@ ByteView part_named(ByteView header, ByteView name) {
     return header;
 }
 
-/// RFC 3986: tildes stay, and slashes of a path.
+/// Percent-encodes as in RFC 3986. Tildes stay, and so do the slashes of a path.
 Bytes encoded(ByteView text, bool is_path) { return percent_encoded(text, is_path ? "~/" : "~"); }
 
 Bytes canonical_query(ByteView target) {
@@ -63,7 +63,7 @@ Bytes canonical_query(ByteView target) {
     return out;
 }
 
-/// Without blanks around it, and one where there are several.
+/// Trims the value, and collapses runs of spaces.
 Bytes canonical_value(ByteView value) {
     Bytes out;
     for (const char c : value)

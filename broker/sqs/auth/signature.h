@@ -1,4 +1,4 @@
-// Signatures of requests (AWS Signature Version 4): who asks, and whether it knows the secret.
+// Reads and verifies the signatures of requests (AWS Signature Version 4).
 #pragma once
 
 #include "broker/http/message.h"
@@ -10,15 +10,15 @@
 namespace lvt::sqs {
 
 struct Signature {
-    /// "AKIA...": names the key.
+    /// This is the key's ID, such as "AKIA...".
     Bytes access_key;
-    /// "20260131/us-east-1/sqs/aws4_request".
+    /// An example is "20260131/us-east-1/sqs/aws4_request".
     Bytes scope;
-    /// "20260131T235959Z".
+    /// An example is "20260131T235959Z".
     Bytes signed_at;
-    /// What was signed: empty where the request is not signed in this way.
+    /// This is the string to sign. It is empty if the request is not signed with version 4.
     Bytes text;
-    /// Hexadecimal.
+    /// The signature is in hexadecimal.
     Bytes signature;
     /// The signature expires this long after `signed_at`.
     std::chrono::seconds valid_for = std::chrono::minutes(15);

@@ -1,5 +1,5 @@
-// Deduplicator: an index of the deduplication IDs that FIFO queues have accepted within the last
-// five minutes. A queue's leader fills it from the queue's record, and adds its own sends.
+// Deduplicator indexes the deduplication IDs that FIFO queues have accepted within the last five
+// minutes. A queue's leader fills it from the queue's record, and adds its own sends.
 #pragma once
 
 #include "broker/core/message/deduplication_id.h"

@@ -9,7 +9,7 @@ namespace lvt::sqs {
 
 namespace {
 
-/// For messages that are on their way from the core.
+/// A receive waits at least this long for messages that the core is about to deliver.
 constexpr Milliseconds kFetchWait{2000};
 
 }  // namespace
@@ -18,17 +18,17 @@ void FifoQueue::receive(Receive call) {
     if (auto before = given_before(call)) return answer(call, std::move(*before));
     if (auto fault = fault_of_memory(call)) return call.done(std::move(*fault));
     if (rest_timer_) tools_.timetable.remove(*std::exchange(rest_timer_, std::nullopt));
-    // What clients hold comes first: nobody gets a message of the same group.
+    // Existing leases are taken over first, so that their groups stay blocked.
     (void)is_complete();
     active_ = true;
     adjust_window();
     Milliseconds wait = call.wait;
-    // What is ready at the core comes with the next turn, but for what it reads from the disk.
+    // Ready messages arrive with the next turn, unless the core has to read them from disk.
     const bool more = free_groups_.empty() && tools_.ready(name_) > 0;
     if (more || !is_complete()) wait = std::max(wait, kFetchWait);
     const auto added = calls_.insert(calls_.end(), {std::move(call), std::nullopt});
     added->timer = tools_.timetable.add(now() + wait, [this, added] { end_wait(added); });
-    serve();
+    deliver_to_calls();
     if (consumer_ == 0) search();
     arm_search();
 }
@@ -36,16 +36,16 @@ void FifoQueue::receive(Receive call) {
 void FifoQueue::end_wait(Calls::iterator call) {
     call->timer.reset();
     if (!has_tasks() || std::exchange(call->overdue, true))
-        return end_call(call, std::vector<Handout>());
+        return end_call(call, std::vector<ReceivedMessage>());
     call->timer = tools_.timetable.add(now() + kFetchWait, [this, call] { end_wait(call); });
 }
 
 void FifoQueue::on_progress() {
-    serve();
+    deliver_to_calls();
     while (!has_tasks()) {
         const auto overdue = std::ranges::find(calls_, true, &Call::overdue);
         if (overdue == calls_.end()) return;
-        end_call(overdue, std::vector<Handout>());
+        end_call(overdue, std::vector<ReceivedMessage>());
     }
 }
 
@@ -62,24 +62,24 @@ void FifoQueue::list_group(const Bytes& name, Group& group) {
     }
 }
 
-Handout FifoQueue::handout_of_entry(const Entry& entry) const {
-    Handout handout = handout_of(entry.message);
-    if (entry.receives > 0) handout.first_received_ms = entry.first_received_ms;
-    handout.receive_count = entry.receives;
-    handout.id_seed = entry.id_seed;
-    return handout;
+ReceivedMessage FifoQueue::received_from_entry(const Entry& entry) const {
+    ReceivedMessage delivery = received_from(entry.message);
+    if (entry.receives > 0) delivery.first_received_ms = entry.first_received_ms;
+    delivery.receive_count = entry.receives;
+    delivery.id_seed = entry.id_seed;
+    return delivery;
 }
 
-void FifoQueue::serve() {
+void FifoQueue::deliver_to_calls() {
     while (!calls_.empty() && !free_groups_.empty() && is_complete()) {
         const auto call = calls_.begin();
         const Receive& receive = call->receive;
         if (receive.is_gone && receive.is_gone()) {
-            end_call(call, std::vector<Handout>());
+            end_call(call, std::vector<ReceivedMessage>());
             continue;
         }
-        std::vector<Handout> got = take(receive);
-        // All that there was may have been given up.
+        std::vector<ReceivedMessage> got = take(receive);
+        // All available messages may have become dead letters.
         if (got.empty()) continue;
         remember(receive, got);
         end_call(call, std::move(got));
@@ -87,33 +87,33 @@ void FifoQueue::serve() {
     adjust_window();
 }
 
-void FifoQueue::remember(const Receive& call, const std::vector<Handout>& given) {
+void FifoQueue::remember(const Receive& call, const std::vector<ReceivedMessage>& given) {
     if (call.attempt_id.empty()) return;
     ReceiveAttempts::Attempt attempt{{}, now() + call.visibility};
-    for (const Handout& one : given)
+    for (const ReceivedMessage& one : given)
         attempt.receipts.push_back(*Receipt::parse(one.receipt_handle));
     attempts_.add(call.attempt_id, std::move(attempt), now());
 }
 
-std::optional<std::vector<Handout>> FifoQueue::given_before(const Receive& call) {
+std::optional<std::vector<ReceivedMessage>> FifoQueue::given_before(const Receive& call) {
     auto* const attempt =
         call.attempt_id.empty() ? nullptr : attempts_.find(call.attempt_id, now());
     if (!attempt) return std::nullopt;
-    std::vector<Handout> out;
+    std::vector<ReceivedMessage> out;
     for (const Receipt& receipt : attempt->receipts) {
         const auto lease = leases_.find(receipt);
         if (!lease || lease->until != attempt->until) return std::nullopt;
-        Handout handout = handout_of_entry(entries_[place_of(*lease)]);
-        handout.receipt_handle = receipt.text();
-        out.push_back(std::move(handout));
+        ReceivedMessage delivery = received_from_entry(entries_[place_of(*lease)]);
+        delivery.receipt_handle = receipt.text();
+        out.push_back(std::move(delivery));
     }
     attempt->until = now() + call.visibility;
     for (const Receipt& receipt : attempt->receipts) extend(receipt, attempt->until);
     return out;
 }
 
-std::vector<Handout> FifoQueue::take(const Receive& call) {
-    std::vector<Handout> out;
+std::vector<ReceivedMessage> FifoQueue::take(const Receive& call) {
+    std::vector<ReceivedMessage> out;
     while (out.size() < call.messages_max && !free_groups_.empty()) {
         const Bytes name = free_groups_.extract(free_groups_.begin()).mapped();
         take_of_group(name, call, out);
@@ -121,7 +121,8 @@ std::vector<Handout> FifoQueue::take(const Receive& call) {
     return out;
 }
 
-void FifoQueue::take_of_group(const Bytes& name, const Receive& call, std::vector<Handout>& out) {
+void FifoQueue::take_of_group(
+    const Bytes& name, const Receive& call, std::vector<ReceivedMessage>& out) {
     Group& group = groups_[name];
     group.turn = 0;
     const Milliseconds received = now();
@@ -133,27 +134,27 @@ void FifoQueue::take_of_group(const Bytes& name, const Receive& call, std::vecto
         const Place place = *group.waiting.begin();
         const auto [seq, slot, index] = place;
         Entry& entry = entries_[place];
-        Handout handout = handout_of_entry(entry);
+        ReceivedMessage delivery = received_from_entry(entry);
         Lease lease{slot, entry.receives, index, seq, received, received + call.visibility};
         lease.bytes = entry.message->charge();
-        if (dead_letter(call, handout, lease)) {
+        if (dead_letter(call, delivery, lease)) {
             has_dead_letter = true;
         } else if (has_dead_letter) {
             // The dead letter returns to the group if its move fails.
             return;
         } else {
-            entry.first_received_ms = handout.first_received_ms;
-            handout.receive_count = lease.receives = ++entry.receives;
-            handout.receipt_handle =
+            entry.first_received_ms = delivery.first_received_ms;
+            delivery.receive_count = lease.receives = ++entry.receives;
+            delivery.receipt_handle =
                 add_lease(lease, call.in_memory ? std::nullopt : entry.known).text();
-            out.push_back(std::move(handout));
+            out.push_back(std::move(delivery));
         }
         group.in_flight.insert(group.waiting.extract(group.waiting.begin()));
         leave_window(entry);
     }
 }
 
-void FifoQueue::end_call(Calls::iterator call, ApiResult<std::vector<Handout>> outcome) {
+void FifoQueue::end_call(Calls::iterator call, ApiResult<std::vector<ReceivedMessage>> outcome) {
     if (call->timer) tools_.timetable.remove(*call->timer);
     Receive receive = std::move(call->receive);
     calls_.erase(call);
@@ -178,7 +179,7 @@ void FifoQueue::end_of_flight(const Lease& lease, bool removed) {
     list_group(name, group);
     if (group.waiting.empty() && group.in_flight.empty()) groups_.erase(name);
     // Messages that expire together are served together, by on_progress().
-    if (removed) serve();
+    if (removed) deliver_to_calls();
     rest_if_idle();
 }
 

@@ -1,10 +1,10 @@
-// FifoQueue: groups of messages, each in its order. No message is delivered while an earlier one of
-// its group is in flight.
+// FifoQueue delivers the messages of each group in order. No message is delivered while an earlier
+// one of its group is in flight.
 //
 // The core knows one order for a whole queue. So a window of the queue's next messages is here,
 // unacknowledged, while clients receive from it. If all groups in the window are blocked, a
-// GroupSearch picks messages of other groups from behind it. When nobody has received for a while,
-// the window goes back as if it had never left.
+// GroupSearch picks messages of other groups from behind it. When no client has received for a
+// while, the window is requeued as if it had never been delivered.
 #pragma once
 
 #include "broker/sqs/queues/group_search.h"
@@ -72,7 +72,7 @@ private:
     enum class SlotUse : std::uint8_t {
         filling,   // A consumer or a Pick delivers to it.
         taking,    // It gets the messages that clients hold already.
-        dropping,  // The core takes back what it still delivers.
+        dropping,  // The core requeues what it still delivers.
         ended,     // It is free as soon as it has no entries.
     };
     struct Slot {
@@ -81,7 +81,7 @@ private:
         broker::DeliveryIndex next_index = 0;
     };
 
-    // fifo_window.cc: how messages come here from the core, and go back.
+    // fifo_window.cc fetches messages from the core, and requeues them.
     broker::ConsumerSlot open_slot(SlotUse use);
     void end_slot(broker::ConsumerSlot number);
     void free_if_ended(broker::ConsumerSlot number);
@@ -97,25 +97,26 @@ private:
     /// Answers the clients that do not want to wait, since no group is available.
     void end_short_polls();
     void rest_if_idle();
-    void give_back();
+    void requeue_window();
     void forget_entries();
     void lose_all(const amqp::AmqpError& error) override;
     broker::ConsumerSlot begin_taking() override { return open_slot(SlotUse::taking); }
     void end_taking(broker::ConsumerSlot number) override { end_slot(number); }
 
-    // fifo_queue.cc: groups and the clients that receive from them.
-    void serve();
+    // fifo_queue.cc manages the groups and the clients that receive from them.
+    void deliver_to_calls();
     /// Takes messages from the groups that have been free longest.
-    std::vector<Handout> take(const Receive& call);
-    void take_of_group(const Bytes& name, const Receive& call, std::vector<Handout>& out);
+    std::vector<ReceivedMessage> take(const Receive& call);
+    void take_of_group(const Bytes& name, const Receive& call, std::vector<ReceivedMessage>& out);
     /// Adds the group to free_groups_, or removes it from there, as its messages require.
     void list_group(const Bytes& name, Group& group);
-    Handout handout_of_entry(const Entry& entry) const;
+    ReceivedMessage received_from_entry(const Entry& entry) const;
     void end_wait(Calls::iterator call);
-    /// Returns what an earlier call with this attempt ID got, unless the client has changed any of it.
-    std::optional<std::vector<Handout>> given_before(const Receive& call);
-    void remember(const Receive& call, const std::vector<Handout>& given);
-    void end_call(Calls::iterator call, ApiResult<std::vector<Handout>> outcome);
+    /// Returns what an earlier call with this attempt ID got, unless the client has changed any of
+    /// it.
+    std::optional<std::vector<ReceivedMessage>> given_before(const Receive& call);
+    void remember(const Receive& call, const std::vector<ReceivedMessage>& given);
+    void end_call(Calls::iterator call, ApiResult<std::vector<ReceivedMessage>> outcome);
     void end_of_flight(const Lease& lease, bool removed);
     void on_progress() override;
     void on_removed(const Lease& lease) override { end_of_flight(lease, true); }

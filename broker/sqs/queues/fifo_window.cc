@@ -1,4 +1,4 @@
-// FifoQueue's window: how messages come from the core, and go back to it.
+// FifoQueue's window: fetches messages from the core, and requeues them.
 #include "broker/sqs/queues/fifo_queue.h"
 
 #include <algorithm>
@@ -76,7 +76,7 @@ void FifoQueue::on_deliver(broker::Deliver& deliver) {
     ++slot->second.entries;
     Bytes name = group_of(*deliver.message);
     Group& group = groups_[name];
-    const auto known = look(deliver);
+    const auto known = find_reserved(deliver);
     const Place place{known ? known->seq : 0, deliver.slot, deliver.index};
     group.waiting.insert(place);
     list_group(name, group);
@@ -101,7 +101,7 @@ void FifoQueue::take_over(broker::Deliver& deliver) {
     Entry& entry = entries_[place_of(*lease)];
     entry.group = group_of(*deliver.message);
     entry.message = std::move(deliver.message);
-    entry.known = look(deliver);
+    entry.known = find_reserved(deliver);
     entry.receives = lease->receives;
     entry.first_received_ms = tools_.clock.now().wall.count();
     entry.id_seed = id_seed_of(entry.known);
@@ -118,7 +118,7 @@ void FifoQueue::on_reply(amqp::Method& method) {
 
 void FifoQueue::on_turn_end() {
     if (!check_leadership()) return;
-    serve();
+    deliver_to_calls();
     if (consumer_ == 0 && !search_timer_) search();
     arm_search();
 }
@@ -135,7 +135,7 @@ void FifoQueue::search() {
         const bool has_found = slots_.at(slot).next_index > 0;
         const bool is_exhausted = step->at_end && !has_found;
         end_slot(slot);
-        serve();
+        deliver_to_calls();
         if (is_exhausted) end_short_polls();
         if (calls_.empty()) return;
         // A step that has reached the end may have made no progress, so the next one waits.
@@ -164,7 +164,7 @@ void FifoQueue::end_short_polls() {
     if (consumer_ != 0 || !cancelling_.empty() || has_tasks()) return;
     for (auto at = calls_.begin(); at != calls_.end();) {
         const auto call = at++;
-        if (call->receive.wait == Milliseconds(0)) end_call(call, std::vector<Handout>());
+        if (call->receive.wait == Milliseconds(0)) end_call(call, std::vector<ReceivedMessage>());
     }
 }
 
@@ -175,7 +175,7 @@ void FifoQueue::remove_all() {
         --slots_.at(slot).entries;
         free_if_ended(slot);
     }
-    // What goes back now is there for the purge.
+    // The deliveries that are still on their way are requeued, so that the purge removes them.
     if (consumer_ != 0) {
         Slot& slot = slots_.at(consumer_);
         slot.use = SlotUse::dropping;
@@ -183,20 +183,20 @@ void FifoQueue::remove_all() {
         tools_.session.cancel(channel(), consumer_, slot.next_index);
     }
     forget_entries();
-    while (!calls_.empty()) end_call(calls_.begin(), std::vector<Handout>());
+    while (!calls_.empty()) end_call(calls_.begin(), std::vector<ReceivedMessage>());
 }
 
 void FifoQueue::rest_if_idle() {
     if (rest_timer_ || !calls_.empty() || leases_.size() > 0 || !is_open()) return;
     rest_timer_ = tools_.timetable.add(now() + kRestAfter, [this] {
         rest_timer_.reset();
-        give_back();
+        requeue_window();
     });
 }
 
-void FifoQueue::give_back() {
+void FifoQueue::requeue_window() {
     if (!check_leadership()) return;
-    // Their count of receives is known here alone.
+    // Only the window knows the receive counts of its messages.
     const bool any_received = std::any_of(
         entries_.begin(), entries_.end(), [](const auto& one) { return one.second.receives > 0; });
     if (!calls_.empty() || any_received) return;

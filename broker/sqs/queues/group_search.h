@@ -1,5 +1,5 @@
-// GroupSearch: looks behind the backlog of blocked message groups for messages of other groups.
-// It remembers how far it has come, so it reads a backlog once and not for each receive.
+// GroupSearch searches behind the backlog of blocked message groups for messages of other groups.
+// It remembers its position, so it reads a backlog once and not for each receive.
 #pragma once
 
 #include "broker/core/api/command.h"

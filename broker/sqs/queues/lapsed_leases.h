@@ -1,5 +1,5 @@
-// LapsedLeases: receives from standard queues whose visibility timeout has ended. The message is
-// back in its queue, but its receipt handle stays valid until the message is received again.
+// LapsedLeases remembers receives from standard queues whose visibility timeout has ended. The
+// message is back in its queue, but its receipt handle stays valid until it is received again.
 #pragma once
 
 #include "broker/sqs/queues/lease_book.h"
@@ -20,10 +20,10 @@ struct LastReceive {
     std::uint64_t fingerprint = 0;
     /// It is 0 if another node has the queue. A requeue at the tail changes the message's seq.
     storage::Seq seq = 0;
-    /// See Handout.
+    /// See ReceivedMessage.
     std::uint64_t id_seed = 0;
     std::int64_t first_received_ms = 0;
-    /// Monotonic time.
+    /// This time is monotonic.
     Milliseconds received{0};
     /// A late ChangeMessageVisibility asked to hide the message until this monotonic time.
     Milliseconds hidden_until{0};

@@ -1,4 +1,4 @@
-// Leadership: identifies the period during which one node leads one queue. What the endpoint keeps
+// Leadership identifies the period during which one node leads one queue. What the endpoint keeps
 // in memory about a queue is valid only while this value stays the same.
 #pragma once
 

@@ -1,6 +1,6 @@
-// LeaseBook: which messages of a queue are in the hands of SQS's clients, and until when.
+// LeaseBook records which messages of a queue are in flight at SQS clients, and until when.
 //
-// A receipt handle names a lease: it is as good as the message, so it has a part that nobody can guess.
+// A receipt handle names a lease. It suffices to delete the message, so it has a random secret.
 #pragma once
 
 #include "broker/core/api/command.h"
@@ -16,12 +16,12 @@ namespace lvt::sqs {
 
 struct Lease {
     broker::ConsumerSlot slot = 0;
-    /// How often clients have had the message, this time included.
+    /// Counts the receives of the message, including this one.
     std::uint32_t receives = 1;
     broker::DeliveryIndex index = 0;
-    /// Its place in the queue; 0: only the node with the queue knows it.
+    /// This is the message's position in the queue. It is 0 if another node has the queue.
     storage::Seq seq = 0;
-    /// Monotonic.
+    /// Both times are monotonic.
     Milliseconds received{0};
     Milliseconds until{0};
     /// The memory that the message takes.
@@ -30,7 +30,8 @@ struct Lease {
     std::uint64_t previous_secret = 0;
 };
 
-/// 48 hexadecimal digits. Of a lease that the disk knows: the queue's uid, the message's seq, and the secret that stands beside it.
+/// A receipt handle, whose text is 48 hexadecimal digits. For a durable lease, the parts are the
+/// queue's uid, the message's seq, and the secret that is stored with the lease.
 struct Receipt {
     /// Leases of these numbers and above are in memory only.
     static constexpr std::uint64_t kInMemory = std::uint64_t{1} << 63;
@@ -39,7 +40,7 @@ struct Receipt {
     std::uint64_t lease = 0;
     std::uint64_t secret = 0;
 
-    /// Nothing where it is none.
+    /// Returns nothing if the text is malformed.
     static std::optional<Receipt> parse(ByteView text);
     Bytes text() const;
     bool is_in_memory() const { return lease >= kInMemory; }
@@ -49,26 +50,27 @@ struct Receipt {
 
 class LeaseBook {
 public:
-    /// Both must outlive it. `gauge` counts the memory of the leased messages of all books.
+    /// Both arguments must outlive the book. `gauge` counts the memory of the leased messages of
+    /// all books.
     LeaseBook(Random& random, std::uint64_t& gauge)
         : random_(random), gauge_(gauge), id_(random.next()) {}
 
-    /// In memory only.
+    /// Adds a lease that exists only in memory.
     Receipt add(const Lease& lease);
-    /// The disk knows it by this receipt. No other one of that number must be there.
+    /// Adds a durable lease. Requires that the book has no other lease with that number.
     void add(const Receipt& receipt, const Lease& lease);
-    /// Nothing where it is over.
+    /// Returns nothing if the lease has ended.
     std::optional<Lease> find(const Receipt& receipt) const;
     /// Returns the receipt of the message's next receive, if that one is in flight.
     std::optional<Receipt> successor_of(const Receipt& receipt) const;
     /// Finds a lease and ends it.
     std::optional<Lease> take(const Receipt& receipt);
-    /// Whatever its secret is.
+    /// Ends the lease with that number, without checking its secret.
     std::optional<Lease> take(std::uint64_t number);
     void set_until(const Receipt& receipt, Milliseconds until);
-    /// One whose time is up.
+    /// Ends and returns one lease that has expired, if there is any.
     std::optional<Lease> take_expired(Milliseconds now);
-    /// All of them.
+    /// Ends and returns all leases.
     std::vector<Lease> take_all();
 
     std::optional<Milliseconds> next_end() const {
@@ -85,7 +87,8 @@ private:
 
     Random& random_;
     std::uint64_t& gauge_;
-    /// Handles of other books, as of an earlier process, are well-formed and lead to nothing.
+    /// This random ID keeps the handles of other books, such as an earlier process's, from
+    /// matching.
     const std::uint64_t id_;
     std::uint64_t last_ = Receipt::kInMemory;
     std::unordered_map<std::uint64_t, Entry> leases_;

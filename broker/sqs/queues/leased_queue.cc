@@ -100,7 +100,7 @@ void LeasedQueue::on_confirm(const broker::Confirm& confirm) {
         return;
     }
     end_taking(std::exchange(taking_, std::nullopt)->slot);
-    // There may be more than one turn has room for.
+    // The core may reserve more messages than it delivers in one turn.
     if (is_complete()) run_waiting(true);
 }
 
@@ -141,7 +141,7 @@ std::optional<ApiError> LeasedQueue::set_visibility(
     if (visibility == Milliseconds(0)) {
         leases_.take(*receipt);
         note(*receipt, *lease, 0);
-        // Before it is back in the queue.
+        // The note must reach the core before the message is requeued.
         send_notes();
         on_expired(*lease);
         on_progress();
@@ -157,8 +157,8 @@ void LeasedQueue::remove_all() {
     for (const Lease& lease : leases_.take_all()) on_removed(lease);
 }
 
-std::optional<ReservedMessage> LeasedQueue::look(const broker::Deliver& deliver) const {
-    return tools_.look(deliver.channel, deliver.slot, deliver.index);
+std::optional<ReservedMessage> LeasedQueue::find_reserved(const broker::Deliver& deliver) const {
+    return tools_.find_reserved(deliver.channel, deliver.slot, deliver.index);
 }
 
 Receipt LeasedQueue::add_lease(Lease lease, const std::optional<ReservedMessage>& known) {
@@ -175,7 +175,7 @@ Receipt LeasedQueue::add_lease(Lease lease, const std::optional<ReservedMessage>
 }
 
 std::optional<Lease> LeasedQueue::take_lease(const broker::Deliver& deliver) {
-    const auto known = look(deliver);
+    const auto known = find_reserved(deliver);
     if (!known) return std::nullopt;
     const Time time = tools_.clock.now();
     const Milliseconds until(static_cast<std::int64_t>(known->lease.until_ms));
@@ -192,7 +192,7 @@ std::optional<Lease> LeasedQueue::take_lease(const broker::Deliver& deliver) {
 }
 
 void LeasedQueue::insert(const Receipt& receipt, const Lease& lease) {
-    // The queue was at another node meanwhile: that hand-out is over.
+    // An existing lease is obsolete, because another node has led the queue meanwhile.
     if (const auto lost = leases_.take(receipt.lease)) on_removed(*lost);
     leases_.add(receipt, lease);
     arm();
@@ -210,10 +210,10 @@ void LeasedQueue::resume_lease(const Receipt& receipt, const Lease& lease) {
     send_notes();
 }
 
-bool LeasedQueue::dead_letter(const Receive& call, const Handout& handout, Lease lease) {
+bool LeasedQueue::dead_letter(const Receive& call, const ReceivedMessage& delivery, Lease lease) {
     if (call.receives_max == 0 || lease.receives < call.receives_max) return false;
     const auto move = std::make_shared<std::pair<Receipt, std::uint64_t>>();
-    const bool started = call.dead_letter(handout, [this, move](bool arrived) {
+    const bool started = call.dead_letter(delivery, [this, move](bool arrived) {
         end_dead_letter(move->first, arrived);
         end_task(move->second);
     });
@@ -298,15 +298,15 @@ std::uint64_t LeasedQueue::wall_ms(Milliseconds when) const {
     return static_cast<std::uint64_t>((time.wall + (when - time.monotonic)).count());
 }
 
-void LeasedQueue::answer(Receive& call, std::vector<Handout> messages) {
+void LeasedQueue::answer(Receive& call, std::vector<ReceivedMessage> messages) {
     if (messages.empty()) return call.done(std::move(messages));
     when_durable([done = std::move(call.done), messages = std::move(messages)](bool safe) mutable {
-        done(safe ? std::move(messages) : std::vector<Handout>());
+        done(safe ? std::move(messages) : std::vector<ReceivedMessage>());
     });
 }
 
-Handout LeasedQueue::handout_of(const broker::MessagePtr& message) const {
-    Handout out;
+ReceivedMessage LeasedQueue::received_from(const broker::MessagePtr& message) const {
+    ReceivedMessage out;
     out.message = message;
     out.received_ms = out.first_received_ms = tools_.clock.now().wall.count();
     return out;
@@ -314,7 +314,7 @@ Handout LeasedQueue::handout_of(const broker::MessagePtr& message) const {
 
 void LeasedQueue::forget_leases() { (void)leases_.take_all(); }
 
-/// A timer that is early looks again: most messages are deleted before their time.
+/// An early timer is left running and rearms itself, since most messages are deleted in time.
 void LeasedQueue::arm() {
     const auto end = leases_.next_end();
     if (!end || (timer_ && timer_->first <= *end)) return;

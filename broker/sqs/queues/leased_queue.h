@@ -1,5 +1,6 @@
-// LeasedQueue: a queue as SQS's clients receive from it. Messages in their hands are unacknowledged on a channel, each with a time at which it goes back.
-// The core writes that down. After a start it holds such messages back, and they are taken over from there.
+// LeasedQueue is a queue from which SQS clients receive. Their messages in flight are
+// unacknowledged on a channel, each with a lease that ends in a requeue. The core stores the
+// leases. After a restart it reserves the leased messages, and this class takes them over.
 #pragma once
 
 #include "broker/core/message/message_lease.h"
@@ -22,15 +23,15 @@ namespace lvt::sqs {
 using broker::ChannelUser;
 using broker::CoreSession;
 
-/// What the core knows of a message in hand.
+/// The core's state of an unacknowledged message.
 struct ReservedMessage {
     storage::QueueUid queue;
     storage::Seq seq = 0;
-    /// How often it was handed out, this time included.
+    /// Counts the deliveries, including this one.
     std::uint32_t receives = 1;
-    /// It outlives the process.
+    /// The message survives a restart.
     bool persistent = false;
-    /// As a client has held it since before this process.
+    /// This is the stored lease, which may be from before a restart or a failover.
     broker::MessageLease lease;
     /// See Message::charge().
     std::uint64_t bytes = 0;
@@ -45,7 +46,7 @@ struct InFlightMemory {
     std::uint64_t look_ahead = 0;
 };
 
-/// What all queues work with; it outlives them.
+/// The services that all queues share. They must outlive the queues.
 struct QueueTools {
     CoreSession& session;
     Timetable& timetable;
@@ -55,35 +56,37 @@ struct QueueTools {
     LapsedLeases& lapsed;
     /// Returns null if the queue does not exist.
     std::function<const broker::QueueEntry*(ByteView queue)> find;
-    /// Messages that the broker has ready in the queue of that name.
+    /// Returns the number of ready messages in the queue.
     std::function<std::uint64_t(ByteView queue)> ready;
-    /// Clients have held messages of it since before this process.
+    /// Returns whether the core reserves messages of the queue for leases that are not taken over
+    /// yet.
     std::function<bool(ByteView queue)> has_held;
-    /// Nothing where the queue is at another node.
+    /// Returns the state of a delivery, or nothing if another node has the queue.
     std::function<std::optional<ReservedMessage>(
         broker::ChannelId, broker::ConsumerSlot, broker::DeliveryIndex)>
-        look;
+        find_reserved;
 };
 
 /// A client that waits for messages.
 struct Receive {
     std::size_t messages_max = 1;
     Milliseconds visibility{0};
-    /// 0: only what there is.
+    /// 0 means that only available messages are returned.
     Milliseconds wait{0};
     /// A message that was received this often goes to `dead_letter`; 0 means never.
     std::uint64_t receives_max = 0;
     /// Starts to copy a message to the dead-letter queue, and later reports whether it arrived.
     /// Returns false if that queue cannot accept messages at present.
-    std::function<bool(const Handout&, std::function<void(bool arrived)>)> dead_letter;
-    /// Who has the messages ends with the process: the disk need not know.
+    std::function<bool(const ReceivedMessage&, std::function<void(bool arrived)>)> dead_letter;
+    /// The receiver ends with the process, so its leases need not be stored.
     bool in_memory = false;
-    /// Of a FIFO queue: who asks again by this name gets the same messages.
+    /// In a FIFO queue, a repeated receive with this ID gets the same messages.
     Bytes attempt_id;
-    /// The client has hung up: what it would get stays where it is. Null: it has not.
+    /// Returns whether the client has disconnected, in which case it gets no messages. It may be
+    /// null.
     std::function<bool()> is_gone;
-    /// Called once; none where there are none.
-    std::function<void(ApiResult<std::vector<Handout>>)> done;
+    /// Is called once, with an empty list if there are no messages.
+    std::function<void(ApiResult<std::vector<ReceivedMessage>>)> done;
 };
 
 class LeasedQueue : public ChannelUser {
@@ -96,22 +99,24 @@ public:
 
     virtual void receive(Receive call) = 0;
 
-    // These know all handles while is_complete().
+    // remove() and set_visibility() know all handles only while is_complete().
 
-    /// The message is done with. An expired handle goes to settle_late().
+    /// Deletes the message. An expired handle goes to settle_late().
     std::optional<ApiError> remove(ByteView receipt_handle);
-    /// From now on; 0 gives it back at once.
+    /// The timeout counts from now. 0 requeues the message at once.
     std::optional<ApiError> set_visibility(ByteView receipt_handle, Milliseconds visibility);
-    /// Before the queue is purged: what is in the hands of clients is done with too.
+    /// Deletes the messages in flight, before the queue is purged.
     virtual void remove_all();
 
-    /// False: what clients held before this process is on its way here.
+    /// Returns false while stored leases are being taken over from the core, and starts that if
+    /// necessary.
     bool is_complete();
-    /// Calls `then(true)` when it is; false: it never will.
+    /// Calls `then(true)` as soon as is_complete(), or `then(false)` if the channel fails first.
     void when_complete(std::function<void(bool)> then);
-    /// Calls `then(true)` when the disk knows of all leases that were given or changed before; false: it never may.
+    /// Calls `then(true)` when all earlier leases and their changes are durable, or `then(false)`
+    /// if the channel fails first.
     void when_durable(std::function<void(bool)> then);
-    /// Does the same for all earlier deletes, too.
+    /// Works like when_durable(), but also waits for all earlier deletes.
     void when_committed(std::function<void(bool)> then);
     /// Drops all state and returns false if the queue was deleted or its leadership has changed
     /// since the channel was opened. A new leader has the leases from the queue's record.
@@ -123,9 +128,9 @@ public:
     /// Calls `then` when the tasks that have begun after task `after` have ended, possibly at once.
     void when_tasks_end(std::uint64_t after, std::function<void()> then);
 
-    /// Messages that are here, and that a client could receive.
+    /// Returns the number of messages that were fetched from the core and are not in flight.
     virtual std::uint64_t held() const { return 0; }
-    /// It has nobody and nothing.
+    /// Returns whether the queue has no clients, leases or tasks.
     virtual bool is_idle() const {
         return !taking_ && waiting_.empty() && leases_.size() == 0 && !has_tasks();
     }
@@ -134,19 +139,19 @@ public:
     void on_failed(const amqp::AmqpError& error) final;
 
 protected:
-    /// What the message's end means to the queue.
+    /// These are called when a lease ends by a delete or by its timeout.
     virtual void on_removed(const Lease& lease) = 0;
     virtual void on_expired(const Lease& lease) = 0;
     /// Handles a receipt without a lease: a change of visibility, or a delete if there is none.
     virtual std::optional<ApiError> settle_late(
         const Receipt& receipt, std::optional<Milliseconds> visibility) = 0;
-    /// A slot that is free, for messages that clients hold already...
+    /// Returns a free slot for the messages whose stored leases are taken over.
     virtual broker::ConsumerSlot begin_taking() = 0;
-    /// ... and has all that there is for it.
+    /// Is called when the slot from begin_taking() has received all its messages.
     virtual void end_taking(broker::ConsumerSlot /*slot*/) {}
     /// Leases were taken over or have expired, or a task has ended.
     virtual void on_progress() {}
-    /// The channel is gone, with all that it held.
+    /// Is called when the channel has ended, and all its deliveries with it.
     virtual void lose_all(const amqp::AmqpError& error) = 0;
 
     broker::ChannelId channel();
@@ -160,17 +165,18 @@ protected:
     void pick(
         broker::ConsumerSlot slot, std::shared_ptr<broker::MessageSearch> step,
         std::function<void()> then);
-    std::optional<ReservedMessage> look(const broker::Deliver& deliver) const;
-    /// `known`: as look() says. Nothing, or what does not outlive the process: the lease is in memory only.
+    std::optional<ReservedMessage> find_reserved(const broker::Deliver& deliver) const;
+    /// `known` is the result of find_reserved(). If it is empty or the message is transient, the
+    /// lease exists only in memory.
     Receipt add_lease(Lease lease, const std::optional<ReservedMessage>& known);
-    /// A client holds it already; nothing: it does no more.
+    /// Takes over the stored lease of a delivery. Returns nothing if the core does not have it.
     std::optional<Lease> take_lease(const broker::Deliver& deliver);
     void extend(const Receipt& receipt, Milliseconds until);
     /// Makes an expired receipt a lease again.
     void resume_lease(const Receipt& receipt, const Lease& lease);
     /// Starts to move the message to the dead-letter queue if `lease.receives` has reached the
     /// limit. The message stays leased until it has arrived. Returns false if no move starts.
-    bool dead_letter(const Receive& call, const Handout& handout, Lease lease);
+    bool dead_letter(const Receive& call, const ReceivedMessage& delivery, Lease lease);
     std::uint64_t begin_task();
     void end_task(std::uint64_t task);
     bool has_tasks() const { return !tasks_.empty(); }
@@ -180,10 +186,10 @@ protected:
     static std::optional<ApiError> fault_of_total(Milliseconds hidden_for);
     std::uint64_t id_seed_of(const std::optional<ReservedMessage>& known) const;
     Milliseconds now() const { return tools_.clock.now().monotonic; }
-    Handout handout_of(const broker::MessagePtr& message) const;
+    ReceivedMessage received_from(const broker::MessagePtr& message) const;
     void forget_leases();
-    /// The client hears of them when the disk does.
-    void answer(Receive& call, std::vector<Handout> messages);
+    /// Passes the messages to the client once their leases are durable.
+    void answer(Receive& call, std::vector<ReceivedMessage> messages);
     ApiError error_of(const amqp::AmqpError& error) const;
 
     const QueueTools tools_;
@@ -194,7 +200,7 @@ private:
     void insert(const Receipt& receipt, const Lease& lease);
     void note(const Receipt& receipt, const Lease& lease, std::uint64_t until_ms);
     void send_notes();
-    /// Of a monotonic time.
+    /// Converts a monotonic time to wall-clock milliseconds.
     std::uint64_t wall_ms(Milliseconds when) const;
     void run_waiting(bool complete);
     void end_dead_letter(const Receipt& receipt, bool arrived);
@@ -205,12 +211,12 @@ private:
     Leadership leadership_;
     std::optional<Timetable::Entry> timer_;
     std::uint64_t last_number_ = 0;
-    /// For the disk.
+    /// These changes of leases have not been sent to the core yet.
     std::vector<broker::LeasedMessage> notes_;
-    /// The last ones that were sent, until the disk has them.
+    /// This is the number of the last batch of notes, until that is durable.
     std::optional<std::uint64_t> sent_;
     std::multimap<std::uint64_t, std::function<void(bool)>> waiting_;
-    /// Messages that clients held before this process are asked for.
+    /// A pending request for the messages that have stored leases.
     struct Taking {
         std::uint64_t number = 0;
         broker::ConsumerSlot slot = 0;

@@ -8,9 +8,9 @@ namespace json = boost::json;
 
 namespace {
 
-/// Of all queues.
+/// This many tasks are remembered for all queues together.
 constexpr std::size_t kTasksKept = 1000;
-/// Long enough for a disk that is slow.
+/// This visibility timeout allows for a slow disk.
 constexpr std::chrono::minutes kMoveVisibility{10};
 
 }  // namespace
@@ -22,7 +22,7 @@ struct MoveTasks::Task {
     std::int64_t started_ms = 0;
     std::uint64_t moved = 0;
     Bytes failure;
-    /// Of the messages that are on their way.
+    /// Counts the messages whose copies are not confirmed yet.
     std::size_t waiting = 0;
 
     Bytes handle() const { return task_handle_of({arn_of(order.source, order.region), id}); }
@@ -49,11 +49,11 @@ ApiResult<Bytes> MoveTasks::start(MoveOrder order) {
     task->started_ms = parts_.clock.now().wall.count();
     tasks_.push_front(task);
     if (tasks_.size() > kTasksKept && tasks_.back()->is_over()) tasks_.pop_back();
-    go_on(task);
+    resume(task);
     return task->handle();
 }
 
-void MoveTasks::go_on(const TaskPtr& task) {
+void MoveTasks::resume(const TaskPtr& task) {
     if (!task->is_running()) {
         if (ByteView(task->status) == "CANCELLING") task->status = "CANCELLED";
         return;
@@ -71,7 +71,7 @@ void MoveTasks::go_on(const TaskPtr& task) {
     receive.messages_max = std::min<std::uint64_t>({kBatchMax, left, rate > 0 ? rate : kBatchMax});
     receive.visibility = kMoveVisibility;
     receive.in_memory = true;
-    receive.done = [this, task](ApiResult<std::vector<Handout>> got) {
+    receive.done = [this, task](ApiResult<std::vector<ReceivedMessage>> got) {
         if (got.has_error())
             task->fail(got.error().message);
         else if (got->empty())
@@ -82,9 +82,9 @@ void MoveTasks::go_on(const TaskPtr& task) {
     parts_.leased(task->order.source).receive(std::move(receive));
 }
 
-void MoveTasks::move(const TaskPtr& task, const std::vector<Handout>& messages) {
+void MoveTasks::move(const TaskPtr& task, const std::vector<ReceivedMessage>& messages) {
     task->waiting = messages.size();
-    for (const Handout& one : messages) {
+    for (const ReceivedMessage& one : messages) {
         const Bytes queue = task->order.destination.empty() ? first_death_queue(*one.message)
                                                             : task->order.destination;
         const auto target = parts_.target(task->order.user, queue);
@@ -114,10 +114,10 @@ void MoveTasks::moved_one(const TaskPtr& task, const Bytes& receipt_handle, Publ
     }
     if (--task->waiting > 0) return;
     const std::int64_t rate = task->order.messages_per_second;
-    if (rate == 0) return go_on(task);
+    if (rate == 0) return resume(task);
     const Milliseconds pause{
         1000 * std::min<std::int64_t>(rate, static_cast<std::int64_t>(kBatchMax)) / rate};
-    parts_.timetable.add(parts_.clock.now().monotonic + pause, [this, task] { go_on(task); });
+    parts_.timetable.add(parts_.clock.now().monotonic + pause, [this, task] { resume(task); });
 }
 
 ApiResult<std::uint64_t> MoveTasks::cancel(const Bytes& source, const Bytes& task_id) {

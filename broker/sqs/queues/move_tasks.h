@@ -1,6 +1,8 @@
-// MoveTasks: StartMessageMoveTask and what is said of it. Messages of a dead-letter queue go back to where they came from, or to one other queue.
+// MoveTasks runs and lists the tasks of StartMessageMoveTask. A task moves the messages of a
+// dead-letter queue back to their source queues, or to one other queue.
 //
-// A message is deleted from its queue when the other one has it on disk: a crash may double it, never lose it. Tasks themselves end with the process.
+// A message is deleted only when its copy is durable, so a crash may duplicate it but never loses
+// it. The tasks themselves end with the process.
 #pragma once
 
 #include "broker/sqs/queues/leased_queue.h"
@@ -15,11 +17,11 @@ namespace lvt::sqs {
 
 struct MoveOrder {
     Bytes source;
-    /// Empty: each message's own.
+    /// If it is empty, each message returns to its own source queue.
     Bytes destination;
-    /// 0: as many as there are.
+    /// 0 means no limit.
     std::int64_t messages_per_second = 0;
-    /// It ends with so many: what fails again does not go round.
+    /// The task ends after this many, so that messages that fail again do not circulate.
     std::uint64_t messages_to_move = 0;
     Bytes region;
     /// The user must be allowed to send to each destination.
@@ -42,26 +44,26 @@ public:
         std::function<std::optional<MoveTarget>(ByteView user, const Bytes& queue)> target;
     };
 
-    /// All must outlive it.
+    /// The references must outlive this object.
     explicit MoveTasks(Parts parts) : parts_(std::move(parts)) {}
 
     /// Returns the task's handle, or an error if a task of this queue is running.
     ApiResult<Bytes> start(MoveOrder order);
-    /// How many it has moved. resource_not_found where none of that handle is under way.
+    /// Returns the number of messages moved, or resource_not_found if no such task is running.
     ApiResult<std::uint64_t> cancel(const Bytes& source, const Bytes& task_id);
-    /// The newest first, as ListMessageMoveTasks shows them.
+    /// Returns the newest tasks first, in the form of ListMessageMoveTasks.
     std::vector<boost::json::object> list(const Bytes& source, std::size_t most) const;
 
 private:
     struct Task;
     using TaskPtr = std::shared_ptr<Task>;
 
-    void go_on(const TaskPtr& task);
-    void move(const TaskPtr& task, const std::vector<Handout>& messages);
+    void resume(const TaskPtr& task);
+    void move(const TaskPtr& task, const std::vector<ReceivedMessage>& messages);
     void moved_one(const TaskPtr& task, const Bytes& receipt_handle, PublishEnd end);
 
     const Parts parts_;
-    /// The newest first.
+    /// The newest task is first.
     std::deque<TaskPtr> tasks_;
 };
 

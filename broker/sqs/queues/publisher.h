@@ -1,4 +1,4 @@
-// Publisher: sends messages to the core and hears when they are durable.
+// Publisher sends messages to the core, and reports when they are durable.
 #pragma once
 
 #include "broker/local/core_session.h"
@@ -14,22 +14,22 @@ using broker::CoreSession;
 /// How a publish ended.
 enum class PublishEnd : std::uint8_t {
     durable,
-    refused,  // the queue is full, or the broker is out of memory or disk
-    lost,     // nobody knows: the broker stops
+    refused,  // The queue is full, or the broker is out of memory or disk.
+    lost,     // The outcome is unknown, for example because the broker stops.
 };
 
 class Publisher final : public ChannelUser {
 public:
     using Done = std::function<void(PublishEnd)>;
 
-    /// Must outlive it.
+    /// `session` must outlive the publisher.
     explicit Publisher(CoreSession& session) : session_(session) {}
 
-    /// `done` is called once, never within this call. Answers the publish's number.
+    /// Returns the publish's number. Calls `done` once, but never before it returns.
     std::uint64_t publish(broker::MessagePtr message, Done done);
-    /// Does the same with a message or a deduplication ID for a queue that this node leads.
+    /// Works like publish(), with a message or a deduplication ID for a queue that this node leads.
     std::uint64_t publish_once(broker::DeduplicatedSend send, Done done);
-    /// `done` is called when that publish has ended; at once where it has.
+    /// Calls `done` when that publish has ended, or at once if it already has.
     void after(std::uint64_t number, Done done);
 
     void on_confirm(const broker::Confirm& confirm) override;
@@ -48,7 +48,7 @@ private:
     CoreSession& session_;
     broker::ChannelId channel_;
     bool open_ = false;
-    /// The core's numbers begin anew with each channel.
+    /// These numbers continue across channels, whereas the core's restart with each channel.
     std::uint64_t last_number_ = 0;
     std::uint64_t numbers_before_ = 0;
     /// Numbers ascend without gaps.

@@ -26,7 +26,7 @@ struct AttributeRule {
     std::int64_t from = 0;
     std::int64_t to = 0;
     bool only_fifo = false;
-    /// The word that the default is not.
+    /// For Kind::word, this is the valid value other than the default.
     const char* other = "";
 };
 
@@ -74,11 +74,12 @@ std::optional<std::int64_t> attribute_number(ByteView text) {
 }
 
 struct RedriveAllow {
-    bool everybody = false;
+    bool allows_all = false;
     std::vector<Bytes> sources;
 };
 
-/// {"redrivePermission": "allowAll", "denyAll" or "byQueue", "sourceQueueArns": [...]}; nothing where it is none.
+/// Parses {"redrivePermission": "allowAll", "denyAll" or "byQueue", "sourceQueueArns": [...]}.
+/// Returns nothing if the policy is malformed.
 std::optional<RedriveAllow> read_redrive_allow(ByteView policy) {
     constexpr std::size_t sources_max = 10;
     boost::system::error_code error;
@@ -91,7 +92,7 @@ std::optional<RedriveAllow> read_redrive_allow(ByteView policy) {
     const bool by_queue = permission->get_string() == "byQueue";
     RedriveAllow out{permission->get_string() == "allowAll", {}};
     if (!by_queue) {
-        if (sources || (!out.everybody && permission->get_string() != "denyAll"))
+        if (sources || (!out.allows_all && permission->get_string() != "denyAll"))
             return std::nullopt;
         return out;
     }
@@ -141,7 +142,8 @@ std::int64_t seconds_of(const json::object& notes, const char* name) {
 }
 
 Bytes parameter_name(ByteView vhost, ByteView queue) {
-    // Neither has a zero in it: a virtual host's name cannot, and the queue's is the last part.
+    // The zero byte that separates the parts is unambiguous: a virtual host's name cannot contain
+    // it, and the queue's name comes last.
     return broker::global_name({Bytes(vhost), Bytes(broker::kSqsQueueComponent), Bytes(queue)})
         .value_or(Bytes());
 }
@@ -168,7 +170,7 @@ Bytes QueueNotes::text(ByteView attribute) const {
 
 bool lets_redrive(const QueueNotes& notes, ByteView source) {
     const auto allow = read_redrive_allow(notes.text("RedriveAllowPolicy"));
-    return !allow || allow->everybody ||
+    return !allow || allow->allows_all ||
            std::find(allow->sources.begin(), allow->sources.end(), source) != allow->sources.end();
 }
 
@@ -202,7 +204,7 @@ std::optional<QueueNotes> find_notes(
     if (found == topology.global_parameters().end()) return std::nullopt;
     boost::system::error_code error;
     const json::value value = json::parse(found->second, error);
-    // Somebody else may have written it.
+    // An operator may have set the parameter to anything.
     if (error || !value.is_object()) return std::nullopt;
     const json::object& notes = value.get_object();
     return QueueNotes{

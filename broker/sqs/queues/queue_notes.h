@@ -1,5 +1,6 @@
-// QueueNotes: what SQS knows of a queue and AMQP does not. They are a parameter of the virtual host (component "sqs-queue", the queue's name), so
-// they are stored, shared by a cluster's nodes and exported as all definitions are.
+// QueueNotes holds the attributes and tags that a queue has in SQS but not in AMQP. They are a
+// parameter of the virtual host (component "sqs-queue", named after the queue). So they are stored,
+// replicated and exported like all definitions.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -13,16 +14,16 @@ namespace lvt::sqs {
 inline constexpr std::size_t kAttributeBytesMax = 8192;
 
 struct QueueNotes {
-    /// As clients set them; what is not there has its default.
+    /// Holds the attributes that clients have set. The others have their defaults.
     Texts attributes;
     Texts tags;
     std::int64_t created_s = 0;
     std::int64_t modified_s = 0;
 
-    /// Of an attribute that is a number.
+    /// Returns the value or the default of a numeric attribute.
     std::int64_t number(ByteView attribute) const;
     bool flag(ByteView attribute) const;
-    /// Empty where it was not set.
+    /// Returns an empty string if the attribute is not set.
     Bytes text(ByteView attribute) const;
 
     bool operator==(const QueueNotes&) const = default;
@@ -34,31 +35,32 @@ struct Redrive {
 
     bool operator==(const Redrive&) const = default;
 };
-/// Of a RedrivePolicy; nothing where it is empty.
+/// Parses a RedrivePolicy. Returns nothing if it is empty.
 [[nodiscard]] ApiResult<std::optional<Redrive>> read_redrive(ByteView policy);
 
-/// Whether the dead-letter queue with these notes takes messages of that queue (RedriveAllowPolicy).
+/// Returns whether the RedriveAllowPolicy in a dead-letter queue's notes admits `source`.
 [[nodiscard]] bool lets_redrive(const QueueNotes& notes, ByteView source);
 
-/// Of a queue that SQS has not touched: no notes at all.
+/// Returns nothing for a queue that no SQS client has created or changed.
 [[nodiscard]] std::optional<QueueNotes> find_notes(
     const broker::Topology& topology, ByteView vhost, ByteView queue);
 [[nodiscard]] broker::MetadataCommand put_notes(
     ByteView vhost, ByteView queue, const QueueNotes& notes);
 [[nodiscard]] broker::MetadataCommand delete_notes(ByteView vhost, ByteView queue);
 
-/// invalid_attribute_name, invalid_attribute_value, or unsupported_operation for what the broker cannot do.
+/// Checks the attributes. Returns invalid_attribute_name, invalid_attribute_value, or
+/// unsupported_operation for a feature that the broker lacks.
 [[nodiscard]] std::optional<ApiError> fault_of(const Texts& attributes, bool fifo);
-/// Does the same for SetQueueAttributes, which cannot change the type of a queue.
+/// Works like fault_of() for SetQueueAttributes, which cannot change the type of a queue.
 [[nodiscard]] std::optional<ApiError> fault_of_change(const Texts& attributes, bool fifo);
-/// What a queue with these notes answers for the attribute; nothing where it has none to show.
+/// Returns the attribute's value or default, or nothing if the queue does not report it.
 [[nodiscard]] std::optional<Bytes> attribute_of(const QueueNotes& notes, ByteView name, bool fifo);
 /// Returns whether the attribute has this value, or one that means the same.
 [[nodiscard]] bool has_attribute(
     const QueueNotes& notes, ByteView name, const Bytes& value, bool fifo);
-/// All that clients may set.
+/// Returns the names of the attributes that clients may set.
 [[nodiscard]] std::vector<ByteView> settable_attributes();
-/// The counts, times and names that the broker makes itself.
+/// Returns the names of the attributes that the broker computes: counts, times and the ARN.
 [[nodiscard]] std::span<const ByteView> made_attributes();
 [[nodiscard]] bool is_made_attribute(ByteView name);
 

@@ -1,4 +1,5 @@
-// QueueTurns: whoever changes what is known of a queue waits for those who began before, and finds what they have left.
+// QueueTurns serializes the changes of each queue's notes, so that a change sees the result of the
+// earlier ones.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -14,7 +15,7 @@ class QueueTurns {
 public:
     using Work = std::function<void()>;
 
-    /// At once, or when end() was called for all that came before.
+    /// Runs `work` at once, or when end() has been called for all earlier work on the queue.
     void take(const Bytes& queue, Work work) {
         const auto [place, first] = waiting_.try_emplace(queue);
         if (first)
@@ -34,7 +35,7 @@ public:
     }
 
 private:
-    /// By queues that somebody changes.
+    /// A queue has an entry while a change of it is in progress.
     std::map<Bytes, std::deque<Work>> waiting_;
 };
 

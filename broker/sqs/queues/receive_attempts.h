@@ -1,5 +1,5 @@
-// ReceiveAttempts: what was handed out to clients that gave their ReceiveMessage a name. Where the answer was lost on its way, they ask again by the same
-// name, within five minutes.
+// ReceiveAttempts remembers the messages of each ReceiveMessage that had an attempt ID. A client
+// that has lost the response can repeat the request with that ID within five minutes.
 #pragma once
 
 #include "broker/sqs/queues/lease_book.h"
@@ -17,11 +17,11 @@ public:
 
     struct Attempt {
         std::vector<Receipt> receipts;
-        /// When all of them end, unless the client has changed any.
+        /// All leases of the attempt end at this time, unless the client has changed one.
         Milliseconds until{0};
     };
 
-    /// Null where there is none. Until the next call.
+    /// Returns null for an unknown ID. The result is valid until the next call.
     Attempt* find(const Bytes& id, Milliseconds now) {
         while (!order_.empty() && order_.front().first <= now) forget_oldest();
         const auto found = attempts_.find(id);
@@ -36,7 +36,7 @@ public:
 
 private:
     void forget_oldest() {
-        // It may have been given anew since then.
+        // The ID may have been added again since then.
         const auto old = attempts_.find(order_.front().second);
         if (old != attempts_.end() && old->second.first == order_.front().first)
             attempts_.erase(old);

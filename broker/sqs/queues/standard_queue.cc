@@ -14,7 +14,8 @@ using broker::ConsumerSlot;
 
 namespace {
 
-/// For messages that the queue has and cannot hand out yet: they are on the disk, or it has only just been opened.
+/// A short poll waits this long for messages that the queue has but cannot deliver yet, because
+/// they are on disk or the queue has just been opened.
 constexpr Milliseconds kReadWait{2000};
 
 /// Returns whether the receipt is the newest one that the queue has stored for its message.
@@ -73,7 +74,7 @@ bool StandardQueue::prefer_quiet(ConsumerSlot number, const Slot& slot) {
     pick(number, std::move(step), [this, number] {
         searching_ = false;
         Slot& asking = slots_[number];
-        if (!asking.got.empty()) return hand_over(number, asking);
+        if (!asking.got.empty()) return complete_receive(number, asking);
         consume(number, asking);
         cancel(number, std::nullopt);
     });
@@ -104,9 +105,9 @@ void StandardQueue::on_deliver(broker::Deliver& deliver) {
     if (found == slots_.end()) return;
     Slot& slot = found->second;
     if (slot.phase == Phase::taking) return take_over(slot, deliver);
-    // What comes later goes back with the cancel.
+    // The cancel requeues any later delivery.
     if (slot.phase != Phase::asking && slot.phase != Phase::parked) return;
-    if (slot.phase == Phase::parked && slot.got.empty()) served_.push_back(deliver.slot);
+    if (slot.phase == Phase::parked && slot.got.empty()) filled_.push_back(deliver.slot);
     slot.got.push_back(std::move(deliver));
 }
 
@@ -124,13 +125,13 @@ void StandardQueue::on_cancel_ok(ConsumerSlot number) {
         slot.phase = Phase::ended;
         return free_if_over(number);
     }
-    if (!slot.got.empty()) return hand_over(number, slot);
+    if (!slot.got.empty()) return complete_receive(number, slot);
     if (slot.call.wait == Milliseconds(0)) {
         if (tools_.ready(name_) == 0) {
             slot.phase = Phase::ended;
             const auto done = std::move(slot.call.done);
             free_if_over(number);
-            return done(std::vector<Handout>());
+            return done(std::vector<ReceivedMessage>());
         }
         slot.deadline = now() + kReadWait;
     }
@@ -140,18 +141,18 @@ void StandardQueue::on_cancel_ok(ConsumerSlot number) {
 void StandardQueue::park(ConsumerSlot number, Slot& slot) {
     slot.phase = Phase::parked;
     consume(number, slot);
-    slot.timer = tools_.timetable.add(slot.deadline, [this, number] { give_up(number); });
+    slot.timer = tools_.timetable.add(slot.deadline, [this, number] { end_wait(number); });
 }
 
 void StandardQueue::on_turn_end() {
-    for (const ConsumerSlot number : std::exchange(served_, {})) {
+    for (const ConsumerSlot number : std::exchange(filled_, {})) {
         const auto found = slots_.find(number);
         if (found != slots_.end() && found->second.phase == Phase::parked)
-            hand_over(number, found->second);
+            complete_receive(number, found->second);
     }
 }
 
-void StandardQueue::hand_over(ConsumerSlot number, Slot& slot) {
+void StandardQueue::complete_receive(ConsumerSlot number, Slot& slot) {
     if (slot.timer) tools_.timetable.remove(*std::exchange(slot.timer, std::nullopt));
     // Receives that have waited together may exceed the limit that each found free.
     std::optional<ApiError> fault = fault_of_memory(slot.call);
@@ -163,10 +164,10 @@ void StandardQueue::hand_over(ConsumerSlot number, Slot& slot) {
     } else {
         slot.phase = Phase::ended;
         for (const broker::Deliver& one : got)
-            if (declined) take_back(number, one);
+            if (declined) requeue_uncounted(number, one);
     }
     Receive call = std::exchange(slot.call, {});
-    std::vector<Handout> out;
+    std::vector<ReceivedMessage> out;
     const bool any = !got.empty();
     const std::uint64_t task_before = last_task();
     if (!declined) out = lease_out(number, slot, call, got);
@@ -182,41 +183,41 @@ void StandardQueue::hand_over(ConsumerSlot number, Slot& slot) {
     });
 }
 
-/// As if no client had had it.
-void StandardQueue::take_back(ConsumerSlot number, const broker::Deliver& deliver) {
-    if (const auto known = look(deliver)) {
+/// Requeues the message without counting a receive.
+void StandardQueue::requeue_uncounted(ConsumerSlot number, const broker::Deliver& deliver) {
+    if (const auto known = find_reserved(deliver)) {
         tools_.session.lease(
             channel(), 0, {{number, deliver.index, known->receives - 1, std::nullopt}});
     }
     tools_.session.settle(channel(), number, deliver.index, broker::Outcome::requeue);
 }
 
-std::vector<Handout> StandardQueue::lease_out(
+std::vector<ReceivedMessage> StandardQueue::lease_out(
     ConsumerSlot number, Slot& slot, const Receive& call, const std::vector<broker::Deliver>& got) {
-    std::vector<Handout> out;
+    std::vector<ReceivedMessage> out;
     const Milliseconds received = now();
     slot.given.resize(got.size());
     for (const broker::Deliver& one : got) {
-        const auto known = look(one);
+        const auto known = find_reserved(one);
         LastReceive& last = slot.given[one.index] = last_receive_of(one, known);
         Lease lease{number, last.receives, one.index, 0, received, received + call.visibility};
         lease.bytes = one.message->charge();
         if (apply_late(number, slot, lease, last)) continue;
         ++slot.leases;
         count_tenant(slot, one);
-        Handout handout = handout_of(one.message);
-        handout.id_seed = last.id_seed;
-        handout.first_received_ms = last.first_received_ms;
-        handout.receive_count = last.receives;
+        ReceivedMessage delivery = received_from(one.message);
+        delivery.id_seed = last.id_seed;
+        delivery.first_received_ms = last.first_received_ms;
+        delivery.receive_count = last.receives;
         // The previous handle deletes nothing from here on.
         lease.previous_secret = last.receipt.secret;
         last.receipt = {0, 0, tools_.random.next()};
-        if (dead_letter(call, handout, lease)) continue;
-        handout.receive_count = lease.receives = ++last.receives;
+        if (dead_letter(call, delivery, lease)) continue;
+        delivery.receive_count = lease.receives = ++last.receives;
         last.received = received;
         last.receipt = add_lease(lease, call.in_memory ? std::nullopt : known);
-        handout.receipt_handle = last.receipt.text();
-        out.push_back(std::move(handout));
+        delivery.receipt_handle = last.receipt.text();
+        out.push_back(std::move(delivery));
     }
     return out;
 }
@@ -326,7 +327,7 @@ std::optional<ApiError> StandardQueue::settle_late(
 
 void StandardQueue::end_claim(ConsumerSlot number, Slot& slot) {
     slot.phase = Phase::ended;
-    if (const auto known = tools_.look(channel(), number, 0)) {
+    if (const auto known = tools_.find_reserved(channel(), number, 0)) {
         LastReceive last = tools_.lapsed.take(slot.claimed).value_or(LastReceive());
         last.seq = known->seq;
         last.receives = known->receives;
@@ -352,7 +353,7 @@ ConsumerSlot StandardQueue::begin_taking() {
 void StandardQueue::take_over(Slot& slot, const broker::Deliver& deliver) {
     const auto lease = take_lease(deliver);
     if (!lease) return;
-    const auto known = look(deliver);
+    const auto known = find_reserved(deliver);
     slot.given.resize(deliver.index + 1);
     LastReceive& last = slot.given[deliver.index] = describe(*deliver.message, known);
     last.receipt = {last.queue.value(), last.seq, known ? known->lease.secret : 0};
@@ -366,13 +367,13 @@ void StandardQueue::end_taking(ConsumerSlot number) {
     free_if_over(number);
 }
 
-void StandardQueue::give_up(ConsumerSlot number) {
+void StandardQueue::end_wait(ConsumerSlot number) {
     Slot& slot = slots_[number];
     slot.timer.reset();
     slot.phase = Phase::ending;
     cancel(number, 0);
     const Receive call = std::exchange(slot.call, {});
-    call.done(std::vector<Handout>());
+    call.done(std::vector<ReceivedMessage>());
 }
 
 void StandardQueue::release_lease(const Lease& lease, broker::Outcome outcome) {
@@ -397,7 +398,7 @@ void StandardQueue::free_if_over(ConsumerSlot number) {
     free_slots_.push_back(number);
 }
 
-/// The queue was deleted under a client that waits.
+/// Handles the deletion of the queue while a client waits.
 void StandardQueue::on_cancelled(ConsumerSlot number) {
     if (!check_leadership()) return;
     const auto found = slots_.find(number);
@@ -415,7 +416,7 @@ void StandardQueue::lose_all(const amqp::AmqpError& error) {
     search_.reset();
     searching_ = false;
     cancelling_.clear();
-    served_.clear();
+    filled_.clear();
     free_slots_.clear();
     last_slot_ = 0;
     for (auto& [number, slot] : std::exchange(slots_, {})) {

@@ -1,5 +1,5 @@
-// StandardQueue: each ReceiveMessage is a consumer that lives until it has something. A client that waits is parked at the core, and costs nothing
-// until a message comes.
+// StandardQueue implements each ReceiveMessage as a consumer that lives until it has messages. A
+// client that waits is parked at the core, and costs nothing until a message arrives.
 #pragma once
 
 #include "broker/sqs/queues/group_search.h"
@@ -26,12 +26,12 @@ public:
 
 private:
     enum class Phase : std::uint8_t {
-        asking,    // takes what there is; its cancel is on its way behind it
-        parked,    // takes what comes first
-        taking,    // gets what clients held before
-        claiming,  // fetches the message of an expired handle
-        ending,    // its cancel is on its way
-        ended,     // its messages are with clients
+        asking,    // It gets the ready messages, and its cancel is already sent.
+        parked,    // It waits for the next messages.
+        taking,    // It gets the messages that have stored leases.
+        claiming,  // It fetches the message of an expired handle.
+        ending,    // It waits for the reply to its cancel.
+        ended,     // Only the leases of its messages remain.
     };
     struct Slot {
         Receive call;
@@ -57,8 +57,8 @@ private:
     void cancel(broker::ConsumerSlot number, std::optional<broker::DeliveryIndex> encoded);
     void on_cancel_ok(broker::ConsumerSlot number);
     void park(broker::ConsumerSlot number, Slot& slot);
-    void hand_over(broker::ConsumerSlot number, Slot& slot);
-    std::vector<Handout> lease_out(
+    void complete_receive(broker::ConsumerSlot number, Slot& slot);
+    std::vector<ReceivedMessage> lease_out(
         broker::ConsumerSlot number, Slot& slot, const Receive& call,
         const std::vector<broker::Deliver>& got);
     LastReceive describe(
@@ -68,9 +68,9 @@ private:
     bool apply_late(broker::ConsumerSlot number, Slot& slot, Lease lease, LastReceive last);
     LastReceive* find_lapsed(const broker::QueueEntry& queue, const Receipt& receipt);
     void end_claim(broker::ConsumerSlot number, Slot& slot);
-    void take_back(broker::ConsumerSlot number, const broker::Deliver& deliver);
+    void requeue_uncounted(broker::ConsumerSlot number, const broker::Deliver& deliver);
     void take_over(Slot& slot, const broker::Deliver& deliver);
-    void give_up(broker::ConsumerSlot number);
+    void end_wait(broker::ConsumerSlot number);
     void release_lease(const Lease& lease, broker::Outcome outcome);
     void free_if_over(broker::ConsumerSlot number);
     void on_removed(const Lease& lease) override;
@@ -81,14 +81,14 @@ private:
     void end_taking(broker::ConsumerSlot number) override;
     void lose_all(const amqp::AmqpError& error) override;
 
-    /// By the number of the consumer's slot at the core.
+    /// The key is the number of the consumer's slot at the core.
     std::map<broker::ConsumerSlot, Slot> slots_;
     std::vector<broker::ConsumerSlot> free_slots_;
     broker::ConsumerSlot last_slot_ = 0;
-    /// Answers come in this order.
+    /// The core replies to cancels in this order.
     std::deque<broker::ConsumerSlot> cancelling_;
-    /// Parked, and have got something in this turn.
-    std::vector<broker::ConsumerSlot> served_;
+    /// These parked slots have received messages in this turn.
+    std::vector<broker::ConsumerSlot> filled_;
     Tenants tenants_;
     GroupSearch search_{
         [this](const Bytes& group) { return tenants_.is_noisy(group, leases_.size()); }};

@@ -1,4 +1,4 @@
-// Tenants: counts the messages in flight of each message group of a standard queue, for fair queues.
+// Tenants counts the messages in flight of each message group of a standard queue, for fair queues.
 #pragma once
 
 #include "protocol/base/bytes.h"

@@ -1,4 +1,4 @@
-// Timetable: what is to be done at which time. Whoever drives it asks for next() and calls run().
+// Timetable holds actions that are due at given times. Its owner calls run() at the time of next().
 #pragma once
 
 #include "protocol/base/clock.h"
@@ -15,13 +15,13 @@ class Timetable {
 public:
     using Entry = std::pair<Milliseconds, std::uint64_t>;
 
-    /// Monotonic time.
+    /// `when` is a monotonic time.
     Entry add(Milliseconds when, std::function<void()> action) {
         const Entry entry{when, ++last_};
         actions_.emplace(entry, std::move(action));
         return entry;
     }
-    /// Those that have run or are gone do not matter.
+    /// Does nothing if the entry has already run or been removed.
     void remove(const Entry& entry) { actions_.erase(entry); }
     std::optional<Milliseconds> next() const {
         return actions_.empty() ? std::nullopt : std::optional(actions_.begin()->first.first);

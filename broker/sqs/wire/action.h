@@ -1,4 +1,5 @@
-// Action: what a client of SQS asks for, whichever protocol it speaks. Checked against all limits that need no queue.
+// Action is a request of an SQS client, independent of its protocol. It has been checked against
+// all limits that do not depend on the queue.
 #pragma once
 
 #include "broker/sqs/wire/api_error.h"
@@ -13,18 +14,18 @@ namespace lvt::sqs {
 
 using Texts = std::map<Bytes, Bytes, std::less<>>;
 
-/// Of entries in a batch, and of messages that one ReceiveMessage answers.
+/// Limits the entries of a batch, and the messages that one ReceiveMessage returns.
 inline constexpr std::size_t kBatchMax = 10;
-/// Body and attributes of a message, and of a batch.
+/// Limits the body and attributes of a message, and of a whole batch.
 inline constexpr std::size_t kMessageBytesMax = 1024 * 1024;
 inline constexpr std::int64_t kVisibilityMaxS = 43'200;
 inline constexpr std::int64_t kDelayMaxS = 900;
 inline constexpr std::int64_t kWaitMaxS = 20;
-/// What the account is in URLs and names of queues. Clients may name any.
+/// The broker puts this account into queue URLs and ARNs. Clients may name any account.
 inline constexpr const char* kAccount = "000000000000";
 inline constexpr ByteView kFifoEnding = ".fifo";
 
-/// Of a message; `type` is String, Number or Binary, perhaps with a point and a word of the client's.
+/// `type` is String, Number or Binary, optionally followed by a period and a custom label.
 struct MessageAttribute {
     Bytes name;
     Bytes type;
@@ -36,21 +37,21 @@ struct MessageAttribute {
 
 /// One message that is to be sent.
 struct SendEntry {
-    /// Of its batch; empty: it is alone.
+    /// This is the entry's ID in its batch. It is empty for a single message.
     Bytes id;
     Bytes body;
-    /// By name, ascending.
+    /// The attributes are sorted by name.
     std::vector<MessageAttribute> attributes;
     std::optional<std::int64_t> delay_s;
     Bytes group_id;
     Bytes deduplication_id;
     Bytes trace_header;
-    /// Hexadecimal; empty where there are none.
+    /// The digests are hexadecimal. Those of attributes are empty if there are no attributes.
     Bytes body_md5;
     Bytes attributes_md5;
     Bytes system_attributes_md5;
 
-    /// As MaximumMessageSize counts.
+    /// Returns the size that counts against MaximumMessageSize.
     std::size_t bytes() const;
 };
 
@@ -73,7 +74,7 @@ struct GetQueueUrl {
 struct ListQueues {
     Bytes prefix;
     std::optional<std::int64_t> results_max;
-    /// The last name of the page before.
+    /// This is the last name of the previous page.
     Bytes after;
 };
 struct PurgeQueue {
@@ -91,7 +92,7 @@ struct SetQueueAttributes {
 struct SendMessages {
     Bytes queue;
     std::vector<SendEntry> entries;
-    /// Found wrong by themselves. Only a batch has any.
+    /// These entries were rejected while parsing. Only a batch has any.
     std::vector<FailedEntry> failed;
     bool is_batch = false;
 };
@@ -101,17 +102,17 @@ struct ReceiveMessage {
     std::size_t messages_max = 1;
     std::optional<std::int64_t> visibility_s;
     std::optional<std::int64_t> wait_s;
-    /// "All" among them stands for all; so do the entries of `attribute_names`, which may end with ".*" too.
+    /// In both lists, "All" selects every attribute, and a name that ends with ".*" is a prefix.
     std::vector<Bytes> system_attribute_names;
     std::vector<Bytes> attribute_names;
     Bytes attempt_id;
 };
 
-/// DeleteMessage, ChangeMessageVisibility and their batches.
+/// One entry of DeleteMessage, ChangeMessageVisibility or their batches.
 struct SettleEntry {
     Bytes id;
     Bytes receipt_handle;
-    /// ChangeMessageVisibility's.
+    /// Only ChangeMessageVisibility uses it.
     std::int64_t visibility_s = 0;
 };
 struct DeleteMessages {
@@ -146,7 +147,7 @@ struct ListDeadLetterSourceQueues {
 
 struct StartMessageMoveTask {
     Bytes source_arn;
-    /// Empty: each message goes back to where it came from.
+    /// If it is empty, each message returns to its own source queue.
     Bytes destination_arn;
     std::optional<std::int64_t> messages_per_second;
 };
@@ -179,11 +180,12 @@ using Action = std::variant<
     UntagQueue, ListQueueTags, ListDeadLetterSourceQueues, StartMessageMoveTask,
     ListMessageMoveTasks, CancelMessageMoveTask, AddPermission, RemovePermission>;
 
-/// "orders" of "http://127.0.0.1:9324/000000000000/orders" and of "/queue/orders": what stands behind the last slash.
+/// Returns the part after the last slash: "orders" for "http://127.0.0.1:9324/000000000000/orders"
+/// and for "/queue/orders".
 [[nodiscard]] Bytes queue_of_url(ByteView url);
-/// "orders" of "arn:aws:sqs:us-east-1:000000000000:orders"; nothing: it names no queue.
+/// Returns "orders" for "arn:aws:sqs:us-east-1:000000000000:orders", or nothing for an invalid ARN.
 [[nodiscard]] std::optional<Bytes> queue_of_arn(ByteView arn);
-/// 1 to 80 letters, digits, hyphens and underscores, with ".fifo" among the 80 at the end of some.
+/// A name has 1 to 80 letters, digits, hyphens and underscores. The 80 may include a final ".fifo".
 [[nodiscard]] bool is_queue_name(ByteView name);
 [[nodiscard]] inline bool is_fifo(ByteView name) { return name.ends_with(kFifoEnding); }
 

@@ -10,7 +10,7 @@ namespace lvt::sqs {
 
 namespace {
 
-/// By ErrorCode.
+/// The index is an ErrorCode.
 constexpr ErrorName kErrorNames[] = {
     {"QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue"},
     {"QueueNameExists", "QueueAlreadyExists"},

@@ -1,4 +1,4 @@
-// ApiError: what a request is refused with, by the names that SQS has for it.
+// ApiError is the reason for rejecting a request, with the names that SQS has for it.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -44,7 +44,7 @@ inline constexpr ErrorCode kLastErrorCode = ErrorCode::unknown_operation;
 
 struct ApiError {
     ErrorCode code = ErrorCode::internal_failure;
-    /// For a human being.
+    /// The message is meant for people.
     std::string message;
 
     bool operator==(const ApiError&) const = default;
@@ -53,7 +53,7 @@ struct ApiError {
 template <class T>
 using ApiResult = boost::system::result<T, ApiError>;
 
-/// Called by ApiResult::value() when there is none.
+/// ApiResult::value() calls this if the result is an error.
 [[noreturn]] void throw_exception_from_error(
     const ApiError& error, const boost::source_location& location);
 
@@ -61,15 +61,16 @@ using ApiResult = boost::system::result<T, ApiError>;
 [[nodiscard]] ApiError no_leader();
 [[nodiscard]] ApiError stops();
 
-/// How clients know an error.
+/// The names and the status by which clients recognise an error.
 struct ErrorName {
-    /// Of the JSON protocol: "QueueDoesNotExist".
+    /// This is the name in the JSON protocol, such as "QueueDoesNotExist".
     const char* type;
-    /// Of the query protocol, which clients match on in both: "AWS.SimpleQueueService.NonExistentQueue".
+    /// This is the code in the query protocol, such as "AWS.SimpleQueueService.NonExistentQueue".
+    /// Clients match on it in both protocols.
     const char* old_code;
     unsigned status = 400;
 
-    /// The request is at fault, not the broker.
+    /// Returns whether the request caused the error, and not the broker.
     bool is_senders() const { return status < 500; }
 };
 [[nodiscard]] const ErrorName& name_of(ErrorCode code);

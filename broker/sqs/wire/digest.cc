@@ -9,36 +9,36 @@ namespace lvt::sqs {
 
 namespace {
 
-Bytes digest_of(ByteView octets, const EVP_MD* kind) {
+Bytes digest_of(ByteView bytes, const EVP_MD* kind) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
-    // The system's policy may forbid MD5: clients that check it then say so.
-    if (!EVP_Digest(octets.data(), octets.size(), digest, &size, kind, nullptr)) return {};
+    // The system's policy may forbid MD5. Clients that check the digest then report a mismatch.
+    if (!EVP_Digest(bytes.data(), bytes.size(), digest, &size, kind, nullptr)) return {};
     return hexadecimal({reinterpret_cast<const char*>(digest), size});
 }
 
-void append_sized(Bytes& out, ByteView octets) {
-    constexpr int octet_bits = 8;
-    for (int shift = 3 * octet_bits; shift >= 0; shift -= octet_bits)
-        out.push_back(static_cast<char>(octets.size() >> shift));
-    out += octets;
+void append_sized(Bytes& out, ByteView bytes) {
+    constexpr int byte_bits = 8;
+    for (int shift = 3 * byte_bits; shift >= 0; shift -= byte_bits)
+        out.push_back(static_cast<char>(bytes.size() >> shift));
+    out += bytes;
 }
 
 }  // namespace
 
-Bytes hexadecimal(ByteView octets) {
+Bytes hexadecimal(ByteView bytes) {
     constexpr char hex_digits[] = "0123456789abcdef";
     Bytes out;
-    out.reserve(2 * octets.size());
-    for (const char c : octets) {
-        const auto octet = static_cast<unsigned char>(c);
-        out += hex_digits[octet >> 4];
-        out += hex_digits[octet & 15];
+    out.reserve(2 * bytes.size());
+    for (const char c : bytes) {
+        const auto byte = static_cast<unsigned char>(c);
+        out += hex_digits[byte >> 4];
+        out += hex_digits[byte & 15];
     }
     return out;
 }
 
-Bytes md5_of(ByteView octets) { return digest_of(octets, EVP_md5()); }
+Bytes md5_of(ByteView bytes) { return digest_of(bytes, EVP_md5()); }
 
 Bytes md5_of(const std::vector<MessageAttribute>& attributes) {
     if (attributes.empty()) return {};
@@ -52,17 +52,17 @@ Bytes md5_of(const std::vector<MessageAttribute>& attributes) {
     return md5_of(text);
 }
 
-Bytes sha256_of(ByteView octets) { return digest_of(octets, EVP_sha256()); }
+Bytes sha256_of(ByteView bytes) { return digest_of(bytes, EVP_sha256()); }
 
-Bytes hmac_sha256(ByteView key, ByteView octets) {
+Bytes hmac_sha256(ByteView key, ByteView bytes) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     const unsigned char* const made = HMAC(
         EVP_sha256(),
         key.data(),
         static_cast<int>(key.size()),
-        reinterpret_cast<const unsigned char*>(octets.data()),
-        octets.size(),
+        reinterpret_cast<const unsigned char*>(bytes.data()),
+        bytes.size(),
         digest,
         &size);
     ASSERT(made);

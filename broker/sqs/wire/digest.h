@@ -1,20 +1,21 @@
-// Digests that clients of SQS check, and those that its signatures are made of.
+// Computes the digests that SQS clients check, and those that signatures need.
 #pragma once
 
 #include "broker/sqs/wire/action.h"
 
 namespace lvt::sqs {
 
-[[nodiscard]] Bytes hexadecimal(ByteView octets);
-/// In hexadecimal, as are the others.
-[[nodiscard]] Bytes md5_of(ByteView octets);
-/// MD5OfMessageAttributes; empty where there are none. `attributes` ascend by name. Of each:
+[[nodiscard]] Bytes hexadecimal(ByteView bytes);
+/// md5_of() and sha256_of() return hexadecimal digits.
+[[nodiscard]] Bytes md5_of(ByteView bytes);
+/// Returns MD5OfMessageAttributes, or an empty string if there are no attributes. They must be
+/// sorted by name. Each one is encoded as:
 ///
-///   u32 size, name | u32 size, type | u8 1: text, 2: binary | u32 size, value
+///   u32 size, name | u32 size, type | u8 1: string, 2: binary | u32 size, value
 [[nodiscard]] Bytes md5_of(const std::vector<MessageAttribute>& attributes);
-[[nodiscard]] Bytes sha256_of(ByteView octets);
+[[nodiscard]] Bytes sha256_of(ByteView bytes);
 
-/// The octets themselves.
-[[nodiscard]] Bytes hmac_sha256(ByteView key, ByteView octets);
+/// Returns the raw bytes of the digest.
+[[nodiscard]] Bytes hmac_sha256(ByteView key, ByteView bytes);
 
 }  // namespace lvt::sqs

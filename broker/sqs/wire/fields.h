@@ -1,4 +1,5 @@
-// Fields: the fields of a request, read one by one. A number may be a text, as the query protocol has it.
+// Fields reads the fields of a request one by one. A number may be a string, as it is in the query
+// protocol.
 #pragma once
 
 #include "broker/sqs/wire/action.h"
@@ -9,25 +10,25 @@ namespace lvt::sqs {
 
 class Fields {
 public:
-    /// Must outlive it.
+    /// `object` must outlive this reader.
     explicit Fields(const boost::json::object& object) : object_(object) {}
 
-    // What is of a wrong type is noted, and read as if it were not there: see fault().
+    // A field of the wrong type is recorded in fault(), and read as if it were absent.
 
-    /// Empty where it is absent.
+    /// Returns an empty string if the field is absent.
     Bytes text(const char* name);
-    /// missing_parameter is noted where it is absent or empty.
+    /// Records missing_parameter if the field is absent or empty.
     Bytes required_text(const char* name);
     std::optional<std::int64_t> number(const char* name);
-    /// invalid_parameter_value is noted where it is outside of [from, to].
+    /// Records invalid_parameter_value if the number is outside of [from, to].
     std::optional<std::int64_t> number(const char* name, std::int64_t from, std::int64_t to);
     std::vector<Bytes> texts(const char* name);
     Texts text_map(const char* name);
-    /// Null where it is absent.
+    /// These return null if the field is absent.
     const boost::json::array* array(const char* name);
     const boost::json::object* object(const char* name);
 
-    /// The first thing that was wrong.
+    /// Returns the first error that was recorded.
     const std::optional<ApiError>& fault() const { return fault_; }
     void note(ErrorCode code, std::string message);
 

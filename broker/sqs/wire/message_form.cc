@@ -34,9 +34,9 @@ constexpr ByteView kEarlierReceives = "x-sqs-receive-count";
 constexpr ByteView kDerivedId = "x-sqs-message-id";
 constexpr ByteView kDelay = "x-delay";
 constexpr ByteView kDeliveryCount = "x-delivery-count";
-/// As RabbitMQ's message_timestamp interceptor has it.
+/// RabbitMQ's message_timestamp interceptor uses the same header.
 constexpr ByteView kSentMs = "timestamp_in_ms";
-/// In front of an attribute whose name means something in AMQP.
+/// This prefix escapes an attribute whose name has a meaning in AMQP.
 constexpr ByteView kEscape = "sqs.";
 constexpr std::size_t kShortTextMax = 255;
 constexpr std::int64_t kSecondMs = 1000;
@@ -64,13 +64,13 @@ const TextProperty* text_property(const MessageAttribute& attribute) {
     return found == std::end(kTextProperties) ? nullptr : found;
 }
 
-/// Headers that AMQP's side gives a meaning, or that are ours.
+/// Returns whether AMQP or this conversion gives the header a special meaning.
 bool has_meaning(ByteView name) {
     return name.starts_with("x-") || name.starts_with(kEscape) || name == "CC" || name == "BCC" ||
            name == kSentMs;
 }
 
-/// Where the number's digits are the ones that it would be written with again.
+/// Returns the number only if formatting it reproduces the text exactly.
 std::optional<std::int64_t> plain_number(const Bytes& text) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -78,7 +78,7 @@ std::optional<std::int64_t> plain_number(const Bytes& text) {
     return std::to_string(number) == text ? std::optional(number) : std::nullopt;
 }
 
-/// Answers the type that the header tells by itself.
+/// Returns the SQS type that the header's AMQP type implies.
 ByteView add_header(amqp::Table& headers, ByteView name, const MessageAttribute& attribute) {
     if (attribute.is_binary()) {
         headers.add_value(name, FieldValue{'x', attribute.value});
@@ -134,14 +134,14 @@ double floating(const FieldValue& value) {
     return std::bit_cast<float>(load_big_endian<std::uint32_t>(value.raw.data()));
 }
 
-/// Nothing for values that SQS has no type for: tables, arrays, and what is empty.
+/// Returns nothing for values that SQS has no type for: tables, arrays and empty values.
 std::optional<MessageAttribute> attribute_of(ByteView name, const FieldValue& value) {
     MessageAttribute out{Bytes(name), "String", {}};
     if (const auto text = value.string()) {
         out.value = Bytes(*text);
         if (value.tag == 'x' || !is_message_text(*text)) out.type = "Binary";
-    } else if (const auto truth = value.boolean()) {
-        out.value = *truth ? "true" : "false";
+    } else if (const auto boolean = value.boolean()) {
+        out.value = *boolean ? "true" : "false";
     } else if (const auto number = value.integer()) {
         out.type = "Number";
         out.value = std::to_string(*number);
@@ -205,11 +205,11 @@ bool is_wanted(const std::vector<Bytes>& wanted, ByteView name) {
 }
 
 /// Clients parse a MessageId as a UUID, and name the entries of batches by it.
-Bytes message_id(const Handout& handout) {
-    const broker::Message& message = *handout.message;
+Bytes message_id(const ReceivedMessage& delivery) {
+    const broker::Message& message = *delivery.message;
     if (const ByteView id = amqp_id_of(message); is_uuid(id)) return Bytes(id);
     if (Bytes id = header_text(message, kDerivedId); is_uuid(id)) return id;
-    const Bytes hash = md5_of(fmt::format("{} {}", handout.id_seed, md5_of(message.body())));
+    const Bytes hash = md5_of(fmt::format("{} {}", delivery.id_seed, md5_of(message.body())));
     // The result is a name-based UUID (RFC 4122, 4.3).
     return fmt::format(
         "{}-{}-3{}-8{}-{}",
@@ -221,39 +221,40 @@ Bytes message_id(const Handout& handout) {
 }
 
 /// Includes the receives from the queues that the message was in before it became a dead letter.
-std::int64_t all_receives(const Handout& handout) {
-    const auto header = header_of(*handout.message, kEarlierReceives);
+std::int64_t all_receives(const ReceivedMessage& delivery) {
+    const auto header = header_of(*delivery.message, kEarlierReceives);
     const std::int64_t earlier = header ? header->integer().value_or(0) : 0;
-    return static_cast<std::int64_t>(handout.receive_count) +
+    return static_cast<std::int64_t>(delivery.receive_count) +
            std::clamp<std::int64_t>(earlier, 0, INT32_MAX);
 }
 
-std::int64_t sent_ms(const Handout& handout) {
-    const broker::Message& message = *handout.message;
+std::int64_t sent_ms(const ReceivedMessage& delivery) {
+    const broker::Message& message = *delivery.message;
     if (const auto ms = header_of(message, kSentMs); ms && ms->integer()) return *ms->integer();
     if (message.published_at_ms() > 0) return static_cast<std::int64_t>(message.published_at_ms());
     const auto seconds = amqp::Properties(message.properties()).timestamp();
-    return seconds ? static_cast<std::int64_t>(*seconds) * kSecondMs : handout.received_ms;
+    return seconds ? static_cast<std::int64_t>(*seconds) * kSecondMs : delivery.received_ms;
 }
 
 json::object system_attributes(
-    const Handout& handout, const std::vector<Bytes>& wanted, ByteView region) {
-    const broker::Message& message = *handout.message;
+    const ReceivedMessage& delivery, const std::vector<Bytes>& wanted, ByteView region) {
+    const broker::Message& message = *delivery.message;
     json::object out;
     const auto add = [&](const char* name, const Bytes& value) {
         if (!value.empty() && is_wanted(wanted, name) && is_message_text(value)) out[name] = value;
     };
     const auto user = amqp::Properties(message.properties()).user_id();
     add("SenderId", Bytes(user.value_or("anonymous")));
-    add("SentTimestamp", std::to_string(sent_ms(handout)));
-    add("ApproximateReceiveCount", std::to_string(all_receives(handout)));
-    add("ApproximateFirstReceiveTimestamp", std::to_string(handout.first_received_ms));
+    add("SentTimestamp", std::to_string(sent_ms(delivery)));
+    add("ApproximateReceiveCount", std::to_string(all_receives(delivery)));
+    add("ApproximateFirstReceiveTimestamp", std::to_string(delivery.first_received_ms));
     add("MessageGroupId", header_text(message, kGroupId));
     const Bytes dead_in = first_death_queue(message);
-    // A FIFO queue that takes dead letters has its own, which do not keep its clients from sending theirs.
+    // A dead letter shows its MessageId as its deduplication ID, so that it cannot collide with the
+    // IDs that clients send to the dead-letter queue.
     const Bytes deduplication_id = header_text(message, kDeduplicationId);
     add("MessageDeduplicationId",
-        dead_in.empty() || deduplication_id.empty() ? deduplication_id : message_id(handout));
+        dead_in.empty() || deduplication_id.empty() ? deduplication_id : message_id(delivery));
     add("SequenceNumber", header_text(message, kSequenceNumber));
     add("AWSTraceHeader", header_text(message, kTraceHeader));
     if (!dead_in.empty()) add("DeadLetterQueueSourceArn", arn_of(dead_in, region));
@@ -317,8 +318,8 @@ broker::MessagePtr make_message(
 }
 
 json::object received_message(
-    const Handout& handout, const ReceiveMessage& wanted, ByteView region) {
-    const broker::Message& message = *handout.message;
+    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region) {
+    const broker::Message& message = *delivery.message;
     std::vector<MessageAttribute> attributes = attributes_of(message);
     Bytes body(message.body());
     if (!is_message_text(body)) {
@@ -330,11 +331,11 @@ json::object received_message(
         return !is_wanted(wanted.attribute_names, one.name);
     });
     json::object out{
-        {"MessageId", message_id(handout)},
-        {"ReceiptHandle", handout.receipt_handle},
+        {"MessageId", message_id(delivery)},
+        {"ReceiptHandle", delivery.receipt_handle},
         {"MD5OfBody", md5_of(body)},
         {"Body", body}};
-    json::object system = system_attributes(handout, wanted.system_attribute_names, region);
+    json::object system = system_attributes(delivery, wanted.system_attribute_names, region);
     if (!system.empty()) out["Attributes"] = std::move(system);
     if (attributes.empty()) return out;
     out["MD5OfMessageAttributes"] = md5_of(attributes);
@@ -383,20 +384,24 @@ broker::MessagePtr moved_message(
 }
 
 broker::MessagePtr dead_letter_of(
-    broker::MessagePool& pool, const Handout& handout, ByteView source, const MoveTarget& target) {
-    const broker::Message& message = *handout.message;
-    const amqp::Table with_deaths =
-        broker::DeathHeaders(
-            message, source, "rejected", Milliseconds(handout.received_ms), broker::Compatibility())
-            .build(true);
+    broker::MessagePool& pool, const ReceivedMessage& delivery, ByteView source,
+    const MoveTarget& target) {
+    const broker::Message& message = *delivery.message;
+    const amqp::Table with_deaths = broker::DeathHeaders(
+                                        message,
+                                        source,
+                                        "rejected",
+                                        Milliseconds(delivery.received_ms),
+                                        broker::Compatibility())
+                                        .build(true);
     amqp::Table headers;
     for (const auto& [name, value] : with_deaths.view())
         if (!is_of_delivery(name) && name != kDerivedId) headers.add_value(name, value);
-    headers.add_long(kEarlierReceives, all_receives(handout));
-    if (!is_uuid(amqp_id_of(message))) headers.add_string(kDerivedId, message_id(handout));
+    headers.add_long(kEarlierReceives, all_receives(delivery));
+    if (!is_uuid(amqp_id_of(message))) headers.add_string(kDerivedId, message_id(delivery));
     // In a standard queue the retention period counts from the first send, as at Amazon.
-    const std::int64_t sent = std::clamp<std::int64_t>(sent_ms(handout), 0, handout.received_ms);
-    const std::int64_t age_ms = is_fifo(source) ? 0 : handout.received_ms - sent;
+    const std::int64_t sent = std::clamp<std::int64_t>(sent_ms(delivery), 0, delivery.received_ms);
+    const std::int64_t age_ms = is_fifo(source) ? 0 : delivery.received_ms - sent;
     return copy_for(pool, message, headers, target.queue, target.retention_ms - age_ms);
 }
 

@@ -1,5 +1,5 @@
-// What the SQS endpoints of two nodes send each other. docs/internals/node-protocol.md has the
-// bytes. The order of the alternatives, fields and enumerators here is frozen.
+// Defines the messages between the SQS endpoints of two nodes. docs/internals/node-protocol.md has
+// the bytes. The order of the alternatives, fields and enumerators here is frozen.
 #pragma once
 
 #include "broker/sqs/wire/action.h"

@@ -18,9 +18,9 @@ namespace json = boost::json;
 
 namespace {
 
-/// A batch of ten messages with ten attributes each has 340.
+/// A batch of ten messages with ten attributes each has 340 fields.
 constexpr std::size_t kFieldsMax = 2000;
-/// SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.DataType
+/// The deepest name is SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.DataType.
 constexpr int kWordsMax = 6;
 
 struct FormNode {
@@ -65,7 +65,7 @@ std::optional<std::uint64_t> place_of(ByteView word) {
     return number;
 }
 
-/// By their numbers. A list of one may do without.
+/// Returns the elements in the order of their numbers. A single element may omit its number.
 std::vector<const FormNode*> elements_of(const FormNode& node) {
     std::vector<std::pair<std::uint64_t, const FormNode*>> numbered;
     for (const auto& [word, child] : node.children) {
@@ -108,7 +108,7 @@ json::value list_of(const FormNode& node, const ListRule& rule) {
     return list;
 }
 
-/// botocore writes a list without elements by its name in JSON, with nothing behind it.
+/// botocore writes an empty list as its JSON name with an empty value.
 bool is_empty_list(ByteView name, const FormNode& node) {
     return node.text == Bytes() && node.children.empty() &&
            std::any_of(std::begin(kListRules), std::end(kListRules), [&](const ListRule& one) {

@@ -22,7 +22,7 @@ constexpr std::int64_t kResultsMax = 1000;
 
 Bytes queue_field(Fields& fields) { return queue_of_url(fields.required_text("QueueUrl")); }
 
-/// A name in full, as CreateQueue and GetQueueUrl have it.
+/// Reads the field QueueName of CreateQueue and GetQueueUrl.
 Bytes name_field(Fields& fields) {
     Bytes name = fields.required_text("QueueName");
     if (!name.empty() && !is_queue_name(name))
@@ -74,7 +74,8 @@ bool is_entry_id(ByteView id) {
            });
 }
 
-/// The entries of a batch, their number and ids looked at; `read(const json::object&)` makes an ApiResult of each.
+/// Reads the entries of a batch, and checks their number and IDs. `read(const json::object&)`
+/// returns an ApiResult for each entry.
 template <class Batch, class Read>
 std::optional<ApiError> read_entries(Fields& fields, Batch& batch, Read&& read) {
     batch.is_batch = true;
@@ -186,7 +187,7 @@ ApiResult<Action> read_receive(Fields& fields, const json::object&) {
                 "if provided.",
                 *out.wait_s,
                 kWaitMaxS));
-    // The newer name and the older one.
+    // AttributeNames is the older name of the same field.
     out.system_attribute_names = fields.texts("MessageSystemAttributeNames");
     for (Bytes& name : fields.texts("AttributeNames"))
         out.system_attribute_names.push_back(std::move(name));

@@ -1,4 +1,4 @@
-// An action out of its name and fields, however they came in.
+// Builds an Action from its name and fields, for both protocols.
 #pragma once
 
 #include "broker/sqs/wire/action.h"
@@ -7,7 +7,7 @@
 
 namespace lvt::sqs {
 
-/// `name`: "SendMessage". invalid_action where there is none of that name.
+/// `name` is for example "SendMessage". Fails with invalid_action if it is unknown.
 [[nodiscard]] ApiResult<Action> read_action(ByteView name, const boost::json::object& fields);
 
 }  // namespace lvt::sqs

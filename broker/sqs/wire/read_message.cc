@@ -60,7 +60,7 @@ bool is_type(ByteView type) {
     return type.size() <= kTypeMax && (base == "String" || base == "Number" || base == "Binary");
 }
 
-/// Of a text that is_number().
+/// Requires is_number(text).
 bool is_in_range(const Bytes& text) {
     constexpr double least = -1e128;
     constexpr double most = 1e126;
@@ -68,7 +68,7 @@ bool is_in_range(const Bytes& text) {
     return number >= least && number <= most;
 }
 
-/// A decimal number, perhaps with an exponent.
+/// Returns whether the text is a decimal number, optionally with an exponent.
 bool is_number(ByteView text) {
     const auto skip_digits = [&] {
         const std::size_t end = std::min(text.find_first_not_of("0123456789"), text.size());
@@ -107,9 +107,9 @@ ApiResult<MessageAttribute> read_attribute(ByteView name, const json::value& val
             "has an invalid message attribute type, the set of supported type prefixes is Binary, "
             "Number, and String");
     if (out.is_binary()) {
-        auto octets = base64_decoded(fields.text("BinaryValue"));
-        if (!octets) return invalid("has a BinaryValue that is no base64");
-        out.value = std::move(*octets);
+        auto bytes = base64_decoded(fields.text("BinaryValue"));
+        if (!bytes) return invalid("has a BinaryValue that is no base64");
+        out.value = std::move(*bytes);
     } else {
         out.value = fields.text("StringValue");
     }
@@ -145,7 +145,7 @@ ApiResult<std::vector<MessageAttribute>> read_attributes(const json::object* val
     return out;
 }
 
-/// What only one kind of queue has, and what the other kind needs.
+/// Checks the parameters that depend on whether the queue is a FIFO queue.
 std::optional<ApiError> fault_for_kind(const SendEntry& entry, ByteView queue) {
     if (!is_fifo(queue)) {
         if (entry.deduplication_id.empty()) return std::nullopt;

@@ -1,4 +1,4 @@
-// One message of SendMessage or its batch, out of its fields.
+// Reads one message of SendMessage or SendMessageBatch from its fields.
 #pragma once
 
 #include "broker/sqs/wire/action.h"
@@ -7,15 +7,16 @@
 
 namespace lvt::sqs {
 
-/// The characters that SQS takes: those of XML.
+/// Returns whether the text has only characters that SQS accepts, which are those of XML.
 [[nodiscard]] bool is_message_text(ByteView text);
 
-/// Of a text by which clients name a group or an attempt: 1 to 128 characters that are neither spaces nor controls.
+/// Checks the ID of a group, a deduplication or an attempt. It may have at most 128 characters, and
+/// no spaces or control characters.
 [[nodiscard]] std::optional<ApiError> fault_of_name(ByteView value, const char* parameter);
-/// For what only the other kind of queue knows.
+/// Returns the error for a parameter that only the other type of queue supports.
 [[nodiscard]] ApiError not_of_this_kind(ByteView value, const char* parameter);
 
-/// `queue`: what is asked of a message depends on its kind.
+/// The name `queue` is needed because FIFO and standard queues have different rules.
 [[nodiscard]] ApiResult<SendEntry> read_message(const boost::json::object& fields, ByteView queue);
 [[nodiscard]] ApiError missing_group_id();
 

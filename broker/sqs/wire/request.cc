@@ -23,10 +23,10 @@ namespace {
 
 constexpr std::size_t kErrorTextMax = 1024;
 constexpr const char* kJsonType = "application/x-amz-json-1.0";
-/// A few letters of JSON can become a hundred times as much. One request is read at a time.
+/// Parsed JSON can take a hundred times the size of its text. One request is parsed at a time.
 constexpr std::size_t kTreeBytesMax = 32 * kMessageBytesMax;
 
-/// No piece needs more than new's own alignment.
+/// Limits the memory of parsed JSON. No allocation needs more than the default alignment of new.
 class CappedMemory final : public json::memory_resource {
     void* do_allocate(std::size_t bytes, std::size_t /*alignment*/) override {
         if (bytes > left_) throw std::bad_alloc();
@@ -61,7 +61,7 @@ ApiResult<Action> read_json(ByteView name, ByteView body) {
     }
 }
 
-/// The queue's URL may be where the form was sent to.
+/// A client may post the form to the queue's URL instead of sending QueueUrl.
 void add_queue_of_path(json::object& fields, ByteView target) {
     const ByteView path = target.substr(0, target.find('?'));
     if (!fields.contains("QueueUrl") && path.size() > 1) fields["QueueUrl"] = path;
@@ -84,7 +84,7 @@ ApiResult<Action> read_form(ByteView name, json::object& fields, ByteView target
     return read_action(name, fields);
 }
 
-/// Of the whole request, for messages that have none of their own.
+/// Applies the request's trace header to the messages that have none of their own.
 void add_trace_header(const http::Request& request, ApiResult<Action>& action) {
     const Bytes trace(request.header("x-amzn-trace-id"));
     auto* const sending = action.has_value() ? std::get_if<SendMessages>(&*action) : nullptr;
@@ -142,23 +142,23 @@ http::Response write_answer(
     Protocol protocol, ByteView name, const Answer& answer, ByteView request_id) {
     http::Response response;
     response.headers.emplace_back("x-amzn-RequestId", request_id);
-    // It may repeat what the client said, which need not be a text.
-    ApiError told;
+    // The error's message may quote the client's input, which need not be valid text.
+    ApiError reported;
     if (answer.has_error())
-        told = {answer.error().code, log_text(answer.error().message, kErrorTextMax)};
-    if (protocol != Protocol::json && told == no_such_queue())
-        told.message = "The specified queue does not exist for this wsdl version.";
+        reported = {answer.error().code, log_text(answer.error().message, kErrorTextMax)};
+    if (protocol != Protocol::json && reported == no_such_queue())
+        reported.message = "The specified queue does not exist for this wsdl version.";
     if (protocol == Protocol::query_json) {
         response.content_type = "application/json";
-        response.body = answer.has_error() ? query_json_error(told, request_id)
+        response.body = answer.has_error() ? query_json_error(reported, request_id)
                                            : query_json_answer(name, *answer, request_id);
     } else if (protocol == Protocol::query) {
         response.content_type = "text/xml";
-        response.body = answer.has_error() ? xml_error(told, request_id)
+        response.body = answer.has_error() ? xml_error(reported, request_id)
                                            : xml_answer(name, *answer, request_id);
     } else {
         response.content_type = kJsonType;
-        response.body = answer.has_error() ? json_error(told) : json::serialize(*answer);
+        response.body = answer.has_error() ? json_error(reported) : json::serialize(*answer);
     }
     if (answer.has_value()) return response;
     const ErrorName& error = name_of(answer.error().code);

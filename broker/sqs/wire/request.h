@@ -1,5 +1,6 @@
-// What stands in an HTTP request to SQS, and the response that says how it went. Two protocols: JSON 1.0, whose header X-Amz-Target names the action,
-// and the older query protocol, forms that are answered in XML.
+// Reads HTTP requests to SQS, and writes their responses. There are two protocols: JSON 1.0, whose
+// header X-Amz-Target names the action, and the older query protocol, which has forms as requests
+// and XML as responses.
 #pragma once
 
 #include "broker/http/message.h"
@@ -15,17 +16,17 @@ enum class Protocol : std::uint8_t { json, query, query_json };
 
 struct ApiRequest {
     Protocol protocol = Protocol::json;
-    /// "SendMessage".
+    /// This is the action's name, such as "SendMessage".
     Bytes name;
     ApiResult<Action> action;
 };
 
 [[nodiscard]] ApiRequest read_request(const http::Request& request);
 
-/// What an action comes to: the fields of its answer, by their names in the JSON protocol.
+/// The outcome of an action: the fields of its response, with their names in the JSON protocol.
 using Answer = ApiResult<boost::json::object>;
 
-/// `name`: the action's. `request_id`: what the client may quote when it asks for help.
+/// `name` is the action's name. `request_id` identifies the request in a client's error reports.
 [[nodiscard]] http::Response write_answer(
     Protocol protocol, ByteView name, const Answer& answer, ByteView request_id);
 

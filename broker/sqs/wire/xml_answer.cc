@@ -15,11 +15,11 @@ namespace {
 
 constexpr const char* kXmlSpace = "http://queue.amazonaws.com/doc/2012-11-05/";
 
-/// A list or map stands as one element for each of its own, without one around them.
+/// A list or map becomes one element per entry, without an enclosing element.
 struct ElementRule {
     ByteView json_name;
     ByteView element;
-    /// Of a map's names.
+    /// For a map, this element holds an entry's key.
     ByteView key = {};
 };
 
@@ -48,7 +48,7 @@ void append_escaped(std::string& out, ByteView text) {
             case '"':
                 out += "&quot;";
                 break;
-            case '\r':  // a parser makes a line feed of the bare one
+            case '\r':  // A parser would turn a bare one into a line feed.
                 out += "&#13;";
                 break;
             default:
@@ -90,7 +90,7 @@ private:
             });
         const bool known = rule != std::end(kElementRules);
         if (const auto* const list = value.if_array()) {
-            // "Successful" of a batch, "Results" of ListMessageMoveTasks.
+            // The lists without a rule are "Successful" and ListMessageMoveTasks' "Results".
             const Bytes element_name =
                 known ? Bytes(rule->element) : fmt::format("{}ResultEntry", action_);
             for (const json::value& one : *list) element(element_name, [&] { content(one); });

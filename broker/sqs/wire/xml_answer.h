@@ -1,4 +1,5 @@
-// Answers of the query protocol: the fields that the JSON protocol has, in the XML of version 2012-11-05.
+// Writes responses of the query protocol: the JSON protocol's fields in the XML of version
+// 2012-11-05.
 #pragma once
 
 #include "broker/sqs/wire/api_error.h"
@@ -7,7 +8,7 @@
 
 namespace lvt::sqs {
 
-/// `name`: the action's.
+/// `name` is the action's name.
 [[nodiscard]] std::string xml_answer(
     ByteView name, const boost::json::object& fields, ByteView request_id);
 [[nodiscard]] std::string xml_error(const ApiError& error, ByteView request_id);
