@@ -1,10 +1,11 @@
-// floor: what no broker can leave out, and nothing else. bench/compare puts it beside brokers.
+// floor does only the work that no broker can avoid. bench/compare uses it as a lower bound.
 //
-//     floor PORT FILE
+//   floor PORT FILE
 //
-// One thread moves the messages of one producer to one consumer: the same octets as a broker, in as few system calls. What a confirm waits
-// for is appended to FILE, which was written to before, and synced. There are no queues, rights, limits or errors; clients are
-// trusted. A stranger to AMQP who connects can crash it, so it listens on 127.0.0.1 alone.
+// One thread moves the messages of one producer to one consumer. It sends the same bytes as a
+// broker, in as few system calls as possible. Before a confirm, persistent messages are written to
+// the preallocated FILE and synced. There are no queues, permissions, limits or errors. A client
+// that sends invalid AMQP can crash it, so it listens only on 127.0.0.1.
 #include "broker/session/session_options.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
@@ -34,11 +35,11 @@ using namespace lvt;
 constexpr std::size_t kKiB = 1024;
 constexpr std::size_t kReadBytes = 128 * kKiB;
 constexpr std::size_t kFirstBufferBytes = 16 * kKiB;
-/// The largest message, and what waits for the consumer beside it.
+/// The buffer fits the largest message, together with those that wait for the consumer.
 constexpr std::size_t kBufferBytes = 8 * kKiB * kKiB;
-/// While more wait for the consumer, the producer is not read.
+/// The producer is not read while more bytes than this wait for the consumer.
 constexpr std::size_t kWaitingMax = 256 * kKiB;
-/// From this size on contents are sent from where they were received.
+/// Contents of this size or more are sent from the receive buffer, without a copy.
 constexpr std::size_t kSharedFrom = 16 * kKiB;
 constexpr std::size_t kSendBytes = 256 * kKiB;
 constexpr std::size_t kSendPieces = 64;
@@ -52,7 +53,7 @@ constexpr std::uint32_t kPublish =
     key_of(amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId);
 constexpr std::uint32_t kAck = key_of(amqp::BasicAck::kClassId, amqp::BasicAck::kMethodId);
 
-/// Where confirmed messages go, over and over.
+/// A file to which confirmed messages are written. It wraps around at its end.
 class SyncedFile {
 public:
     explicit SyncedFile(const char* path)
@@ -61,25 +62,25 @@ public:
         for (std::size_t at = 0; at < kFileBytes; at += zeros.size()) put(zeros, at);
         ASSERT(::fsync(file_.get()) == 0);
     }
-    void append(ByteView octets) {
-        if (end_ + octets.size() > kFileBytes) end_ = 0;
-        put(octets, end_);
-        end_ += octets.size();
+    void append(ByteView bytes) {
+        if (end_ + bytes.size() > kFileBytes) end_ = 0;
+        put(bytes, end_);
+        end_ += bytes.size();
         ASSERT(::fdatasync(file_.get()) == 0);
     }
 
 private:
-    void put(ByteView octets, std::size_t at) const {
+    void put(ByteView bytes, std::size_t at) const {
         const ssize_t written =
-            ::pwrite(file_.get(), octets.data(), octets.size(), static_cast<off_t>(at));
-        ASSERT(written == static_cast<ssize_t>(octets.size()));
+            ::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(at));
+        ASSERT(written == static_cast<ssize_t>(bytes.size()));
     }
 
     OwnedFd file_;
     std::size_t end_ = 0;
 };
 
-/// What one system call sends: octets of its own, and others where they lie.
+/// Collects the output of one system call: copied bytes, and references to other buffers.
 class Output {
 public:
     char* reserve() { return own_.get() + own_bytes_; }
@@ -87,49 +88,50 @@ public:
         add({own_.get() + own_bytes_, size});
         own_bytes_ += size;
     }
-    void append(ByteView octets) {
-        std::memcpy(reserve(), octets.data(), octets.size());
-        commit(octets.size());
+    void append(ByteView bytes) {
+        std::memcpy(reserve(), bytes.data(), bytes.size());
+        commit(bytes.size());
     }
-    void add(ByteView octets) {
-        bytes_ += octets.size();
-        char* const begin = const_cast<char*>(octets.data());
+    void add(ByteView bytes) {
+        bytes_ += bytes.size();
+        char* const begin = const_cast<char*>(bytes.data());
         if (!pieces_.empty()) {
             iovec& last = pieces_.back();
             if (static_cast<char*>(last.iov_base) + last.iov_len == begin) {
-                last.iov_len += octets.size();
+                last.iov_len += bytes.size();
                 return;
             }
         }
-        pieces_.push_back({begin, octets.size()});
+        pieces_.push_back({begin, bytes.size()});
     }
     bool full() const { return bytes_ >= kSendBytes || pieces_.size() + 2 > kSendPieces; }
-    /// Waits until the socket has taken all.
+    /// Blocks until the socket has accepted all output.
     void send(int socket) {
         if (bytes_ == 0) return;
         msghdr message{};
         message.msg_iov = pieces_.data();
         message.msg_iovlen = pieces_.size();
-        // A blocking socket takes all, unless the client has gone.
+        // A blocking socket accepts everything, unless the client has disconnected.
         (void)::sendmsg(socket, &message, MSG_NOSIGNAL);
         pieces_.clear();
         own_bytes_ = bytes_ = 0;
     }
 
 private:
-    /// Room for a message behind the last one that was not too much.
+    /// The buffer has space for one more message when it is just below kSendBytes.
     std::unique_ptr<char[]> own_{new char[kSendBytes + 2 * kSharedFrom]};
     std::size_t own_bytes_ = 0;
     std::size_t bytes_ = 0;
     std::vector<iovec> pieces_;
 };
 
-/// A publish whose frames have all come. Offsets in its connection's input.
+/// A publish whose frames have all arrived. The fields are offsets into its connection's input.
 struct Message {
     std::size_t begin = 0;
     std::size_t content = 0;
     std::size_t end = 0;
-    /// Exchange and routing key as short strings: basic.publish and basic.deliver have them in the same order.
+    /// These locate the exchange and routing key as short strings, which basic.publish and
+    /// basic.deliver have in the same order.
     std::size_t route = 0;
     std::size_t route_bytes = 0;
     bool persistent = false;
@@ -142,7 +144,7 @@ struct Message {
     }
 };
 
-/// What a method of a client is answered with, if anything.
+/// Returns the reply to a client's method, if it has one.
 struct Answer {
     using Method = std::optional<amqp::Method>;
     Method operator()(const amqp::ConnectionStartOk&) const {
@@ -171,16 +173,16 @@ struct Answer {
 
 struct Connection {
     OwnedFd socket;
-    std::unique_ptr<char[]> octets{new char[kFirstBufferBytes]};
+    std::unique_ptr<char[]> bytes{new char[kFirstBufferBytes]};
     std::size_t capacity = kFirstBufferBytes;
-    /// Up to here its frames were looked at.
+    /// The frames before this offset have been handled.
     std::size_t taken = 0;
     std::size_t end = 0;
     bool greeted = false;
 
     bool confirms = false;
     std::uint64_t published = 0;
-    /// For the consumer.
+    /// These messages wait for the consumer.
     std::deque<Message> waiting;
 
     std::uint32_t prefetch = 0;
@@ -189,33 +191,33 @@ struct Connection {
     std::uint64_t acked = 0;
 
     bool has_credit() const { return no_ack || prefetch == 0 || sent - acked < prefetch; }
-    /// What stands before is needed no more.
+    /// Returns the offset before which the input is not needed any more.
     std::size_t begin() const { return waiting.empty() ? taken : waiting.front().begin; }
 };
 
 std::uint32_t number_at(const char* at) { return load_big_endian<std::uint32_t>(at); }
 
-/// The size of the frame at `at`, or nothing where not all of it has come.
+/// Returns the size of the frame at `at`, or 0 if it is incomplete.
 std::size_t frame_at(const Connection& from, std::size_t at) {
     if (from.end - at < amqp::kFrameOverheadBytes) return 0;
-    const std::size_t size = number_at(from.octets.get() + at + 3) + amqp::kFrameOverheadBytes;
+    const std::size_t size = number_at(from.bytes.get() + at + 3) + amqp::kFrameOverheadBytes;
     return from.end - at < size ? 0 : size;
 }
 
-/// The whole publish at `at`, if its method is there and all has come.
+/// Returns the publish whose method frame is at `at`, or nothing if it is incomplete.
 std::optional<Message> publish_at(const Connection& from, std::size_t at) {
-    const char* const octets = from.octets.get();
+    const char* const bytes = from.bytes.get();
     const std::size_t method = frame_at(from, at);
     const std::size_t header = method ? frame_at(from, at + method) : 0;
     if (!header) return std::nullopt;
     Message message;
     message.begin = at;
-    // Behind the ids comes a reserved number, behind the names an octet of flags.
+    // A reserved number follows the method's IDs, and a byte of flags follows the names.
     message.route = at + amqp::kFrameHeaderBytes + 6;
     message.route_bytes = method - amqp::kFrameOverheadBytes - 7;
     message.content = at + method;
     message.end = message.content + header;
-    const char* const payload = octets + message.content + amqp::kFrameHeaderBytes;
+    const char* const payload = bytes + message.content + amqp::kFrameHeaderBytes;
     message.persistent = static_cast<std::uint8_t>(payload[amqp::kContentHeaderBytes]) == 0x10;
     for (std::size_t left = load_big_endian<std::uint64_t>(payload + 4); left > 0;) {
         const std::size_t body = frame_at(from, message.end);
@@ -232,7 +234,7 @@ public:
         listener_ = OwnedFd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
         const int on = 1;
         ::setsockopt(listener_.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-        // Accepted sockets inherit it.
+        // Accepted sockets inherit this option.
         ::setsockopt(listener_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
         sockaddr_in address{};
         address.sin_family = AF_INET;
@@ -267,25 +269,25 @@ private:
     }
 
     void receive(Connection& from) {
-        make_room(from);
-        char* const to = from.octets.get() + from.end;
+        compact_input(from);
+        char* const to = from.bytes.get() + from.end;
         const ssize_t got =
             ::recv(from.socket.get(), to, std::min(kReadBytes, from.capacity - from.end), 0);
         if (got <= 0) {
-            // What it has published may wait for the consumer still.
+            // The connection's messages may still wait for the consumer.
             if (consumer_ == &from) consumer_ = nullptr;
             from.socket = OwnedFd();
             return;
         }
         from.end += static_cast<std::size_t>(got);
-        take(from);
+        handle_frames(from);
         if (producer_) deliver(*producer_);
     }
 
-    static void make_room(Connection& of) {
+    static void compact_input(Connection& of) {
         const std::size_t begin = of.begin();
         const std::size_t used = of.end - begin;
-        // Little memory, used again soon, stays near the processor.
+        // Reusing the start of the buffer keeps it in the processor's cache.
         const bool far = begin > 4 * kReadBytes && used < kReadBytes;
         if (used > 0 && of.end < of.capacity && !far) return;
         std::unique_ptr<char[]> larger;
@@ -293,14 +295,14 @@ private:
             larger.reset(new char[kBufferBytes]);
             of.capacity = kBufferBytes;
         }
-        std::memmove(larger ? larger.get() : of.octets.get(), of.octets.get() + begin, used);
-        if (larger) of.octets = std::move(larger);
+        std::memmove(larger ? larger.get() : of.bytes.get(), of.bytes.get() + begin, used);
+        if (larger) of.bytes = std::move(larger);
         for (Message& one : of.waiting) one.move_by(begin);
         of.taken -= begin;
         of.end = used;
     }
 
-    void take(Connection& from) {
+    void handle_frames(Connection& from) {
         if (!from.greeted) {
             if (from.end < amqp::kProtocolHeader.size()) return;
             from.greeted = true;
@@ -311,7 +313,7 @@ private:
         const std::uint64_t published = from.published;
         bool to_sync = false;
         while (const std::size_t size = frame_at(from, from.taken)) {
-            const char* const frame = from.octets.get() + from.taken;
+            const char* const frame = from.bytes.get() + from.taken;
             const ByteView payload(
                 frame + amqp::kFrameHeaderBytes, size - amqp::kFrameOverheadBytes);
             const std::uint32_t key = number_at(payload.data());
@@ -338,7 +340,7 @@ private:
     }
 
     void confirm(Connection& from, std::size_t first, bool to_sync) {
-        if (to_sync) file_.append({from.octets.get() + first, from.taken - first});
+        if (to_sync) file_.append({from.bytes.get() + first, from.taken - first});
         amqp::put_ack_frame(output_.reserve(), 1, from.published, true);
         output_.commit(amqp::kAckFrameBytes);
     }
@@ -352,17 +354,17 @@ private:
         if (!consumer_) return;
         while (!from.waiting.empty() && consumer_->has_credit()) {
             const Message& message = from.waiting.front();
-            const char* const octets = from.octets.get();
-            const std::size_t exchange = static_cast<std::uint8_t>(octets[message.route]);
-            const char* const key = octets + message.route + 1 + exchange;
+            const char* const bytes = from.bytes.get();
+            const std::size_t exchange = static_cast<std::uint8_t>(bytes[message.route]);
+            const char* const key = bytes + message.route + 1 + exchange;
             prefix_.put(
                 output_.reserve(),
                 ++consumer_->sent,
                 false,
-                {octets + message.route + 1, exchange},
+                {bytes + message.route + 1, exchange},
                 {key + 1, message.route_bytes - exchange - 2});
             output_.commit(prefix_.frame_bytes(exchange, message.route_bytes - exchange - 2));
-            const ByteView content(octets + message.content, message.end - message.content);
+            const ByteView content(bytes + message.content, message.end - message.content);
             if (content.size() < kSharedFrom)
                 output_.append(content);
             else
@@ -373,7 +375,7 @@ private:
         output_.send(consumer_->socket.get());
     }
 
-    void say(std::uint16_t channel, const amqp::Method& method) {
+    void send_method(std::uint16_t channel, const amqp::Method& method) {
         Bytes frame;
         amqp::encode_method_frame(frame, channel, method);
         output_.append(frame);
@@ -382,7 +384,7 @@ private:
     void answer(Connection& to, std::uint16_t channel, ByteView payload) {
         const auto method = amqp::decode_method(payload);
         ASSERT(method.has_value());
-        if (const auto answer = std::visit(Answer{}, *method)) say(channel, *answer);
+        if (const auto answer = std::visit(Answer{}, *method)) send_method(channel, *answer);
         if (std::holds_alternative<amqp::ConfirmSelect>(*method)) to.confirms = true;
         if (const auto* const qos = std::get_if<amqp::BasicQos>(&*method))
             to.prefetch = qos->prefetch_count;
@@ -398,7 +400,7 @@ private:
     const Bytes start_ = broker::connection_start({}, false, false);
     const amqp::DeliverPrefix prefix_{1, kConsumerTag};
     std::vector<std::shared_ptr<Connection>> connections_;
-    /// The last one that published; it may have gone.
+    /// This connection published last. It may have been closed since.
     std::shared_ptr<Connection> producer_;
     Connection* consumer_ = nullptr;
 };

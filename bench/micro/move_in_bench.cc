@@ -1,4 +1,4 @@
-// What the metadata leader spends each second on looking for queues that are to be replicated.
+// Measures the metadata leader's check, once per second, for queues that are due to be replicated.
 #include "broker/core/replication/queue_migration.h"
 
 #include <benchmark/benchmark.h>
@@ -6,7 +6,8 @@
 namespace lvt::broker {
 namespace {
 
-/// Arguments: how many durable classic queues there are, of which no policy wants copies; 1 where one has changed since the last look.
+/// The first argument is the number of durable classic queues, none of which a policy replicates.
+/// The second one is 1 if a queue changes between two checks.
 void BM_LookForOldQueues(benchmark::State& state) {
     Topology topology;
     (void)topology.apply(PutVhost{"/"});
