@@ -144,13 +144,19 @@ Result<void> RocksStore::load_queues(StateSnapshot& snapshot) {
 
 Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
     LVT_TRY(open_directory());
+    LVT_TRY(repair_current());
     const Result<bool> cold = ChunkDb::exists(fs_, options_.dir / "store");
     if (cold.has_error()) return cold.error();
     if (*cold) {
         LVT_TRY(open_or_repair_cold());
         (void)ballast_.count_data(cold_bytes());
         Result<std::optional<StateSnapshot>> snapshot = load_cold();
-        if (snapshot.has_error()) return std::move(snapshot).error();
+        if (snapshot.has_error()) {
+            Error error = std::move(snapshot).error();
+            if (error.kind == ErrorKind::corrupt)
+                error.message += "; restore the data directory from a copy";
+            return error;
+        }
         if (*snapshot) LVT_TRY(visitor.on_snapshot(std::move(**snapshot)));
     }
     return replay(visitor);

@@ -104,6 +104,8 @@ private:
     Result<void> compact(ChunkDb::Space space, ByteView lower, ByteView upper);
 
     // rocks_store_damage.cc
+    /// Writes RocksDB's file CURRENT again if it is damaged and only one manifest can be meant.
+    Result<void> repair_current();
     Result<void> open_or_repair_cold();
     void start_checker();
     /// See StoreChecker::Parts::read_journal.

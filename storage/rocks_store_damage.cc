@@ -1,9 +1,12 @@
 // How RocksStore finds, reports and repairs damage.
+#include "storage/durable_file.h"
 #include "storage/rocks_store.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string>
+#include <vector>
 
 namespace lvt::storage {
 namespace {
@@ -71,6 +74,29 @@ StoreHealth RocksStore::health() const {
 
 bool RocksStore::release_reserve() { return give_ballast(kReserveReleasedBytes, 0); }
 
+Result<void> RocksStore::repair_current() {
+    const Path directory = options_.dir / "store";
+    const Result<std::vector<std::string>> names = fs_.list(directory);
+    if (names.has_error()) return {};
+    const auto is_manifest = [](const std::string& name) { return name.starts_with("MANIFEST-"); };
+    const auto is_table = [](const std::string& name) { return name.ends_with(".sst"); };
+    // Without a table, a crash may have interrupted the creation of the database.
+    if (std::ranges::count_if(*names, is_manifest) != 1 || std::ranges::none_of(*names, is_table))
+        return {};
+    const std::string expected = *std::ranges::find_if(*names, is_manifest) + "\n";
+    const Path path = directory / "CURRENT";
+    if (std::ranges::find(*names, "CURRENT") != names->end()) {
+        const Result<std::unique_ptr<File>> file = fs_.open(path, OpenMode::read);
+        if (file.has_error()) return file.error();
+        std::string found(expected.size() + 1, '\0');
+        const Result<std::size_t> size = (*file)->read(0, found.data(), found.size());
+        if (size.has_error()) return size.error();
+        if (found.substr(0, *size) == expected) return {};
+    }
+    log_.log(LogLevel::warning, "{} was damaged and is written again", path.string());
+    return with_room([&] { return store_file(fs_, path, expected); });
+}
+
 Result<void> RocksStore::open_or_repair_cold() {
     Result<void> opened = with_room([this] { return open_cold(); });
     const Path permission = options_.dir / kTableLossPermission;
@@ -87,7 +113,12 @@ Result<void> RocksStore::open_or_repair_cold() {
                     opened.error().message,
                     permission.string())};
         }
-        LVT_TRY(with_room([this] { return open_cold(true); }));
+        opened = with_room([this] { return open_cold(true); });
+        if (opened.has_error()) {
+            return Error{
+                opened.error().kind,
+                opened.error().message + "; restore the data directory from a copy"};
+        }
         LVT_TRY(db_->repair());
         cold_ = nullptr;
         db_.reset();

@@ -275,6 +275,14 @@ TEST_P(TableRepairTest, LosesOnlyTheDamagedBlocks) {
     for (const Path& table : db->tables()) EXPECT_TRUE(check_table(table).has_value());
 }
 
+TEST_F(StoreDamage, ALostPointerToTheManifestCostsNothing) {
+    write(1, 0);
+    files::remove(options_.dir / "store" / "CURRENT");
+    InspectedStore store(options_);
+    ASSERT_TRUE(store.open().has_value());
+    EXPECT_EQ(store.read_all(expected_).missing, 0u);
+}
+
 TEST_F(StoreDamage, AMissingTableNeedsTheOperatorsPermission) {
     write(1, 0);
     files::remove(largest_table());
