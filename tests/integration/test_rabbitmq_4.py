@@ -26,8 +26,8 @@ class Case(ManagementCase):
     durable = True
 
     def ctl(self, *words, code=0):
-        done = subprocess.run([LEVERET, "ctl", "--data-dir", str(self.broker.data_dir), "-q", *words],
-                              capture_output=True, text=True, check=False)
+        command = [LEVERET, "ctl", "--data-dir", str(self.broker.data_dir), "-q", *words]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
         self.assertEqual(code, done.returncode, done.stderr)
         return done.stdout + done.stderr
 
@@ -46,7 +46,8 @@ class Definitions(Case):
             self.assertRegex(line, "federat|shovel|stream")
         self.restart()
         again = self.get("/definitions")
-        for kind in ("exchanges", "queues", "bindings", "policies", "parameters", "topic_permissions"):
+        for kind in ("exchanges", "queues", "bindings", "policies", "parameters",
+                     "topic_permissions"):
             wanted = [one for one in export[kind]
                       if "federat" not in json.dumps(one) and one.get("name") != "amq.rabbitmq.log"]
             self.assertTrue(wanted, kind)
@@ -117,7 +118,8 @@ class Keys(Case):
         self.add_user("nameless")
         self.restart("rabbitmq_compatibility=4.2", "anonymous_login_user=nameless",
                      "anonymous_login_pass=pw")
-        parameters = pika.ConnectionParameters("127.0.0.1", self.broker.port, credentials=Anonymous())
+        parameters = pika.ConnectionParameters("127.0.0.1", self.broker.port,
+                                               credentials=Anonymous())
         with pika.BlockingConnection(parameters):
             self.assertEqual(["nameless"], [one["user"] for one in self.get("/connections")])
         self.restart("rabbitmq_compatibility=4.2", "anonymous_login_user=none")
