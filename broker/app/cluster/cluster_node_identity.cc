@@ -1,5 +1,6 @@
 // Keeps two processes from acting as one member, which copies of a data directory make possible.
 #include "broker/app/cluster/cluster_node.h"
+#include "broker/app/cluster/version_gate.h"
 #include "broker/app/node/set_aside.h"
 #include "broker/net/io/socket_address.h"
 
@@ -35,11 +36,14 @@ void ClusterServer::Node::probe_previous_address() {
         return;
     probe_ = now_ms() + kProbeTimeoutMs;
     // The greeting names the previous start, so it is no news to a member that has the address now.
+    cluster::Hello hello;
+    // A member ignores a greeting that looks like one of an earlier version.
+    hello.facts = VersionGate::level_notice();
     transport_->send(
         predecessor_->host,
         predecessor_->port,
         cluster::FrameType::formation,
-        cluster::encode_formation({*predecessor_, cluster::Hello{}}));
+        cluster::encode_formation({*predecessor_, std::move(hello)}));
 }
 
 bool ClusterServer::Node::awaits_probe() {
