@@ -19,7 +19,8 @@ NEEDS = {"docker", "kubectl", "systemd", "build", "cluster"}
 SERVE = "leveret serve "
 TOOLS = str(ROOT / "build/tools/usr/bin")
 # What pages name, and a test has elsewhere.
-PLACES = ("/var/lib/leveret", "/etc/leveret", "/backup")
+PLACES = ("/var/lib/leveret", "/var/lib/leveret-backups", "/etc/leveret",
+          "/backup")
 
 
 class Block(NamedTuple):
@@ -78,11 +79,11 @@ class Reader:
         words = iter(arguments)
         for word in words:
             if word == "--data-dir":
-                data = next(words)
+                data = str(self.directory / next(words))
             elif word == "--set":
                 key, _, value = next(words).partition("=")
                 settings[key] = value
-            elif word != "--detached":
+            elif word not in ("--detached", "--isolated"):
                 raise ValueError(f"leveret serve {word}")
         self.stop(data)
         called = settings.pop("listeners.tcp.default").split(":")[-1]
@@ -114,7 +115,8 @@ class Reader:
     def here(self, text):
         """The same with this machine's places and ports."""
         for place in PLACES:
-            text = re.sub(r"(?<![\w.])" + place, self.place(place), text)
+            text = re.sub(rf"(?<![\w.]){place}(?![\w-])", self.place(place),
+                          text)
         text = text.replace("old.example:5672", "127.0.0.1:5673")
         for called, port in self.ports.items():
             text = re.sub(rf"(localhost|127\.0\.0\.1):{called}\b",

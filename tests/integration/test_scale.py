@@ -11,6 +11,7 @@ import unittest
 import leveret_broker
 import raw_amqp
 import scale_client
+from cluster_nodes import OperateCase, await_true
 from counting_proxy import CountingProxy
 from leveret_broker import BrokerCase, needs_own_broker
 
@@ -57,7 +58,7 @@ class Scale(ScaleCase):
         per_message = proxy.deliveries / 5000
         print(f"{handlers} handler(s): {per_message:.2f} deliveries a message, {rate:.0f}/s, "
               f"{proxy.connections} connections")
-        # 1.85 on a quiet machine (docs/scale.md); a machine that is busy elsewhere delays the acks, and costs more.
+        # It is below 2 on a quiet machine. A busy one delays the acks, which costs more.
         self.assertLessEqual(per_message, 10)
         return numbers
 
@@ -217,6 +218,28 @@ class Failover(ScaleCase):
         self.broker.kill()
         scale_client.send_messages(urls, self.name, scale_client.messages([2, 3]))
         self.assertEqual(2, scale_client.queue_size(second.kombu_url, self.name))
+
+
+@needs_own_broker
+class ThreeNodes(OperateCase):
+    def test_the_queue_survives_its_leader(self):
+        """Follows docs/scale.md: a list of URLs, and a cluster with default settings."""
+        nodes = self.cluster(replicate=None).nodes
+        urls = ";".join(node.broker.kombu_url for node in nodes)
+        scale_client.send_messages(urls, "commands", scale_client.messages(range(20)))
+        self.ctl(nodes[0], "await_online_quorum_plus_one")
+        numbers = []
+
+        def process(payload):
+            numbers.append(payload["body"]["number"])
+            return True
+
+        scale_client.receive_messages(urls, "commands", process)
+        nodes[0].broker.kill()
+        scale_client.send_messages(urls, "commands", scale_client.messages(range(20, 30)))
+        await_true(lambda: scale_client.receive_messages(urls, "commands", process) and
+                   len(numbers) >= 30, lambda: f"received {numbers}")
+        self.assertEqual(list(range(30)), numbers)
 
 
 class Kombu46(BrokerCase):
