@@ -1,11 +1,12 @@
-"""docs/backup-and-restore.md: a lost node of a cluster, and its messages."""
+"""docs/backup-and-restore.md: restoring a lost node, and a whole cluster."""
 
 import unittest
 
 import pika
 
-from cluster_nodes import OperateCase, await_true, connect
-from leveret_broker import Broker, needs_own_broker
+from cluster_nodes import Cluster, OperateCase, await_true, connect
+from leveret_broker import ROOT, Broker, needs_own_broker
+from manual_blocks import Reader, blocks
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
@@ -44,6 +45,39 @@ class RestoreTest(OperateCase):
         found = [channel.basic_get("orders", auto_ack=True)[2]
                  for _ in range(5)]
         self.assertEqual([b"%d" % number for number in range(5)], found)
+
+    def test_the_manuals_commands_restore_a_whole_cluster(self):
+        reader = Reader(self.directory / "machine")
+        self.addCleanup(reader.stop_all)
+        bodies = [b"%d" % number for number in range(5)]
+        old = self.cluster(replicate="durable")
+        channel = connect(old.nodes[0]).channel()
+        channel.confirm_delivery()
+        channel.queue_declare("orders", durable=True)
+        for body in bodies:
+            channel.basic_publish("", "orders", body, PERSISTENT)
+        self.ctl(old.nodes[1], "backup", reader.place("/var/lib/leveret-backups/monday"))
+        old.kill()
+
+        (self.directory / "new").mkdir()
+        new = Cluster(self.directory / "new", 3, 3, replicate="durable")
+        self.addCleanup(new.close)
+        new.start()
+        new.await_members(3)
+        new.await_ready()
+        first, second, _ = new.nodes
+        data = reader.directory / "var/lib/leveret"
+        data.rmdir()
+        data.symlink_to(first.data)
+        commands, = [block.text for block in blocks("sh", of=ROOT / "docs/backup-and-restore.md")
+                     if block.needs == "cluster" and "import_definitions" in block.text]
+        reader.type(commands)
+
+        self.ctl(first, "await_online_quorum_plus_one")
+        first.broker.kill()
+        channel = connect(second).channel()
+        found = [channel.basic_get("orders", auto_ack=True)[2] for _ in range(6)]
+        self.assertEqual([*bodies, None], found)
 
 
 if __name__ == "__main__":
