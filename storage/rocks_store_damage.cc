@@ -113,16 +113,19 @@ Result<void> RocksStore::open_or_repair_cold() {
                     opened.error().message,
                     permission.string())};
         }
-        opened = with_room([this] { return open_cold(true); });
+        opened = [this]() -> Result<void> {
+            LVT_TRY(with_room([this] { return open_cold(true); }));
+            LVT_TRY(db_->repair());
+            cold_ = nullptr;
+            db_.reset();
+            return with_room([this] { return open_cold(); });
+        }();
+        // No repair can replace the manifest, the definitions or the state of the queues.
         if (opened.has_error()) {
             return Error{
                 opened.error().kind,
                 opened.error().message + "; restore the data directory from a copy"};
         }
-        LVT_TRY(db_->repair());
-        cold_ = nullptr;
-        db_.reset();
-        LVT_TRY(with_room([this] { return open_cold(); }));
     }
     return *permitted ? fs_.remove(permission) : Result<void>();
 }
