@@ -69,6 +69,7 @@ class RestoreTest(OperateCase):
         data = reader.directory / "var/lib/leveret"
         data.rmdir()
         data.symlink_to(first.data)
+        reader.ports["5672"] = first.broker.port
         commands, = [block.text for block in blocks("sh", of=ROOT / "docs/backup-and-restore.md")
                      if block.needs == "cluster" and "import_definitions" in block.text]
         reader.type(commands)
