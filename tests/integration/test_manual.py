@@ -9,6 +9,7 @@ import tempfile
 import types
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import pika
 import yaml
@@ -26,6 +27,17 @@ WRITE = "tests/integration/manual_reference.py --write makes it anew"
 def in_backticks(*pages):
     text = "".join(page.read_text() for page in pages)
     return set(re.findall(r"`([^`\n]+)`", text))
+
+
+def shown_python(page):
+    """Runs the page's Python blocks, with fixtures as plain functions."""
+    module = types.ModuleType("shown")
+    pytest = types.ModuleType("pytest")
+    pytest.fixture = lambda function=None, **_: function or pytest.fixture
+    with mock.patch.dict(sys.modules, pytest=pytest):
+        for block in blocks("python", of=page):
+            exec(block.text, vars(module))
+    return module
 
 
 @needs_own_broker
@@ -101,24 +113,28 @@ class ManualTest(unittest.TestCase):
             with self.subTest(page=block.page.name):
                 yaml.safe_load(block.text)
 
+    def test_retry_is_shortened(self):
+        settings = shown_python(DOCS / "embedding.md").leveret_settings()
+        broker = leveret_broker.Broker(
+            settings=[f"{key}={value}" for key, value in settings.items()])
+        self.addCleanup(broker.start().stop)
+        with pika.BlockingConnection(
+                pika.URLParameters(broker.url)) as connection:
+            channel = connection.channel()
+            channel.queue_declare("jobs")
+            channel.queue_declare("jobs.retry", arguments={
+                "x-message-ttl": 300_000, "x-dead-letter-exchange": "",
+                "x-dead-letter-routing-key": "jobs"})
+            channel.basic_publish("", "jobs.retry", b"again")
+            _, _, body = next(channel.consume("jobs", inactivity_timeout=200))
+            self.assertEqual(b"again", body)
+
     def test_pytest_fixture(self):
-        code, = blocks("python", of=DOCS / "embedding.md")
-        module = types.ModuleType("shown")
-        pytest = types.ModuleType("pytest")
-        pytest.fixture = lambda function: function
-        before = sys.modules.get("pytest")
-        sys.modules["pytest"] = pytest
+        """It also serves the README's test."""
         os.environ["LEVERET"] = LEVERET
-        try:
-            exec(code.text, vars(module))
-        finally:
-            del sys.modules["pytest"]
-            if before:
-                sys.modules["pytest"] = before
-        fixture = module.amqp_url()
+        fixture = shown_python(DOCS / "embedding.md").amqp_url()
         url = next(fixture)
-        with pika.BlockingConnection(pika.URLParameters(url)) as connection:
-            connection.channel().queue_declare("tasks")
+        shown_python(ROOT / "README.md").test_order_is_queued(url)
         with self.assertRaises(StopIteration):
             next(fixture)
         with self.assertRaises(pika.exceptions.AMQPConnectionError):
