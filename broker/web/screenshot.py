@@ -7,6 +7,7 @@ the first screen in Chromium. LEVERET names the binary; the default is build/rel
 
 import argparse
 import contextlib
+import faulthandler
 import importlib
 import math
 import sys
@@ -16,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-WIDTH, HEIGHT = 1200, 800
+WIDTH, HEIGHT = 1200, 890
 TICK_S = 0.25
 # Each queue has its mean publish rate and its highest consume rate, in messages per second.
 TRAFFIC = {
@@ -56,7 +57,7 @@ def run_shop(connection: Any, seconds: float) -> None:
     workers = [Worker(connection, queue, rate) for queue, (_, rate) in TRAFFIC.items() if rate]
     began = time.monotonic()
     for tick in range(round(seconds / TICK_S)):
-        wave = 1 + 0.6 * math.sin(tick * TICK_S / 12)
+        wave = 1 + 0.4 * math.sin(tick * TICK_S / 24)
         for queue, (rate, _) in TRAFFIC.items():
             for _ in range(round(rate * wave * TICK_S)):
                 channel.basic_publish("", queue, b'{"id": 17}')
@@ -68,8 +69,10 @@ def run_shop(connection: Any, seconds: float) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--output", type=Path, default=ROOT / "docs/web-page.png")
-    parser.add_argument("--seconds", type=float, default=180, help="duration of the traffic")
+    parser.add_argument("--seconds", type=float, default=600, help="the charts show 600")
     options = parser.parse_args()
+    # The watchdog of the tests' module would end a run of this length.
+    faulthandler.cancel_dump_traceback_later()
     with contextlib.ExitStack() as cleanup:
         browser = browsers.Browser(types.SimpleNamespace(addCleanup=cleanup.callback))
         browser.driver.set_window_size(WIDTH, HEIGHT)

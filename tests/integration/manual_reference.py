@@ -18,7 +18,7 @@ DOCS = ROOT / "docs"
 MARK = re.compile(
     r"(<!-- generated: ([\w ]+) -->\n)(.*?)(<!-- end -->)", re.S)
 WHO = {
-    "open": "everybody, without a login",
+    "open": "none; no login",
     "manager": "`management`",
     "vhost": "`management`, in the virtual host",
     "visible_vhost": "`management`, in the virtual host",
@@ -54,11 +54,16 @@ def routes():
 
 def route_rows(old):
     words = dict(re.findall(r"^\| `([^`]+)` \|.*\| ([^|]*?) ?\|$", old, re.M))
-    yield "| path below `/api` | methods | tag of the user | |"
+    yield "| path below `/api` | methods | required tag | notes |"
     yield "|---|---|---|---|"
+    paths = {}
     for (path, who), verbs in sorted(routes().items()):
-        yield (f"| `{path}` | {' '.join(verbs)} | {who} | "
-               f"{words.get(path, '')} |")
+        paths.setdefault(path, {})[who] = " ".join(verbs)
+    for path, access in paths.items():
+        tags = [who if len(access) == 1 else f"{verbs}: {who}"
+                for who, verbs in access.items()]
+        yield (f"| `{path}` | {' '.join(access.values())} | "
+               f"{'; '.join(tags)} | {words.get(path, '')} |")
 
 
 def idle_keys():
