@@ -44,7 +44,7 @@ constexpr AttributeRule kAttributeRules[] = {
     {"RedriveAllowPolicy", Kind::redrive_allow},
     {"Policy", Kind::policy},
     // It is stored for templates that compare it, and has Amazon's default. It encrypts nothing.
-    {"SqsManagedSseEnabled", Kind::flag, "true"},
+    {"SqsManagedSseEnabled", Kind::flag, "false"},
     {"KmsMasterKeyId", Kind::unsupported},
     {"KmsDataKeyReusePeriodSeconds", Kind::unsupported, "300"},
 };

@@ -34,7 +34,7 @@ TEST_F(QueueAttributesTest, AllOfThem) {
             {"ReceiveMessageWaitTimeSeconds", "0"},
             {"MessageRetentionPeriod", "345600"},
             {"MaximumMessageSize", "1048576"},
-            {"SqsManagedSseEnabled", "true"},
+            {"SqsManagedSseEnabled", "false"},
             {"ApproximateNumberOfMessages", "0"},
             {"ApproximateNumberOfMessagesNotVisible", "0"},
             {"ApproximateNumberOfMessagesDelayed", "0"},
@@ -92,8 +92,8 @@ TEST_F(QueueAttributesTest, ChangesAtOnceDoNotUndoEachOther) {
 
 // Terraform sets it, and waits until it reads the same.
 TEST_F(QueueAttributesTest, AFlagForEncryptionIsKept) {
-    create("q", {{"SqsManagedSseEnabled", "false"}});
-    EXPECT_EQ(attribute("q", "SqsManagedSseEnabled"), "false");
+    create("q", {{"SqsManagedSseEnabled", "true"}});
+    EXPECT_EQ(attribute("q", "SqsManagedSseEnabled"), "true");
 }
 
 class CreatingQueuesTest : public EndpointTest {
