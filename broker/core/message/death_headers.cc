@@ -19,7 +19,7 @@ namespace {
 
 constexpr ByteView kRejected = "rejected";
 constexpr std::int64_t kMillisecondsInASecond = 1000;
-/// A place in group() that nobody has taken.
+/// This marks a free slot in the hash table of group().
 constexpr std::size_t kFree = std::numeric_limits<std::size_t>::max();
 
 bool is_death_summary(ByteView name, ByteView prefix) {
@@ -28,7 +28,7 @@ bool is_death_summary(ByteView name, ByteView prefix) {
     return name == "exchange" || name == "queue" || name == "reason";
 }
 
-/// In the place of the count that it has, else first.
+/// Returns the entry with this count, which replaces the old count or becomes the first field.
 Table with_count(TableView death, bool counted, std::int64_t count) {
     Table out;
     if (!counted) out.add_long("count", count);
@@ -67,7 +67,7 @@ DeathHeaders::DeathHeaders(
     for (const auto& [name, value] : before_) {
         if (name == kDiedIn && message.hides_bcc()) died_in_ = value.array();
         if (name != kDeaths || !first_) continue;
-        // What is there and makes no sense counts as told.
+        // Even a malformed x-death means that this is not the first death.
         first_ = false;
         if (!value.array()) continue;
         ArrayView(*value.array()).for_each([&](const FieldValue& death) {
@@ -82,7 +82,7 @@ DeathHeaders::DeathHeaders(
     spent_cc_ = compatibility.dead_letters_keep_cc && !deaths.empty() && before_.find("CC") &&
                 !has_keys_of(TableView(deaths.front().table), message);
     others_ = compatibility.reorders_deaths ? group(deaths) : std::move(deaths);
-    set_apart_known();
+    extract_known();
 }
 
 DeathHeaders::Death DeathHeaders::read(ByteView table) {
@@ -101,11 +101,11 @@ DeathHeaders::Death DeathHeaders::read(ByteView table) {
     return out;
 }
 
-/// RabbitMQ before 3.5 wrote an entry a death, without a count: those of one queue and reason become one. And where there are several,
-/// RabbitMQ turns them round each time.
+/// Merges the entries with the same queue and reason, because RabbitMQ before 3.5 wrote one entry
+/// per death, without a count. It also reverses the entries, as RabbitMQ does on each death.
 std::vector<DeathHeaders::Death> DeathHeaders::group(const std::vector<Death>& deaths) {
     if (deaths.size() < 2) return deaths;
-    // Open addressing, half full at most.
+    // The hash table uses open addressing, and is at most half full.
     std::vector<std::size_t> places(std::bit_ceil(deaths.size() * 2), kFree);
     std::vector<Death> out;
     for (const Death& death : deaths) {
@@ -128,7 +128,7 @@ std::vector<DeathHeaders::Death> DeathHeaders::group(const std::vector<Death>& d
     return out;
 }
 
-void DeathHeaders::set_apart_known() {
+void DeathHeaders::extract_known() {
     const auto found = std::find_if(others_.begin(), others_.end(), [&](const Death& death) {
         return death.queue == queue_ && death.reason == reason_;
     });
@@ -138,7 +138,7 @@ void DeathHeaders::set_apart_known() {
 }
 
 Table DeathHeaders::build(bool drop_copies) const {
-    // Newest first: the one of this queue and reason moves to the front and counts up.
+    // The newest entry comes first, so that of this queue and reason moves to the front.
     const Table newest = known_ ? counted_up(*known_) : first_death();
     const bool only = (others_.empty() && !known_) || !compatibility_.reorders_deaths;
     Bytes array;
@@ -178,11 +178,11 @@ Table DeathHeaders::build(bool drop_copies) const {
         }
         out.add_value(kDiedIn, {'A', died_in});
     }
-    // RabbitMQ keeps the tables that it changes in the order of their keys.
+    // RabbitMQ sorts the tables that it changes by key.
     return amqp::sorted_by_name(out.view());
 }
 
-/// count first, then what happened.
+/// Builds a new entry of x-death, with the fields in RabbitMQ's order.
 Table DeathHeaders::first_death() const {
     Table out;
     auto expiration = Properties(message_.properties()).expiration();
@@ -214,7 +214,7 @@ Table DeathHeaders::counted_up(const Death& death) const {
     return with_count(table, death.counted, before + 1);
 }
 
-bool DeathHeaders::goes_round(ByteView queue) const {
+bool DeathHeaders::forms_cycle(ByteView queue) const {
     if (reason_ == kRejected) return false;
     if (queue == queue_) return true;
     if (died_in_) {

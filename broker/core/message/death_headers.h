@@ -1,4 +1,5 @@
-// DeathHeaders: what the headers of a dead letter tell of its way (RabbitMQ 3.10's x-death), and whether it goes round.
+// DeathHeaders builds the x-death headers of a dead letter as RabbitMQ does, and detects
+// dead-letter cycles.
 #pragma once
 
 #include "broker/config/compatibility.h"
@@ -11,35 +12,38 @@
 
 namespace lvt::broker {
 
-/// For one message that is about to leave a queue. Valid as long as message, queue name and reason.
+/// Describes one message that is about to leave a queue. The constructor's arguments must outlive
+/// it.
 class DeathHeaders {
 public:
     DeathHeaders(
         const Message& message, ByteView queue, ByteView reason, Milliseconds wall,
         const Compatibility& compatibility);
 
-    /// All headers of the dead letter. `drop_copies`: it goes by another key, and CC and BCC are no more.
+    /// Returns all headers of the dead letter. `drop_copies` says that it gets another routing key,
+    /// which removes BCC and, depending on the compatibility, CC.
     amqp::Table build(bool drop_copies) const;
-    /// They hold what clients are not to see (see kDiedIn), whatever the message hid itself.
+    /// Returns true if the new headers contain kDiedIn, which clients must not see.
     bool hide_deaths() const { return died_in_.has_value(); }
     /// The message shows a CC header, but an earlier death has replaced those routing keys.
     bool has_spent_cc() const { return spent_cc_; }
-    /// The message has been in that queue before, and no client has rejected it since: it would go round for ever.
-    bool goes_round(ByteView queue) const;
+    /// Returns true if routing to `queue` would form a cycle: the message has been there before,
+    /// and no client has rejected it since.
+    bool forms_cycle(ByteView queue) const;
 
 private:
-    /// An entry of x-death.
+    /// Describes one entry of x-death.
     struct Death {
         ByteView table;
         ByteView queue;
         ByteView reason;
         bool counted = false;
-        /// Where it has no count and is to get one.
+        /// If the entry has no count, it gets this number of merged entries as its count.
         std::int64_t entries = 0;
     };
     static Death read(ByteView table);
     static std::vector<Death> group(const std::vector<Death>& deaths);
-    void set_apart_known();
+    void extract_known();
 
     amqp::Table first_death() const;
     amqp::Table counted_up(const Death& death) const;
@@ -51,21 +55,23 @@ private:
     const Compatibility& compatibility_;
     bool spent_cc_ = false;
     amqp::TableView before_{ByteView()};
-    /// Of this queue and reason; nothing: it is the first.
+    /// This is the earlier entry with the same queue and reason, if there is one.
     std::optional<Death> known_;
-    /// All others, in their new order.
+    /// These are all other entries, in their new order.
     std::vector<Death> others_;
     bool first_ = true;
-    /// The value of kDiedIn as it was.
+    /// This is the previous value of kDiedIn.
     std::optional<ByteView> died_in_;
 };
 
-/// The queue that gave the message up last; nothing: it is no dead letter.
+/// Returns the queue that dead-lettered the message last, or nothing if it is not a dead letter.
 std::optional<Bytes> last_death_queue(const Message& message);
-/// A dead letter as it was published to the queue that gave it up last: with exchange and routing key of then. It may die there again.
+/// Returns a dead letter with the exchange and routing key that it had in the queue that
+/// dead-lettered it last. It may be dead-lettered there again.
 MessagePtr as_before_death(MessagePool& pool, const Message& message);
 
-/// The same headers for a message that a client publishes with an x-death of old: those deaths do not count for goes_round().
+/// Returns the headers for a message that a client publishes with an existing x-death. They are
+/// marked so that forms_cycle() ignores those deaths.
 amqp::Table with_deaths_behind_it(amqp::TableView headers);
 
 }  // namespace lvt::broker

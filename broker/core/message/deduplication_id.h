@@ -12,11 +12,11 @@ struct DeduplicationId {
     /// The first word of a key may use only these bits.
     static constexpr std::uint64_t kFirstWordMask = (std::uint64_t{1} << 59) - 1;
 
-    /// A hash of the client's ID.
+    /// The key is a hash of the client's ID.
     std::array<std::uint64_t, 2> key{};
     /// The numbers of a queue's sends ascend.
     std::uint64_t sequence_number = 0;
-    /// The system clock at the send, in milliseconds since 1970.
+    /// This is the system clock at the send, in milliseconds since 1970.
     std::uint64_t sent_ms = 0;
 
     /// An ID from the far future has also expired, because the clock was set back since.

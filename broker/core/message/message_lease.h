@@ -1,4 +1,4 @@
-// MessageLease: a client of SQS holds a message until a time.
+// MessageLease: an SQS client's hold on a message until a deadline.
 #pragma once
 
 #include <cstdint>
@@ -6,9 +6,10 @@
 namespace lvt::broker {
 
 struct MessageLease {
-    /// Wall clock, milliseconds since 1970; 0: the client gave it up.
+    /// The deadline is in wall clock milliseconds since 1970. It is 0 if the client ended the
+    /// lease.
     std::uint64_t until_ms = 0;
-    /// Whoever knows it may act for the client.
+    /// A request that has this secret may act for the client.
     std::uint64_t secret = 0;
 
     bool operator==(const MessageLease&) const = default;

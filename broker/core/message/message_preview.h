@@ -1,4 +1,4 @@
-// What somebody sees who looks at a queue's messages and takes none.
+// MessagePreview: a message as it is shown when a queue is browsed without consuming.
 #pragma once
 
 #include "broker/core/message/message.h"
@@ -11,21 +11,22 @@
 namespace lvt::broker {
 
 struct MessagePreview {
-    /// Where it stands: ascending in the order in which messages came. It keeps its position, over a restart too where it is persistent.
+    /// Positions ascend in the order of arrival. A message keeps its position, even across a
+    /// restart if it is persistent.
     storage::Seq position = 0;
-    /// As a client would get it; a long one that a tail keeps is cut short.
+    /// This is the message as a client would get it. A MessageTail truncates a long body.
     MessagePtr message;
     std::uint64_t body_bytes = 0;
-    /// Hand-outs so far.
+    /// This counts the deliveries so far.
     std::uint32_t delivery_count = 0;
     bool redelivered = false;
 };
 
 struct MessagePreviews {
     std::vector<MessagePreview> messages;
-    /// Where to look next; nothing: that was all.
+    /// The next request continues at this position. It is empty at the end of the queue.
     std::optional<storage::Seq> next;
-    /// How many were looked at.
+    /// This many messages were examined.
     std::uint64_t scanned = 0;
 };
 

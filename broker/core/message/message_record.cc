@@ -12,7 +12,7 @@ bool is_in_pieces(const Message& message) { return content_bytes(message) > stor
 
 namespace {
 
-/// Calls write(head, tail) with the piece's octets.
+/// Calls write(head, tail) with the bytes of the piece.
 template <class Write>
 void with_piece(const Message& message, std::uint32_t part, Write&& write) {
     const ByteView rest = message.head_and_body();

@@ -1,4 +1,5 @@
-// How a message is written into a commit: as one entry, or, where its content is large, in pieces that go before it.
+// Writes a message into a commit, either as one entry or, if its content is large, as pieces that
+// precede the entry.
 #pragma once
 
 #include "broker/core/message/message.h"
@@ -8,23 +9,24 @@
 
 namespace lvt::broker {
 
-/// As it is stored: kMessagePrefixBytes, then the message's own octets.
+/// Returns the stored size: kMessagePrefixBytes and the message's own bytes.
 std::size_t content_bytes(const Message& message);
 bool is_in_pieces(const Message& message);
 
 void write_piece(
     storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,
     std::uint64_t body_id, std::uint32_t part);
-/// Those of the content's pieces that begin in [begin, end), sent to the disk from the message's own memory.
+/// Returns a record with the pieces of the content that begin in [begin, end). It refers to the
+/// message's memory and does not copy it.
 storage::Spread pieces_record(
     const MessagePtr& message, std::span<const storage::Target> targets, std::uint64_t body_id,
     std::size_t begin, std::size_t end);
-/// `body_id` 0: not in pieces.
+/// `body_id` is 0 if the content is not in pieces.
 void write_message(
     storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,
     const storage::MessageHeader& header, std::uint64_t body_id);
 
-/// The message behind its pieces, if it has any.
+/// Writes the message's pieces, if it has any, and then the message.
 void write_whole(
     storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,
     const storage::MessageHeader& header, std::uint64_t body_id);
