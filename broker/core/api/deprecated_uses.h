@@ -18,14 +18,14 @@ struct DeprecatedUses {
         Bytes vhost;
         Bytes user;
         Bytes host;
-        /// The client property `product`.
+        /// This is the client property `product`.
         Bytes product;
 
         auto operator<=>(const Client&) const = default;
     };
     struct Use {
         std::uint64_t count = 0;
-        /// The wall clock time, connection name and queue or exchange of the latest use.
+        /// These are the wall clock time, connection name and queue or exchange of the latest use.
         Milliseconds last_at{0};
         Bytes connection_name;
         Bytes resource;

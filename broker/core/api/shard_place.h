@@ -1,4 +1,4 @@
-// ShardPlace: which nodes keep the queues of a shard (Shards), and which of them are to be relieved.
+// ShardPlace: which nodes are replicas of a shard (see Shards), and which of them are leaving.
 #pragma once
 
 #include "cluster/raft/types.h"
@@ -10,53 +10,55 @@
 
 namespace lvt::broker {
 
-/// Of a node in a shard: from each to the next. Who has left may come back, where an operator wants it.
+/// A node passes through these states of its membership in order. An operator can add a node that
+/// has left again.
 enum class ShardPart : std::uint8_t { keeps, leaves, left };
 
-/// How long clients wait for somebody to serve a shard: what waits longer has no majority of its nodes.
+/// Clients wait this long for a shard leader. A shard that takes longer has lost its majority.
 inline constexpr Milliseconds kLeaderTimeout{10'000};
 
-/// A node founds one shard, and further ones for queues that come to be replicated when that one has grown (queue_move_in.h). Their ids are even, all others
-/// odd: frozen.
+/// A node founds one shard. Once that has grown, it founds further shards for queues that migrate
+/// to replication. Those have even IDs and all others have odd IDs. This rule is frozen.
 constexpr bool is_further_shard(cluster::NodeId shard) { return shard.value() % 2 == 0; }
 
 struct ShardPlace {
     struct Member {
         cluster::NodeId id;
         ShardPart part = ShardPart::keeps;
-        /// The shard began with it.
+        /// The node was one of the shard's first members.
         bool founder = false;
-        /// It has all messages, and counts for the majority; as far as this node knows.
+        /// As far as this node knows, the member has all messages and counts for the majority.
         bool votes = founder;
-        /// "rabbit@h"; empty: this node's, or unknown so far.
+        /// The name has the form "rabbit@host". It is empty for this node, and while it is unknown.
         Bytes name = {};
         bool online = false;
     };
-    /// How many nodes keep a shard: one of them may be lost.
+    /// A shard has this many replicas, so it survives the loss of one.
     static constexpr std::size_t kCopies = 3;
 
     const Member* find(cluster::NodeId node) const;
-    /// It keeps the shard, if only until others do.
+    /// Returns true if the node is a replica, even one that is leaving.
     bool has(cluster::NodeId node) const;
-    /// Those that keep it and are to go on.
+    /// Returns the number of replicas that are not leaving.
     std::size_t keepers() const;
     std::size_t voters() const;
-    /// Returns true if `node` founded this shard, whose ID is `shard`, for the queues of its clients.
+    /// Returns true if `node` founded this shard, whose ID is `shard`, for its clients' queues.
     bool is_default_of(cluster::NodeId node, cluster::NodeId shard) const {
         return members.front().id == node && has(node) && !is_further_shard(shard);
     }
-    /// False, and nothing changes: it is so already, or must not be.
+    /// Returns false and changes nothing if the node has that state already, or may not enter it.
     bool change(cluster::NodeId node, ShardPart part);
 
-    /// All that ever were.
+    /// The list includes the members that have left.
     std::vector<Member> members;
-    /// The number of its queues, without delay queues.
+    /// This counts the shard's queues, without delay queues.
     std::size_t queues = 0;
-    /// The node that serves its queues; 0: none does.
+    /// This is the shard's leader, or 0 if it has none.
     cluster::NodeId server;
-    /// Where that is this node: monotonic; no other one serves them before. What were handed out later might be handed out twice.
+    /// If this node leads, no other node can lead before this monotonic time. A message that is
+    /// delivered later might be delivered twice.
     Milliseconds surely_until{0};
-    /// ... and consumers that were at another one are on their way to here.
+    /// This node leads, and waits for the consumers of the previous leader to attach.
     bool attaching = false;
 };
 

@@ -1,4 +1,4 @@
-// ShardStatus: what a node's part of a shard's group says of itself, for operators.
+// ShardStatus: the state of this node's replica of a shard, as operators see it.
 #pragma once
 
 #include "cluster/raft/raft_group.h"
@@ -8,28 +8,29 @@
 
 namespace lvt::broker {
 
-/// Of what the entries of a shard's log mean to its members.
+/// This version identifies the meaning of the entries in a shard's log.
 inline constexpr unsigned kShardMachineVersion = 1;
 
 struct ShardStatus {
     cluster::NodeId shard;
     cluster::GroupState state = cluster::GroupState::follower;
-    /// It lacks messages, and copies them from the node that serves.
+    /// The replica lacks messages, and copies them from the leader.
     bool is_behind = false;
     cluster::Term term;
     cluster::LogIndex last;
-    /// Up to here its log is on this node's disk.
+    /// The log is on this node's disk up to this index.
     cluster::LogIndex stored;
     cluster::LogIndex committed;
-    /// Up to here it is in this node's commits.
+    /// This node's commits contain the log up to this index.
     cluster::LogIndex applied;
-    /// 0: there is no snapshot.
+    /// The index is 0 if there is no snapshot.
     cluster::LogIndex snapshot;
-    /// From an entry's making to its agreement, the last one that was measured. Nothing: this node made none.
+    /// The last measured entry took this long from its proposal to its commit by Raft. It is empty
+    /// if this node has proposed none.
     std::optional<Milliseconds> commit_time;
-    /// Of the log in memory.
+    /// The log takes this much memory.
     std::size_t log_bytes = 0;
-    /// Up to here the log stands in the records of the shard's queues.
+    /// The records of the shard's queues contain the log up to this index.
     cluster::LogIndex recorded;
 };
 

@@ -1,4 +1,5 @@
-// StatsHistory as a curve. Rows are never quite a step apart, so whoever reads them as they stand sees some twice and jumps over others.
+// Interpolates between the rows of StatsHistory. Rows are never exactly one step apart, so sampling
+// them directly would repeat some rows and skip others.
 #include "broker/core/api/stats_history.h"
 
 #include <algorithm>
@@ -13,7 +14,7 @@ struct Point {
 };
 
 std::uint64_t between(Point from, Point to, Milliseconds step, Milliseconds when) {
-    // Steps without a change have no row: it changed in the last one.
+    // A step without a change has no row, so the value has changed in the last step.
     if (to.at - from.at >= 2 * step) from.at = to.at - step;
     if (when <= from.at) return from.value;
     const auto change = static_cast<double>(static_cast<std::int64_t>(to.value - from.value));
@@ -32,7 +33,7 @@ std::uint64_t StatsHistory::value_between(
         const Rows& rows = rows_[tier];
         for (std::size_t nth = rows.count(); nth > 0; --nth) {
             const Point row{rows.time(nth - 1), rows.values[rows.place(nth - 1) * width_ + column]};
-            // Finer rows have told it better.
+            // A finer tier has covered this time already.
             if (row.at >= next.at) continue;
             if (row.at <= when) return between(row, next, tiers_[tier].step, when);
             next = row;
