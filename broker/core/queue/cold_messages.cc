@@ -9,7 +9,8 @@ using storage::Seq;
 
 namespace {
 
-/// Takes it out of an estimate and of the sum that holds it. Answers what the estimate had not foreseen.
+/// Subtracts `amount` from an estimate and from the sum that includes it. Returns the part that
+/// exceeded the estimate.
 std::int64_t take_out(std::uint64_t amount, std::uint64_t& estimate, std::uint64_t& sum) {
     const std::uint64_t foreseen = std::min(amount, estimate);
     estimate -= foreseen;

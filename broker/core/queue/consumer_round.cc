@@ -17,7 +17,7 @@ void ConsumerRound::add(Consumer& consumer) {
 }
 
 void ConsumerRound::remove(Consumer& consumer) {
-    if (consumer.leaving) return;  // with the others
+    if (consumer.leaving) return;  // It is removed with the others.
     consumer.leaving = true;
     remove_leaving();
     consumer.leaving = false;
@@ -117,7 +117,8 @@ bool ConsumerRound::eligible(Consumer& consumer) {
         park(consumer, *consumer.all_unacked);
         return false;
     }
-    // A channel's window holds back its no-ack consumers too, though they take nothing of it.
+    // A channel's prefetch limit also holds back its no-ack consumers, although they use none of
+    // it.
     if (consumer.no_ack && !consumer.channel_credit->available()) {
         park(consumer, *consumer.channel_credit);
         return false;
@@ -156,7 +157,7 @@ Consumer* ConsumerRound::next() {
     if (outranked_ && !yield_to_priority()) [[unlikely]]
         return nullptr;
     while (!round_.empty()) {
-        // Alone it is its own successor.
+        // A single consumer needs no rotation.
         if (round_.size() == 1 && eligible(*round_.front())) return round_.front();
         Consumer& consumer = pop_next();
         if (consumer.state == ConsumerState::parked || !eligible(consumer)) continue;

@@ -1,5 +1,6 @@
-// ConsumerRound: who gets a queue's next message. Strict round robin among the consumers of the highest priority that have credit; those
-// without are parked on the credit that they lack.
+// ConsumerRound chooses the consumer for a queue's next message. It uses strict round robin among
+// the consumers of the highest priority that have credit. The others are parked on the credit that
+// they lack.
 #pragma once
 
 #include "broker/core/queue/consumer.h"
@@ -12,35 +13,35 @@ namespace lvt::broker {
 
 class ConsumerRound {
 public:
-    /// Before anybody joins: one of them gets all, the others wait until it is gone.
+    /// Makes one consumer get all messages until it leaves. Requires that none has been added yet.
     void set_single_active(bool single) { single_active_ = single; }
     /// Makes the consumer with the highest priority the single active one. It takes over when the
     /// active one has no unacknowledged messages.
     void set_active_by_priority(bool on) { active_by_priority_ = on && single_active_; }
 
-    /// Joins the round at its end.
+    /// Adds the consumer at the end of the round.
     void add(Consumer& consumer);
-    /// Leaves the round. What it has in hand is not touched.
+    /// Removes the consumer, and leaves its unacknowledged messages alone.
     void remove(Consumer& consumer);
-    /// As remove() for each that is `leaving`, at the cost of one.
+    /// Removes all consumers that are marked `leaving`, at the cost of one remove().
     void remove_leaving();
-    /// Of consumers that have got nothing from the queue so far: where one alone is to be active, this one is.
+    /// Makes this consumer the single active one, unless the active one has had a delivery.
     void prefer(Consumer& consumer);
-    /// A credit that it was parked on is available again.
+    /// Resumes a consumer because the credit that it was parked on is available again.
     void unpark(Consumer& consumer);
 
-    /// In the order in which they came.
+    /// Returns the consumers in the order of their arrival. A single active consumer comes first.
     const std::vector<Consumer*>& all() const { return consumers_; }
     bool empty() const { return consumers_.empty(); }
     std::size_t size() const { return consumers_.size(); }
-    /// False for those of a queue with a single active consumer that wait for their turn.
+    /// Returns false for the standby consumers of a queue with a single active consumer.
     static bool is_active(const Consumer& consumer) {
         return consumer.state != ConsumerState::waiting;
     }
 
-    /// Where a message is at hand: who is to have it. Null where nobody may have one.
+    /// Returns the consumer for a message that is ready, or null if none may have one.
     Consumer* next();
-    /// It gets the message.
+    /// Takes the credit for one delivery to the consumer.
     static void charge(Consumer& consumer, const Message& message) {
         if (!consumer.no_ack) {
             consumer.prefetch.take(1);
@@ -48,11 +49,12 @@ public:
         }
         consumer.session_credit->take(message.charge());
     }
-    /// Somebody would take a message that came now.
+    /// Returns true if a consumer would take a message that arrived now.
     bool has_taker();
-    /// Somebody could take more than there is at hand.
+    /// Returns true if a consumer is in the round and waits for messages.
     bool waits() const { return !round_.empty(); }
-    /// Consumers whose slow start window has become full since the last call: they want a look at SlowStart::full().
+    /// Returns the consumers whose slow start window has become full since the last call. The
+    /// caller must check SlowStart::full() for them later.
     std::vector<Consumer*> take_filled() { return std::exchange(filled_, {}); }
 
 private:
@@ -67,7 +69,7 @@ private:
     bool active_by_priority_ = false;
     /// A waiting consumer has a higher priority than the active one.
     bool outranked_ = false;
-    /// Not all of them have the same priority.
+    /// The consumers do not all have the same priority.
     bool priorities_ = false;
     std::vector<Consumer*> consumers_;
     Ring<Consumer*> round_;

@@ -9,11 +9,12 @@ namespace lvt::broker {
 
 namespace {
 
-/// What is due within this time stands in one order, in memory.
+/// Messages that are due within this many milliseconds are kept sorted in memory.
 constexpr std::uint64_t kSoon = 1024;
-/// A slot is as wide as an eighth of the time until then, rounded down.
+/// A slot's width is an eighth of the time until it is due, rounded down to a power of two.
 constexpr std::uint64_t kWidthShare = 8;
-/// A slot is near so long before its first message may be due. What is due later than kSoon then goes to slots that begin later.
+/// A slot is near this many milliseconds before it begins. Those of its messages that are not due
+/// within kSoon then move to slots that begin later.
 constexpr std::uint64_t kNear = kSoon - kSoon / kWidthShare;
 
 }  // namespace
@@ -82,7 +83,7 @@ std::optional<QueuedMessage> DelayedMessages::take_due(std::uint64_t now) {
     return entry;
 }
 
-std::optional<std::uint64_t> DelayedMessages::next_look(std::uint64_t now) const {
+std::optional<std::uint64_t> DelayedMessages::next_check(std::uint64_t now) const {
     std::optional<std::uint64_t> at;
     if (!soon_.empty()) at = soon_.begin()->first.first;
     if (later_.empty() || near_slot(now)) return at;

@@ -1,9 +1,11 @@
-// DelayedMessages: what an x-delayed-message exchange keeps back, taken out of its queue. Pure: time comes in, messages go out.
+// DelayedMessages holds the messages of an x-delayed-message exchange until they are due. It does
+// no I/O and reads no clock.
 //
-//   soon: in memory, in the order in which it is due | later: in slots of time, the wider the farther they are
+//   soon: in memory, sorted by due time | later: in time slots, wider the later they are
 //
-// What a slot has in memory may go into pages (storage::Scratch). When the time of a slot comes near, its messages move to narrower slots,
-// and in the end to what is due soon. Times are wall clock, in milliseconds.
+// The messages of a slot may be moved to pages (storage::Scratch). When a slot's time comes near,
+// its messages move to narrower slots, and finally to those that are due soon. Times are in
+// milliseconds since 1970.
 #pragma once
 
 #include "broker/core/queue/consumer.h"
@@ -20,7 +22,7 @@ class Exchange;
 
 class DelayedMessages {
 public:
-    /// `gauge` counts the octets that are in memory; it must outlive this.
+    /// `gauge` counts the bytes in memory, and must outlive this object.
     DelayedMessages(Exchange& exchange, std::uint64_t& gauge)
         : exchange_(exchange), gauge_(gauge) {}
     ~DelayedMessages();
@@ -28,7 +30,7 @@ public:
     DelayedMessages& operator=(const DelayedMessages&) = delete;
 
     Exchange& exchange() const { return exchange_; }
-    /// With what is in pages.
+    /// Returns the number of messages, including those in pages.
     std::uint64_t size() const { return count_; }
 
     /// A message that was taken stays in memory until other nodes or logs have stored its copies.
@@ -38,22 +40,23 @@ public:
     }
     bool has_room_in_transit() const { return transit_bytes_ < kTransitBytesMax; }
     bool is_idle() const { return count_ == 0 && transit_bytes_ == 0; }
-    /// Messages are due and found no room in transit. No more are read until they have left.
+    /// Messages are due, but too many bytes are in transit. No more are read until they have left.
     bool stalled = false;
 
     void add(QueuedMessage entry, std::uint64_t now);
-    /// Moves one message whose slot is near. False where there is none, or its page is missing.
+    /// Moves one message out of a near slot. Returns false if there is none, or if it is in a page.
     bool move_one(std::uint64_t now);
-    /// The first message, if it is due. After move_one() has answered false.
+    /// Returns the first message if it is due. Call it after move_one() has returned false.
     std::optional<QueuedMessage> take_due(std::uint64_t now);
-    /// After both have answered nothing: when there is something to do next. Nothing where a page has to come first, or nothing waits.
-    std::optional<std::uint64_t> next_look(std::uint64_t now) const;
+    /// Returns when there is work again, after move_one() and take_due() have found none. Returns
+    /// nothing if the next step needs a page, or if no message waits.
+    std::optional<std::uint64_t> next_check(std::uint64_t now) const;
 
-    /// Takes out messages for the page `id`, of what is due last: about `page_bytes` of them, by Message::charge(), and at least
-    /// `least_bytes`. Nothing where no slot has so much in memory.
+    /// Takes out the messages that are due last for the page `id`, about `page_bytes` by
+    /// Message::charge(). Returns none if no slot has `least_bytes` in memory.
     std::vector<QueuedMessage> page_out(
         storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes);
-    /// The page that is needed next.
+    /// Returns the page that is needed next.
     std::optional<storage::PageId> wanted_page(std::uint64_t now) const;
     void page_in(storage::PageId id, std::vector<QueuedMessage> entries);
     /// Calls visit(storage::PageId).
@@ -72,11 +75,11 @@ private:
         std::uint64_t bytes = 0;
         std::vector<storage::PageId> pages;
     };
-    /// Its first millisecond, and how many there are.
+    /// A span is the first millisecond of a slot and its width.
     using Span = std::pair<std::uint64_t, std::uint64_t>;
 
     void put(QueuedMessage entry, std::uint64_t now);
-    /// The first slot, where it is near.
+    /// Returns the first slot if it is near, or null.
     const Slot* near_slot(std::uint64_t now) const;
     void charge(const QueuedMessage& entry);
     void discharge(const QueuedMessage& entry);

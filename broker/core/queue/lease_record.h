@@ -1,7 +1,7 @@
-// LeaseRecord: which messages of a queue clients of SQS hold, and until when, as the disk knows it.
+// LeaseRecord: the committed leases of SQS clients on the messages of a queue.
 //
-// A lease is two entries of counts whose seqs belong to no message: the message's with a bit above all seqs. Versions that know nothing of leases
-// pass over them.
+// A lease is stored as two entries of counts. Their seq is that of the message with a high bit set,
+// so it belongs to no message, and versions without leases ignore it.
 //
 //   seq | 1 << 62   the secret of its receipt handle, u64
 //   seq | 1 << 63   its end, wall clock in ms, u64
@@ -20,33 +20,33 @@ class LeaseRecord {
 public:
     using Counts = storage::QueueState::Counts;
 
-    /// The message that an entry of counts speaks of.
+    /// Returns the seq of the message that an entry of counts refers to.
     static storage::Seq message_of(storage::Seq seq) { return seq & (kSecretBit - 1); }
     static bool is_part(storage::Seq seq) { return seq >= kSecretBit; }
     static std::array<Counts, 2> parts_of(storage::Seq seq, const MessageLease& lease) {
         return {part(seq | kSecretBit, lease.secret), part(seq | kEndBit, lease.until_ms)};
     }
 
-    /// Where is_part().
+    /// Requires is_part().
     void apply(const Counts& part) {
         MessageLease& lease = leases_[message_of(part.seq)];
         const std::uint64_t value =
             std::uint64_t{part.delivery_count} << kHalfBits | part.return_count;
         ((part.seq & kEndBit) != 0 ? lease.until_ms : lease.secret) = value;
     }
-    /// These messages are done with.
+    /// Removes the leases of settled messages.
     void erase(storage::SeqRun run) {
         leases_.erase(leases_.lower_bound(run.first), leases_.lower_bound(run.end()));
     }
-    /// Ascending, behind the counts of messages.
+    /// Appends the parts in ascending order. They must follow the counts of messages.
     void append_to(std::vector<Counts>& out) const {
         for (const auto& [seq, lease] : leases_) out.push_back(parts_of(seq, lease)[0]);
         for (const auto& [seq, lease] : leases_) out.push_back(parts_of(seq, lease)[1]);
     }
 
-    /// By the message's seq; some of them are over.
+    /// Returns the leases by the seq of their message. Some may have ended.
     const std::map<storage::Seq, MessageLease>& all() const { return leases_; }
-    /// Null: none was ever made.
+    /// Returns null if the message has never been leased.
     const MessageLease* find(storage::Seq seq) const {
         const auto found = leases_.find(seq);
         return found == leases_.end() ? nullptr : &found->second;

@@ -1,4 +1,4 @@
-// MemoryShare: what one thing takes of memory, in a gauge that others count in too. It leaves the gauge when it goes.
+// MemoryShare counts the memory of one object in a shared gauge, and subtracts it on destruction.
 #pragma once
 
 #include <cstdint>
@@ -20,13 +20,13 @@ public:
     }
 
     std::uint64_t bytes() const { return bytes_; }
-    /// Always the same gauge, which must outlive this.
+    /// Every call must pass the same gauge, which must outlive this object.
     void add(std::uint64_t& gauge, std::uint64_t bytes) {
         gauge_ = &gauge;
         gauge += bytes;
         bytes_ += bytes;
     }
-    /// At most bytes().
+    /// Requires that `bytes` is at most bytes().
     void remove(std::uint64_t bytes) {
         if (gauge_) *gauge_ -= bytes;
         bytes_ -= bytes;

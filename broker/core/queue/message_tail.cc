@@ -15,7 +15,7 @@ void MessageTail::add(storage::Seq seq, const MessagePtr& message) {
 
 MessagePreviews MessageTail::messages(storage::Seq after, storage::Seq next_seq) const {
     MessagePreviews out;
-    // A queue that is not durable counts anew after a restart.
+    // The seqs of a queue that is not durable start again after a restart.
     if (after >= next_seq) after = 0;
     const std::size_t first = last_.find_place(
         last_.size(), [&](const MessagePreview& seen) { return seen.position <= after; });

@@ -1,6 +1,6 @@
-// PendingDeadLetters: what a queue has given up and not all of its targets have (x-dead-letter-
-// strategy: at-least-once). It is tried again after a while. On disk it is in the
-// queue: after a restart, or where another node takes over, it stands there as before.
+// PendingDeadLetters holds the at-least-once dead letters that have not reached all their targets,
+// and schedules their retries. On disk they are still in their queue, so a restart or a failover
+// puts them back into their places.
 #pragma once
 
 #include "broker/core/api/message_stats.h"
@@ -17,24 +17,25 @@ namespace lvt::broker {
 struct PendingDeadLetter {
     QueuedMessage entry;
     DeathReason reason = DeathReason::rejected;
-    /// Queues that have a copy.
+    /// These queues have a copy.
     std::vector<storage::QueueUid> arrived = {};
-    /// Before its last try.
+    /// This was the pause before the latest retry.
     Milliseconds pause{0};
 };
 
 class PendingDeadLetters {
 public:
-    /// Each pause is twice as long as the one before. The longest is RabbitMQ's dead_letter_worker_publisher_confirm_timeout.
+    /// Each pause is twice as long as the previous one. The longest is RabbitMQ's
+    /// dead_letter_worker_publisher_confirm_timeout.
     static constexpr Milliseconds kPauseMin{5'000};
     static constexpr Milliseconds kPauseMax{180'000};
-    /// In memory. What dies then stays in the queue as it was.
+    /// Beyond this much memory, further dead letters stay in their queue.
     static constexpr std::uint64_t kBytesMax = std::uint64_t{64} * 1024 * 1024;
 
     bool is_full() const { return bytes_ >= kBytesMax; }
     std::size_t size() const { return waiting_.size(); }
     std::uint64_t body_bytes() const { return body_bytes_; }
-    /// Nothing: none waits.
+    /// Returns the time of the next retry, or nothing if no dead letter waits.
     std::optional<Milliseconds> next_try() const {
         if (waiting_.empty()) return std::nullopt;
         return waiting_.begin()->first;
@@ -61,7 +62,7 @@ public:
     }
 
 private:
-    /// By their next tries.
+    /// The key is the time of the next retry.
     std::multimap<Milliseconds, PendingDeadLetter> waiting_;
     std::uint64_t bytes_ = 0;
     std::uint64_t body_bytes_ = 0;

@@ -1,4 +1,5 @@
-// PriorityRings: ready messages by priority, a ring for each. The next one is the first of the highest priority that has any.
+// PriorityRings holds ready messages in one ring per priority. The next message is the first of the
+// highest priority that has any.
 #pragma once
 
 #include "broker/core/queue/paged_ring.h"
@@ -10,7 +11,7 @@ namespace lvt::broker {
 
 class PriorityRings {
 public:
-    /// 0: no priorities.
+    /// `max_priority` is 0 for a queue without priorities.
     explicit PriorityRings(std::uint8_t max_priority) : higher_(max_priority) {}
 
     bool has_priorities() const { return !higher_.empty(); }
@@ -20,7 +21,7 @@ public:
     /// Returns whether a quorum queue treats the message as one of high priority.
     bool is_high(const Message& message) const { return quorum_ && message.priority() >= kHigh; }
     void add_high_ring() { higher_.resize(1); }
-    /// Of priority 0: the only ring where there are no priorities.
+    /// Returns the ring of priority 0, which is the only one in a queue without priorities.
     PagedRing& lowest() { return lowest_; }
     const PagedRing& lowest() const { return lowest_; }
     std::uint64_t size() const { return lowest_.size() + higher_count_; }
@@ -29,9 +30,9 @@ public:
         if (higher_.empty() && !is_high(*entry.message)) return lowest_.push_back(std::move(entry));
         put_by_priority(std::move(entry));
     }
-    /// Puts back what was taken, each to its place. Any order.
+    /// Puts messages that were taken back into their places. They may be in any order.
     void merge(std::vector<QueuedMessage> entries);
-    /// The ring that the next message stands in; null: there is none, or it is in a page.
+    /// Returns the ring with the next message, or null if there is none or it is in a page.
     const PagedRing* next() const {
         if (higher_count_ > 0) [[unlikely]]
             return highest();
@@ -46,11 +47,11 @@ public:
         }
         return ring.pop_front();
     }
-    /// The one of that seq, wherever it stands in memory.
+    /// Takes out the message with this seq, if it is in memory.
     std::optional<QueuedMessage> take_at(storage::Seq seq);
     void clear();
 
-    /// Calls visit(PagedRing&) for each, the lowest first.
+    /// Calls visit(PagedRing&) for each ring, the lowest first.
     template <class Visit>
     void for_each(Visit&& visit) {
         visit(lowest_);
@@ -68,9 +69,9 @@ public:
             if (ring.has_front()) visit(*ring.front().message);
         });
     }
-    /// The page that is needed next, or soon.
+    /// Returns the page that is needed next or soon.
     std::optional<storage::PageId> wanted_page() const;
-    /// The page that holds the first message of some priority.
+    /// Returns a page that holds the first message of some priority.
     std::optional<storage::PageId> hidden_page() const;
 
 private:
@@ -84,7 +85,7 @@ private:
     const PagedRing* highest() const;
 
     PagedRing lowest_;
-    /// Priorities from 1 on.
+    /// These are the rings of the priorities from 1 on.
     std::vector<PagedRing> higher_;
     std::uint64_t higher_count_ = 0;
     /// Counts the messages that were taken from higher rings in a row.

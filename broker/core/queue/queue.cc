@@ -32,7 +32,7 @@ void StoredMessages::on_committed(Lsn lsn, Seq commit_end) {
         return;
     }
     if (commits.size() >= kCommitsMax) {
-        // Every other one goes: what is left says a little less, and nothing wrong.
+        // Every other entry is dropped. The rest is less precise, but still correct.
         for (std::size_t i = 1; i < commits.size(); i += 2) commits[i / 2] = commits[i];
         commits.resize(commits.size() / 2);
     }

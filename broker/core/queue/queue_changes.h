@@ -1,4 +1,5 @@
-// QueueChanges: what became of a durable queue's messages and does not stand in its record yet, because no commit has said so.
+// QueueChanges: the changes to a durable queue's messages that are not committed yet, and so are
+// not in its record.
 #pragma once
 
 #include "broker/core/queue/queue_record.h"
@@ -14,7 +15,7 @@ class QueueChanges {
 public:
     using Counts = QueueRecord::Counts;
 
-    /// The message is done with. False where it was before.
+    /// Marks the message as settled. Returns false if it was marked already.
     bool settle(storage::Seq seq) {
         if (!settled_.insert(seq)) return false;
         if (!runs_.empty() && runs_.back().end() == seq)
@@ -27,26 +28,26 @@ public:
         settled_.insert_run(run);
         runs_.push_back(run);
     }
-    /// No commit will ever have it.
+    /// Marks a seq that no commit will ever contain.
     void pass_over(storage::Seq seq) { settled_.insert(seq); }
     void note_counts(const Counts& counts) { counts_.push_back(counts); }
 
-    /// False also where the record knows it.
+    /// Returns false once the record has the settle, unless the seq is below floor().
     bool is_settled(storage::Seq seq) const { return settled_.contains(seq); }
     storage::Seq floor() const { return settled_.floor(); }
 
-    // For the next commit, which is to have them.
+    // Returns the settles that the next commit must contain.
 
     const std::vector<storage::SeqRun>& runs() const { return runs_; }
     std::vector<storage::SeqRun> take_runs() { return std::exchange(runs_, {}); }
     std::vector<Counts> take_counts() { return std::exchange(counts_, {}); }
-    /// Its messages may be handed out from here on. True once.
+    /// Notes that the queue begins to deliver. take_delivering() then returns true once.
     void begin_delivering() { delivering_ = true; }
     bool take_delivering() { return std::exchange(delivering_, false); }
-    /// The queue is in the list of those that have something for it. True where it was before.
+    /// Sets whether the queue is listed for the next commit, and returns the previous value.
     bool set_listed(bool listed) { return std::exchange(listed_, listed); }
 
-    /// The record has these by now, and all below `floor`.
+    /// Forgets the settles that the record now has: `runs` and everything below `floor`.
     void on_committed(const std::vector<storage::SeqRun>& runs, storage::Seq floor) {
         settled_.raise_floor(floor);
         for (const storage::SeqRun& run : runs) {
@@ -57,7 +58,7 @@ public:
 
 private:
     SeqSet settled_;
-    /// What of it is not written.
+    /// These are the settles that have not been written to a commit yet.
     std::vector<storage::SeqRun> runs_;
     std::vector<Counts> counts_;
     bool listed_ = false;

@@ -1,4 +1,5 @@
-// QueueEntry: what every node of a cluster knows of a queue. Its messages and consumers are a Queue, which exists only where they are.
+// QueueEntry: what every node of a cluster knows about a queue. The messages and consumers are in a
+// Queue, which exists only on the owner or leader.
 #pragma once
 
 #include "broker/core/api/queue_settings.h"
@@ -27,54 +28,54 @@ struct QueueEntry {
     QueueEntry& operator=(const QueueEntry&) = delete;
 
     storage::QueueUid uid;
-    /// The node that has its messages and consumers, or the shard whose nodes have them; 0: the broker belongs to no cluster.
+    /// This is the queue's owner, or its shard if it is replicated. It is 0 outside a cluster.
     cluster::NodeId home;
-    /// Its home is a shard.
+    /// The queue belongs to a shard.
     bool replicated = false;
-    /// Null: it is not replicated.
+    /// It is null if the queue is not replicated.
     const ShardPlace* shard = nullptr;
-    /// The node that serves it: its home, or the one that leads its shard; 0: none does.
+    /// This is the queue's owner or the leader of its shard. It is 0 if the shard has no leader.
     cluster::NodeId server;
     VirtualHost* vhost = nullptr;
     Bytes name;
-    /// The exchange whose delayed messages wait in this queue. It is null for other queues.
+    /// The delayed messages of this exchange wait in the queue. It is null for other queues.
     Exchange* delays_for = nullptr;
-    /// Durable and not exclusive: the queue itself survives a restart.
+    /// The queue is durable and not exclusive, so it survives a restart.
     bool persistent = false;
     bool durable = false;
     bool auto_delete = false;
     bool exclusive = false;
     amqp::Table arguments;
-    /// Of its definition.
+    /// This counts the memory of the queue's definition.
     MemoryShare memory;
-    /// The merged definition of its policy and operator policy (keys without x-); empty: none.
+    /// This merges the queue's policy and operator policy (keys without x-). It may be empty.
     amqp::Table policy;
-    /// Which ones they are; empty: none.
+    /// A name is empty if no such policy applies.
     Bytes policy_name;
     Bytes operator_policy_name;
-    /// Of both; made anew when the policy changes.
+    /// The settings come from the arguments and the policy, and are rebuilt when that changes.
     QueueSettings settings;
 
     /// Exclusive queues belong to a connection.
     SessionState* owner = nullptr;
-    /// The cluster was asked to delete it.
+    /// The queue's deletion has been proposed to the cluster.
     bool going = false;
 
-    /// Exchanges with a binding to it, one entry a binding.
+    /// These exchanges have a binding to the queue, with one entry per binding.
     std::vector<Exchange*> bound_from;
-    /// Which routing saw it last: a queue gets one copy.
+    /// This identifies the last routing that reached the queue, so that it gets only one copy.
     std::uint64_t route_mark = 0;
 
-    /// Null: it is served by another node.
+    /// It is null unless this node is the queue's owner or leader.
     std::unique_ptr<Queue> here;
-    /// Of a replicated queue that another node serves: what this one's disk has of it. Null: nothing.
+    /// On a follower, this describes what the local disk has of the queue. It may be null.
     std::unique_ptr<QueueRecord> replica;
     /// The store may have retired messages of the queue since it last reclaimed their space.
     bool unreclaimed = false;
 
-    /// The node that serves it, or the shard where none does.
+    /// Returns the owner or leader, or the shard if that has no leader.
     cluster::NodeId destination() const { return server.value() ? server : home; }
-    /// What this node's disk has of it; null: nothing is kept here.
+    /// Returns what this node's disk has of the queue, or null if it stores none of it.
     const QueueRecord* record() const;
     /// If the record is empty and the queue is `unreclaimed`, clears that flag and returns the seq
     /// below which the store can drop everything.

@@ -85,7 +85,7 @@ std::optional<QueuedMessage> QueueOrder::take() {
 
 QueuedMessage QueueOrder::take_from(PagedRing& ring) {
     QueuedMessage entry = head_.take_front(ring);
-    handed_out_end_ = std::max(handed_out_end_, entry.seq + 1);
+    delivered_end_ = std::max(delivered_end_, entry.seq + 1);
     uncount(entry);
     return entry;
 }
@@ -167,7 +167,7 @@ bool QueueOrder::runs_low() const {
     return head.empty() || head.size() * of_each < kLowBytes;
 }
 
-void QueueOrder::swallow(const QueuedMessage& entry) {
+void QueueOrder::evict(const QueuedMessage& entry) {
     cold_.add(entry);
     tail_from_ = entry.seq + 1;
     resident_.remove(*entry.message);
@@ -175,11 +175,11 @@ void QueueOrder::swallow(const QueuedMessage& entry) {
 }
 
 bool QueueOrder::is_evictable(const QueuedMessage& entry, Seq stored_end) const {
-    return entry.seq < stored_end && entry.seq >= handed_out_end_ && entry.message->persistent();
+    return entry.seq < stored_end && entry.seq >= delivered_end_ && entry.message->persistent();
 }
 
 bool QueueOrder::is_evictable(const QueuePage* page, Seq stored_end) const {
-    if (!page || page->to > stored_end || page->from < handed_out_end_) return false;
+    if (!page || page->to > stored_end || page->from < delivered_end_) return false;
     std::uint64_t persistent = 0;
     for (const storage::SeqRun& run : page->persistent) persistent += run.count;
     return persistent == page->count;
@@ -195,7 +195,7 @@ std::vector<storage::PageId> QueueOrder::release_pages(Seq stored_end) {
     }
     while (tail_.has_pages()) {
         while (tail_.has_front() && is_evictable(tail_.front(), stored_end))
-            swallow(tail_.pop_front());
+            evict(tail_.pop_front());
         const QueuePage* const page = tail_.first_page();
         if (tail_.has_front() || !is_evictable(page, stored_end)) break;
         cold_.add(
@@ -224,18 +224,18 @@ std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
         std::size_t keep = 0;
         for (std::uint64_t kept = 0; keep < head.size() && kept < keep_bytes; ++keep)
             kept += head[keep].message->charge();
-        keep = std::max(keep, head.position(handed_out_end_));
+        keep = std::max(keep, head.position(delivered_end_));
         if (keep == head.size() || head[keep].seq >= stored_end) return 0;
         while (keep < head.size() && !evictable(head[keep])) ++keep;
         std::size_t end = keep;
         while (end < head.size() && evictable(head[end])) ++end;
         if (end == keep) return 0;
-        // What stands behind the part that goes becomes the tail.
+        // The messages behind the evicted part become the tail.
         while (head.size() > end) tail_.push_front(head.pop_back());
-        for (std::size_t i = keep; i < end; ++i) swallow(head[i]);
+        for (std::size_t i = keep; i < end; ++i) evict(head[i]);
         while (head.size() > keep) head.pop_back();
     }
-    while (tail_.has_front() && evictable(tail_.front())) swallow(tail_.pop_front());
+    while (tail_.has_front() && evictable(tail_.front())) evict(tail_.pop_front());
     note_what_is_behind();
     return before - resident_.bytes();
 }

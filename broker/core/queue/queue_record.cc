@@ -12,7 +12,7 @@ using storage::SeqRun;
 
 namespace {
 
-/// Header, exchange, key and properties of a usual message.
+/// This estimates the header, exchange, routing key and properties of a typical message.
 constexpr std::uint64_t kUsualHeadBytes = sizeof(Message) + 32;
 
 }  // namespace
@@ -27,7 +27,7 @@ QueueRecord::QueueRecord(const storage::QueueState& state, Lsn as_of)
     for (const SeqRun& run : state.settled) settled_.insert_run(run);
     for (const Counts& counts : state.counts) {
         const Seq message = LeaseRecord::message_of(counts.seq);
-        // A version that knows no leases keeps them when their messages are gone.
+        // A version without leases keeps their entries after the messages are settled.
         if (!LeaseRecord::is_part(counts.seq))
             counts_[counts.seq] = counts;
         else if (lives(message) && counts_.contains(message))
@@ -48,7 +48,7 @@ void QueueRecord::raise_next(Seq next) {
     next_seq_ = next;
 }
 
-/// Within a commit of an earlier version they may stand in any order.
+/// Within a commit of an earlier version, messages may be in any order.
 void QueueRecord::apply(Lsn lsn, const MessagesEntry& entry) {
     if (entry.run.first >= next_seq_) {
         raise_next(entry.run.first);
@@ -113,7 +113,7 @@ void QueueRecord::apply(Lsn, const storage::DeliveringEntry&) {
 void QueueRecord::apply(Lsn, const storage::DeliveredAtStopEntry& entry) {
     delivering_ = false;
     delivered_ = entry.runs;
-    // Transient ones among them are gone, and their seqs are not to be given again.
+    // The transient messages among them no longer exist, but their seqs must not be reused.
     if (!delivered_.empty()) raise_next(delivered_.back().end());
 }
 

@@ -1,5 +1,5 @@
-// QueueRecord: what is true of a durable queue on disk. It changes by nothing but the entries of commits, once these are durable. A live queue, a
-// restart and a replica apply the same entries, so they come to the same.
+// QueueRecord: the state of a durable queue on disk. Only the entries of durable commits change it.
+// A running queue, a recovery and a replica apply the same entries, so they reach the same state.
 #pragma once
 
 #include "broker/core/queue/deduplication_record.h"
@@ -14,17 +14,16 @@
 
 namespace lvt::broker {
 
-/// Messages of one commit that stand one behind the other in a queue.
+/// Describes consecutive messages that one commit adds to a queue.
 struct MessagesEntry {
     storage::QueueUid queue;
     storage::SeqRun run;
-    /// Of their bodies.
     std::uint64_t body_bytes = 0;
-    /// One of them has an expiration of its own.
+    /// At least one of the messages has its own expiration.
     bool expires = false;
 };
 
-/// What a commit says of one queue.
+/// This is one change that a commit makes to one queue.
 using QueueLogEntry = std::variant<
     MessagesEntry, storage::SettledEntry, storage::FloorEntry, storage::CountsEntry,
     storage::DeliveringEntry, storage::DeliveredAtStopEntry>;
@@ -38,7 +37,7 @@ public:
     using Counts = storage::QueueState::Counts;
 
     QueueRecord() = default;
-    /// As a snapshot has it. Commits up to `as_of` may be applied once more.
+    /// Restores the record from a snapshot. Commits up to `as_of` may be applied again.
     QueueRecord(const storage::QueueState& state, storage::Lsn as_of);
 
     void apply(storage::Lsn lsn, const QueueLogEntry& entry) {
@@ -51,53 +50,54 @@ public:
     void apply(storage::Lsn lsn, const storage::DeliveringEntry& entry);
     void apply(storage::Lsn lsn, const storage::DeliveredAtStopEntry& entry);
 
-    /// For a snapshot.
+    /// Returns the record's state for a snapshot.
     storage::QueueState state(storage::QueueUid queue) const;
 
-    /// Above all that it knows of.
+    /// Returns a seq above all that the record knows.
     storage::Seq next_seq() const { return next_seq_; }
-    /// Done with, and what never came: transient messages, and those that were settled before their commit was made.
+    /// Returns the settled seqs. They include those that were never stored: transient messages, and
+    /// messages that were settled before their commit was built.
     const SeqSet& settled() const { return settled_; }
     bool lives(storage::Seq seq) const { return seq < next_seq_ && !settled_.contains(seq); }
-    /// How many live.
+    /// Returns the number of live messages.
     std::uint64_t count() const { return live_; }
-    /// Of their bodies; an estimate where not exact().
+    /// Returns the size of their bodies, which is an estimate unless exact().
     std::uint64_t body_bytes() const;
     bool exact() const { return exact_ && unsized_ == 0; }
-    /// As Message::charge() would say, about.
+    /// Estimates the sum of Message::charge() over the live messages.
     std::uint64_t bytes() const;
-    /// Some of them may have an expiration of their own.
+    /// Returns true if a live message may have its own expiration.
     bool expiring() const { return expiring_ && live_ > 0; }
-    /// Null where the message never came back.
+    /// Returns null if no counts have been committed for the message.
     const Counts* find_counts(storage::Seq seq) const;
-    /// Of messages that live.
+    /// Returns the leases of live messages.
     const LeaseRecord& leases() const { return leases_; }
     const DeduplicationRecord& deduplication() const { return deduplication_; }
-    /// Any of them may have been handed out.
+    /// Returns true if any of the messages may have been delivered.
     bool delivering() const { return delivering_; }
-    /// Where not delivering(): exactly these have been.
+    /// Returns exactly the messages that have been delivered. Requires that delivering() is false.
     const std::vector<storage::SeqRun>& delivered() const { return delivered_; }
 
 private:
     void settle(storage::Lsn lsn, storage::SeqRun run);
-    /// What stands between is settled: it has not come, and will not.
+    /// Marks the skipped seqs as settled, because they will never be stored.
     void raise_next(storage::Seq next);
 
-    /// Sizes of commits up to it are counted.
+    /// The sizes of the commits up to this one are counted already.
     storage::Lsn as_of_;
     storage::Seq next_seq_ = 1;
     SeqSet settled_;
     std::uint64_t live_ = 0;
     std::uint64_t body_bytes_ = 0;
-    /// So many in body_bytes_ are settled, and no commit has said what is left without them.
+    /// This many settled messages still count in body_bytes_, until a commit gives the new size.
     std::uint64_t unsized_ = 0;
-    /// False: from a snapshot of a version that did not count as exactly.
+    /// It is false after a snapshot from a version that counted less exactly.
     bool exact_ = true;
     bool expiring_ = false;
     bool delivering_ = false;
     std::vector<storage::SeqRun> delivered_;
     std::map<storage::Seq, Counts> counts_;
-    /// Each of its messages has counts too.
+    /// Each leased message also has an entry in counts_.
     LeaseRecord leases_;
     DeduplicationRecord deduplication_;
 };

@@ -62,7 +62,7 @@ std::vector<QueuedMessage> ReservedMessages::take_due(std::uint64_t now_ms) {
     while (!ends_.empty() && ends_.begin()->first <= now_ms) {
         const Seq seq = ends_.extract(ends_.begin()).value().second;
         delayed_.erase(seq);
-        // One that was not read yet comes as all others do.
+        // A message that has not been read yet is paged in like any other.
         if (awaited_.erase(seq) == 0) out.push_back(messages_.extract(seq).mapped().second);
     }
     return out;

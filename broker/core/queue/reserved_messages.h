@@ -1,5 +1,6 @@
-// ReservedMessages: messages of a queue that clients have held since another process, or another node, served the queue. Nobody gets them before their
-// time, unless those who held them take them over: clients of SQS by their endpoint (Leases), others as their consumers come (Claims).
+// ReservedMessages withholds messages from delivery until a deadline. They wait for a delayed
+// retry, or clients have held them since before a restart or failover. Those clients can take them
+// over: SQS clients through their endpoint (Leases), and consumers through ConsumerTakeover.
 #pragma once
 
 #include "broker/core/queue/consumer.h"
@@ -23,39 +24,39 @@ public:
     static std::unique_ptr<ReservedMessages> find(
         const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms);
 
-    /// One that is to be read from the store.
+    /// Reserves a message that must still be read from the store.
     void await(storage::Seq seq, std::uint64_t until_ms);
     void hold(QueuedMessage entry, std::uint64_t until_ms);
     /// Holds a message for delayed retry, and counts its memory in `gauge`.
     void delay(QueuedMessage entry, std::uint64_t until_ms, std::uint64_t& gauge);
     std::size_t delayed_count() const { return delayed_.size(); }
     bool knows(storage::Seq seq) const { return awaits(seq) || messages_.contains(seq); }
-    /// Where it awaits this one: it comes as all others do.
+    /// Cancels the reservation of an awaited message, which is then paged in like any other.
     void forget(storage::Seq seq);
-    /// Nothing where it is not at hand.
+    /// Returns nothing if the message is not reserved, or has not been read yet.
     std::optional<QueuedMessage> take(storage::Seq seq);
 
-    /// Some of them are still to be read from the store.
+    /// Returns true if some messages must still be read from the store.
     bool awaits() const { return !awaited_.empty(); }
     bool awaits(storage::Seq seq) const { return awaited_.contains(seq); }
-    /// Where it awaits this one.
+    /// Adds a message that has been read. Requires awaits(entry.seq).
     void add(QueuedMessage entry);
-    /// All below was read: what did not come is not there.
+    /// Stops awaiting messages below `covered`, because the read has shown that they do not exist.
     void pass(storage::Seq covered);
     bool empty() const { return awaited_.empty() && messages_.empty(); }
 
-    /// Those whose time is up.
+    /// Takes out the messages whose reservation has ended.
     std::vector<QueuedMessage> take_due(std::uint64_t now_ms);
     std::optional<std::uint64_t> next_end() const {
         return ends_.empty() ? std::nullopt : std::optional(ends_.begin()->first);
     }
-    /// The first one, in the queue's order. Where !awaits() and !empty().
+    /// Takes out the message with the lowest seq. Requires !awaits() and !empty().
     QueuedMessage take_first();
 
 private:
-    /// By seq, the memory of the messages that wait for a retry.
+    /// This counts the memory of each message that waits for a retry.
     std::map<storage::Seq, MemoryShare> delayed_;
-    /// By seq, when they end.
+    /// The values are the ends of the reservations.
     std::map<storage::Seq, std::uint64_t> awaited_;
     std::map<storage::Seq, std::pair<std::uint64_t, QueuedMessage>> messages_;
     std::set<std::pair<std::uint64_t, storage::Seq>> ends_;

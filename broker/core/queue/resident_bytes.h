@@ -1,4 +1,5 @@
-// ResidentBytes: the memory that a queue's ready messages take, counted for the queue and for all queues together.
+// ResidentBytes counts the memory of a queue's ready messages, both for the queue and for all
+// queues together.
 #pragma once
 
 #include "broker/core/queue/consumer.h"
@@ -12,7 +13,7 @@ public:
     /// `all` counts what all queues hold, each message once.
     explicit ResidentBytes(std::uint64_t& all) : all_(all) {}
 
-    /// By Message::charge().
+    /// Returns the sum of Message::charge().
     std::uint64_t bytes() const { return bytes_; }
     void add(const Message& message) {
         const std::uint64_t bytes = message.charge();

@@ -9,12 +9,12 @@ namespace lvt::broker {
 
 namespace {
 
-/// Beyond these the oldest messages are given the time that came after theirs.
+/// Beyond this many spans, the oldest messages get the TTL that followed their own.
 constexpr std::size_t kSpansMax = 32;
 
 constexpr ByteView kForEver = "null";
 
-/// Up to the next comma or bracket, which go with it.
+/// Removes and returns the text before the next comma or bracket, and skips that separator.
 ByteView take_element(ByteView& text) {
     const ByteView element = text.substr(0, text.find_first_of(",]"));
     text.remove_prefix(std::min(element.size() + 1, text.size()));

@@ -1,5 +1,5 @@
-// TtlHistory: the times to live that a queue had before its policy changed. What a message may wait is settled when it is published, so
-// what waits keeps the time of its day.
+// TtlHistory: the message TTLs that a queue had before its policy changed. A message keeps the TTL
+// that applied when it was published.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -11,20 +11,20 @@
 
 namespace lvt::broker {
 
-/// In milliseconds; nothing: messages stay for ever.
+/// A TTL is in milliseconds, and is empty if messages never expire.
 using MessageTtl = std::optional<std::uint64_t>;
 
 class TtlHistory {
 public:
-    /// Nothing that waits is older than the present one.
+    /// Returns true if the current TTL applies to all messages.
     bool empty() const { return spans_.empty(); }
-    /// `ttl` held until then (wall clock, ms).
+    /// Records that `ttl` applied until `until_ms` on the wall clock.
     void add(std::uint64_t until_ms, MessageTtl ttl);
     void clear() { spans_.clear(); }
-    /// What held when a message was published; `present` holds since the last change.
+    /// Returns the TTL that applied at a publish. `present` has applied since the last change.
     MessageTtl at(std::uint64_t published_at_ms, MessageTtl present) const;
 
-    /// A list of JSON; parse() reads it back, and of anything else as much as it understands.
+    /// Returns a JSON array that parse() reads back. parse() stops at the first invalid element.
     Bytes text() const;
     static TtlHistory parse(ByteView text);
 
@@ -36,7 +36,7 @@ private:
         MessageTtl ttl;
         bool operator==(const Span&) const = default;
     };
-    std::vector<Span> spans_;  // ascending
+    std::vector<Span> spans_;  // The spans ascend by time.
 };
 
 }  // namespace lvt::broker

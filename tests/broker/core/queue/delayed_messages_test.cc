@@ -40,7 +40,7 @@ public:
     }
     /// To the next time at which there is something to do, at most so far.
     void advance(std::uint64_t most) {
-        const auto look = messages_->next_look(now_);
+        const auto look = messages_->next_check(now_);
         ASSERT_EQ(look.has_value(), !due_.empty());
         if (look) {
             ASSERT_GT(*look, now_);
