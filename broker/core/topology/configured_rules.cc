@@ -171,10 +171,10 @@ Bytes fault_in_vhost_defaults(const VhostDefaults& defaults) {
             return fmt::format("default_limits.vhosts.{}.pattern: {}", name, regex.error().message);
     for (const auto& [name, policy] : defaults.policies) {
         const auto regex = Regex::parse(policy.vhost_pattern);
-        Bytes fault = regex.has_error() ? regex.error().message : Bytes();
-        if (fault.empty() && !policy.definition.empty())
-            fault = fault_in_policy(default_policy("/", name, policy));
-        if (!fault.empty()) return fmt::format("default_policies.operator.{}: {}", name, fault);
+        Bytes problem = regex.has_error() ? regex.error().message : Bytes();
+        if (problem.empty() && !policy.definition.empty())
+            problem = fault_in_policy(default_policy("/", name, policy));
+        if (!problem.empty()) return fmt::format("default_policies.operator.{}: {}", name, problem);
     }
     for (const auto& [name, user] : defaults.users)
         for (const auto* const pattern :

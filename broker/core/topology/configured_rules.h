@@ -31,7 +31,7 @@ Bytes exceeded_limit(
 void add_vhost_defaults(
     const Topology& topology, const VhostDefaults& defaults, Random& random,
     std::vector<MetadataCommand>& commands);
-/// Returns the first wrong pattern or policy with its key, or an empty string.
+/// Returns the first invalid pattern or policy with its key, or an empty string.
 Bytes fault_in_vhost_defaults(const VhostDefaults& defaults);
 
 }  // namespace lvt::broker

@@ -11,7 +11,7 @@ namespace lvt::broker {
 
 namespace {
 
-// With their places in maps, and what the allocator adds.
+// These overheads include the nodes in maps and what the allocator adds.
 constexpr std::uint64_t kQueueBytes = 1024;
 constexpr std::uint64_t kExchangeBytes = 768;
 constexpr std::uint64_t kBindingBytes = 256;

@@ -1,4 +1,5 @@
-// What queues, exchanges and bindings take of memory: their names and arguments, and about so much beside them.
+// Estimates the memory of queues, exchanges and bindings from their names, their arguments and a
+// fixed overhead.
 #pragma once
 
 #include "broker/core/api/metadata_command.h"
@@ -16,14 +17,14 @@ std::uint64_t queue_size(ByteView name, const amqp::Table& arguments);
 std::uint64_t exchange_size(ByteView name, const amqp::Table& arguments);
 std::uint64_t binding_size(const BindingKey& key);
 
-/// precondition_failed where there is no room for so many octets more; `limit` 0: there always is.
+/// Returns precondition_failed if `bytes` more would exceed `limit`. A limit of 0 means none.
 amqp::AmqpResult<void> check_definition_room(
     const Topology& topology, std::uint64_t limit, std::uint64_t bytes);
-/// ... or where the virtual host may have no more queues.
+/// Returns precondition_failed if the virtual host has reached its limit of queues.
 amqp::AmqpResult<void> check_queue_limit(
     const Topology& topology, const VirtualHost& vhost, ByteView name);
 
-/// What the command adds to what is there.
+/// Returns the memory that the command would add to the topology.
 std::uint64_t added_size(const Topology& topology, const MetadataCommand& command);
 
 }  // namespace lvt::broker

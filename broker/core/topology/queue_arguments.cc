@@ -7,10 +7,10 @@
 namespace lvt::broker {
 namespace {
 
-/// Ten years, the longest time that RabbitMQ takes as an argument. It sets policies no such limit.
+/// RabbitMQ accepts at most ten years in an argument. It has no such limit for policies.
 constexpr std::int64_t kTimeMaxMs = 315'360'000'000;
 
-/// RabbitMQ does not look at the value. One of a wrong type has no effect.
+/// RabbitMQ does not check such a value. A value of the wrong type has no effect.
 constexpr ValueRule kAnything = {ValueType::anything};
 constexpr ValueRule kText = {ValueType::text};
 constexpr ValueRule kBoolean = {ValueType::boolean};
@@ -183,7 +183,8 @@ constexpr QueueArgument kQueueArguments[] = {
           .types = QueueTypes::quorum},
      .effect = &QueueSettings::delivery_limit},
 
-    // Of later RabbitMQs, and Leveret's own. 3.10 takes such arguments as it takes all that it does not know.
+    // The following come from later RabbitMQ versions or are Leveret's own. RabbitMQ 3.10 accepts
+    // them like any unknown argument.
     {.name = "x-consumer-timeout",
      .policy = {.value = kCount, .what = "consumer timeout"},
      .effect = &QueueSettings::consumer_timeout_ms},
@@ -203,7 +204,7 @@ constexpr QueueArgument kQueueArguments[] = {
      .policy = {.value = in_range(0, kTimeMaxMs), .what = "delayed retry maximum", .is_new = true},
      .effect = &QueueSettings::retry_max_ms},
 
-    // Of policies alone.
+    // Only policies have the following keys.
     {.name = "target-group-size",
      .policy =
          {.value = kPositive,

@@ -8,7 +8,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// Frozen: they stand in stored data. By QueueParameter.
+/// The index is a QueueParameter. The prefixes are frozen, because stored data contains them.
 constexpr std::array<ByteView, 3> kPrefixes{
     ByteView("\0ttl\0", 5), ByteView("\0paused\0", 8), ByteView("\0maker\0", 7)};
 

@@ -1,5 +1,6 @@
-// What is kept of a queue over a restart, beside its definition: a global parameter (PutGlobalParameter) each, which nobody is shown. That of a
-// replicated queue is the cluster's, since another node may come to serve it; that of others is of one node.
+// Queue parameters hold the state of a queue that survives a restart and is not part of its
+// definition. Each is a hidden global parameter (PutGlobalParameter). That of a replicated queue
+// belongs to the cluster, because the leader may change. Others belong to one node.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -11,22 +12,23 @@
 namespace lvt::broker {
 
 enum class QueueParameter : std::uint8_t {
-    ttl,     // TtlHistory
-    paused,  // it hands nothing out
-    maker,   // the user who declared it
+    ttl,     // The value is a TtlHistory.
+    paused,  // The queue delivers nothing.
+    maker,   // The value is the user who declared the queue.
 };
 
 inline constexpr std::array kQueueParameters{
     QueueParameter::ttl, QueueParameter::paused, QueueParameter::maker};
 
-/// The global parameter's name. No queue: that which the command before it makes.
+/// Returns the global parameter's name. A zero UID means the queue that the previous command
+/// creates.
 Bytes queue_parameter_name(QueueParameter parameter, storage::QueueUid queue);
 
 struct QueueParameterName {
     QueueParameter parameter;
     storage::QueueUid queue;
 };
-/// The way back; nothing: it is another parameter.
+/// Reverses queue_parameter_name(). Returns nothing for any other parameter.
 std::optional<QueueParameterName> read_queue_parameter_name(ByteView global_name);
 
 }  // namespace lvt::broker

@@ -1,4 +1,4 @@
-// Which new queues several nodes keep. The whole cluster agrees on it, by a global parameter.
+// A global parameter decides for the whole cluster which new queues are replicated.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -7,20 +7,22 @@
 
 namespace lvt::broker {
 
-/// Its value is one of the words of the key cluster.replicate, as JSON.
+/// The parameter's value is one of the values of the key cluster.replicate, as a JSON string.
 inline constexpr ByteView kReplicateParameter = "cluster_replicate";
 
 ByteView name_of(Replicate value);
 PutGlobalParameter replicate_parameter(Replicate value);
-/// Nothing where it is no such value.
+/// Returns nothing if the value is invalid.
 std::optional<Replicate> read_replicate(ByteView parameter);
 
-/// The command sets Replicate::policy. Nodes of earlier versions refuse it, and with it all that a change of definitions says behind it.
+/// Returns true if the command sets Replicate::policy. Nodes of earlier versions reject it,
+/// together with all later commands of the same change.
 bool makes_policy_decide(const MetadataCommand& command);
 
-/// Nothing where the cluster has not agreed on any: one that an earlier version founded, or that begins.
+/// Returns the cluster's committed value. A cluster that is still forming, or that an earlier
+/// version founded, may have none.
 std::optional<Replicate> agreed_replicate(const Topology& topology);
-/// What the cluster agreed on, or else what this node's file says.
+/// Returns the cluster's committed value, or else that of this node's configuration.
 Replicate replicate_in_force(const Topology& topology, std::optional<Replicate> of_file);
 
 }  // namespace lvt::broker

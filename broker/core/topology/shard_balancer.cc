@@ -31,7 +31,7 @@ cluster::NodeId ShardBalancer::choose(const Topology& topology, const IsAvailabl
     if (std::exchange(epoch_, topology.epoch()) != topology.epoch()) planned_.clear();
     const auto cost = [&](const auto& shard) {
         const auto& [id, place] = shard;
-        // A shard has a single member while it takes in queues that were not replicated.
+        // A shard has a single member while queues migrate into it.
         return std::tuple(
             !is_available(id, place),
             place.keepers() == 1,

@@ -19,8 +19,8 @@ public:
     cluster::NodeId choose(const Topology& topology, const IsAvailable& is_available);
 
 private:
-    /// Queues that were placed since the topology last changed, by shard. An import places all its
-    /// queues before the first one exists.
+    /// This counts, by shard, the queues that were placed since the topology last changed. An
+    /// import places all its queues before the first one exists.
     std::map<cluster::NodeId, std::size_t> planned_;
     std::uint64_t epoch_ = 0;
 };

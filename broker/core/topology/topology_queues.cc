@@ -1,4 +1,4 @@
-// The parts of Topology that give a queue its place: its shard, and its messages on this node.
+// These parts of Topology assign a queue to its shard, and create its Queue on this node.
 #include "broker/core/topology/topology.h"
 
 namespace lvt::broker {

@@ -4,7 +4,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// A literal part of a regular expression.
+/// Escapes the text for use as a literal in a regular expression.
 Bytes pattern_quoted(ByteView text) {
     Bytes out;
     for (const char c : text) {

@@ -13,26 +13,28 @@ struct User {
     Bytes name;
     Bytes password_hash;
     std::vector<Bytes> tags;
-    /// By virtual host; none = no access.
+    /// The key is the virtual host. Without an entry, the user has no access to it.
     std::map<Bytes, Permissions, std::less<>> permissions;
-    /// By virtual host and exchange; where there are none for an exchange, every routing key may be used.
+    /// The keys are the virtual host and the exchange. Without an entry, any routing key is
+    /// allowed.
     std::map<Bytes, std::map<Bytes, TopicPermissions, std::less<>>, std::less<>> topic_permissions;
     /// See PutLimits.
     amqp::Table limits;
 };
 
-/// invalid where one of them is no regular expression.
+/// Returns `invalid` if a pattern is not a regular expression.
 Result<TopicPermissions> make_topic_permissions(
     const PutTopicPermissions& command,
     Result<PermissionPattern> (*parse_pattern)(ByteView) = &PermissionPattern::parse);
 
 class Users {
 public:
-    /// Null where there is none.
+    /// Returns null if the user does not exist.
     const User* find(ByteView name) const;
     const std::map<Bytes, User, std::less<>>& all() const { return users_; }
 
-    // Commands about users that do not exist are ignored. invalid where a permission is no regular expression; nothing is changed then.
+    // These ignore commands about users that do not exist. They return `invalid` and change nothing
+    // if a permission is not a regular expression.
     Result<void> apply(const PutUser& command);
     Result<void> apply(const DeleteUser& command);
     Result<void> apply(const PutPermissions& command);
@@ -42,7 +44,7 @@ public:
     void set_limits(ByteView name, const amqp::Table& limits);
     void forget_vhost(const Bytes& name);
 
-    /// Commands that make all of it.
+    /// Appends the commands that recreate all users with their permissions and limits.
     void append_commands(std::vector<MetadataCommand>& out) const;
 
 private:

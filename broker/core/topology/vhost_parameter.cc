@@ -9,7 +9,8 @@ namespace {
 constexpr char kEnd = '\0';
 constexpr ByteView kPrefix("\0parameter\0", 11);
 
-/// Up to the next zero, which goes with it; nothing: there is none.
+/// Removes and returns the text before the next zero byte, and skips that byte. Returns nothing if
+/// there is none.
 std::optional<Bytes> take_part(ByteView& text) {
     const std::size_t end = text.find(kEnd);
     if (end == ByteView::npos) return std::nullopt;
