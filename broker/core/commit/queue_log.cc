@@ -71,7 +71,7 @@ Result<void> QueueLogReader::read(
 
 namespace {
 
-struct SaidWriter {
+struct QueueLogEntryWriter {
     storage::RecordWriter& record;
 
     void operator()(const MessagesEntry&) const { ASSERT(false); }
@@ -88,8 +88,8 @@ struct SaidWriter {
 
 }  // namespace
 
-void write(storage::RecordWriter& record, const QueueLogEntry& said) {
-    std::visit(SaidWriter{record}, said);
+void write(storage::RecordWriter& record, const QueueLogEntry& entry) {
+    std::visit(QueueLogEntryWriter{record}, entry);
 }
 
 void write_state(storage::RecordWriter& out, const storage::QueueState& state) {

@@ -1,4 +1,5 @@
-// What the entries of commits say of queues: as a start reads them in the journal, and as the nodes of a shard agree on them.
+// Converts between the entries of commits and the changes of queues that they describe. Recovery
+// reads such entries from the journal, and replicas read them from a shard's log.
 #pragma once
 
 #include "broker/core/queue/queue_record.h"
@@ -9,18 +10,19 @@
 
 namespace lvt::broker {
 
-/// Reads them in their order: contents that are in pieces come before their message.
+/// Entries must be read in order, because the pieces of a large content precede their message.
 class QueueLogReader {
 public:
-    /// Adds to `out` what the entry says; nothing where it is of no queue. Errors as those of measure_message().
+    /// Appends the entry's changes of queues to `out`, if it has any. The errors are those of
+    /// measure_message().
     Result<void> read(const storage::RecordEntry& entry, std::vector<QueueLogEntry>& out);
-    /// What the payload of a commit says.
+    /// Returns the changes of queues in the payload of a commit.
     Result<std::vector<QueueLogEntry>> read_all(ByteView payload);
-    /// How many pieces it has read.
+    /// Returns the number of pieces that have been read.
     std::uint64_t pieces() const { return pieces_; }
 
 private:
-    /// Of a message's content: what stands in front of its body.
+    /// Describes the part of a message's content that precedes the body.
     struct Head {
         std::uint64_t bytes = 0;
         bool expires = false;
@@ -30,13 +32,14 @@ private:
     Result<void> read(const storage::MessageEntry& message, std::vector<QueueLogEntry>& out);
     Result<void> read(const storage::PieceEntry& piece);
 
-    /// Of contents in pieces whose message has not come.
+    /// These belong to contents in pieces whose message has not been read yet. The key is the body
+    /// ID.
     std::unordered_map<std::uint64_t, Head> heads_;
     std::uint64_t pieces_ = 0;
 };
 
-/// Anything but messages.
-void write(storage::RecordWriter& record, const QueueLogEntry& said);
+/// Writes one entry, which must not be a MessagesEntry.
+void write(storage::RecordWriter& record, const QueueLogEntry& entry);
 /// Writes the entries that bring a queue which has the messages to this state. Their size is left
 /// out, because some of them may be settled before they are copied.
 void write_state(storage::RecordWriter& out, const storage::QueueState& state);

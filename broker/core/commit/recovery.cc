@@ -14,12 +14,12 @@ using storage::Lsn;
 
 namespace {
 
-// Metadata in a snapshot, frozen on disk:
+// The metadata of a snapshot has this frozen format:
 //   u8 format version (1) | metadata version u64 | next queue uid u64 | { u32 length, command } *
 constexpr std::uint8_t kMetadataFormat = 1;
 
-/// What is left of a definition where a node begins alone with a copy of another one's data: nothing of the cluster, nor of what was to end with
-/// the clients or with the broker.
+/// Adapts a definition for a node that starts alone from a copy of another node's data. It drops
+/// everything about the cluster, exclusive queues, and objects that are not durable.
 std::optional<MetadataCommand> without_cluster(const MetadataCommand& command) {
     const bool of_cluster =
         std::holds_alternative<NoteApplied>(command) ||
@@ -87,9 +87,9 @@ Result<void> Recovery::on_message(Lsn lsn, storage::MessageEntry& entry) {
 }
 
 Result<void> Recovery::recover_queues(Lsn lsn, const storage::RecordEntry& entry) {
-    said_.clear();
-    LVT_TRY(queue_log_.read(entry, said_));
-    for (const QueueLogEntry& one : said_) {
+    queue_entries_.clear();
+    LVT_TRY(queue_log_.read(entry, queue_entries_));
+    for (const QueueLogEntry& one : queue_entries_) {
         if (QueueRecord* const record = topology_.find_record(queue_of(one)))
             record->apply(lsn, one);
     }
@@ -127,7 +127,7 @@ storage::StateSnapshot make_snapshot(
     out.u64(topology.next_queue_uid().value() - 1);
     for (MetadataCommand& command :
          clustered ? topology.cluster_commands() : topology.durable_commands()) {
-        // What shards have agreed on since stands in no commit that counts here.
+        // The snapshot covers a shard's log only as far as durable commits have recorded it.
         auto* const mark = std::get_if<NoteApplied>(&command);
         if (mark && mark->is_of_shard()) mark->number = commits.recorded(mark->origin);
         out.long_string(encode_metadata(command));

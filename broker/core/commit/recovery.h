@@ -1,5 +1,5 @@
-// Recovery: what the store tells at a start, and what it is given for the next one. The definitions become a topology, and what commits
-// say of queues goes into their records.
+// Recovery rebuilds the core's state from the store at a start, and make_snapshot() saves it for
+// the next start. Definitions become the Topology, and entries about queues go into their records.
 #pragma once
 
 #include "broker/core/commit/commit_builder.h"
@@ -20,25 +20,25 @@ using GroupLogs = std::map<cluster::GroupId, cluster::LogStore>;
 
 class Recovery final : public storage::RecoveryVisitor {
 public:
-    /// All of them must outlive it.
+    /// All arguments must outlive this object.
     Recovery(Topology& topology, CommitBuilder& commits, LogSink& log)
         : topology_(topology), commits_(commits), log_(log) {}
 
-    /// Up to `last` another node has written what is there.
+    /// Declares that another node has written the commits up to `last`.
     void set_copied(storage::Lsn last) { copied_ = last; }
-    /// Of the cluster itself. Nothing: the broker belonged to none.
+    /// Returns the log of the metadata group, or nothing if the broker belonged to no cluster.
     std::optional<cluster::LogStore> take_group_log() {
         const auto found = group_logs_.extract(cluster::kMetadataGroup);
         return found ? std::optional(std::move(found.mapped())) : std::nullopt;
     }
-    /// Of shards.
+    /// Returns the logs of all other groups, which are shards.
     GroupLogs take_shard_logs() {
         auto cluster = group_logs_.extract(cluster::kMetadataGroup);
         GroupLogs out = std::exchange(group_logs_, {});
         if (cluster) group_logs_.insert(std::move(cluster));
         return out;
     }
-    /// It goes on where the journal ends.
+    /// Returns the reader, which can continue where the journal ends.
     QueueLogReader& queue_log() { return queue_log_; }
 
     Result<void> on_snapshot(storage::StateSnapshot snapshot) override;
@@ -48,7 +48,7 @@ public:
 private:
     Result<void> recover(storage::Lsn lsn, const storage::MetadataEntry& entry);
     Result<void> recover(storage::Lsn lsn, const storage::GroupEntry& entry);
-    /// All others are about queues.
+    /// Handles all other entries, which are about queues.
     Result<void> recover_queues(storage::Lsn lsn, const storage::RecordEntry& entry);
     Result<void> recover_metadata(storage::Lsn lsn, const MetadataCommand& command);
 
@@ -58,11 +58,12 @@ private:
     storage::Lsn copied_;
     GroupLogs group_logs_;
     QueueLogReader queue_log_;
-    /// Reused.
-    std::vector<QueueLogEntry> said_;
+    /// This buffer is reused for each entry.
+    std::vector<QueueLogEntry> queue_entries_;
 };
 
-/// For the next start: the definitions of now, and of queues what durable commits have said.
+/// Returns the snapshot for the next start. It has the current definitions, and the state of each
+/// queue as of the last durable commit.
 storage::StateSnapshot make_snapshot(
     const Topology& topology, const CommitBuilder& commits, bool clustered);
 

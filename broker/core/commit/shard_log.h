@@ -1,4 +1,4 @@
-// ShardLog: where the next commit puts what it has to say of replicated queues.
+// ShardLog: the interface through which a commit writes its entries about replicated queues.
 #pragma once
 
 #include "cluster/raft/types.h"
@@ -11,14 +11,15 @@ namespace lvt::broker {
 
 class ShardLog {
 public:
-    /// For what the shard's nodes are to agree on next. The first `written` of CommitBuilder::messages_added() are written whole, or need not be.
+    /// Returns the writer for the shard's next log entry. The first `written` messages of
+    /// CommitBuilder::messages_added() are completely written, or need not be written.
     virtual storage::RecordWriter& writer(cluster::NodeId shard, std::uint64_t written) = 0;
-    /// An entry of its own, behind what was written so far: pieces of a large content and nothing else. `write` is called when the entry's turn
-    /// has come, or never.
+    /// Adds a separate log entry after everything written so far, which holds only pieces of a
+    /// large content. `write` is called when the entry is due, or never.
     virtual void add_pieces(
         cluster::NodeId shard, std::uint64_t written,
         std::function<void(storage::RecordWriter&)> write) = 0;
-    /// Of a content in pieces: no other one has it, at no node.
+    /// Returns an ID for a content in pieces that is unique in the whole cluster.
     virtual std::uint64_t new_body_id() = 0;
 
 protected:

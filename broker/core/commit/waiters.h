@@ -1,4 +1,4 @@
-// Waiters: all that waits for commits to be durable, in the order in which it began to wait.
+// Waiters: the actions that wait for a commit to become durable, in the order of their arrival.
 #pragma once
 
 #include "broker/core/commit/waiter.h"
@@ -11,7 +11,7 @@ namespace lvt::broker {
 
 class WaiterListener {
 public:
-    /// Its ticket is durable. May add others.
+    /// Is called when the waiter's ticket is durable. It may add further waiters.
     virtual void on_due(Waiter& waiter) = 0;
 
 protected:
@@ -21,7 +21,7 @@ protected:
 class Waiters {
 public:
     void add(Waiter waiter) { waiters_.push_back(std::move(waiter)); }
-    /// Confirms of a channel that follow each other in one commit wait as one.
+    /// Adds a confirm. Consecutive confirms of a channel in one commit share one waiter.
     void add_confirm(Ticket ticket, const ChannelKey& channel, std::uint64_t seqno) {
         if (!waiters_.empty()) {
             Waiter& last = waiters_.back();
@@ -34,12 +34,12 @@ public:
         }
         add({ticket, channel, Waiter::ConfirmRun{seqno, seqno}});
     }
-    /// True where any had what it waited for.
+    /// Runs the waiters whose commits are durable, and returns true if there were any.
     bool run_due(const CommitBuilder& commits, WaiterListener& listener);
-    /// By the incarnations of channels.
+    /// Returns the number of pending confirms for each channel incarnation.
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const;
 
-    /// Refuses the waiters that depend on commits which a shard may never agree on. Returns the
+    /// Fails the waiters that depend on entries which a shard may never commit. Returns the
     /// channels that wait for tx.commit-ok. Confirms stay: those of replicated queues wait in
     /// PublishRetries.
     std::vector<ChannelKey> refuse_all();
