@@ -1,9 +1,11 @@
-// LimitCounts: how many connections and channels one node's clients have: only users and virtual hosts with limits are counted, because limits hold for
-// the clients of all nodes together.
-// Nodes tell each other in an item of the type that direct replies have (peer_item.h), because nodes of earlier versions drop a reply whose consumer they
-// do not find, and end a stream with an item of a type that they do not know. Frozen on the wire:
+// LimitCounts: the numbers of connections and channels on one node, for the users and virtual hosts
+// that have limits. Nodes exchange them, because limits apply to the whole cluster.
 //
-//   vhost:    u32 count, each (u32 size, virtual host, u64 connections) | u32 count, each (u32 size, user, u64 connections, u64 channels)
+// The counts travel in the item type of direct replies (peer_item.h). Earlier versions drop a reply
+// without a consumer, but would end the stream on an unknown type. The format is frozen:
+//
+//   vhost:    u32 count, each (u32 size, virtual host, u64 connections) |
+//             u32 count, each (u32 size, user, u64 connections, u64 channels)
 //   name:     "limits"
 //   message:  empty
 #pragma once
@@ -29,16 +31,16 @@ struct LimitCounts {
 
     bool operator==(const LimitCounts&) const = default;
 
-    /// Connections of a virtual host.
+    /// Returns the number of connections to a virtual host.
     std::uint64_t of_vhost(ByteView name) const;
     OfUser of_user(ByteView name) const;
 
     Bytes encode() const;
-    /// Nothing where it makes no sense.
+    /// Returns nothing if the bytes are malformed.
     static std::optional<LimitCounts> decode(ByteView bytes);
 };
 
-/// In place of a consumer's name.
+/// This name takes the place of the consumer's name in the direct reply.
 inline constexpr ByteView kLimitCounts = "limits";
 
 }  // namespace lvt::broker

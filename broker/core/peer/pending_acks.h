@@ -22,7 +22,7 @@ inline void append_to_runs(
 struct PendingAcks {
     struct OfShard {
         std::vector<storage::TargetRun> acked;
-        /// Messages that the client has rejected without requeue.
+        /// The client has rejected these messages without requeue.
         std::vector<storage::TargetRun> discarded;
         /// The channel has acknowledged or published since the last question.
         bool changed = false;
@@ -34,7 +34,8 @@ struct PendingAcks {
         }
     };
     std::map<cluster::NodeId, OfShard> shards;
-    /// Deliveries that the queue's server may not know by their index, and that no RemoteUnacked has: which messages they are.
+    /// This has the message of each delivery that the leader may not know by its index, and that no
+    /// RemoteUnacked lists.
     std::map<std::pair<ConsumerSlot, DeliveryIndex>, storage::Target> in_hand;
     /// A leader was asked to hold deliveries of the channel (DetachedDeliveries).
     bool has_detached = false;

@@ -6,7 +6,8 @@ namespace lvt::broker {
 
 namespace {
 
-/// A node that hangs is noticed within a second, and entries are agreed on within a fraction of one.
+/// Discarded deliveries are kept this long. A hung node is detected within a second, and Raft
+/// commits an entry within a fraction of one.
 constexpr Milliseconds kSettledLately{3000};
 constexpr std::size_t kSettledMax = 100'000;
 

@@ -13,7 +13,7 @@ namespace lvt::broker {
 
 class RemoteUnacked {
 public:
-    /// Ascending by index.
+    /// Requires that the indexes ascend from call to call.
     void add(DeliveryIndex index, storage::Seq seq);
     /// Removes the deliveries in [first, end), and appends them to `to` as messages of `queue`.
     void take(
@@ -31,7 +31,7 @@ public:
     void list(storage::QueueUid queue, std::vector<storage::TargetRun>& to) const {
         open_.for_each([&](const Unacked& one) { append_to_runs(to, queue, one.entry.seq); });
     }
-    /// Ascending by index.
+    /// Returns the claims for the next leader, ascending by index.
     std::vector<ClaimedMessage> claims() const;
 
 private:
@@ -40,7 +40,7 @@ private:
         Milliseconds at{0};
     };
 
-    /// Of each, index and seq alone.
+    /// Only the index and the seq of each entry are set.
     UnackedList open_;
     std::deque<Settled> settled_;
 };
