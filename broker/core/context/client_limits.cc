@@ -25,7 +25,7 @@ LimitCounts::OfUser count_on_node(Sessions& sessions) {
 
 }  // namespace
 
-/// Of this node's clients. Only what has limits is counted.
+/// Counts this node's clients, but only for users and virtual hosts with limits.
 LimitCounts ClientLimits::own_counts() {
     if (std::exchange(changed_, false)) {
         limited_ = {};
@@ -69,19 +69,18 @@ LimitCounts::OfUser ClientLimits::count_of_user(ByteView user) {
     return count;
 }
 
-/// At the end of a turn: limits hold in the whole cluster.
 void ClientLimits::tell_peers() {
     const std::uint64_t changes = core_.stats.connections.opened + core_.stats.connections.closed +
                                   core_.stats.channels.opened + core_.stats.channels.closed;
-    if (!stale_ && changes == told_changes_) return;
+    if (!stale_ && changes == sent_changes_) return;
     stale_ = false;
-    told_changes_ = changes;
+    sent_changes_ = changes;
     const LimitCounts own = own_counts();
     const Bytes counts = own.encode();
     for (const auto& [id, peer] : peers_.all()) {
-        const bool is_news = peer->limit_counts_told != counts &&
-                             (own != LimitCounts{} || !peer->limit_counts_told.empty());
-        if (!peer->up || !is_news) continue;
+        const bool has_changed = peer->limit_counts_told != counts &&
+                                 (own != LimitCounts{} || !peer->limit_counts_told.empty());
+        if (!peer->up || !has_changed) continue;
         peer->limit_counts_told = counts;
         tell_aside(*peer, core_.pool, kLimitCounts, counts);
     }

@@ -1,4 +1,5 @@
-// ClientLimits: how many connections and channels virtual hosts and users may have, in the whole cluster.
+// ClientLimits enforces the limits on connections and channels. Those of a virtual host or a user
+// apply to the whole cluster.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -10,7 +11,7 @@ namespace lvt::broker {
 class Peers;
 class Sessions;
 
-/// The lane is to ask before it opens a channel.
+/// Returns true if the lane must ask the core before it opens a channel.
 bool channels_limited(const CoreContext& core, const SessionState& session);
 
 class ClientLimits {
@@ -21,27 +22,27 @@ public:
     Done check_connection(const SessionState& session, const VirtualHost& vhost);
     Done check_channel(const SessionState& session);
     void on_change() { changed_ = stale_ = true; }
-    /// One of the other nodes has not been told.
+    /// Notes that a peer has connected and needs this node's counts.
     void on_peer_up() { stale_ = true; }
-    /// At the end of a turn.
+    /// Sends changed counts to the peers. It is called at the end of a turn.
     void tell_peers();
 
 private:
     LimitCounts own_counts();
-    /// Those that are open in the cluster.
+    /// These count what is open in the whole cluster.
     std::uint64_t count_connections(ByteView vhost);
     LimitCounts::OfUser count_of_user(ByteView user);
 
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    /// Whose limits are to be counted, all 0; looked up anew where they have changed.
+    /// This has a zero count for each user and virtual host with limits. A change rebuilds it.
     LimitCounts limited_;
     bool changed_ = true;
-    /// The other nodes were told before the last change of limits, or before one of them was there.
+    /// The limits have changed, or a peer has connected, since the counts were last sent.
     bool stale_ = true;
-    /// Connections and channels that had come and gone when they were last told.
-    std::uint64_t told_changes_ = 0;
+    /// This many connections and channels had opened or closed when the counts were last sent.
+    std::uint64_t sent_changes_ = 0;
 };
 
 }  // namespace lvt::broker

@@ -37,7 +37,7 @@ struct CoreContext {
     CoreContext& operator=(const CoreContext&) = delete;
 
     bool clustered() const { return node.id.value() != 0; }
-    /// Publishers may have to wait: an alarm is on, or the disk is behind.
+    /// Returns true if publishers may have to wait, because an alarm is on or the disk lags.
     bool is_short() const {
         return alarm.any() || commits.unsynced_bytes() > options.unsynced_bytes_max;
     }
@@ -45,14 +45,14 @@ struct CoreContext {
     std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(clock.at(now).count()); }
     EffectBatch& effects(LaneIndex lane) { return output.effects[lane]; }
     void wait(Waiter waiter) { waiters.add(std::move(waiter)); }
-    /// The queue has something to hand out or to give up: it has its turn at the end of the core's.
+    /// Schedules the queue to run at the end of the turn, to deliver or drop messages.
     void list_to_run(Queue& queue) {
         if (queue.listed_to_run) return;
         queue.listed_to_run = true;
         queue.fresh_since = turn_began.value_or(clock.at(now));
         to_run.push_back(queue.uid);
     }
-    /// The message is done with: acked, discarded, moved.
+    /// Removes a message for good, because it was acknowledged, discarded or moved.
     void settle(Queue& queue, storage::Seq seq, const Message& message) {
         commits.settle(queue, seq, message, now.monotonic + options.state_interval);
     }
@@ -63,46 +63,49 @@ struct CoreContext {
     LogSink& log;
     Time now;
     MessageClock clock;
-    /// Wall clock when the turn began: what came in this turn has not expired before consumers had their chance.
+    /// This is the time at which the turn began. A message that has arrived in this turn does not
+    /// expire before consumers have had a chance to get it.
     std::optional<Milliseconds> turn_began;
-    /// The broker is about to end.
+    /// The broker is about to stop.
     bool stopping = false;
 
-    /// What clients have in hand, in octets; before the consumers, which count in it.
+    /// This counts the bytes of unacknowledged messages. It must outlive the consumers.
     Credit all_unacked;
     BrokerStats stats;
-    /// The memory of the messages that wait for a delayed retry. The queues count in it.
+    /// The queues count here the memory of the messages that wait for a delayed retry.
     std::uint64_t retry_bytes = 0;
     StorageFindings findings;
     Topology topology;
     EventLog events{topology};
     DeprecatedUses deprecated_uses;
     CommitBuilder commits;
-    /// With the last change of what survives a restart. In a cluster the group has it before it is made.
+    /// This ticket covers the last change of a durable definition. A cluster does not need it,
+    /// because Raft commits a change before it is applied.
     Ticket topology_ticket;
     TurnOutput output;
     Waiters waiters;
-    /// Queues with something to hand out or to give up; some may be gone or done by now.
+    /// These queues have messages to deliver or drop. Some may be deleted or idle by now.
     Ring<storage::QueueUid> to_run;
-    /// Channels for which shards are to be asked for a receipt, and since when the first one waits. Some may be gone or done by now.
+    /// These channels need an ack barrier from a shard, and the first has waited since the time
+    /// below. Some may be closed or finished by now.
     std::vector<ChannelKey> pending_acks;
     Milliseconds pending_acks_since{0};
-    /// The channels that wait for a shard leader (see LeaderWait). Some may be closed by now.
+    /// These channels wait for a shard leader (see LeaderWait). Some may be closed by now.
     std::vector<ChannelKey> awaiting_leader;
-    /// The monotonic time when home_for() first found each shard without a leader.
+    /// This has the monotonic time when home_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;
     ShardBalancer balancer;
-    /// What the core does by itself in this turn ...
+    /// This counts the core's own work in this turn.
     TurnWork work;
-    /// ... and what clients ask for.
+    /// This counts the work that clients cause in this turn.
     TurnWork client_work;
-    /// For messages that the core makes.
+    /// The core allocates the messages that it creates from this pool.
     MessagePool pool;
-    /// Of any node of the cluster.
+    /// This combines the alarms of all nodes of the cluster.
     AlarmState alarm;
-    /// Any virtual host is traced.
+    /// At least one virtual host is traced.
     bool any_traced = false;
-    /// Every node of the cluster knows Replicate::policy, and shards beside its first one.
+    /// Every node of the cluster supports Replicate::policy, and more than one shard per founder.
     bool all_replicate_by_policy = false;
 };
 

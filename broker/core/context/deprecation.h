@@ -1,4 +1,4 @@
-// The check for features that RabbitMQ 4.3 refuses.
+// Checks and records the use of features that RabbitMQ 4.3 refuses.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -11,7 +11,7 @@ namespace lvt::broker {
 class EventLog {
 public:
     struct Event {
-        /// The routing key, a string literal.
+        /// The routing key is a string literal.
         ByteView key;
         amqp::Table headers;
     };

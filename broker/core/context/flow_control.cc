@@ -9,11 +9,11 @@ namespace lvt::broker {
 
 namespace {
 
-/// Between two looks at publishers that have waited too long; each lets one read of them in.
+/// Overdue publishers are checked at this interval. Each check allows one read from their sockets.
 constexpr Milliseconds kNackPause{250};
-/// More publishers than this are counted only, an alarm.
+/// The log names this many publishers per alarm, and only counts the rest.
 constexpr std::uint64_t kNamedMax = 20;
-/// What a connection may put in during a memory alarm, beyond what it takes out.
+/// During a memory alarm, a connection may publish this much more than it consumes.
 constexpr std::uint64_t kSparedBytes = 16 * 1024;
 /// This many ready messages keep consumers busy until a paced publisher is read again.
 constexpr std::uint64_t kCaughtUp = 256;
@@ -53,14 +53,13 @@ void FlowControl::on_alarm(AlarmState alarm) {
     refresh();
 }
 
-/// Publishers wait for every node of the cluster, as RabbitMQ's do.
 void FlowControl::refresh() {
     AlarmState alarm = own_alarm_;
     for (const auto& [id, peer] : peers_.all()) {
         alarm.memory |= peer->alarm.memory;
         alarm.disk |= peer->alarm.disk;
     }
-    // Other nodes tell no more than that they have one.
+    // Other nodes report only that they have an alarm, not whether it spares small publishers.
     alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;
     for (const auto& [id, peer] : peers_.all()) alarm.spares_small &= !peer->alarm.memory;
     if (alarm == core_.alarm) return;
@@ -82,7 +81,7 @@ void FlowControl::refresh() {
     if (any_) release();
 }
 
-/// Who takes out about as much as it puts in may go on: it is not what memory is short of.
+/// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.
 bool FlowControl::is_spared(SessionState& session, const Message& message) const {
     if (!core_.alarm.spares_small || core_.alarm.disk) return false;
     session.spared_bytes += message.charge();
@@ -145,8 +144,8 @@ void FlowControl::nack_overdue() {
         for (auto& session : lane) {
             if (!session || !session->blocked) continue;
             const Milliseconds due = session->blocked_since + core_.options.blocked_nack_after;
-            const Milliseconds look = std::max(due, core_.now.monotonic + kNackPause);
-            next_nacks_ = std::min(next_nacks_.value_or(look), look);
+            const Milliseconds check = std::max(due, core_.now.monotonic + kNackPause);
+            next_nacks_ = std::min(next_nacks_.value_or(check), check);
             if (due > core_.now.monotonic) continue;
             for (const auto& [id, channel] : session->channels) {
                 if (is_blocked(*channel)) overdue.push_back(key_of(*channel));
@@ -156,14 +155,16 @@ void FlowControl::nack_overdue() {
     for (const ChannelKey& key : overdue) nack_overdue(key);
 }
 
-/// Its publishes that wait for their confirm, up to one that does not. What stands between them is carried out.
+/// Nacks the channel's parked publishes, up to the first that expects no confirm. The commands
+/// between them are executed.
 void FlowControl::nack_overdue(const ChannelKey& key) {
     for (;;) {
         ChannelState* const channel = sessions_.find_channel(key);
         if (!channel) return;
         SessionState& session = *channel->session;
         if (!is_blocked(*channel)) {
-            // More may be on its way to us: it is read once, unless another channel holds what cannot be nacked.
+            // More publishes may be on their way. The connection is read once more, unless another
+            // channel has a publish that cannot be nacked.
             for (const auto& [id, other] : session.channels) {
                 if (is_blocked(*other)) return;
             }

@@ -29,25 +29,27 @@ public:
     void set(SessionState& session, ThrottleReason reason, bool on);
 
     void on_alarm(AlarmState alarm);
-    /// This node's.
+    /// Returns the alarm of this node alone.
     AlarmState own_alarm() const { return own_alarm_; }
-    /// Another node's may have changed. Publishers wait for every node of the cluster, as RabbitMQ's do.
+    /// Combines the alarms of all nodes again, after one of them may have changed. As in RabbitMQ,
+    /// an alarm on any node blocks publishers.
     void refresh();
 
-    /// Before a publish, where memory or the disk are short: its connection may have to wait.
+    /// Blocks or throttles the connection if necessary. It is called before a publish while
+    /// CoreContext::is_short() holds.
     void hold_back(SessionState& session, const Message& message);
-    /// One of the queues is behind: the connection is not read until it has caught up.
+    /// Stops reading the connection if a queue of the route lags, until that queue has caught up.
     void hold_back_if_behind(SessionState& session, const Route& route);
-    /// Until the alarm is over.
+    /// Parks the publish until the alarm ends, or nacks it if the session has asked for that.
     void hold_back(ChannelState& channel, Publish& command);
     /// Stops reading the connection until the disk and the other nodes have caught up.
     void throttle(SessionState& session);
 
-    /// What they wait for may be there.
+    /// Resumes the connections whose reason to wait has ended.
     void release_if_any() {
         if (any_) release();
     }
-    /// Those that have waited too long.
+    /// Nacks the publishes that an alarm has blocked for too long.
     void nack_overdue();
 
     /// A batch with this many commands may cause pacing.
@@ -68,7 +70,7 @@ private:
         LaneIndex lane = 0;
         SessionId session;
         storage::QueueUid queue;
-        /// The queue's count of acks when the pause began.
+        /// This was the queue's count of acks when the pause began.
         std::uint64_t acks = 0;
         Milliseconds until{0};
     };
@@ -84,15 +86,15 @@ private:
     Peers& peers_;
     AlarmState own_alarm_;
     bool any_ = false;
-    /// When to look for publishers that have waited too long.
+    /// The next check for overdue publishers is due at this time.
     std::optional<Milliseconds> next_nacks_;
-    // Of this alarm.
+    // These count the blocked publishers and the nacks of the current alarm.
     std::uint64_t blocked_ = 0;
     std::uint64_t nacks_ = 0;
 
     std::vector<Pause> pauses_;
     Milliseconds pacing_works_until_{0};
-    /// The number of consecutive pauses during which consumers were slow.
+    /// This counts the consecutive pauses during which consumers were slow.
     int failed_pauses_ = 0;
     Milliseconds next_pause_{0};
 };

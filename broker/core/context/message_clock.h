@@ -44,11 +44,11 @@ public:
     void reconcile(Time now, const Topology& topology, LogSink& log);
 
 private:
-    /// The value of this clock when the monotonic clock was zero.
+    /// This was the value of the clock when the monotonic clock was zero.
     std::optional<Milliseconds> origin_;
-    /// The same for the wall clock, as of its last known step.
+    /// This is the same for the wall clock, as of its last known step.
     Milliseconds wall_origin_{0};
-    /// The monotonic time before which the queues are not checked again.
+    /// The queues are not checked again before this monotonic time.
     Milliseconds next_check_{0};
     bool held_ = false;
     bool steered_ = false;

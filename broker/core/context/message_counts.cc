@@ -4,7 +4,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// Wherever what happens to a queue's message on a channel is counted.
+/// Calls count(DeliveryStats&) for the queue, the channel and the virtual host.
 template <class Count>
 void count_everywhere(Queue& queue, ChannelState& channel, Count count) {
     count(queue.stats.deliveries);
@@ -39,7 +39,7 @@ void count_unroutable(ChannelState& channel, bool mandatory) {
 
 void count_confirmed(ChannelState& channel, std::uint64_t count) {
     channel.stats.publishes.confirm += count;
-    // It is null where it was deleted meanwhile.
+    // The virtual host is null if it has been deleted.
     if (VirtualHost* const vhost = channel.session->vhost) vhost->stats.publishes.confirm += count;
 }
 
@@ -72,7 +72,6 @@ void count_acked(Queue& queue, ChannelState& channel, std::uint64_t count) {
     count_everywhere(queue, channel, [=](DeliveryStats& stats) { stats.ack += count; });
 }
 
-/// No queue has it; RabbitMQ counts it with the classic ones.
 void count_reply(ChannelState& channel) {
     ++channel.stats.deliveries.deliver_no_ack;
     ++channel.session->vhost->stats.of(QueueType::classic).deliver_no_ack;

@@ -115,12 +115,12 @@ Result<void> Peers::on_batch(cluster::NodeId id, ByteView bytes) {
         peer.held.emplace_back(bytes);
         return {};
     }
-    Result<void> taken = peer.fault ? Result<void>(*peer.fault) : take_batch(peer, bytes);
-    if (taken.has_error()) end_stream(peer);
-    return taken;
+    Result<void> handled = peer.fault ? Result<void>(*peer.fault) : handle_batch(peer, bytes);
+    if (handled.has_error()) end_stream(peer);
+    return handled;
 }
 
-Result<void> Peers::take_batch(RemoteNode& peer, ByteView bytes) {
+Result<void> Peers::handle_batch(RemoteNode& peer, ByteView bytes) {
     PeerBatchReader reader(bytes, core_.pool);
     const Result<std::uint64_t> number = reader.number();
     if (number.has_error()) return number.error();
@@ -128,10 +128,10 @@ Result<void> Peers::take_batch(RemoteNode& peer, ByteView bytes) {
         return Error{
             ErrorKind::corrupt,
             fmt::format("batch {} came in the place of {}", *number, peer.batches_received)};
-    return take_items(peer, reader);
+    return handle_items(peer, reader);
 }
 
-Result<void> Peers::take_items(RemoteNode& peer, PeerBatchReader& reader) {
+Result<void> Peers::handle_items(RemoteNode& peer, PeerBatchReader& reader) {
     PeerItem item;
     while (peer.needed_index <= core_.topology.applied().index) {
         const Result<bool> found = reader.next(item);
@@ -140,14 +140,14 @@ Result<void> Peers::take_items(RemoteNode& peer, PeerBatchReader& reader) {
             listener_.on_batch_taken(peer);
             return {};
         }
-        LVT_TRY(take(peer, item));
+        LVT_TRY(handle_item(peer, item));
         if (!peer.up) return {};
     }
     peer.held.emplace_front(reader.rest());
     return {};
 }
 
-Result<void> Peers::take(RemoteNode& peer, PeerItem& item) {
+Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
     if (const auto* const hello = std::get_if<PeerHello>(&item)) {
         if (hello->node != peer.id)
             return Error{ErrorKind::corrupt, "it is another node than it said"};
@@ -183,7 +183,7 @@ void Peers::stop_waiting_for(std::uint64_t index) {
     }
 }
 
-/// Of the metadata group's log there is more than before.
+/// Resumes the batches that waited for this node to apply more of the metadata log.
 void Peers::go_on_with_held() {
     for (const auto& [id, peer] : peers_) {
         bool has_begun = true;
@@ -193,18 +193,20 @@ void Peers::go_on_with_held() {
             peer->held.pop_front();
             if (!has_begun) peer->held_bytes -= bytes.size();
             PeerBatchReader rest(bytes, core_.pool);
-            Result<void> taken = has_begun ? take_items(*peer, rest) : take_batch(*peer, bytes);
-            if (taken.has_error()) peer->fault = std::move(taken).error();
+            Result<void> handled =
+                has_begun ? handle_items(*peer, rest) : handle_batch(*peer, bytes);
+            if (handled.has_error()) peer->fault = std::move(handled).error();
             has_begun = false;
         }
     }
 }
 
-/// What the batch is about may be as new as this node's definitions.
-void Peers::tell_index(RemoteNode& peer) const {
+/// Adds this node's metadata index to the batch, whose items may depend on all definitions up to
+/// it.
+void Peers::add_needed_index(RemoteNode& peer) const {
     const std::uint64_t index = core_.topology.applied().index;
     if (core_.topology.shards().empty() || peer.told_index == index) return;
-    // In the first batch a greeting stands in front, and nothing that needs it behind that.
+    // The first batch must start with the greeting, and none of its items needs the index.
     if (std::exchange(peer.told_index, index) == 0)
         return append_peer_item(peer.out, PeerNeeds{index});
     Bytes batch;
@@ -218,7 +220,7 @@ void Peers::tell_index(RemoteNode& peer) const {
 void Peers::end_turn() {
     for (auto& [id, peer] : peers_) {
         if (peer->out.empty() || peer->out_has_transaction) continue;
-        tell_index(*peer);
+        add_needed_index(*peer);
         peer->last_batch_bytes = peer->out.size();
         core_.output.peers.push_back({id, std::exchange(peer->out, {})});
     }

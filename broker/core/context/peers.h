@@ -12,10 +12,10 @@ namespace lvt::broker {
 
 class PeerListener {
 public:
-    /// Corrupt where the item makes no sense, which ends the stream.
+    /// Handles one item. Returns `corrupt` if the item is invalid, which ends the stream.
     virtual Result<void> take(RemoteNode& peer, PeerItem& item) = 0;
     virtual void on_batch_taken(RemoteNode& peer) = 0;
-    /// What was asked of the node gets no answer, and its clients are gone.
+    /// Requests to the node will get no reply, and its forwarded sessions have ended.
     virtual void on_stream_ended(RemoteNode& peer) = 0;
 
 protected:
@@ -28,38 +28,38 @@ public:
 
     const std::map<cluster::NodeId, std::unique_ptr<RemoteNode>>& all() const { return peers_; }
     RemoteNode& of(cluster::NodeId id);
-    /// Null: there is no stream to the node.
+    /// Returns null if there is no stream to the node.
     RemoteNode* reachable(cluster::NodeId id) const;
     RemoteNode* reachable_home(const QueueEntry& queue) const { return reachable(queue.server); }
-    /// What a client is told in that case.
+    /// Returns the error for a client whose queue is on an unreachable node.
     amqp::AmqpError unreachable(const QueueEntry& queue) const;
     /// Returns true while a node has so many unanswered publishes that publishers stay throttled.
     bool any_behind() const;
 
-    /// Ends the stream before, if there is one, and greets the node.
+    /// Ends the previous stream, if there is one, and sends the greeting.
     RemoteNode& begin_stream(cluster::NodeId id, ByteView name);
     void end_stream(RemoteNode& peer);
-    /// An error has ended the stream.
+    /// Handles a batch from a peer. If it returns an error, it has ended the stream.
     Result<void> on_batch(cluster::NodeId id, ByteView bytes);
     void go_on_with_held();
     /// See Core::relay().
     void relay(cluster::NodeId id, Bytes bytes);
 
-    /// The node hears how far this one has applied the metadata group's log.
+    /// Sends the peer the index up to which this node has applied the metadata log.
     void tell_applied(RemoteNode& peer) const;
-    /// Of the nodes that there is a stream to, and that are not overdue.
+    /// Considers only the nodes that have a stream and are not overdue.
     bool all_have_applied(std::uint64_t index) const;
-    /// Those that have not applied it are overdue.
+    /// Marks the nodes that have not applied `index` as overdue.
     void stop_waiting_for(std::uint64_t index);
 
-    /// What the turn has told the nodes goes into its output.
+    /// Moves the batches of this turn into the turn's output.
     void end_turn();
 
 private:
-    Result<void> take_batch(RemoteNode& peer, ByteView bytes);
-    Result<void> take_items(RemoteNode& peer, PeerBatchReader& reader);
-    Result<void> take(RemoteNode& peer, PeerItem& item);
-    void tell_index(RemoteNode& peer) const;
+    Result<void> handle_batch(RemoteNode& peer, ByteView bytes);
+    Result<void> handle_items(RemoteNode& peer, PeerBatchReader& reader);
+    Result<void> handle_item(RemoteNode& peer, PeerItem& item);
+    void add_needed_index(RemoteNode& peer) const;
 
     CoreContext& core_;
     PeerListener& listener_;

@@ -1,4 +1,4 @@
-// What users may do with exchanges and queues.
+// Checks a user's permissions for exchanges and queues.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -10,7 +10,7 @@ struct SessionState;
 
 enum class Right : std::uint8_t { configure, write, read };
 
-/// What a method comes to, where there is nothing to answer with but the fault.
+/// This is the result of a method that yields nothing but a possible error.
 using Done = amqp::AmqpResult<void>;
 
 /// Exclusive queues are locked to all but one connection.
@@ -18,14 +18,16 @@ inline bool is_locked(const QueueEntry& queue, const SessionState& session) {
     return queue.exclusive && queue.owner != &session;
 }
 
-/// Whether a user may do that to a queue or exchange of that name.
+/// Returns whether the user has the permission for a queue or exchange of that name.
 bool has_right(
     const Topology& topology, ByteView user, const VirtualHost& vhost, Right right, ByteView name);
-/// access_refused where the session's user has no such right. `kind`: "exchange" or "queue".
+/// Returns access_refused if the session's user lacks the permission. `kind` is "exchange" or
+/// "queue".
 Done check_right(
     const Topology& topology, const SessionState& session, Right right, ByteView kind,
     ByteView name);
-/// write: publish with the routing key; read: bind with it. Always granted where the exchange is no topic exchange.
+/// Checks the permission to publish (write) or bind (read) with the routing key. It is always
+/// granted for an exchange that is not a topic exchange.
 Done check_topic_right(
     const Topology& topology, const SessionState& session, Right right, const Exchange& exchange,
     ByteView key);

@@ -1,5 +1,5 @@
-// The events of logins, connections, channels and consumers. Each function does nothing unless
-// something is bound to the event exchange.
+// These functions add the events of logins, connections, channels and consumers. They do nothing
+// unless something is bound to the event exchange.
 #pragma once
 
 #include "broker/core/context/event_log.h"

@@ -41,14 +41,16 @@ ChannelState* Sessions::find_channel(const ChannelKey& key) {
     return channel && channel->incarnation == key.incarnation ? channel : nullptr;
 }
 
-/// The lane knows that the number is free, but the core has not come to the close: it waits behind an answer, or for the disk.
+/// The lane regards the number as free, but the core has not finished the close, which waits behind
+/// a reply or for the disk.
 void Sessions::retire_channel(SessionState& session, ChannelId id) {
     drain_deferred(session, id);
     ChannelState* const channel = session.channel(id);
     if (!channel) return;
     listener_.on_channel_ended(*channel);
     session.last_channel = nullptr;
-    // Its close waits for the disk. The answer has to come before all that concerns the next channel of that number.
+    // The close still waits for the disk. Its reply must precede everything about the next channel
+    // with that number.
     session.answered_closes.insert(channel->incarnation);
     core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
     failed_channels_.push_back(session.channels.extract(id));
@@ -67,7 +69,7 @@ void Sessions::finish_channel(const ChannelKey& key) {
     session.channels.erase(key.channel);
 }
 
-/// What was sent before a close is done first, whatever answers the channel is waiting for.
+/// Runs the commands that precede a close, even if the channel is waiting for a reply.
 void Sessions::drain_deferred(SessionState& session, ChannelId id) {
     at_once([&] {
         for (ChannelState* channel = session.channel(id);
@@ -76,7 +78,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             const std::size_t before = channel->deferred.size();
             resume(*channel);
             channel = session.channel(id);
-            // A basic.get that has to wait again finds nobody any more.
+            // A command that would wait again, such as a basic.get, is dropped.
             if (!channel || channel->deferred.size() < before) continue;
             if (std::holds_alternative<Publish>(channel->deferred.front()))
                 deny_close(key_of(*channel), kPublishesInDoubt);
@@ -98,11 +100,11 @@ void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     const ChannelId id = channel.id;
     listener_.on_channel_ended(channel);
     session.last_channel = nullptr;
-    // The node outlives this call: callers up the stack may still hold a reference.
+    // The map node outlives this call, because callers may still hold a reference.
     failed_channels_.push_back(session.channels.extract(id));
     channel.waiting = true;
     core_.effects(session.lane).push_back(ChannelFailed{session.id, id, std::move(error)});
-    // Each close of the lane has its answer.
+    // The lane expects a reply to each close.
     for (const LaneCommand& command : std::exchange(channel.deferred, {})) {
         if (!std::holds_alternative<CloseChannel>(command)) continue;
         core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
@@ -142,7 +144,7 @@ void Sessions::resume(ChannelState& channel) {
     run_deferred(channel);
 }
 
-/// Its channels stay until the lane says that it is gone, as after any error.
+/// As after any error, the channels stay until the lane reports that the connection has ended.
 void Sessions::force_close(SessionState& session, Bytes reason) {
     if (session.closing) return;
     session.closing = true;

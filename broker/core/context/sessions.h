@@ -15,15 +15,16 @@
 
 namespace lvt::broker {
 
-// The reasons for Sessions::deny_close.
+// These are the reasons for Sessions::deny_close.
 inline constexpr const char* kPublishesInDoubt = "published messages may not have been stored";
 inline constexpr const char* kAcksInDoubt = "acknowledged messages may be delivered again";
 
 class SessionListener {
 public:
-    /// The command has its turn.
+    /// Executes the command now.
     virtual void perform(LaneIndex lane, LaneCommand& command) = 0;
-    /// The channel ends before a close of its lane has had its turn: consumers and messages are to be released.
+    /// The channel ends before a close from its lane has run. The listener must release its
+    /// consumers and messages.
     virtual void on_channel_ended(ChannelState& channel) = 0;
     /// The connection has begun or ceased to have commands that wait for a later turn.
     virtual void on_yield(SessionState& session, bool waits) = 0;
@@ -32,11 +33,11 @@ protected:
     ~SessionListener() = default;
 };
 
-/// A connection.close that waits.
+/// Holds a connection.close that has to wait.
 struct ParkedClose {
     LaneIndex lane = 0;
     CloseSession command;
-    /// The monotonic time, and SessionState::last_proposal, when the close was parked.
+    /// These were the monotonic time and SessionState::last_proposal when the close was parked.
     Milliseconds since{0};
     std::uint64_t proposal = 0;
 };
@@ -47,9 +48,9 @@ public:
 
     Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener);
 
-    /// By lane and slot; null where a slot is free.
+    /// Returns the sessions by lane and slot. A free slot is null.
     const ByLane& all() const { return sessions_; }
-    /// Calls visit(ChannelState&), which must not end any.
+    /// Calls visit(ChannelState&), which must not end a channel.
     template <class Visit>
     void for_each_channel(Visit&& visit) const {
         for (const auto& lane : sessions_) {
@@ -65,34 +66,34 @@ public:
         return slots[id.slot].get();
     }
     ChannelState* find_channel(const ChannelKey& key);
-    /// The channel that a command is for; null where it is gone or its connection is closing.
+    /// Returns the channel of a command, or null if it has ended or its connection is closing.
     ChannelState* addressed(LaneIndex lane, SessionId id, ChannelId channel) {
         SessionState* const session = find(lane, id);
         return session && !session->closing ? session->channel(channel) : nullptr;
     }
-    /// The lane of other nodes' clients, behind all others.
+    /// Returns the lane of forwarded sessions, which is the last one.
     LaneIndex forwarded_lane() const { return static_cast<LaneIndex>(sessions_.size() - 1); }
     bool is_guest(const SessionState& session) const { return session.lane == forwarded_lane(); }
-    /// What clients hold by basic.get without an ack, in octets.
+    /// Returns the bytes of the unacknowledged messages that clients have from basic.get.
     std::uint64_t got_bytes() const { return got_bytes_; }
 
-    // Beginning and end.
+    // The following functions begin and end sessions and channels.
 
     SessionState& add(LaneIndex lane, SessionId id);
     ChannelState& add_channel(SessionState& session, ChannelId id);
-    /// The connection is one of the virtual host's from here on; leave() ends that.
+    /// Adds the connection to the virtual host, until leave() is called.
     void join(SessionState& session, VirtualHost& vhost);
     void leave(SessionState& session);
-    /// Frees the number for another channel.
+    /// Frees the channel number for another channel.
     void retire_channel(SessionState& session, ChannelId id);
-    /// Answers the close of a channel, and of a connection.
+    /// These reply to the close of a channel and of a connection.
     void finish_channel(const ChannelKey& key);
     void forget_session(const ChannelKey& key);
-    /// The channel or its connection ends with this error.
+    /// Closes the channel or its connection, as the error demands.
     void fail(ChannelState& channel, amqp::AmqpError error);
     /// Closes the channel because its transaction may be incomplete.
     void fail_transaction(ChannelState& channel);
-    /// connection.close with 320 CONNECTION_FORCED and this reason.
+    /// Sends connection.close with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
     /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
     void deny_close(const ChannelKey& key, const char* reason);
@@ -100,26 +101,26 @@ public:
     void fail_unconfirmed(const ChannelKey& key);
     void end_turn() { failed_channels_.clear(); }
 
-    // Answers.
+    // Sends a reply at once.
 
     template <class M>
     void reply(ChannelState& channel, M method);
-    /// As reply, when all that was collected so far is durable.
+    /// Sends a reply when everything that has been added to commits so far is durable.
     template <class M>
     void reply_when_durable(ChannelState& channel, M method);
-    /// What the client asks for is so. Where it is to survive a restart, it may be a change of just now: the answer waits until that is durable,
-    /// and so does the channel's end.
+    /// Replies to a request that needs no change. If the object is `durable`, it may have been
+    /// created a moment ago, so the reply and the channel's close wait until it is on disk.
     template <class M>
     void reply_unchanged(ChannelState& channel, bool durable, bool no_wait, M method);
 
-    // The order of commands.
+    // The following functions keep the commands of a channel in order.
 
-    /// As if the lane had sent it.
+    /// Executes a command as if the lane had sent it.
     void perform(LaneIndex lane, LaneCommand command) { listener_.perform(lane, command); }
-    /// What comes on the channel waits until resume().
+    /// Defers the channel's further commands until resume().
     void pause(ChannelState& channel) { channel.waiting = true; }
     void resume(ChannelState& channel);
-    /// Keeps the command for later, where its channel waits. True where it did.
+    /// Defers the command if its channel is paused, and returns whether it did.
     template <class Command>
     bool deferred(ChannelState& channel, Command& command);
     void run_deferred(ChannelState& channel);
@@ -163,14 +164,14 @@ private:
     CoreContext& core_;
     SessionListener& listener_;
     std::uint64_t last_incarnation_ = 0;
-    /// Before the channels, which count in it.
+    /// The channels count in this, so it must outlive them.
     std::uint64_t got_bytes_ = 0;
-    /// Of sessions that are no client's.
+    /// This counts the channels of the broker's own sessions.
     Turnover internal_channels_;
-    /// Channels that were failed in this turn; destroyed at its end.
+    /// These channels have failed in this turn, and are destroyed at its end.
     std::vector<std::map<ChannelId, std::unique_ptr<ChannelState>>::node_type> failed_channels_;
     ByLane sessions_;
-    /// Sessions with channels that wait for a turn; some may be gone.
+    /// These sessions have channels that wait for a turn. Some may be closed by now.
     Ring<ChannelKey> yielded_;
     /// The key is the reason and SessionState::number.
     std::map<std::pair<ParkReason, std::uint64_t>, ParkedClose> closes_;

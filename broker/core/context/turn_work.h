@@ -11,33 +11,34 @@ namespace lvt::broker {
 
 class TurnWork {
 public:
-    /// One message was given up.
+    /// Counts one message that was dropped.
     void add_discard() { done_ += kDiscard; }
-    /// The broker made a message with so many octets of properties and body, and put it into so many queues.
+    /// Counts a message that the broker has created. `properties` and `body` are sizes in bytes,
+    /// and `queues` is the number of queues that it entered.
     void add_message(std::size_t properties, std::size_t body, std::size_t queues) {
-        done_ += kMessage + properties + body / kBodyOctets + queues * kQueue;
+        done_ += kMessage + properties + body / kBodyBytesPerUnit + queues * kQueue;
     }
-    /// A delayed message was put in its place.
+    /// Counts one delayed message that was sorted by its due time.
     void add_delayed() { done_ += kDiscard; }
 
-    /// Bindings or exchanges that a route has passed.
+    /// Counts the bindings and exchanges that a route has passed.
     void add_route(std::size_t passed) { done_ += passed * kPassed; }
-    /// A message went into so many queues.
+    /// Counts a message that has entered this many queues.
     void add_copies(std::size_t queues) { done_ += queues * kQueue; }
     void add_method() { done_ += kMethod; }
-    /// Of a connection.
+    /// Counts the end of a connection.
     void add_end() { done_ += kEnd; }
     void add_settles(std::size_t messages) { done_ += messages * kDiscard; }
 
-    /// Whatever was done, nothing more is to begin.
+    /// Uses up the rest of the turn, so that no further work begins.
     void fill() { done_ = kTurn; }
 
-    /// There is no room for more in this turn.
+    /// Returns true if the turn has no time for more work.
     bool is_over() const { return done_ >= kTurn; }
     void begin_turn() { done_ = 0; }
 
 private:
-    // In octets of properties that are read and written anew: about 5 ns each.
+    // The unit is one byte of properties that is parsed and written again, about 5 ns.
     static constexpr std::uint64_t kTurn = 400'000;
     static constexpr std::uint64_t kDiscard = 30;
     static constexpr std::uint64_t kMessage = 300;
@@ -45,8 +46,8 @@ private:
     static constexpr std::uint64_t kPassed = 20;
     static constexpr std::uint64_t kMethod = 400;
     static constexpr std::uint64_t kEnd = 4'000;
-    /// So many octets of a body, which are only copied, cost as much as one.
-    static constexpr std::uint64_t kBodyOctets = 16;
+    /// Body bytes are only copied, so this many cost one unit.
+    static constexpr std::uint64_t kBodyBytesPerUnit = 16;
 
     std::uint64_t done_ = 0;
 };
