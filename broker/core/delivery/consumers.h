@@ -15,22 +15,25 @@ public:
     explicit Consumers(CoreContext& core) : core_(core) {}
 
     std::size_t count() const { return consumers_.size(); }
-    /// It joins its queue's round.
+    /// Adds the consumer to its queue's round.
     void add(Consumer& consumer);
-    /// It gets nothing more; what it has in hand stays. Null: its queue is gone.
+    /// Stops deliveries to the consumer, which keeps its unacknowledged messages. Returns its
+    /// queue, or null if that has been deleted.
     Queue* remove(Consumer& consumer);
-    /// What it has in hand is held for its client at another node.
+    /// Clears the consumer's unacknowledged list without a requeue, because the messages are held
+    /// for its client on another node.
     void forget_hand(Consumer& consumer);
 
-    /// Who was parked on it goes on, the one that waits longest first.
+    /// Returns credit and resumes the consumers that were parked on it, longest waiting first.
     void release(Credit& credit, std::uint64_t amount);
-    /// Its slow start window has become full: the timer looks whether it works in bulk.
+    /// Starts the timer that checks whether a consumer with a full slow start window acks in bulk.
     void watch_slow_start(Consumer& consumer);
     void run_slow_starts();
     std::optional<Milliseconds> next_slow_start() const {
         return slow_starts_.empty() ? std::nullopt : std::optional(slow_starts_.front().first);
     }
-    /// At the end of a turn.
+    /// Logs, at most once per minute, that unacknowledged messages have reached their memory limit.
+    /// Requires that a consumer is parked on that limit.
     void warn_of_unacked();
 
 private:

@@ -29,8 +29,9 @@ const char* name_of(DeathReason reason) {
     return "";
 }
 
-/// A copy and the settle of its original are agreed on together only within one log. Queues of another one count as elsewhere.
-void set_apart(Route& route, const QueueEntry& from) {
+/// A copy and the settle of its original commit atomically only within one log. So the queues of
+/// another log are treated as remote.
+void split_off_other_logs(Route& route, const QueueEntry& from) {
     std::erase_if(route.queues, [&](Queue* target) {
         QueueEntry& to = target->entry;
         const bool is_apart =
@@ -44,10 +45,10 @@ void set_apart(Route& route, const QueueEntry& from) {
 
 void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason) {
     count_death(core_.stats, queue, reason);
-    give_up(queue, {std::move(entry), reason});
+    dead_letter_or_drop(queue, {std::move(entry), reason});
 }
 
-void DeadLetters::give_up(Queue& queue, PendingDeadLetter death) {
+void DeadLetters::dead_letter_or_drop(Queue& queue, PendingDeadLetter death) {
     core_.work.add_discard();
     const QueueSettings& settings = queue.entry.settings;
     if (settings.keeps_deaths()) return send_or_hold(queue, std::move(death));
@@ -83,7 +84,7 @@ void DeadLetters::send_elsewhere(
 void DeadLetters::hold(Queue& queue, PendingDeadLetter death) {
     if (!queue.pending_dead_letters)
         queue.pending_dead_letters = std::make_unique<PendingDeadLetters>();
-    // It looks when the next try is due.
+    // QueueLimits arms the timer for the retry in the queue's next run.
     queue.needs_upkeep = true;
     if (queue.pending_dead_letters->is_full()) return give_back(queue, std::move(death.entry));
     queue.pending_dead_letters->hold(std::move(death), core_.now.monotonic);
@@ -102,11 +103,12 @@ void DeadLetters::try_again(Queue& queue) {
         std::optional<PendingDeadLetter> death =
             queue.pending_dead_letters->take_due(core_.now.monotonic);
         if (!death) return;
-        give_up(queue, std::move(*death));
+        dead_letter_or_drop(queue, std::move(*death));
     }
 }
 
-/// The copy and the settle of the original stand in one commit: a crash may double a message, never lose it.
+/// The copy and the settle of the original share one commit, so a crash may duplicate a message but
+/// never loses it.
 RemoteMoves DeadLetters::dead_letter(
     Queue& queue, const Message& message, DeathReason reason, Arrivals* arrivals) {
     VirtualHost& vhost = *queue.entry.vhost;
@@ -143,19 +145,19 @@ RemoteMoves DeadLetters::forward(
         deaths && (from.entry.settings.dead_letter_routing_key || deaths->has_spent_cc());
     from.entry.vhost->route(
         exchange, *message, route, has_own_key ? std::vector<Bytes>() : copy_keys(*message));
-    set_apart(route, from.entry);
-    const auto goes_round = [&](const QueueEntry& target) {
-        // A delay queue has no name of its own, and what waited there is on its way again.
-        return deaths && !target.delays_for && deaths->goes_round(target.name);
+    split_off_other_logs(route, from.entry);
+    const auto forms_cycle = [&](const QueueEntry& target) {
+        // A delay queue has no name of its own, and routes its messages again later.
+        return deaths && !target.delays_for && deaths->forms_cycle(target.name);
     };
     const auto has_it = [&](storage::QueueUid uid) {
         return arrivals && std::ranges::find(arrivals->arrived, uid) != arrivals->arrived.end();
     };
     std::erase_if(route.queues, [&](const Queue* target) {
-        return has_it(target->uid) || goes_round(target->entry);
+        return has_it(target->uid) || forms_cycle(target->entry);
     });
     std::erase_if(route.elsewhere, [&](const QueueEntry* target) {
-        return goes_round(*target) || has_it(target->uid);
+        return forms_cycle(*target) || has_it(target->uid);
     });
     // A queue makes space for its own dead letter by dropping the original.
     return put(route, message, &from, arrivals);
@@ -184,12 +186,12 @@ RemoteMoves DeadLetters::put(
     return moves;
 }
 
-/// The copy and the settle of the original stand in one commit, as with dead letters.
+/// The copy and the settle of the original share one commit, as with dead letters.
 void DeadLetters::send(
     Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to) {
     Route route;
     route.add(to);
-    set_apart(route, from.entry);
+    split_off_other_logs(route, from.entry);
     // The caller has checked that a local queue has space.
     RemoteMoves moves = put(route, copy, to.here.get(), nullptr);
     if (moves.empty()) return core_.settle(from, original.seq, *original.message);
@@ -216,7 +218,8 @@ void DeadLetters::add_rejected(const Enqueued& enqueued) {
     }
 }
 
-/// The copy and the settle of the original stand in one commit: a crash may double a message, never lose it.
+/// The copy and the settle of the original share one commit, so a crash may duplicate a message but
+/// never loses it.
 void DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     RemoteMoves moves = forward(
         queue,

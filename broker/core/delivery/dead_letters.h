@@ -10,10 +10,11 @@ namespace lvt::broker {
 
 class DeathHeaders;
 
-/// Takes copies to queues of other nodes.
+/// Sends copies of messages to the queues of other nodes.
 class MessageMover {
 public:
-    /// True where the original, which stood there, is settled later: copies of it are on their way. No message: there is none to settle.
+    /// Returns true if copies are on their way, so that the original at `seq` is settled later.
+    /// `original` is null if there is nothing to settle.
     virtual bool move(
         RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& original) = 0;
 
@@ -26,44 +27,47 @@ public:
     DeadLetters(CoreContext& core, Enqueuer& enqueuer, MessageMover& mover)
         : core_(core), enqueuer_(enqueuer), mover_(mover) {}
 
-    /// The queue, which has taken it out, gives it up: dead-letters it where it is to, and settles it.
+    /// Dead-letters a message, if its queue is configured for that, and settles it. Requires that
+    /// the message has been taken out of the queue.
     void discard(Queue& queue, QueuedMessage entry, DeathReason reason);
-    /// Not all of its targets have it: it is kept for another try.
+    /// Keeps a dead letter for a retry, because some of its targets lack it.
     void hold(Queue& queue, PendingDeadLetter death);
-    /// What is due of that.
+    /// Retries the queue's pending dead letters that are due.
     void try_again(Queue& queue);
     /// Dead-letters the message for each queue that rejected it and has reject-publish-dlx.
     void add_rejected(const Enqueued& enqueued);
-    /// The time of a delayed message has come.
+    /// Routes a delayed message that has become due.
     void release_delayed(Queue& queue, const QueuedMessage& entry);
 
-    /// Puts `copy` into the queue `to`, in the place of the original, which was taken out of `from`. Another node may refuse it.
+    /// Moves a message: puts `copy` into `to` and settles the original, which has been taken out of
+    /// `from`. Another node may reject the copy.
     void send(Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to);
     /// Enqueues a message that the broker has made and that has no original, such as an event.
     void publish(const Route& route, const MessagePtr& message);
-    /// It stands there again.
+    /// Puts the message back into its place in the queue.
     void give_back(Queue& queue, QueuedMessage entry);
 
 private:
-    /// Of a message that has to arrive.
+    /// Tracks the targets of an at-least-once dead letter.
     struct Arrivals {
-        /// Queues that have a copy.
+        /// These queues have a copy.
         std::vector<storage::QueueUid>& arrived;
-        /// A queue has no room, or there is none.
+        /// A target queue is full, or there is no target.
         bool misses = false;
     };
 
-    void give_up(Queue& queue, PendingDeadLetter death);
+    void dead_letter_or_drop(Queue& queue, PendingDeadLetter death);
     void send_or_hold(Queue& queue, PendingDeadLetter death);
-    /// Null `arrivals`: what does not arrive is lost.
+    /// If `arrivals` is null, a copy that does not arrive is lost.
     RemoteMoves dead_letter(
         Queue& queue, const Message& message, DeathReason reason, Arrivals* arrivals);
-    /// Routes a message that the broker itself made of one of `from`; null `exchange`: the default one, null `deaths`: it did not die.
-    /// Answers what is on its way to other nodes.
+    /// Routes a message that the broker has made from one in `from`. A null `exchange` is the
+    /// default exchange, and `deaths` is null unless the message is a dead letter. Returns the
+    /// copies for other nodes.
     RemoteMoves forward(
         const Queue& from, Exchange* exchange, const MessagePtr& message,
         const DeathHeaders* deaths, Arrivals* arrivals);
-    /// It is settled, held or given back when they have answered.
+    /// Sends the copies. The replies decide whether the original is settled, held or requeued.
     void send_elsewhere(RemoteMoves moves, const Queue& from, RemoteMove::Original original);
     /// Returns the copies for other nodes. `exempt` accepts the message even when it is full.
     RemoteMoves put(

@@ -19,22 +19,24 @@ public:
     DirectReplies(CoreContext& core, Sessions& sessions, Peers& peers)
         : core_(core), sessions_(sessions), peers_(peers) {}
 
-    /// The answers to queue.declare for the pseudo queue and for the names that lead to its consumers; nothing for other names.
+    /// Handles queue.declare for the pseudo queue and for the reply names of its consumers. Returns
+    /// nothing for other names.
     std::optional<Done> declare(ChannelState& channel, const amqp::QueueDeclare& method);
     Done consume(ChannelState& channel, const Consume& command);
     void forget(ChannelState& channel);
-    /// Hands the message to the reply consumers that its keys name. False where there are none.
+    /// Delivers the message to the reply consumers that its keys name. Returns false if none
+    /// exists.
     bool deliver(ChannelState& channel, const Publish& command);
     bool deliver(const VirtualHost& vhost, ByteView name, const MessagePtr& message);
 
 private:
-    /// The channel whose replies this name stands for, in the same virtual host; null where it is gone.
+    /// Returns the channel in this virtual host that has the reply name, or null if it has closed.
     ChannelState* find(const VirtualHost& vhost, ByteView name);
 
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    /// By the name that leads there.
+    /// The key is the reply name.
     std::unordered_map<Bytes, ChannelKey, StringHash, std::equal_to<>> channels_;
 };
 

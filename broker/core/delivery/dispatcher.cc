@@ -8,9 +8,9 @@ namespace lvt::broker {
 
 namespace {
 
-/// Messages that a turn hands to consumers: some milliseconds.
-constexpr std::uint64_t kHandOutsMax = 8192;
-/// Running a queue may ask the next one for room, and so on.
+/// A turn delivers at most this many messages, which takes a few milliseconds.
+constexpr std::uint64_t kDeliveriesPerTurnMax = 8192;
+/// Runs can nest, because a running queue may ask another one for space. This bounds their depth.
 constexpr int kRunsMax = 16;
 /// Every delayed message is due by this time, in milliseconds.
 constexpr std::uint64_t kEndOfTime = std::uint64_t{1} << 62;
@@ -19,7 +19,7 @@ constexpr std::uint64_t kEndOfTime = std::uint64_t{1} << 62;
 
 void Dispatcher::begin_turn() {
     core_.work.begin_turn();
-    hand_outs_end_ = hand_outs_ + kHandOutsMax;
+    deliveries_end_ = deliveries_ + kDeliveriesPerTurnMax;
 }
 
 void Dispatcher::run_all() {
@@ -35,14 +35,14 @@ void Dispatcher::run_all() {
 void Dispatcher::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
         queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
-    if (!queue.needs_upkeep) return hand_out(queue);
+    if (!queue.needs_upkeep) return deliver(queue);
     if (core_.clock.is_held()) return;
     ++runs_;
     if (queue.delayed) {
         run_delayed(queue);
     } else {
         queue_limits_.begin_turn(queue);
-        if (!core_.work.is_over()) hand_out(queue);
+        if (!core_.work.is_over()) deliver(queue);
         const bool done = !core_.work.is_over() && queue_limits_.end_turn(queue);
         if (done && queue.order.ready() == 0 && queue.unacked == 0) listener_.on_empty(queue);
     }
@@ -75,7 +75,7 @@ void Dispatcher::open(Queue& queue) {
     core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue.uid}});
 }
 
-[[gnu::flatten]] void Dispatcher::hand_out(Queue& queue) {
+[[gnu::flatten]] void Dispatcher::deliver(Queue& queue) {
     if (queue.paused || !may_hand_out(queue) || is_held_back(queue)) return;
     while (queue.order.has_first()) {
         if (!queue.is_first_agreed()) [[unlikely]] {
@@ -87,12 +87,12 @@ void Dispatcher::open(Queue& queue) {
             break;
         Consumer* const consumer = queue.consumers.next();
         if (!consumer) break;
-        hand_out(queue, *consumer);
-        if (hand_outs_ >= hand_outs_end_) [[unlikely]] {
+        deliver(queue, *consumer);
+        if (deliveries_ >= deliveries_end_) [[unlikely]] {
             core_.list_to_run(queue);
             break;
         }
-        // It may have stood in front of others that had less time.
+        // The next message may have expired behind the one that was just delivered.
         if (!queue.needs_upkeep) continue;
         queue_limits_.begin_turn(queue);
         if (core_.work.is_over()) break;
@@ -103,12 +103,12 @@ void Dispatcher::open(Queue& queue) {
     if (!queue.order.all_in_memory() && !queue.consumers.empty()) paging_.read_ahead(queue);
 }
 
-[[gnu::always_inline]] inline void Dispatcher::hand_out(Queue& queue, Consumer& consumer) {
+[[gnu::always_inline]] inline void Dispatcher::deliver(Queue& queue, Consumer& consumer) {
     QueuedMessage entry = queue.order.take_next();
     ConsumerRound::charge(consumer, *entry.message);
     ChannelState& channel = *consumer.channel;
     SessionState& session = *channel.session;
-    consumer.served_at = ++hand_outs_;
+    consumer.served_at = ++deliveries_;
     const bool was_delivered = entry.delivered;
     count_consumed(queue, channel, consumer.no_ack, was_delivered);
     const MessagePtr traced = core_.any_traced ? entry.message : MessagePtr();
@@ -151,7 +151,8 @@ void Dispatcher::open(Queue& queue) {
         listener_.on_delivered(channel, queue, *traced, was_delivered);
 }
 
-/// The queue of an x-delayed-message exchange: the messages are taken out, held back, and routed when their time has come.
+/// Runs the queue of an x-delayed-message exchange. It takes the messages out, holds them, and
+/// routes them when they are due.
 [[gnu::noinline]] void Dispatcher::run_delayed(Queue& queue) {
     if (is_held_back(queue)) return;
     DelayedMessages& delayed = *queue.delayed;
@@ -168,7 +169,7 @@ void Dispatcher::open(Queue& queue) {
     while (!work.is_over() && delayed.move_one(now)) work.add_delayed();
     paging_.load_page(queue, delayed.wanted_page(now));
     if (!release_due(queue, now)) return;
-    if (const auto at = delayed.next_look(now))
+    if (const auto at = delayed.next_check(now))
         queue_limits_.arm(
             queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*at - now)));
 }
@@ -197,7 +198,7 @@ bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
 
 bool Dispatcher::refuses(Queue& queue, const Message& message) {
     if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
-    // Some of what it holds may be about to go.
+    // A queue that is still scheduled may be about to drop some of its messages.
     if (queue.listed_to_run || queue_limits_.has_room_for(queue, message)) return false;
     return !may_hand_out(queue) || queue.paused || queue.order.ready() > 0 ||
            !queue.consumers.has_taker();

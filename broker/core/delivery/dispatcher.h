@@ -6,15 +6,15 @@
 
 namespace lvt::broker {
 
-/// Hears what queues do, for what is above them.
+/// Reports the events of queues to higher layers.
 class QueueListener {
 public:
-    /// basic.gets that wait for the queue may go on.
+    /// The basic.get requests that wait for the queue may resume.
     virtual void on_readable(Queue& queue) = 0;
-    /// Only where a virtual host is traced.
+    /// Is called only while a virtual host is traced.
     virtual void on_delivered(
         ChannelState& channel, const Queue& queue, const Message& message, bool redelivered) = 0;
-    /// It holds nothing, and nobody has anything of it in hand.
+    /// The queue has neither ready nor unacknowledged messages.
     virtual void on_empty(Queue& queue) = 0;
 
 protected:
@@ -33,22 +33,22 @@ public:
           queue_limits_(queue_limits),
           listener_(listener) {}
 
-    /// Those that are listed. What there is no room for stays listed, for the next turn.
+    /// Runs the scheduled queues. Those that do not fit into this turn stay scheduled for the next.
     void run_all();
     void run(Queue& queue);
     void begin_turn();
-    bool turn_has_room() const { return !core_.work.is_over() && hand_outs_ < hand_outs_end_; }
+    bool turn_has_room() const { return !core_.work.is_over() && deliveries_ < deliveries_end_; }
 
     bool refuses(Queue& queue, const Message& message) override;
-    /// How many queues have more to give up than their turn had room for.
+    /// Returns the number of queues that had more messages to drop than their turn had time for.
     std::size_t behind() const { return behind_; }
-    /// One of them has caught up since the last call.
+    /// Returns true if a lagging queue has caught up since the last call.
     bool take_caught_up() { return std::exchange(caught_up_, false); }
 
-    /// The journal knows that messages of it may have been handed out.
+    /// Returns true if the queue is not stored, or the journal has recorded that it delivers.
     bool may_hand_out(const Queue& queue) const;
-    /// Another node may serve it too, for all that this one knows; or consumers come from another node, and have not told all that they have in
-    /// hand.
+    /// Returns true if the queue must not deliver yet. Either another node may be the leader by
+    /// now, or consumers of the previous leader have not claimed all their unacknowledged messages.
     bool is_held_back(const Queue& queue) const {
         const ShardPlace* const shard = queue.entry.shard;
         if (!shard) return false;
@@ -59,11 +59,11 @@ public:
     /// Commits the delivery count of a redelivered message of a replicated quorum queue, so that
     /// x-delivery-count stays exact after a failover. The next leader infers a first delivery.
     void log_redelivery(Queue& queue, const QueuedMessage& entry);
-    /// Has the journal know it.
+    /// Records in the journal that the queue delivers, unless that has been done.
     void open(Queue& queue);
-    /// Drops all that is ready. Answers how many.
+    /// Drops all ready messages, and returns their number.
     std::uint64_t purge(Queue& queue);
-    /// It is about to go: no commit and no timer is to find it.
+    /// Removes a queue that is about to be deleted from pages, commits and timers.
     void forget(Queue& queue);
 
 private:
@@ -74,8 +74,8 @@ private:
         return queue.held && queue.held->delayed_count() >= kUnackedFree && limit != 0 &&
                core_.retry_bytes > limit / 2;
     }
-    void hand_out(Queue& queue);
-    void hand_out(Queue& queue, Consumer& consumer);
+    void deliver(Queue& queue);
+    void deliver(Queue& queue, Consumer& consumer);
     void run_delayed(Queue& queue);
     /// Returns false if the turn or the room in transit has ended before the due messages.
     bool release_due(Queue& queue, std::uint64_t now);
@@ -88,14 +88,14 @@ private:
     QueueLimits& queue_limits_;
     QueueListener& listener_;
     std::size_t behind_ = 0;
-    /// Since the last look at publishers that wait for such a queue.
+    /// A queue has caught up since the last check of the publishers that wait for one.
     bool caught_up_ = false;
-    /// How many run() are under way.
+    /// This is the nesting depth of run().
     int runs_ = 0;
-    /// To consumers; tells who was served last.
-    std::uint64_t hand_outs_ = 0;
-    /// hand_outs_ at which the turn has no room for more.
-    std::uint64_t hand_outs_end_ = 0;
+    /// This counts deliveries to consumers, and so shows which consumer has waited longest.
+    std::uint64_t deliveries_ = 0;
+    /// The turn has no time for more deliveries when deliveries_ reaches this value.
+    std::uint64_t deliveries_end_ = 0;
 };
 
 }  // namespace lvt::broker

@@ -15,9 +15,9 @@ namespace lvt::broker {
 enum class Origin : std::uint8_t { publisher, broker };
 
 struct Enqueued {
-    /// The full queues that rejected the message.
+    /// These full queues rejected the message.
     std::vector<Queue*> rejected_by;
-    /// The message, if a queue rejected it.
+    /// This holds the message if a queue rejected it.
     MessagePtr rejected;
     /// The message is in the next commit.
     bool stored = false;

@@ -6,7 +6,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// A turn has room for so many.
+/// One turn takes over at most this many messages.
 constexpr int kTakenAtOnce = 8192;
 
 }  // namespace
@@ -22,7 +22,7 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
         entry.delivery_count = one.receives;
         if (!one.lease || !core.commits.keeps(*queue) || !entry.message->persistent()) continue;
         core.commits.add_lease(*queue, entry, *one.lease, core.now.monotonic);
-        // The time that a consumer has for an ack begins behind it.
+        // The consumer's ack timeout starts when the lease ends.
         const Milliseconds end(static_cast<std::int64_t>(one.lease->until_ms));
         unacked->handed_out_at =
             core.now.monotonic + std::max(end - core.now.wall, Milliseconds(0));
@@ -30,10 +30,10 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
     }
     if (any) channel.last_ticket = core.commits.ticket();
     if (command.number == 0) return;
-    const Confirm answer{command.session, command.channel, false, command.number, command.number};
-    if (!any && !command.messages->empty()) return core.effects(key.lane).push_back(answer);
+    const Confirm confirm{command.session, command.channel, false, command.number, command.number};
+    if (!any && !command.messages->empty()) return core.effects(key.lane).push_back(confirm);
     core.commits.request();
-    core.wait({core.commits.ticket(), key, Waiter::Leased{answer}});
+    core.wait({core.commits.ticket(), key, Waiter::Leased{confirm}});
 }
 
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command) {

@@ -9,7 +9,8 @@
 namespace lvt::broker {
 
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command);
-/// `queue`: null where it is at another node. It must not await any of them.
+/// Delivers leased messages to the SQS endpoint. `queue` is null if it is on another node. Requires
+/// that none of these messages is still being read from the store.
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command);
 
 /// Puts a consumer that belongs to no queue into a free slot. It gets only what it is given below.

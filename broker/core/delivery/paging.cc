@@ -9,22 +9,22 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::size_t kReadBytes = 1024 * 1024;
-/// Where nobody waits for it, and only the first message's time is of interest.
+/// A read has this size if no consumer waits, so that only the first message's expiry matters.
 constexpr std::size_t kPeekBytes = 64 * 1024;
 constexpr std::size_t kAllPeeksBytes = 16 * 1024 * 1024;
-/// What a queue keeps in memory at its head when the rest is paged out: its share of the limit, within these bounds.
+/// When a queue is paged out, its head keeps the queue's share of the limit, within these bounds.
 constexpr std::uint64_t kHeadBytesMin = 2 * 1024;
 constexpr std::uint64_t kHeadBytesMax = 256 * 1024;
-/// Of messages in pages that are written at once, by Message::charge(). A page (storage::Scratch) has twice what stays at the head, but not
-/// less than kPageBytesMin; one message may be more.
+/// One round writes at most this many bytes of messages to pages. A page (storage::Scratch) holds
+/// twice as much as the head keeps, and at least kPageBytesMin. One message may exceed that.
 constexpr std::uint64_t kPagedAtOnce = 8 * 1024 * 1024;
-/// What one message costs beside its octets, in octets.
+/// Paging out a message costs as much as this many bytes, in addition to its size.
 constexpr std::uint64_t kPagedMessageCost = 400;
 constexpr std::uint64_t kLargeBytes = 1024 * 1024;
 constexpr std::uint64_t kPageBytesMin = 8 * 1024;
-/// Of delayed messages.
+/// A page of delayed messages has at least this size.
 constexpr std::uint64_t kDelayedPageMin = 64 * 1024;
-/// Pages that are not on the disk yet hold memory too.
+/// This bounds the pages that are not on disk yet, because they still use memory.
 constexpr std::uint64_t kUnwrittenPagesMax = 16 * 1024 * 1024;
 
 std::uint64_t share_of_queue(const Topology& topology, std::uint64_t bytes) {
@@ -33,7 +33,7 @@ std::uint64_t share_of_queue(const Topology& topology, std::uint64_t bytes) {
     return bytes / queues;
 }
 
-/// What stays at the head: not a very large message that nobody waits for.
+/// Returns how many bytes stay at the head. A very large message stays only if it may be needed.
 std::uint64_t kept_bytes(const Queue& queue, std::uint64_t head_bytes) {
     if (queue.needs_upkeep || !queue.consumers.empty() || !queue.waiting_gets.empty())
         return head_bytes;
@@ -43,7 +43,7 @@ std::uint64_t kept_bytes(const Queue& queue, std::uint64_t head_bytes) {
     return is_large ? 0 : head_bytes;
 }
 
-/// As it stood in the store, and was told since.
+/// Restores the counts from the stored header, or from the queue's record if that has newer ones.
 void restore_counts(
     const Queue& queue, const storage::MessageHeader& header, QueuedMessage& entry) {
     entry.delivery_count = header.delivery_count;
@@ -72,7 +72,7 @@ std::shared_ptr<const PagedLook> Paging::look(Queue& queue, const QueuePage& pag
     load_page(queue, page.id);
     auto look = std::make_shared<PagedLook>();
     look->covered = page.to;
-    page_looks_[page.id] = look;
+    page_peeks_[page.id] = look;
     return look;
 }
 
@@ -80,18 +80,18 @@ std::shared_ptr<const PagedLook> Paging::look(
     Queue& queue, storage::Seq from, std::size_t bytes_max) {
     queue.reading = true;
     auto look = std::make_shared<PagedLook>();
-    looks_[queue.uid] = look;
+    peeks_[queue.uid] = look;
     core_.output.store.push_back(ReadRequest{queue.uid, from, queue.order.cold().to, bytes_max});
     return look;
 }
 
-/// After a start every queue is looked at.
+/// A start reads from every queue, so the queues share one budget.
 std::size_t Paging::peek_bytes() const {
     return std::clamp<std::uint64_t>(share_of_queue(core_.topology, kAllPeeksBytes), 1, kPeekBytes);
 }
 
 Queue* Paging::on_read(LoadedBatch batch) {
-    const auto look = looks_.extract(batch.queue);
+    const auto look = peeks_.extract(batch.queue);
     Queue* const queue = core_.topology.find_queue(batch.queue);
     if (!queue) return nullptr;
     queue->reading = false;
@@ -173,7 +173,8 @@ std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& b
     return entries;
 }
 
-/// Versions that counted less exactly have left messages in the record of a queue that no store has.
+/// Settles messages that the store lacks. Versions that counted less exactly have left such
+/// messages in the records of queues.
 void Paging::settle_missing(Queue& queue, const LoadedBatch& batch) {
     const ColdRange& cold = queue.order.cold();
     storage::Seq at = cold.from;
@@ -201,11 +202,12 @@ void Paging::page_out() {
     });
     const storage::PageId last = last_page_id_;
     write_pages(limit, head_bytes);
-    // Nobody else may cause a turn.
+    // If pages were written, a timer must cause the next round, because no other input may come.
     more_ = last_page_id_ != last;
 }
 
-/// Calls visit(Queue&) for those that hold more than `large` in memory, while all hold more than `limit`.
+/// Calls visit(Queue&) for each queue with more than `large` bytes in memory, as long as all queues
+/// together have more than `limit`.
 template <class Visit>
 void Paging::for_each_large_queue(std::uint64_t limit, std::uint64_t large, Visit&& visit) {
     for (const auto& [name, vhost] : core_.topology.vhosts()) {
@@ -224,7 +226,7 @@ void Paging::put_page(storage::PageId id, storage::Draft page) {
 void Paging::write_pages(std::uint64_t limit, std::uint64_t head_bytes) {
     const std::uint64_t enough = limit - limit / 8;
     std::uint64_t written = 0;
-    // False where there was nothing to write, or is no need for more.
+    // Returns false if there was nothing to write, or if enough has been written.
     const auto write_page = [&](auto&& take) {
         if (written >= kPagedAtOnce || unwritten_bytes_ >= kUnwrittenPagesMax ||
             core_.topology.resident_bytes() <= enough)
@@ -259,7 +261,7 @@ void Paging::write_pages(std::uint64_t limit, std::uint64_t head_bytes) {
                        id, kept_bytes(queue, head_bytes), page_bytes, !queue.persistent);
                })) {
         }
-        // With more to come it would be copied again and again.
+        // Only the last round repacks, so that the remaining messages are not copied repeatedly.
         if (written != written_before && queue.order.resident_bytes() <= large)
             queue.order.repack(core_.pool);
     });
@@ -269,7 +271,6 @@ void Paging::on_pages_settled(std::uint64_t bytes) {
     unwritten_bytes_ -= std::min(unwritten_bytes_, bytes);
 }
 
-/// What consumers will ask for next.
 void Paging::read_ahead(Queue& queue) {
     if (queue.order.runs_low()) return request_page_in(queue);
     load_page(queue, queue.order.wanted_page());
@@ -290,7 +291,7 @@ void Paging::load_only(Queue& queue, storage::PageId page, std::vector<storage::
 Queue* Paging::on_page(LoadedPage page) {
     const auto loading = loading_.extract(page.id);
     const auto chosen = chosen_.extract(page.id);
-    const auto look = page_looks_.extract(page.id);
+    const auto look = page_peeks_.extract(page.id);
     Queue* const queue = loading ? core_.topology.find_queue(loading.mapped()) : nullptr;
     if (!queue) return nullptr;
     queue->loading.reset();
@@ -310,7 +311,7 @@ Queue* Paging::on_page(LoadedPage page) {
 
 void Paging::drop_pages(const Queue& queue) {
     const auto drop = [&](storage::PageId id) {
-        // One that is on its way here finds nobody waiting.
+        // A page that is being loaded is discarded when it arrives.
         if (loading_.erase(id) == 0) core_.output.store.push_back(DropPageRequest{id});
     };
     queue.order.for_each_page([&](const QueuePage& page) { drop(page.id); });

@@ -11,13 +11,13 @@
 
 namespace lvt::broker {
 
-/// Messages of a queue that are not in memory, for somebody who only looks at them: they stay where they are.
+/// Holds paged-out messages that were read only for inspection. They stay paged out in their queue.
 struct PagedLook {
-    /// Ascending, none settled.
+    /// The entries ascend by seq, and none is settled.
     std::vector<QueuedMessage> entries;
-    /// All in front of it has been read.
+    /// Everything below this seq has been read.
     storage::Seq covered = 0;
-    /// The messages below `covered` that exist and cannot be read.
+    /// These messages below `covered` exist and cannot be read.
     std::vector<storage::Seq> unreadable;
     /// If this is not empty, the read has met a damaged table and has covered nothing.
     std::string damage;
@@ -27,38 +27,39 @@ class Paging {
 public:
     explicit Paging(CoreContext& core) : core_(core) {}
 
-    /// At the end of a turn.
+    /// Pages messages out if queues use too much memory. It is called at the end of a turn.
     void page_out_if_needed() {
         more_ = core_.topology.resident_bytes() > core_.options.resident_bytes_max;
         if (more_ && core_.now.monotonic >= next_page_out_) page_out();
     }
-    /// When it is to be asked again.
+    /// Returns the time when page_out_if_needed() must be called again.
     std::optional<Milliseconds> next_page_out() const {
         return more_ ? std::optional(next_page_out_) : std::nullopt;
     }
-    /// More has come than could be put out of memory, and more is to go soon.
+    /// Returns true if messages arrive faster than they can be paged out.
     bool lags() const {
         return more_ && core_.topology.resident_bytes() > 2 * core_.options.resident_bytes_max;
     }
-    /// It lags, and nothing can go just now.
+    /// Returns true if paging lags and nothing can be paged out right now.
     bool holds_up() const { return lags() && core_.now.monotonic < next_page_out_; }
 
-    /// Has the store give back what consumers will ask for next.
+    /// Requests the messages that consumers will need next from the store.
     void read_ahead(Queue& queue);
-    /// `much`: as if somebody waited for them.
+    /// With `much`, it reads as much as it would for a waiting consumer.
     void request_page_in(Queue& queue, bool much = false);
-    // These require that nothing of the queue is on its way. The answer is there when that is so again.
+    // The following functions require that no read of the queue is in progress. Their result is
+    // complete when that is true again.
 
-    /// At what is cold from there on.
+    /// Reads cold messages from `from` on, without paging them in.
     std::shared_ptr<const PagedLook> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
     std::shared_ptr<const PagedLook> look(Queue& queue, const QueuePage& page);
     void load_page(Queue& queue, std::optional<storage::PageId> page);
-    /// Brings these messages of any page back, `positions` ascending.
+    /// Pages in only these messages of a page. `positions` must ascend.
     void load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions);
-    /// The queue is purged, or about to go.
+    /// Drops the pages of a queue that is being purged or deleted.
     void drop_pages(const Queue& queue);
 
-    // Answers of the store. The queue has these messages in memory again; null: it is gone.
+    // These handle the store's replies. They return the queue, or null if it has been deleted.
     Queue* on_read(LoadedBatch batch);
     Queue* on_page(LoadedPage page);
     void on_pages_settled(std::uint64_t bytes);
@@ -71,12 +72,12 @@ public:
 private:
     void page_out();
     std::size_t peek_bytes() const;
-    /// Without what is settled or unreadable.
+    /// Returns the batch's messages, without settled and unreadable ones.
     std::vector<QueuedMessage> entries_of(const Queue& queue, LoadedBatch& batch);
     /// Returns the cold messages that the batch should have and lacks, and reports the first one.
     std::vector<storage::Seq> check_batch(Queue& queue, const LoadedBatch& batch);
     void settle_missing(Queue& queue, const LoadedBatch& batch);
-    /// Takes out what clients have held since before the start.
+    /// Moves the entries that `held` awaits from `entries` into it.
     static void keep_held(
         Queue& queue, ReservedMessages& held, std::vector<QueuedMessage>& entries);
     template <class Visit>
@@ -86,17 +87,17 @@ private:
 
     CoreContext& core_;
     Milliseconds next_page_out_{0};
-    /// There is more to put out of memory then.
+    /// More messages must be paged out at next_page_out_.
     bool more_ = false;
     storage::PageId last_page_id_;
-    /// By the queue that asked for it.
+    /// This has the queue that requested each page.
     std::unordered_map<storage::PageId, storage::QueueUid> loading_;
-    /// Of the reads that are under way, those that only look.
-    std::unordered_map<storage::QueueUid, std::shared_ptr<PagedLook>> looks_;
-    std::unordered_map<storage::PageId, std::shared_ptr<PagedLook>> page_looks_;
-    /// Of the pages that are on their way, those of which little is to come back.
+    /// These are the reads in progress that only inspect messages.
+    std::unordered_map<storage::QueueUid, std::shared_ptr<PagedLook>> peeks_;
+    std::unordered_map<storage::PageId, std::shared_ptr<PagedLook>> page_peeks_;
+    /// For these pages that are being loaded, only the listed messages are paged in.
     std::unordered_map<storage::PageId, std::vector<storage::Seq>> chosen_;
-    /// Handed to the store and not on the disk yet.
+    /// The store has received this many bytes of pages and has not written them yet.
     std::uint64_t unwritten_bytes_ = 0;
 };
 

@@ -35,7 +35,7 @@ bool awaits_claims(const Queue& queue, Milliseconds now) {
 
 namespace {
 
-/// With so much more than is ready.
+/// Returns true if the queue would exceed a length limit with this many more messages and bytes.
 bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t bytes = 0) {
     const QueueSettings& settings = queue.entry.settings;
     const QueueOrder& order = queue.order;
@@ -48,7 +48,7 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
             order.surely_ready_body_bytes() + bytes > *settings.max_length_bytes);
 }
 
-/// What dies stays in the queue then.
+/// Returns true if no more dead letters can be held. Expired messages then stay in the queue.
 bool keeps_too_many(const Queue& queue) {
     return queue.pending_dead_letters && queue.pending_dead_letters->is_full();
 }
@@ -116,7 +116,7 @@ void QueueLimits::touch(Queue& queue) {
 }
 
 void QueueLimits::arm(Queue& queue, Milliseconds when) {
-    // A timer that fires too early looks again.
+    // An earlier timer is kept. When it fires, it arms the next one.
     if (queue.timer_at && *queue.timer_at <= when) return;
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
     queue.timer_at = when;
@@ -136,7 +136,6 @@ void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t
     }
 }
 
-/// After hand-outs: what a consumer could take at once neither expires nor overflows.
 bool QueueLimits::end_turn(Queue& queue) {
     if (awaits_claims(queue, core_.now.monotonic)) {
         // The end of the attach phase runs the queue again.
@@ -150,7 +149,7 @@ bool QueueLimits::end_turn(Queue& queue) {
             if (!entry) break;
             dead_letters_.discard(queue, std::move(*entry), DeathReason::maxlen);
         }
-        // What has come to the front may have expired behind them.
+        // The messages that have moved to the front may have expired.
         drop_expired(queue, core_.wall_ms());
     }
     if (core_.work.is_over()) return false;
@@ -171,7 +170,7 @@ bool QueueLimits::end_turn(Queue& queue) {
     }
     if (!queue.order.has_first())
         paging_.read_ahead(queue);
-    else  // Of lower priorities the first one may expire before anybody asks for it.
+    else  // The first message of a lower priority may expire before a consumer needs it.
         paging_.load_page(queue, queue.order.head().hidden_page());
     return true;
 }
@@ -230,7 +229,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             if (next) arm(*queue, *next);
         }
         if (const auto timeout = ack_timeout(*queue)) {
-            if (const auto next = requeue_.take_back_overdue(*queue, *timeout)) arm(*queue, *next);
+            if (const auto next = requeue_.requeue_overdue(*queue, *timeout)) arm(*queue, *next);
         }
         core_.list_to_run(*queue);
     }

@@ -22,31 +22,35 @@ public:
     QueueLimits(CoreContext& core, Paging& paging, Requeue& returns, DeadLetters& dead_letters)
         : core_(core), paging_(paging), requeue_(returns), dead_letters_(dead_letters) {}
 
-    /// Makes QueueEntry::settings anew: it was declared, recovered, or its policy has changed. `like`: it may have the same settings.
+    /// Rebuilds QueueEntry::settings after a declare, a recovery or a change of policy. If `like`
+    /// has the same arguments and policy, its settings are copied.
     void apply_settings(QueueEntry& entry, const QueueEntry* like = nullptr);
-    /// Makes what it hands out anew of its record: at a start, or where this node comes to serve it.
+    /// Rebuilds the queue from its record, at a start or when this node becomes its leader.
     void restore(Queue& queue);
-    /// Somebody uses it (x-expires).
+    /// Records a use of the queue, for x-expires.
     void touch(Queue& queue);
 
-    /// Before its hand-outs: what came in this turn is handed out first, whatever its time.
+    /// Drops expired messages before the queue delivers. A message that has arrived in this turn
+    /// gets its chance to be delivered, whatever its TTL.
     void begin_turn(Queue& queue) {
         drop_expired(queue, static_cast<std::uint64_t>(queue.fresh_since.count()), 1);
     }
-    /// After them: what a consumer could take at once neither expires nor overflows. True where it came to the end.
+    /// Applies the limits after the queue has delivered, so that a message that a consumer takes at
+    /// once neither expires nor overflows. Returns false if the turn has run out of time.
     bool end_turn(Queue& queue);
-    /// What expired up to `now_ms`, at the head of each priority. What was never handed out may stay for `grace_ms` more.
+    /// Drops the messages at the head of each priority that have expired by `now_ms`. A message
+    /// that was never delivered may stay `grace_ms` longer.
     void drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms = 0);
-    /// With one more it would hold more than it may.
+    /// Returns false if the message would make the queue exceed a length limit.
     bool has_room_for(const Queue& queue, const Message& message) const;
     /// Reserves the unacknowledged messages of a consumer that comes from the previous leader.
     /// Returns false if some of them must be read from the store first.
     bool reserve(Queue& queue, const std::vector<ClaimedMessage>& messages);
 
-    // Timers.
+    // Makes the queue's timer fire no later than the monotonic time `when`.
 
     void arm(Queue& queue, Milliseconds when);
-    /// Clients have its messages in hand.
+    /// Starts the ack timeout of a queue that has unacknowledged messages.
     void arm_ack_timeout(Queue& queue);
     /// Starts the timer that frees the queue's deduplication IDs after its last send.
     void arm_deduplication(Queue& queue);
@@ -54,20 +58,20 @@ public:
     std::optional<Milliseconds> next_timer() const {
         return timers_.empty() ? std::nullopt : std::optional(timers_.begin()->first);
     }
-    /// Runs what is due. Answers queues that nobody has used for so long that they are to go.
+    /// Runs the timers that are due. Returns the queues that x-expires requires to be deleted.
     std::vector<storage::QueueUid> run_timers();
 
 private:
     void expire_deduplication(Queue& queue);
     std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
-    /// Those whose time is up. Answers when the next ones are due.
+    /// Requeues the reserved messages whose time is up. Returns when the next ones are due.
     std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held);
 
     CoreContext& core_;
     Paging& paging_;
     Requeue& requeue_;
     DeadLetters& dead_letters_;
-    /// (monotonic deadline, queue); at most one a queue.
+    /// Each queue has at most one entry, with its monotonic deadline.
     std::set<std::pair<Milliseconds, storage::QueueUid>> timers_;
 };
 

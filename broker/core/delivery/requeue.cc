@@ -9,9 +9,9 @@ namespace lvt::broker {
 
 namespace {
 
-/// Without any ack, so many hand-outs of a closing channel count as tried.
+/// If a closing channel has never acknowledged anything, this many deliveries count as failed.
 constexpr std::uint64_t kTriedWithoutAck = 8;
-/// Of one slot; the rest has its turn later.
+/// One step requeues at most this many messages of a slot. The rest follows later.
 constexpr std::uint64_t kReturnedAtOnce = 20'000;
 
 DeliveryIndex encoded_of(
@@ -23,8 +23,8 @@ DeliveryIndex encoded_of(
     return list.next_index();
 }
 
-/// Evidence that the client had it in hand and did not manage: it acked something later, or it acked nothing and this was among the
-/// first that it got.
+/// Returns true if the client has probably tried the message and failed. Either it acknowledged a
+/// later one, or it acknowledged nothing and this was among its first deliveries.
 bool counts_as_failed(const ChannelState& channel, const Unacked& unacked) {
     if (channel.last_acked_ordinal) return unacked.ordinal < *channel.last_acked_ordinal;
     return unacked.ordinal < kTriedWithoutAck;
@@ -120,10 +120,10 @@ void Requeue::return_all(
     ChannelState& channel, UnackedList& list, DeliveryIndex encoded, std::size_t most) {
     const DeliveryIndex end = list.end_of_first(most);
     const DeliveryIndex sent = std::min(encoded, end);
-    take_back(list, {0, sent}, ReturnedBy::loss, [&](Queue&, Unacked& unacked) {
+    requeue_range(list, {0, sent}, ReturnedBy::loss, [&](Queue&, Unacked& unacked) {
         if (counts_as_failed(channel, unacked)) ++unacked.entry.return_count;
     });
-    take_back(list, {sent, end}, ReturnedBy::broker, [&](Queue& queue, Unacked& unacked) {
+    requeue_range(list, {sent, end}, ReturnedBy::broker, [&](Queue& queue, Unacked& unacked) {
         count_taken_back(queue, channel, unacked.was_delivered);
         unacked.entry.delivered = unacked.was_delivered;
         --unacked.entry.delivery_count;
@@ -139,7 +139,7 @@ bool Requeue::return_most(ChannelState& channel, const std::vector<SlotProgress>
     };
     for (const auto& consumer : channel.consumers) {
         if (!consumer || consumer->unacked.count() <= kReturnedAtOnce) continue;
-        // It gets nothing more; all else of its end comes later.
+        // The consumer gets no more deliveries. The rest of its cancellation comes later.
         if (consumer->queue) consumer->queue->consumers.remove(*consumer);
         return !return_some(consumer->slot, consumer->unacked);
     }
@@ -147,11 +147,12 @@ bool Requeue::return_most(ChannelState& channel, const std::vector<SlotProgress>
 }
 
 void Requeue::return_range(UnackedList& list, DeliveryRange range) {
-    take_back(list, range, ReturnedBy::client, [](Queue&, Unacked&) {});
+    requeue_range(list, range, ReturnedBy::client, [](Queue&, Unacked&) {});
 }
 
 template <class Adjust>
-void Requeue::take_back(UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust) {
+void Requeue::requeue_range(
+    UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust) {
     std::map<storage::QueueUid, std::vector<QueuedMessage>> returned;
     list.take_range(range.first, range.end, [&](Unacked&& unacked) {
         Queue* const queue = core_.topology.find_queue(unacked.queue);
@@ -165,7 +166,7 @@ void Requeue::take_back(UnackedList& list, DeliveryRange range, ReturnedBy by, A
     consumers_.release(core_.all_unacked, 0);
 }
 
-std::optional<Milliseconds> Requeue::take_back_overdue(Queue& queue, Milliseconds timeout) {
+std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds timeout) {
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {

@@ -10,7 +10,7 @@
 
 namespace lvt::broker {
 
-/// [first, end) of a slot.
+/// Describes the deliveries [first, end) of a consumer slot.
 struct DeliveryRange {
     DeliveryIndex first = 0;
     DeliveryIndex end = 0;
@@ -20,10 +20,10 @@ struct DeliveryRange {
 std::vector<DeliveryRange> outside_transaction(
     const ChannelState& channel, ConsumerSlot slot, DeliveryIndex end);
 
-/// How a message came back.
+/// Says why a message is requeued.
 enum class ReturnedBy : std::uint8_t {
-    client,     // which refused it, or wants it anew
-    loss,       // of its client, or it was held too long
+    client,     // The client sent basic.nack or basic.recover.
+    loss,       // The channel has ended, or the ack has timed out.
     rejection,  // The client sent basic.reject.
     broker,     // It was never sent, or its reservation has ended. It gets no delayed retry.
 };
@@ -33,25 +33,29 @@ public:
     Requeue(CoreContext& core, Consumers& consumers, DeadLetters& dead_letters)
         : core_(core), consumers_(consumers), dead_letters_(dead_letters) {}
 
-    /// Each to its place. What failed too often goes to the tail, so that it cannot stand in the way of the others, or is given up. So does what clients
-    /// return to a quorum queue without a delivery limit.
+    /// Puts each message back into its place. One that has failed too often is dead-lettered, or
+    /// goes to the tail so that it cannot block the others. A message that a client requeues to a
+    /// quorum queue without a delivery limit also goes to the tail.
     void give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by);
-    /// basic.recover: what the client has in hand goes back.
+    /// Requeues unacknowledged messages for basic.recover.
     void return_range(UnackedList& list, DeliveryRange range);
-    /// The channel ends: everything in hand of a slot goes back; what was never encoded was never given.
+    /// Requeues up to `most` unacknowledged messages of a slot whose channel ends. Those from
+    /// `encoded` on were never sent, and do not count as delivered.
     void return_all(
         ChannelState& channel, UnackedList& list, DeliveryIndex encoded,
         std::size_t most = std::numeric_limits<std::size_t>::max());
-    /// ... but for the rest, where it has very many: it is not done then.
+    /// Requeues one batch if a slot of the ending channel has very many unacknowledged messages,
+    /// and then returns false. Returns true if the rest is small enough for return_all().
     bool return_most(ChannelState& channel, const std::vector<SlotProgress>& progress);
-    /// One message that a consumer holds too long goes back; its channel stays. Answers when the next one is due.
-    std::optional<Milliseconds> take_back_overdue(Queue& queue, Milliseconds timeout);
+    /// Requeues each message whose ack is overdue, and leaves its channel open. Returns the time
+    /// when the next one is due.
+    std::optional<Milliseconds> requeue_overdue(Queue& queue, Milliseconds timeout);
 
 private:
     /// Holds the message back if its queue has delayed retry, and returns whether it did.
     bool delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by);
     template <class Adjust>
-    void take_back(UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust);
+    void requeue_range(UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust);
 
     CoreContext& core_;
     Consumers& consumers_;

@@ -9,14 +9,16 @@ namespace lvt::broker {
 
 namespace {
 
-/// With so many messages ready a consumer is behind, and about so many are read from a publisher at once then.
+/// A consumer lags if more than this many messages are ready. About as many are then read from a
+/// publisher at once.
 constexpr std::uint64_t kMessagesBehind = 128;
-/// What a publish takes beside its body, about.
+/// A publish takes about this many bytes in addition to its body.
 constexpr std::uint64_t kFramingBytes = 96;
 constexpr std::size_t kReadBytesMin = 16 * 1024;
 constexpr Milliseconds kBehindFor{20};
 
-/// Keeps an ack or a discard for the shard's next leader. A guest's own node does that itself.
+/// Keeps an ack or a discard for the shard's next leader. For a forwarded session, the client's
+/// node does that itself.
 [[gnu::noinline]] void keep_outcome(
     CoreContext& core, ChannelState& channel, const Queue& queue, const QueuedMessage& entry,
     Outcome outcome) {
@@ -87,7 +89,7 @@ constexpr Milliseconds kBehindFor{20};
 void Settlement::note_backlog(const Queue& queue) {
     const std::uint64_t ready = queue.order.ready();
     const Milliseconds until = core_.now.monotonic + kBehindFor;
-    if (ready <= kMessagesBehind || behind_until_ == until) return;  // known since this turn began
+    if (ready <= kMessagesBehind || behind_until_ == until) return;  // It is noted once per turn.
     const std::uint64_t each = queue.order.ready_body_bytes() / ready + kFramingBytes;
     read_bytes_behind_ = std::max<std::size_t>(kMessagesBehind * each, kReadBytesMin);
     behind_until_ = until;

@@ -21,8 +21,8 @@ public:
     void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
         requeue_.give_back(queue, std::move(entries), by);
     }
-    /// Where a backlog waits, less is read from a publisher's socket at once: else a window of deliveries would stand against thousands of
-    /// publishes in each turn.
+    /// Returns how much may be read from a publisher's socket at once. A backlog lowers it, because
+    /// each turn would otherwise have thousands of publishes for one window of deliveries.
     std::size_t read_bytes_max() const {
         return core_.now.monotonic < behind_until_ ? read_bytes_behind_
                                                    : std::numeric_limits<std::size_t>::max();
@@ -35,7 +35,7 @@ private:
     Consumers& consumers_;
     DeadLetters& dead_letters_;
     Requeue& requeue_;
-    // A consumer that acks is behind: what may be read at once, and until when.
+    // While an acknowledging consumer lags, reads are limited to this size until this time.
     std::size_t read_bytes_behind_ = 0;
     Milliseconds behind_until_{0};
 };
