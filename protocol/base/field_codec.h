@@ -37,7 +37,7 @@ public:
         store_big_endian(reserve(sizeof value), static_cast<std::make_unsigned_t<Number>>(value));
     }
     template <class Enum>
-        requires std::is_enum_v<Enum>
+    requires std::is_enum_v<Enum>
     void operator()(const Enum& value) {
         (*this)(static_cast<std::underlying_type_t<Enum>>(value));
     }
@@ -49,11 +49,11 @@ public:
     template <class T>
     void operator()(const std::vector<T>& values) {
         (*this)(static_cast<std::uint32_t>(values.size()));
-        for (const T& value : values) static_cast<Format&>(*this)(value);
+        for (const T& value : values) static_cast<Format&> (*this)(value);
     }
     template <class T>
     void operator()(const Boxed<T>& value) {
-        static_cast<Format&>(*this)(*value);
+        static_cast<Format&> (*this)(*value);
     }
 
 protected:
@@ -69,7 +69,7 @@ protected:
 
 private:
     Bytes& out_;
-    /// Numbers are collected here, because appending each by itself costs more than a message's body.
+    /// Numbers are collected here, because appending each one costs more than a message's body.
     std::array<char, 64> buffer_;
     std::size_t buffered_ = 0;
 };
@@ -86,10 +86,14 @@ public:
     void operator()(bool& value) { value = in_.u8() != 0; }
     template <std::integral Number>
     void operator()(Number& value) {
-        if constexpr (sizeof value == 1) value = static_cast<Number>(in_.u8());
-        else if constexpr (sizeof value == 2) value = static_cast<Number>(in_.u16());
-        else if constexpr (sizeof value == 4) value = static_cast<Number>(in_.u32());
-        else value = static_cast<Number>(in_.u64());
+        if constexpr (sizeof value == 1)
+            value = static_cast<Number>(in_.u8());
+        else if constexpr (sizeof value == 2)
+            value = static_cast<Number>(in_.u16());
+        else if constexpr (sizeof value == 4)
+            value = static_cast<Number>(in_.u32());
+        else
+            value = static_cast<Number>(in_.u64());
     }
     template <class Tag, class Value>
     void operator()(StrongId<Tag, Value>& value) {
@@ -102,11 +106,11 @@ public:
     void operator()(std::vector<T>& values) {
         values.clear();
         for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left)
-            static_cast<Format&>(*this)(values.emplace_back());
+            static_cast<Format&> (*this)(values.emplace_back());
     }
     template <class T>
     void operator()(Boxed<T>& value) {
-        static_cast<Format&>(*this)(*value);
+        static_cast<Format&> (*this)(*value);
     }
 
 protected:

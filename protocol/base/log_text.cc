@@ -11,7 +11,7 @@
 namespace lvt {
 namespace {
 
-/// Of UTF-8: controls, line and paragraph separators, marks and embeddings of direction.
+/// These are the line and paragraph separators and the bidirectional controls, in UTF-8.
 constexpr std::pair<std::string_view, const char*> kHidden[] = {
     {"\xe2\x80\x8e", "\\u200e"},
     {"\xe2\x80\x8f", "\\u200f"},
@@ -28,31 +28,31 @@ constexpr std::pair<std::string_view, const char*> kHidden[] = {
     {"\xe2\x81\xa9", "\\u2069"},
 };
 
-/// What stands for a character of several octets; null: it itself.
+/// Returns the escape for a multibyte character, or null if kHidden does not list it.
 const char* name_of_hidden(std::string_view character) {
     for (const auto& [hidden, name] : kHidden)
         if (hidden == character) return name;
     return nullptr;
 }
 
-/// U+0080 to U+009F steer terminals too.
+/// The characters U+0080 to U+009F also control terminals.
 bool is_late_control(std::string_view character) {
     return character.size() == 2 && character[0] == '\xc2' &&
            static_cast<unsigned char>(character[1]) < 0xa0;
 }
 
-void add_octet(std::string& out, char octet) {
-    if (octet == '\n')
+void append_escaped_byte(std::string& out, char byte) {
+    if (byte == '\n')
         out += "\\n";
-    else if (octet == '\r')
+    else if (byte == '\r')
         out += "\\r";
-    else if (octet == '\t')
+    else if (byte == '\t')
         out += "\\t";
     else
-        fmt::format_to(std::back_inserter(out), "\\x{:02x}", static_cast<unsigned char>(octet));
+        fmt::format_to(std::back_inserter(out), "\\x{:02x}", static_cast<unsigned char>(byte));
 }
 
-/// The first character: its size, and whether it may stand as it is.
+/// Returns the size of the first character, and whether it needs no escape.
 std::pair<std::size_t, bool> first_of(std::string_view text) {
     const char first = text.front();
     if (first >= ' ' && first < '\x7f') return {1, true};
@@ -62,7 +62,7 @@ std::pair<std::size_t, bool> first_of(std::string_view text) {
     return {size, !is_late_control(character) && !name_of_hidden(character)};
 }
 
-/// How much in front is plain: the usual case, and all of it.
+/// Returns the length of the printable ASCII prefix, which is usually the whole text.
 std::size_t plain_size(std::string_view text) {
     const auto end =
         std::ranges::find_if_not(text, [](char one) { return one >= ' ' && one < '\x7f'; });
@@ -71,8 +71,8 @@ std::size_t plain_size(std::string_view text) {
 
 }  // namespace
 
-bool is_log_text(std::string_view text, std::size_t octets_max) {
-    if (text.size() > octets_max) return false;
+bool is_log_text(std::string_view text, std::size_t bytes_max) {
+    if (text.size() > bytes_max) return false;
     text.remove_prefix(plain_size(text));
     while (!text.empty()) {
         const auto [size, fine] = first_of(text);
@@ -82,11 +82,11 @@ bool is_log_text(std::string_view text, std::size_t octets_max) {
     return true;
 }
 
-std::string log_text(std::string_view text, std::size_t octets_max) {
-    std::string out(text.substr(0, std::min(plain_size(text), octets_max)));
+std::string log_text(std::string_view text, std::size_t bytes_max) {
+    std::string out(text.substr(0, std::min(plain_size(text), bytes_max)));
     text.remove_prefix(out.size());
     while (!text.empty()) {
-        if (out.size() >= octets_max) return out + "...";
+        if (out.size() >= bytes_max) return out + "...";
         const auto [size, fine] = first_of(text);
         const std::string_view character = text.substr(0, size);
         text.remove_prefix(size);
@@ -95,7 +95,7 @@ std::string log_text(std::string_view text, std::size_t octets_max) {
         else if (const char* const name = name_of_hidden(character))
             out += name;
         else
-            for (const char octet : character) add_octet(out, octet);
+            for (const char byte : character) append_escaped_byte(out, byte);
     }
     return out;
 }

@@ -1,4 +1,4 @@
-// Text from outside in a line of the log: it can neither begin another line nor steer a terminal.
+// Escapes untrusted text for the log, so that it can neither start a line nor control a terminal.
 #pragma once
 
 #include <cstddef>
@@ -7,16 +7,16 @@
 
 namespace lvt {
 
-/// Longer ones of clients and peers are cut.
+/// Longer strings from clients and peers are truncated.
 inline constexpr std::size_t kLogTextMax = 255;
-/// Longer lines are cut.
+/// Longer log lines are truncated.
 inline constexpr std::size_t kLogLineMax = 4096;
 
-/// UTF-8 stays; control characters, octets that are none, and what turns the direction of writing become "\n", "\x1b", "\u202e". What is longer
-/// than `octets_max` ends with "...".
-[[nodiscard]] std::string log_text(std::string_view text, std::size_t octets_max = kLogTextMax);
+/// Keeps valid UTF-8, but escapes control characters, invalid bytes and changes of writing
+/// direction, as in "\n", "\x1b" and "\u202e". Text beyond `bytes_max` is replaced with "...".
+[[nodiscard]] std::string log_text(std::string_view text, std::size_t bytes_max = kLogTextMax);
 
-/// log_text() would leave it as it is.
-[[nodiscard]] bool is_log_text(std::string_view text, std::size_t octets_max = kLogTextMax);
+/// Returns true if log_text() would leave the text unchanged.
+[[nodiscard]] bool is_log_text(std::string_view text, std::size_t bytes_max = kLogTextMax);
 
 }  // namespace lvt

@@ -1,4 +1,4 @@
-// Asking the processor for memory before a walk comes to it.
+// Prefetches memory during a scan of variable-sized entries.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -7,12 +7,12 @@
 
 namespace lvt {
 
-/// Steps of a walk that it takes the memory to answer.
+/// A prefetch takes about as long as this many steps of a scan.
 inline constexpr std::size_t kPrefetchAhead = 4;
 inline constexpr std::size_t kCacheLineBytes = 64;
 
-/// Where each entry tells where the next one begins, a walk would wait for the memory at every step. But neighbours mostly have the same size.
-/// `rest` begins behind an entry of `entry_bytes`.
+/// If each entry gives the start of the next, a scan waits for memory at every step. This guesses
+/// that the next entries have the same size. `rest` begins after an entry of `entry_bytes`.
 inline void prefetch_ahead(ByteView rest, std::size_t entry_bytes) {
     if (kPrefetchAhead * entry_bytes + kCacheLineBytes >= rest.size()) return;
     __builtin_prefetch(rest.data() + kPrefetchAhead * entry_bytes);

@@ -1,4 +1,4 @@
-// SharedBytes: octets that nobody changes any more, and that several holders keep together.
+// SharedBytes: immutable bytes with shared ownership.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -9,21 +9,22 @@
 
 namespace lvt {
 
-/// A copy shares the octets. Any thread may hold and drop one.
+/// A copy shares the bytes. Any thread may hold and destroy a copy.
 class SharedBytes {
 public:
     SharedBytes() = default;
-    template <std::convertible_to<Bytes> Octets>
-    SharedBytes(Octets octets)  // NOLINT(google-explicit-constructor)
-        : owner_(std::make_shared<const Bytes>(std::move(octets))), view_(*owner_) {}
+    template <std::convertible_to<Bytes> Source>
+    SharedBytes(Source bytes)  // NOLINT(google-explicit-constructor)
+        : owner_(std::make_shared<const Bytes>(std::move(bytes))), view_(*owner_) {}
 
-    /// Valid as long as any holder of the octets lives.
+    /// The view is valid as long as any owner of the bytes lives.
     operator ByteView() const { return view_; }  // NOLINT(google-explicit-constructor)
     const char* data() const { return view_.data(); }
     std::size_t size() const { return view_.size(); }
     const std::shared_ptr<const Bytes>& owner() const { return owner_; }
 
-    /// `inside` lies in these octets. A part of less than half of the memory is copied, so that it never keeps much more than itself.
+    /// Returns the part `inside`, which must lie within these bytes. A part of less than half of
+    /// the buffer is copied, so that it never keeps much more memory alive than its own size.
     SharedBytes part(ByteView inside) const {
         if (!owner_ || 2 * inside.size() < owner_->size()) return Bytes(inside);
         SharedBytes out = *this;

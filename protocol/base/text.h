@@ -1,4 +1,4 @@
-// Operations on ASCII strings. They ignore the locale, and leave other bytes unchanged.
+// These functions work on ASCII strings. They ignore the locale, and leave other bytes unchanged.
 #pragma once
 
 #include <string>

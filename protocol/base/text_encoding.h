@@ -1,15 +1,16 @@
-// Files that somebody's editor saved in another encoding than UTF-8.
+// Detects files that an editor has saved in an encoding other than plain UTF-8.
 #pragma once
 
 #include <string_view>
 
 namespace lvt {
 
-/// "UTF-16" or "UTF-32" where `text`, a file's first octets, is written in that; empty: it may be UTF-8. A byte order mark
-/// tells, else the zeros between the ASCII characters that every file of ours begins with.
+/// Returns "UTF-16" or "UTF-32" if `text`, the start of a file, has that encoding, and an empty
+/// string if it may be UTF-8. Without a byte order mark, it looks for zeros between the ASCII
+/// characters with which all our files begin.
 [[nodiscard]] std::string_view foreign_encoding(std::string_view text);
 
-/// Behind UTF-8's byte order mark, where there is one.
+/// Returns the text without UTF-8's byte order mark, if it has one.
 [[nodiscard]] std::string_view without_byte_order_mark(std::string_view text);
 
 }  // namespace lvt
