@@ -6,9 +6,10 @@
 namespace lvt::storage {
 namespace {
 
-/// How many times its size has to be free before it is made, and how many times what is missing before that is taken up again.
-constexpr std::uint64_t kRoomToBegin = 4;
-constexpr std::uint64_t kRoomToRefill = 2;
+/// The file grows only if this many times the missing space is free. The second factor applies
+/// after space has been released.
+constexpr std::uint64_t kFreeFactorToGrow = 4;
+constexpr std::uint64_t kFreeFactorToRefill = 2;
 /// btrfs frees an extent only as a whole, so the file is allocated in extents of this size.
 constexpr std::uint64_t kBallastExtentBytes = 4 << 20;
 /// A start creates RocksDB's manifest, log and options, a segment and the control socket.
@@ -19,9 +20,9 @@ constexpr std::uint64_t kSpareInodes = 2 * kInodesToStart;
 
 Result<void> Ballast::adopt() {
     const std::lock_guard lock(mutex_);
-    const Result<bool> there = fs_.exists(path_);
-    if (there.has_error()) return there.error();
-    if (!*there) return {};
+    const Result<bool> exists = fs_.exists(path_);
+    if (exists.has_error()) return exists.error();
+    if (!*exists) return {};
     const Result<std::unique_ptr<File>> file = fs_.open(path_, OpenMode::existing);
     if (file.has_error()) return file.error();
     const Result<std::uint64_t> size = (*file)->size();
@@ -51,8 +52,8 @@ void Ballast::balance_inodes() {
     }
     if (free <= kInodesToStart + kSpareInodes || fs_.make_directory(directory).has_error()) return;
     for (std::uint64_t i = 1; i <= kSpareInodes; ++i) {
-        const Result<bool> there = fs_.exists(spare(i));
-        if (there.has_value() && !*there) (void)fs_.open(spare(i), OpenMode::create);
+        const Result<bool> exists = fs_.exists(spare(i));
+        if (exists.has_value() && !*exists) (void)fs_.open(spare(i), OpenMode::create);
     }
 }
 
@@ -71,7 +72,8 @@ void Ballast::fill() {
     if (size_ >= wanted) return;
     const Result<std::uint64_t> free = fs_.free_bytes(path_.parent_path());
     const std::uint64_t missing = wanted - size_;
-    if (free.has_error() || *free / (used_ ? kRoomToRefill : kRoomToBegin) < missing) return;
+    if (free.has_error() || *free / (used_ ? kFreeFactorToRefill : kFreeFactorToGrow) < missing)
+        return;
     if (grow(wanted) && std::exchange(used_, false))
         log_.log(LogLevel::warning, "the disk has room again: {} is whole", path_.string());
 }
@@ -92,14 +94,14 @@ bool Ballast::grow(std::uint64_t bytes) {
         size = std::min(bytes, size + kBallastExtentBytes);
         grown = (*file)->allocate(size);
     }
-    // Synced, so that it is there after a power failure, when it may be needed to start.
+    // The file is synced, because a start after a power failure may need its space.
     if (grown.has_value()) grown = (*file)->sync();
     if (grown.has_value()) grown = fs_.sync_directory(path_.parent_path());
     if (grown.has_value()) {
         size_ = bytes;
         return true;
     }
-    // Some of it may have been allocated.
+    // A part of the space may have been allocated.
     (void)(*file)->truncate(size_);
     if (size_ == 0) (void)fs_.remove(path_);
     return false;

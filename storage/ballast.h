@@ -1,5 +1,6 @@
-// Space to fall back on: a file of nothing, given back in pieces where the disk is full, and made whole again when there is room.
-// It starts small and grows with the data. Empty files beside it reserve inodes for a start.
+// Ballast reserves disk space in a file without content. It releases the space in pieces when the
+// disk is full, and reserves it again when there is enough. The file starts small and grows with
+// the data. Empty files beside it reserve inodes for a start.
 #pragma once
 
 #include "protocol/base/log_sink.h"
@@ -11,12 +12,13 @@
 
 namespace lvt::storage {
 
-/// Any thread.
+/// Any thread may use it.
 class Ballast {
 public:
     static constexpr std::uint64_t kInitialBytes = 16 << 20;
 
-    /// `path` is the file and `bytes` its largest size; 0 = none. `fs` and `log` must outlive it.
+    /// `path` is the file and `bytes` its largest size, or 0 for none. `fs` and `log` must outlive
+    /// it.
     Ballast(Fs& fs, Path path, std::uint64_t bytes, LogSink& log)
         : fs_(fs),
           path_(std::move(path)),
@@ -31,13 +33,14 @@ public:
     /// Counts data that the store has found or written. Returns true if fill() should now make the
     /// file larger. It does not block; only one thread at a time may call it.
     bool count_data(std::uint64_t bytes);
-    /// Makes it whole, where the disk has several times that room.
+    /// Grows the file to its target size, if the disk has several times the missing space.
     void fill();
-    /// Takes up again what was given since adopt(), as far as there is room: for what needed it for a moment only.
+    /// Reserves again what was released since adopt(), as far as there is space. It is used after
+    /// an operation that needed the space only briefly.
     void regain();
-    /// Frees about so many octets, but keeps `rest`. False where it has no more.
+    /// Releases about `bytes`, but keeps `rest`. Returns false if it can release nothing.
     bool give(std::uint64_t bytes, std::uint64_t rest = 0);
-    /// Some of it was given, and it is not whole again.
+    /// Returns true if space was released and has not been fully reserved again.
     bool is_used() const;
 
 private:
@@ -47,12 +50,12 @@ private:
     const Path path_;
     const std::uint64_t bytes_;
     LogSink& log_;
-    /// The size that fill() aims for. It never decreases.
+    /// fill() aims for this size, which never decreases.
     std::atomic<std::uint64_t> wanted_;
     std::uint64_t data_bytes_ = 0;
 
     mutable std::mutex mutex_;
-    // Guarded by mutex_.
+    // mutex_ guards the following members.
     std::uint64_t size_ = 0;
     std::uint64_t adopted_ = 0;
     bool used_ = false;

@@ -7,14 +7,15 @@
 namespace lvt::storage {
 namespace {
 
-/// Of one read or write: the memory that it borrows stays bounded.
+/// One read or write has at most this size, which bounds its buffer.
 constexpr std::size_t kBlocksBytesMax = std::size_t{2} * 1024 * 1024;
 
 constexpr std::size_t whole_blocks(std::size_t bytes) {
     return (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
 }
 
-/// Memory that begins at a block's boundary. Aligned by hand: the allocator reuses a plain block better than an aligned one.
+/// Owns a buffer that is aligned to a block. It aligns the buffer itself, because the allocator
+/// reuses plain allocations better than aligned ones.
 class Blocks {
 public:
     explicit Blocks(std::size_t wanted)

@@ -1,7 +1,7 @@
-// BlockFile: a file that can be written past the page cache although its writes begin and end anywhere.
+// BlockFile is a file that can bypass the page cache although its writes are not aligned.
 //
-//     | earlier octets | the write ...          | zeros |       what goes to the disk
-//     ^ a block begins                                  ^ a block ends
+//   | earlier bytes | the write ...          | zeros |       what goes to the disk
+//   ^ a block begins                                 ^ a block ends
 #pragma once
 
 #include "storage/fs.h"
@@ -11,13 +11,14 @@
 
 namespace lvt::storage {
 
-/// While it bypasses the cache, one thread writes, and each write clears the rest of its last block: right for a file that is written from its
-/// start to its end.
+/// While the file bypasses the cache, only one thread may write, and each write zeroes the rest of
+/// its last block. That suits a file that is written sequentially.
 class BlockFile final : public File {
 public:
     explicit BlockFile(std::unique_ptr<File> file) : file_(std::move(file)) {}
 
-    /// Offsets, sizes and memory stay free. False also where the file does not consist of whole blocks.
+    /// Offsets, sizes and buffers need no alignment. It also returns false if the file's size is
+    /// not a multiple of the block size.
     bool bypass_cache(bool wanted) override;
 
     Result<std::size_t> read(std::uint64_t offset, char* to, std::size_t size) override;
@@ -42,12 +43,12 @@ public:
 
 private:
     Result<void> write_blocks(std::uint64_t offset, std::span<const ByteView> parts);
-    /// The octets between the start of the offset's block and the offset.
+    /// Loads the bytes between the start of the offset's block and the offset into tail_.
     Result<void> find_tail(std::uint64_t offset);
 
     std::unique_ptr<File> file_;
     bool bypasses_ = false;
-    /// Where the last write ended, and what its last block has up to there.
+    /// These are the end of the last write, and the bytes of its last block up to there.
     std::optional<std::uint64_t> end_;
     Bytes tail_;
 };

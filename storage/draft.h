@@ -1,4 +1,5 @@
-// Draft: octets for the store that are put together where they are written, so that nobody else waits for large ones.
+// Draft: bytes for the store that are encoded on the thread that writes them, so that no other
+// thread waits for large ones.
 #pragma once
 
 #include "storage/spread.h"
@@ -14,20 +15,20 @@ namespace lvt::storage {
 
 class Draft {
 public:
-    /// They are there already.
+    /// These wrap bytes that are encoded already.
     Draft(Bytes bytes)
         : size_(bytes.size()), bytes_(std::move(bytes)) {}  // NOLINT(google-explicit-constructor)
-    explicit Draft(Spread octets) : size_(octets.size()), bytes_(std::move(octets)) {}
-    /// `make` is called once at most, on any thread.
+    explicit Draft(Spread bytes) : size_(bytes.size()), bytes_(std::move(bytes)) {}
+    /// `make` is called at most once, on any thread.
     Draft(std::size_t size, std::function<Spread()> make) : size_(size), make_(std::move(make)) {}
 
     std::size_t size() const { return size_; }
-    /// Once.
+    /// Returns the bytes. It may be called only once.
     Spread take() && { return make_ ? make_() : std::move(bytes_); }
 
-    /// Of a commit: it has no message or piece but for these. Nothing: that is not known.
+    /// If this is set, all messages and pieces of the commit belong to these runs.
     std::optional<std::vector<TargetRun>> only_for;
-    /// With `only_for`: they will probably be settled before anybody reads the commit.
+    /// The messages of `only_for` will probably be settled before the commit is read.
     bool is_short_lived = true;
 
 private:

@@ -4,9 +4,9 @@
 
 namespace lvt::storage {
 Result<std::optional<Bytes>> load_file(Fs& fs, const Path& path, std::uint64_t bytes_max) {
-    const Result<bool> there = fs.exists(path);
-    if (there.has_error()) return there.error();
-    if (!*there) return std::optional<Bytes>();
+    const Result<bool> exists = fs.exists(path);
+    if (exists.has_error()) return exists.error();
+    if (!*exists) return std::optional<Bytes>();
     const Result<std::unique_ptr<File>> file = fs.open(path, OpenMode::existing);
     if (file.has_error()) return file.error();
     const Result<std::uint64_t> size = (*file)->size();
@@ -15,8 +15,9 @@ Result<std::optional<Bytes>> load_file(Fs& fs, const Path& path, std::uint64_t b
     const Result<std::size_t> got = (*file)->read(0, content.data(), content.size());
     if (got.has_error()) return got.error();
     content.resize(*got);
-    // The page cache may have what the disk has not, and count it as clean: written anew, it is synced.
-    // A full copy-on-write file system cannot overwrite, and that must not prevent a start.
+    // The page cache may regard data as clean that the disk lacks, so the file is written again
+    // before the sync. A full copy-on-write file system cannot overwrite, and that must not prevent
+    // a start.
     const Result<void> rewritten = (*file)->write(0, content);
     if (rewritten.has_error() && rewritten.error().kind != ErrorKind::no_space)
         return rewritten.error();

@@ -1,4 +1,4 @@
-// Small files that are replaced as a whole: after a crash such a file is the old or the new one.
+// Reads and atomically replaces small files. After a crash, a file has its old or its new content.
 #pragma once
 
 #include "storage/fs.h"
@@ -7,9 +7,10 @@
 
 namespace lvt::storage {
 
-/// Nothing where there is none. What it answers is on the disk, also where an earlier process was killed, or failed, before it was.
+/// Returns nothing if the file does not exist. The returned content is durable, even if an earlier
+/// process was killed or failed before its sync.
 Result<std::optional<Bytes>> load_file(Fs& fs, const Path& path, std::uint64_t bytes_max);
-/// Durable when it answers. After an error nobody knows which one is on the disk.
+/// The content is durable on return. After an error, the disk may have the old or the new content.
 Result<void> store_file(Fs& fs, const Path& path, ByteView content);
 
 }  // namespace lvt::storage

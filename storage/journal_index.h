@@ -1,7 +1,8 @@
-// Where in the journal the messages of each queue are, so that they can be read before they are retired.
+// JournalIndex locates each queue's messages in the journal, so that they can be read before they
+// are retired.
 //
-// An entry is a stretch of commits, not a message: a queue that is alone in the journal has one in every kStretchBytes. Where many
-// queues take turns, each has one in that much at most, of 24 octets; so the index stays small beside the journal.
+// An entry covers a stretch of commits, not one message. Each queue has at most one entry of 24
+// bytes per kStretchBytes of journal, so the index stays small even if many queues alternate.
 #pragma once
 
 #include "storage/record.h"
@@ -15,36 +16,37 @@ class JournalIndex {
 public:
     static constexpr std::uint64_t kStretchBytes = 512 * 1024;
 
-    /// Commits [begin, end] hold messages of the queue: those from the seq `first` up to the next stretch.
+    /// The commits [begin, end] hold the queue's messages from the seq `first` up to the next
+    /// stretch.
     struct Stretch {
         Seq first = 0;
         Lsn begin;
         Lsn end;
     };
-    /// A message that came behind a higher seq.
+    /// Locates a message that was written after one with a higher seq.
     struct Late {
         Seq seq = 0;
         Lsn lsn;
     };
-    /// The next commit's record has this size. Then its entries, in order.
+    /// Begins the next commit. The caller then adds its entries in order.
     void begin_commit(Lsn lsn, std::size_t record_bytes);
     void add(const MessageEntry& message);
     void add(const PieceEntry& piece);
-    /// Nobody needs it.
+    /// Forgets a content that no message needs.
     void forget_body(std::uint64_t body_id) { bodies_.erase(body_id); }
-    /// Commits up to this one are no longer in the journal.
+    /// Forgets the commits up to `last`, which have left the journal.
     void forget(Lsn last);
 
     bool empty() const { return queues_.empty(); }
-    /// No message of the queue in the journal has a seq below; nothing where there is none at all.
+    /// Returns a lower bound of the queue's seqs in the journal, or nothing if it has none there.
     std::optional<Seq> first(QueueUid queue) const;
-    /// Ascending: from the one that may hold `from` on.
+    /// Returns the stretches in ascending order, starting with the one that may hold `from`.
     std::span<const Stretch> stretches(QueueUid queue, Seq from) const;
-    /// Ascending.
+    /// Returns the queue's late messages, ascending by seq.
     std::span<const Late> late(QueueUid queue) const;
-    /// Whether a message in the journal may need this content.
+    /// Returns whether a message in the journal may need this content.
     bool knows_body(std::uint64_t body_id) const { return bodies_.contains(body_id); }
-    /// The commit that holds the piece, if the journal does.
+    /// Returns the commit that holds the piece, if it is in the journal.
     std::optional<Lsn> find_piece(std::uint64_t body_id, std::uint32_t part) const;
 
 private:
@@ -52,15 +54,15 @@ private:
         std::vector<Stretch> stretches;
         std::vector<Late> late;
         Seq high = 0;
-        /// Where its last stretch begins.
+        /// The queue's last stretch begins at this byte position.
         std::uint64_t position = 0;
     };
 
-    /// A content in pieces.
+    /// Locates a content that is stored in pieces.
     struct Body {
-        /// Which commit has which part; those up to forgotten_ no longer count.
+        /// This has the commit of each part. Commits up to forgotten_ do not count.
         std::map<std::uint32_t, Lsn> pieces;
-        /// The commit of the message that it belongs to.
+        /// This commit has the message that the content belongs to.
         Lsn message;
     };
 
@@ -70,7 +72,7 @@ private:
     std::unordered_map<std::uint64_t, Body> bodies_;
     Lsn forgotten_;
     Lsn lsn_;
-    /// Octets of all commits before this one.
+    /// This counts the bytes of all commits before the current one.
     std::uint64_t position_ = 0;
     std::uint64_t next_position_ = 0;
 };

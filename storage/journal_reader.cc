@@ -7,7 +7,7 @@
 namespace lvt::storage {
 namespace {
 
-/// What a message takes in a record beside its content, about.
+/// A message takes about this many bytes of a record in addition to its content.
 constexpr std::size_t kEntryBytes = 32;
 
 Lsn lsn_before(Lsn lsn) { return Lsn{lsn.value() - 1}; }
@@ -110,7 +110,8 @@ Result<ColdBatch> JournalReader::read(
     return batch;
 }
 
-/// About as much as was asked for, by seq; nothing is missing below `covered`. What is not wanted may be among it, some of it twice.
+/// Finds about the requested amount, sorted by seq, with nothing missing below `covered`. The
+/// result may have unwanted messages and duplicates.
 Result<void> JournalReader::find_all(
     const Sources& from, const ColdRead& read, std::vector<Found>& found, Seq& covered) {
     std::uint64_t bytes = 0;
@@ -134,7 +135,7 @@ Result<void> JournalReader::find_all(
     return {};
 }
 
-/// Adds the queue's messages in [from, to) of these commits.
+/// Appends the requested messages that are in the commits [begin, end].
 Result<void> JournalReader::find(
     const Sources& from, const ColdRead& read, Lsn begin, Lsn end, std::vector<Found>& found) {
     return from.commits(lsn_before(begin), end, [&](Lsn, ByteView record) -> Result<void> {
@@ -142,7 +143,7 @@ Result<void> JournalReader::find(
         LVT_TRY(for_each_entry(record, [&](const RecordEntry& entry) -> Result<void> {
             const auto* const message = std::get_if<MessageEntry>(&entry);
             if (message == nullptr) return {};
-            // Nobody wanted it at the start: its pieces may be gone.
+            // Recovery did not keep this message, so its pieces may have been deleted.
             if (message->body_id != 0 && !index_.knows_body(message->body_id)) return {};
             for (const Target& target : message->targets) {
                 if (target.queue != read.queue || target.seq < read.from || target.seq >= read.to)

@@ -1,4 +1,4 @@
-// Reads messages that the journal has and the store has not yet.
+// JournalReader reads messages that are in the journal and have not been retired yet.
 #pragma once
 
 #include "storage/journal_index.h"
@@ -9,7 +9,7 @@
 
 namespace lvt::storage {
 
-/// What DurableStore::read() was asked.
+/// Holds the arguments of DurableStore::read().
 struct ColdRead {
     QueueUid queue;
     Seq from = 0;
@@ -17,38 +17,40 @@ struct ColdRead {
     std::size_t bytes_max = 0;
 };
 
-/// Answers the newest index.
+/// Returns the newest LiveIndex.
 using NewestLive = std::function<std::shared_ptr<const LiveIndex>()>;
 
 class JournalReader {
 public:
     using Visit = std::function<Result<void>(Lsn lsn, ByteView record)>;
-    /// Where commits come from.
+    /// Supplies the commits and pieces that the reader needs.
     struct Sources {
         /// Visits the commits in (after, last].
         std::function<Result<void>(Lsn after, Lsn last, const Visit& visit)> commits;
-        /// A piece of a content that is not in the journal any more; nothing where it is nowhere.
+        /// Returns a piece that has left the journal, or nothing if the store lacks it too.
         std::function<Result<std::optional<Bytes>>(std::uint64_t body_id, std::uint32_t part)>
             retired_piece;
     };
 
-    /// Shows the messages of the commits in (after, last] to the visitor, and keeps in mind where those are that it wants.
+    /// Passes the messages of the commits in (after, last] to the visitor, and indexes those that
+    /// it keeps.
     Result<void> recover(const Sources& from, Lsn after, Lsn last, RecoveryVisitor& visitor);
-    /// Keeps in mind where the messages of later commits are too, up to `last`.
+    /// Indexes the messages of later commits, up to `last`.
     Result<void> follow(const Sources& from, Lsn last);
-    /// Commits up to this one are no longer in the journal.
+    /// Forgets the commits up to `last`, which have left the journal.
     void forget(Lsn last) {
         index_.forget(last);
         last_ = std::max(last_, last);
     }
 
-    /// No message of the queue that read() can give has a seq below; nothing where it has none.
+    /// Returns a lower bound of the seqs that read() can return, or nothing if the queue has none.
     std::optional<Seq> first(QueueUid queue) const { return index_.first(queue); }
-    /// The messages of the journal in [from, to). Settled ones may be among them. A message whose content is
-    /// missing has an empty one, unless `live` knows it to be dead.
+    /// Returns the journal's messages in the requested range, which may include settled ones. A
+    /// message whose content is missing gets an empty one, or is left out if `live` says it is
+    /// dead.
     Result<ColdBatch> read(const Sources& from, const ColdRead& read, const NewestLive& live);
-    /// Octets that were read since the last call in vain: they belonged to other queues, or to messages that nobody wants. Begins
-    /// anew where there are more than `limit`.
+    /// Returns true, and resets the count, if more than `limit` bytes have been read in vain. Such
+    /// bytes belonged to other queues or to unwanted messages.
     bool wasted_more_than(std::uint64_t limit) {
         if (wasted_bytes_ <= limit) return false;
         wasted_bytes_ = 0;
@@ -58,7 +60,7 @@ public:
 private:
     struct Found {
         StoredMessage message;
-        /// Not 0 where the content is in pieces, and not read yet.
+        /// It is not 0 if the content is in pieces that have not been read yet.
         std::uint64_t body_id = 0;
         std::uint64_t content_bytes = 0;
     };
@@ -74,12 +76,13 @@ private:
         const Sources& from, std::uint64_t body_id, std::uint32_t part) const;
 
     JournalIndex index_;
-    /// Up to here it knows the journal.
+    /// The index covers the journal up to this commit.
     Lsn last_;
     std::uint64_t wasted_bytes_ = 0;
 };
 
-/// Adds what `older` has, up to where it is covered. Both begin at the same seq; what is in both counts once.
+/// Merges `older` into `batch`, which then covers no more than `older` does. Both must begin at the
+/// same seq. A message that is in both appears once.
 void merge(ColdBatch& batch, ColdBatch older);
 
 }  // namespace lvt::storage

@@ -6,13 +6,14 @@ namespace lvt::storage {
 namespace {
 
 constexpr std::size_t kLargeCommitBytes = std::size_t{64} * 1024;
-/// What is remembered stays below this share of the journal.
-constexpr std::size_t kOctetsForOneNoted = 256;
+/// A commit is noted only if it is at least this many times as large as its note.
+constexpr std::size_t kCommitBytesPerNoteByte = 256;
 
 }  // namespace
 
 bool LargeCommits::is_worth_noting(std::size_t bytes, std::size_t runs) {
-    return bytes >= kLargeCommitBytes && runs * sizeof(TargetRun) * kOctetsForOneNoted <= bytes;
+    return bytes >= kLargeCommitBytes &&
+           runs * sizeof(TargetRun) * kCommitBytesPerNoteByte <= bytes;
 }
 
 void LargeCommits::note(Lsn lsn, const Draft& commit) {

@@ -1,4 +1,5 @@
-// LargeCommits: those commits in the journal of which it is known whose messages they hold. Where none of these lives, retirement need not read them.
+// LargeCommits remembers which messages the large commits of the journal hold. Retirement need not
+// read a commit whose messages are all settled.
 #pragma once
 
 #include "storage/draft.h"
@@ -10,10 +11,10 @@
 
 namespace lvt::storage {
 
-/// Any thread.
+/// Any thread may use it.
 class LargeCommits {
 public:
-    /// The commits (after, last].
+    /// Describes the commits (after, last].
     struct Range {
         Lsn after;
         Lsn last;
@@ -22,11 +23,12 @@ public:
     };
 
     static bool is_worth_noting(std::size_t bytes, std::size_t runs);
-    /// Ascending.
+    /// Requires that the LSNs ascend from call to call.
     void note(Lsn lsn, const Draft& commit);
-    /// What of `all` may have a message that lives. Forgets them.
+    /// Returns the parts of `all` that may have a live message, and forgets the commits up to its
+    /// end.
     std::vector<Range> take_needed(Range all, const LiveIndex& live);
-    /// What of `all` may have any message.
+    /// Returns the parts of `all` that may have any message.
     std::vector<Range> with_messages(Range all);
 
 private:
@@ -34,7 +36,7 @@ private:
     std::vector<Range> find(Range all, IsNeeded&& is_needed) const;
 
     std::mutex mutex_;
-    /// Guarded by mutex_.
+    /// mutex_ guards the map.
     std::map<Lsn, std::vector<TargetRun>> commits_;
 };
 

@@ -1,4 +1,4 @@
-// Threads that `top -H` and debuggers show by name.
+// Starts threads that `top -H` and debuggers show by name.
 #pragma once
 
 #include <pthread.h>
@@ -9,7 +9,7 @@
 
 namespace lvt {
 
-/// `name`: 15 letters at most; with a longer one the thread keeps the name of its parent.
+/// `name` may have 15 characters. With a longer one, the thread keeps the name of its parent.
 template <class Body>
 [[nodiscard]] std::thread named_thread(std::string name, Body body) {
     return std::thread([name = std::move(name), body = std::move(body)]() mutable {

@@ -13,15 +13,16 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
-/// RocksDB keeps the words of an error, not its number.
+/// Reports an exceeded quota as a lack of space. RocksDB keeps only an error's text, not its
+/// number.
 IOStatus translate(IOStatus status) {
     if (status.ok() || !status.IsIOError() || status.IsNoSpace()) return status;
-    const std::string words = status.ToString();
-    if (words.find(std::generic_category().message(EDQUOT)) == std::string::npos) return status;
-    return IOStatus::NoSpace(words);
+    const std::string text = status.ToString();
+    if (text.find(std::generic_category().message(EDQUOT)) == std::string::npos) return status;
+    return IOStatus::NoSpace(text);
 }
 
-/// Of a compaction, or of somebody who waits for the answer.
+/// Wraps a file whose writes may fail: a compaction's output, or one whose caller gets the error.
 class DispensableFile final : public rocksdb::FSWritableFileOwnerWrapper {
 public:
     using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
@@ -55,10 +56,11 @@ public:
     NeededFile(std::unique_ptr<rocksdb::FSWritableFile> file, const PatientFiles& files)
         : FSWritableFileOwnerWrapper(std::move(file)), files_(files) {}
 
-    /// A part of it may have been written before the disk was full: the next try begins at the same place.
+    /// A part of the data may have been written before the disk became full, so a retry starts at
+    /// the same offset.
     IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
-        IOStatus status =
-            files_.insist([&] { return target()->PositionedAppend(data, size_, options, debug); });
+        IOStatus status = files_.retry_while_full(
+            [&] { return target()->PositionedAppend(data, size_, options, debug); });
         if (status.ok()) size_ += data.size();
         return status;
     }
@@ -68,18 +70,18 @@ public:
         return Append(data, options, debug);
     }
     IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
-        return files_.judge_sync(target()->Close(options, debug));
+        return files_.sync_status(target()->Close(options, debug));
     }
     IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-        return files_.judge_sync(target()->Sync(options, debug));
+        return files_.sync_status(target()->Sync(options, debug));
     }
     IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-        return files_.judge_sync(target()->Fsync(options, debug));
+        return files_.sync_status(target()->Fsync(options, debug));
     }
     IOStatus RangeSync(
         std::uint64_t offset, std::uint64_t size, const IOOptions& options,
         IODebugContext* debug) override {
-        return files_.judge_sync(target()->RangeSync(offset, size, options, debug));
+        return files_.sync_status(target()->RangeSync(offset, size, options, debug));
     }
 
 private:
@@ -90,7 +92,7 @@ private:
 }  // namespace
 
 PatientFiles::PatientFiles(
-    const std::shared_ptr<rocksdb::FileSystem>& files, Path dir, WaitForRoom wait)
+    const std::shared_ptr<rocksdb::FileSystem>& files, Path dir, WaitForSpace wait)
     : FileSystemWrapper(files),
       dir_(std::move(dir)),
       wait_(std::move(wait)),
@@ -103,14 +105,14 @@ void PatientFiles::add_compacted(const std::string& name) {
 
 bool PatientFiles::is_needed(const std::string& name) {
     const Path path(name);
-    // What it notes of its options is for people.
+    // RocksDB writes its OPTIONS files only for people to read.
     if (path.parent_path() != dir_ || path.filename().string().starts_with("OPTIONS-"))
         return false;
     const std::lock_guard lock(mutex_);
     return compacted_.erase(name) == 0;
 }
 
-IOStatus PatientFiles::insist(const std::function<IOStatus()>& operation) const {
+IOStatus PatientFiles::retry_while_full(const std::function<IOStatus()>& operation) const {
     IOStatus status = translate(operation());
     if (!status.IsNoSpace() || !wait_ || is_opening()) return status;
     const bool found = wait_(status.ToString(), [&] {
@@ -120,9 +122,9 @@ IOStatus PatientFiles::insist(const std::function<IOStatus()>& operation) const 
     return found ? status : IOStatus::Aborted("the store stops");
 }
 
-IOStatus PatientFiles::judge_sync(IOStatus status) const {
+IOStatus PatientFiles::sync_status(IOStatus status) const {
     status = translate(std::move(status));
-    // Who opens it begins anew.
+    // The opening thread keeps the original error, because it starts over.
     return status.IsNoSpace() && !is_opening() ? IOStatus::IOError(status.ToString()) : status;
 }
 
@@ -131,7 +133,7 @@ IOStatus PatientFiles::NewWritableFile(
     std::unique_ptr<rocksdb::FSWritableFile>* out, IODebugContext* debug) {
     const auto make = [&] { return target()->NewWritableFile(name, options, out, debug); };
     const bool needed = is_needed(name);
-    IOStatus status = needed ? insist(make) : translate(make());
+    IOStatus status = needed ? retry_while_full(make) : translate(make());
     if (!status.ok()) return status;
     if (needed)
         *out = std::make_unique<NeededFile>(std::move(*out), *this);
@@ -149,7 +151,7 @@ IOStatus PatientFiles::RenameFile(
     const std::string& from, const std::string& to, const IOOptions& options,
     IODebugContext* debug) {
     const auto rename = [&] { return target()->RenameFile(from, to, options, debug); };
-    return is_needed(to) ? insist(rename) : translate(rename());
+    return is_needed(to) ? retry_while_full(rename) : translate(rename());
 }
 
 }  // namespace lvt::storage

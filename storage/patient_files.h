@@ -1,5 +1,5 @@
-// PatientFiles: RocksDB's files on a disk that may be full. RocksDB is not told where it could not go on by itself: what it has to write waits
-// for room, as on a slow disk. What it can do without for now fails.
+// PatientFiles is RocksDB's file system on a disk that may be full. It hides the errors from which
+// RocksDB cannot recover: an essential write waits for space, as on a slow disk. Other writes fail.
 #pragma once
 
 #include "storage/fs.h"
@@ -14,18 +14,21 @@
 
 namespace lvt::storage {
 
-/// Tries again until `try_again` has found room; false: the store stops. `refusal` is what the disk said. Any thread of RocksDB's.
-using WaitForRoom =
+/// Calls `try_again` until it succeeds, and returns false if the store stops first. `refusal` is
+/// the disk's error. Any of RocksDB's threads may call it.
+using WaitForSpace =
     std::function<bool(const std::string& refusal, const std::function<bool()>& try_again)>;
 
 class PatientFiles final : public rocksdb::FileSystemWrapper {
 public:
-    /// Of the database in `dir`, which is opened by this thread.
-    PatientFiles(const std::shared_ptr<rocksdb::FileSystem>& files, Path dir, WaitForRoom wait);
+    /// Wraps the files of the database in `dir`. The calling thread must be the one that opens it.
+    PatientFiles(const std::shared_ptr<rocksdb::FileSystem>& files, Path dir, WaitForSpace wait);
 
-    /// It is open. Until then who opens it hears of a full disk, and makes room.
+    /// Marks the database as open. Until then, the opening thread gets the errors of a full disk,
+    /// and frees space itself.
     void set_opened() { opener_ = std::thread::id(); }
-    /// A compaction is about to make this file. It fails on a full disk, which gives back what it has taken.
+    /// Notes that a compaction is about to create this file. Its writes fail on a full disk, which
+    /// frees the space that the compaction has taken.
     void add_compacted(const std::string& name);
 
     const char* Name() const override { return "leveret.patient"; }
@@ -39,21 +42,21 @@ public:
         const std::string& from, const std::string& to, const rocksdb::IOOptions& options,
         rocksdb::IODebugContext* debug) override;
 
-    /// The operation's status when there is room for it.
-    rocksdb::IOStatus insist(const std::function<rocksdb::IOStatus()>& operation) const;
-    /// Of a sync: one that finds no room has lost pages, as any that fails.
-    rocksdb::IOStatus judge_sync(rocksdb::IOStatus status) const;
+    /// Repeats the operation until the disk has space for it, and returns its status.
+    rocksdb::IOStatus retry_while_full(const std::function<rocksdb::IOStatus()>& operation) const;
+    /// Turns a sync's lack of space into an I/O error, because any failed sync has lost pages.
+    rocksdb::IOStatus sync_status(rocksdb::IOStatus status) const;
 
 private:
     bool is_opening() const { return opener_.load() == std::this_thread::get_id(); }
-    /// RocksDB cannot go on without it.
+    /// Returns true if RocksDB cannot continue without the file.
     bool is_needed(const std::string& name);
 
     const Path dir_;
-    const WaitForRoom wait_;
+    const WaitForSpace wait_;
     std::atomic<std::thread::id> opener_;
     std::mutex mutex_;
-    /// Guarded by mutex_.
+    /// mutex_ guards the set.
     std::set<std::string> compacted_;
 };
 

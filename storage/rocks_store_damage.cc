@@ -1,4 +1,4 @@
-// How RocksStore finds, reports and repairs damage.
+// These parts of RocksStore find, report and repair damage.
 #include "storage/rocks_store.h"
 
 #include <fmt/format.h>

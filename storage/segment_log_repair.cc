@@ -1,5 +1,6 @@
-// What SegmentLog::open does where commits that were durable cannot be read: it says what would be lost, and goes on without them where it
-// is allowed to. In their place come commits that say nothing, so that the journal is whole again, for every version.
+// These parts of SegmentLog::open handle durable commits that cannot be read. They report what
+// would be lost, and continue without it if the operator permits that. Empty commits fill the gap,
+// so that every version can read the repaired journal.
 
 #include "storage/record.h"
 #include "storage/segment_log.h"
@@ -13,22 +14,22 @@ namespace {
 
 constexpr std::string_view kPermission = "without-";
 constexpr std::size_t kEmptyPayload = 1;
-/// More than any segment ever held.
+/// No segment has ever held this many commits.
 constexpr std::uint64_t kCommitsMax = 1 << 24;
 
-/// The payload of a commit that says nothing; its record fills `room`.
+/// Returns the payload of a commit without effect, whose record takes `room` bytes.
 Bytes empty_commit(std::uint64_t room) {
     RecordWriter out;
     const std::uint64_t payload = room - kRecordHeaderBytes;
     if (payload > record_room(kEmptyPayload) - kRecordHeaderBytes) {
-        // A metadata command of version 0 is older than any.
+        // Recovery ignores a metadata command of version 0, because it is older than any state.
         const std::size_t head = kEmptyPayload + 1 + 8 + 4;
         out.metadata(0, Bytes(payload - head, '\0'));
     }
     return out.take();
 }
 
-/// When the first message in it was published; 0 where there is none.
+/// Returns when the payload's first message was published, or 0 if it has none.
 std::uint64_t published_ms(ByteView payload) {
     std::uint64_t time = 0;
     (void)for_each_entry(payload, [&](const RecordEntry& entry) -> Result<void> {
@@ -47,7 +48,7 @@ Bytes utc(std::uint64_t ms) {
     return {text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &parts)};
 }
 
-/// The numbers in "without-3-5".
+/// Parses the numbers of a name such as "without-3-5".
 std::optional<std::pair<Lsn, Lsn>> parse_permission(std::string_view name) {
     if (!name.starts_with(kPermission)) return std::nullopt;
     name.remove_prefix(kPermission.size());
@@ -68,10 +69,11 @@ bool permits_loss(std::string_view name, Lsn first, Lsn last) {
     return range && range->first <= first && last <= range->second;
 }
 
-/// What can be read again behind a gap.
+/// Describes the first readable record after a gap.
 struct SegmentLog::Behind {
     Lsn next;
-    /// Where the record is, in the damaged segment or in one without a header; null where a later segment begins.
+    /// The record is in this segment, which is the damaged one or one without a header. It is null
+    /// if the record begins a later segment.
     SegmentPtr segment;
     std::uint64_t offset = 0;
     std::uint32_t generation = 0;
@@ -83,7 +85,7 @@ Result<void> SegmentLog::repair(const Found& found, const Gap& gap, Lsn applied)
     if (behind.has_error()) return std::move(behind).error();
     const Lsn first = std::max(gap.missing, Lsn{applied.value() + 1});
     const Lsn last{behind->next.value() - 1};
-    // Nothing is lost where all of it has been retired, or where a header alone is damaged.
+    // Nothing is lost if the whole gap has been retired, or if only a header is damaged.
     std::optional<Path> permission;
     if (first <= last) {
         const Result<std::vector<std::string>> names = fs_.list(options_.dir);
@@ -106,7 +108,7 @@ Result<SegmentLog::Behind> SegmentLog::look_behind(const Found& found, const Gap
         behind.next = begin;
         behind.generation = segment->header.generation;
     }
-    const auto look =
+    const auto scan =
         [&](const SegmentPtr& segment, std::uint64_t begin, bool headless) -> Result<void> {
         RecordScanner scanner(*segment->file, segment->size, segment->header.generation, begin);
         for (;;) {
@@ -116,7 +118,7 @@ Result<SegmentLog::Behind> SegmentLog::look_behind(const Found& found, const Gap
             const RecordHeader& header = (*record)->header;
             const Lsn next{header.lsn.value() + (header.kind == RecordKind::mark ? 1 : 0)};
             if (behind.next != Lsn{} && next >= behind.next) return {};
-            // What is missing has to fit in between, exactly.
+            // The missing commits must be able to fill the space before this record exactly.
             const std::uint64_t count = next.value() - gap.missing.value();
             const std::uint64_t room = (*record)->offset - begin;
             if (count == 0 ? room != 0 : room / record_room(kEmptyPayload) < count) continue;
@@ -129,9 +131,9 @@ Result<SegmentLog::Behind> SegmentLog::look_behind(const Found& found, const Gap
             return {};
         }
     };
-    if (gap.segment != nullptr) LVT_TRY(look(gap.segment, gap.offset, false));
+    if (gap.segment != nullptr) LVT_TRY(scan(gap.segment, gap.offset, false));
     for (const SegmentPtr& segment : found.headless)
-        LVT_TRY(look(segment, kSegmentHeaderBytes, true));
+        LVT_TRY(scan(segment, kSegmentHeaderBytes, true));
     return behind;
 }
 
@@ -194,7 +196,7 @@ Result<void> SegmentLog::close_gap(const Found& found, const Gap& gap, const Beh
     return write_header(*segment);
 }
 
-/// Commits [first, end) that say nothing, over all of [offset, end_offset).
+/// Fills all of [offset, end_offset) with the commits [first, end), which have no effect.
 Result<void> SegmentLog::fill(
     const Segment& segment, std::uint64_t offset, std::uint64_t end_offset, Lsn first, Lsn end) {
     for (std::uint64_t lsn = first.value(); lsn < end.value(); ++lsn) {

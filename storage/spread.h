@@ -1,8 +1,9 @@
-// Spread: octets that lie in several places, to be written one behind the other.
+// Spread: bytes in several buffers that are written consecutively.
 //
 //     own ... | lent ... | own ... | lent ... | own ...
 //
-// Large bodies are written from the message that holds them; a copy would cost as much as the write.
+// A large body is written from the message that holds it, because a copy would cost as much as the
+// write.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -16,12 +17,12 @@
 
 namespace lvt::storage {
 
-/// Fewer octets are copied: that is cheaper than to keep them where they lie.
+/// Smaller parts are copied, which is cheaper than keeping a reference to them.
 inline constexpr std::size_t kLentBytesMin = std::size_t{32} * 1024;
 
-/// Octets that stand in the middle of others.
+/// Describes borrowed bytes that are inserted between a Spread's own bytes.
 struct Lent {
-    /// So many of the others are before them.
+    /// This many own bytes precede the borrowed ones.
     std::size_t own_before = 0;
     ByteView octets;
 };
@@ -42,7 +43,7 @@ class Spread {
 public:
     Spread() = default;
     Spread(Bytes own) : own_(std::move(own)) {}  // NOLINT(google-explicit-constructor)
-    /// `lender` keeps what is lent as long as it lives. Ascending.
+    /// `lender` keeps the borrowed bytes alive. `lent` must ascend by position.
     Spread(Bytes own, std::vector<Lent> lent, std::shared_ptr<const void> lender)
         : own_(std::move(own)), lent_(std::move(lent)) {
         if (lender) lenders_.push_back(std::move(lender));
@@ -52,7 +53,7 @@ public:
     std::size_t size() const { return own_.size() + lent_bytes_; }
     bool empty() const { return size() == 0; }
 
-    /// What is appended to them stands behind everything so far.
+    /// Returns the own bytes. What is appended to them follows all parts so far.
     Bytes& own() { return own_; }
     const Bytes& own() const { return own_; }
     void append(const SharedBytes& octets) {
@@ -70,7 +71,7 @@ public:
         storage::for_each_part(own_, lent_, std::forward<Visit>(visit));
     }
 
-    /// In one piece.
+    /// Returns all parts as one buffer.
     Bytes join() && { return lent_.empty() ? std::move(own_) : join(); }
     Bytes join() const& {
         Bytes all;

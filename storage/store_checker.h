@@ -1,5 +1,5 @@
-// StoreChecker is the store's thread for integrity. It advances the EndMark, verifies data that
-// nobody reads, and repairs damaged tables on request.
+// StoreChecker is the store's thread for integrity. It advances the EndMark, verifies data that is
+// not otherwise read, and repairs damaged tables on request.
 #pragma once
 
 #include "protocol/base/clock.h"
@@ -23,9 +23,9 @@ public:
 
     /// The functions are called on the checker's thread.
     struct Parts {
-        /// Null if the store keeps no mark.
+        /// It is null if the store keeps no mark.
         EndMark* mark = nullptr;
-        /// The time between two verifications; 0 disables them.
+        /// This is the time between two verifications, and 0 disables them.
         Milliseconds interval{0};
         /// The first verification begins at once.
         bool verifies_at_start = false;
@@ -64,7 +64,7 @@ private:
     /// The thread has no timer for the mark, so the next commit has to wake it.
     std::atomic<bool> awaits_commit_{false};
 
-    /// What is left of the verification in progress.
+    /// Holds what is left of the verification in progress.
     struct Pass {
         std::vector<Path> tables;
         std::optional<Lsn> journal_after;
@@ -72,7 +72,7 @@ private:
     std::optional<Pass> pass_;
 
     std::mutex mutex_;
-    // Guarded by mutex_.
+    // mutex_ guards the following members.
     std::condition_variable wake_;
     std::deque<Done> repairs_;
     bool stopping_ = false;

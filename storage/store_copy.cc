@@ -10,9 +10,9 @@
 namespace lvt::storage {
 namespace {
 
-/// In the store's directory while tables are copied: links to them, which no compaction removes.
+/// While tables are copied, this directory in the store has links that keep them from compactions.
 constexpr const char* kLinks = "copying";
-/// In the copy.
+/// This file marks the target as a copy, and holds its last commit.
 constexpr const char* kMark = "copied";
 constexpr std::size_t kCopyStepBytes = 1024 * 1024;
 constexpr std::uint64_t kSegmentBytes = 64ull << 20;
@@ -32,19 +32,19 @@ void StoreCopy::clean(const Path& data_dir) {
     std::filesystem::remove_all(data_dir / kLinks, ignored);
 }
 
-Result<void> StoreCopy::go_on() const {
-    if (!is_given_up_()) return {};
+Result<void> StoreCopy::check_cancelled() const {
+    if (!is_cancelled_()) return {};
     return Error{ErrorKind::io, "the broker stops before the copy is whole"};
 }
 
 Result<void> StoreCopy::begin() {
     LVT_TRY(fs_.make_directory(places_.target));
-    const Result<std::vector<std::string>> there = fs_.list(places_.target);
-    if (there.has_error()) return there.error();
-    if (!there->empty()) {
+    const Result<std::vector<std::string>> existing = fs_.list(places_.target);
+    if (existing.has_error()) return existing.error();
+    if (!existing->empty()) {
         return Error{
             ErrorKind::invalid,
-            places_.target.string() + " is not empty ('" + there->front() +
+            places_.target.string() + " is not empty ('" + existing->front() +
                 "' is there): a copy needs a directory of its own"};
     }
     begun_ = true;
@@ -73,7 +73,7 @@ Result<void> StoreCopy::copy_file(const Path& from, const Path& to) {
     if (copy.has_error()) return std::move(copy).error();
     Bytes step(kCopyStepBytes, '\0');
     for (std::uint64_t at = 0;;) {
-        LVT_TRY(go_on());
+        LVT_TRY(check_cancelled());
         const Result<std::size_t> got = (*source)->read(at, step.data(), step.size());
         if (got.has_error()) return got.error();
         if (*got == 0) return (*copy)->sync();
@@ -91,7 +91,7 @@ Result<void> StoreCopy::add_commits(SegmentLog& log, Lsn after, Lsn last) {
     if (begun.has_error()) return begun.error();
     if (last <= after) return {};
     LVT_TRY(log.read(after, last, [&](Lsn lsn, ByteView record) -> Result<void> {
-        LVT_TRY(go_on());
+        LVT_TRY(check_cancelled());
         const SegmentLog::Commit commit{lsn, Bytes(record)};
         return copy.write({&commit, 1}, after);
     }));
@@ -101,7 +101,7 @@ Result<void> StoreCopy::add_commits(SegmentLog& log, Lsn after, Lsn last) {
 
 Result<void> StoreCopy::finish(Lsn last) {
     LVT_TRY(store_file(fs_, places_.target / kMark, std::to_string(last.value()) + "\n"));
-    // Without it nobody takes the directory for a store.
+    // The FORMAT file comes last, because the directory is not a store without it.
     LVT_TRY(copy_file(places_.data_dir / "FORMAT", places_.target / "FORMAT"));
     LVT_TRY(fs_.sync_directory(places_.target));
     if (places_.target.has_parent_path()) LVT_TRY(fs_.sync_directory(places_.target.parent_path()));

@@ -1,4 +1,4 @@
-// A copy of a store that another broker can open, made while the store works.
+// StoreCopy copies a running store into a directory that another broker can open.
 #pragma once
 
 #include "storage/chunk_db.h"
@@ -9,42 +9,44 @@
 
 namespace lvt::storage {
 
-/// One thread. Nothing may be retired while it lives: what it copies has to fit together.
+/// Only one thread may use it. Nothing may be retired during its lifetime, so that the copy is
+/// consistent.
 class StoreCopy {
 public:
     struct Places {
-        /// Of the store.
+        /// This is the directory of the running store.
         Path data_dir;
-        /// Where the copy goes: a directory that is empty or does not exist.
+        /// The copy goes into this directory, which must be empty or not exist.
         Path target;
     };
-    /// `is_given_up` is asked often. What is there of a copy that was not finished is removed.
-    StoreCopy(Fs& fs, Places places, std::function<bool()> is_given_up)
-        : fs_(fs), places_(std::move(places)), is_given_up_(std::move(is_given_up)) {}
+    /// `is_cancelled` is polled often. The destructor removes an unfinished copy.
+    StoreCopy(Fs& fs, Places places, std::function<bool()> is_cancelled)
+        : fs_(fs), places_(std::move(places)), is_cancelled_(std::move(is_cancelled)) {}
     StoreCopy(const StoreCopy&) = delete;
     StoreCopy& operator=(const StoreCopy&) = delete;
     ~StoreCopy();
 
     Result<void> begin();
-    /// Before the commits, so that nothing is missing that was reclaimed meanwhile.
+    /// Copies the tables. It must precede add_commits(), so that nothing that is reclaimed
+    /// meanwhile is missing.
     Result<void> add_chunks(ChunkDb& db);
-    /// Those in (after, last].
+    /// Copies the commits in (after, last].
     Result<void> add_commits(SegmentLog& log, Lsn after, Lsn last);
-    /// Durable when it answers.
+    /// The copy is durable on return.
     Result<void> finish(Lsn last);
 
-    /// Where the directory is a copy: up to which commit it has what another node wrote.
+    /// If the directory is a copy, returns the last commit that the original node wrote.
     static Result<std::optional<Lsn>> copied_up_to(Fs& fs, const Path& data_dir);
-    /// What a killed process may have left in a store's directory.
+    /// Removes what a process that was killed during a copy has left in the store's directory.
     static void clean(const Path& data_dir);
 
 private:
     Result<void> copy_file(const Path& from, const Path& to);
-    Result<void> go_on() const;
+    Result<void> check_cancelled() const;
 
     Fs& fs_;
     const Places places_;
-    const std::function<bool()> is_given_up_;
+    const std::function<bool()> is_cancelled_;
     bool begun_ = false;
     bool finished_ = false;
 };

@@ -16,7 +16,7 @@ namespace lvt::storage {
 namespace {
 
 using LiveTable = rocksdb::LiveFileMetaData;
-/// A key as a big-endian number.
+/// This holds a key as a big-endian number.
 using KeyNumber = boost::multiprecision::uint256_t;
 
 constexpr std::size_t kRewriteBatchBytes = 4 << 20;

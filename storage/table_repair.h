@@ -19,7 +19,7 @@ struct TableRepair {
     std::function<rocksdb::Status()> flush;
     /// The repair ends early when this is set.
     const std::atomic<bool>& stopping;
-    /// May be null.
+    /// The log may be null.
     LogSink* log = nullptr;
 };
 
