@@ -43,7 +43,7 @@ constexpr AttributeRule kAttributeRules[] = {
     {"FifoThroughputLimit", Kind::word, "perQueue", 0, 0, true, "perMessageGroupId"},
     {"RedriveAllowPolicy", Kind::redrive_allow},
     {"Policy", Kind::policy},
-    // It is stored for templates that compare it, and has Amazon's default. It encrypts nothing.
+    // It is stored for templates that compare it. It encrypts nothing.
     {"SqsManagedSseEnabled", Kind::flag, "false"},
     {"KmsMasterKeyId", Kind::unsupported},
     {"KmsDataKeyReusePeriodSeconds", Kind::unsupported, "300"},
