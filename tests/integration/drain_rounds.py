@@ -23,6 +23,7 @@ from raw_amqp import FRAME_METHOD, RawConnection, publish_bytes
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "conformance"))
 import brokers  # noqa: E402
+import references  # noqa: E402
 
 MARK = b"x-leveret-moved-again"
 BATCH = 1000
@@ -30,10 +31,9 @@ BATCH = 1000
 
 def old_broker():
     """Started; the caller stops it."""
-    if "RABBITMQ_BIN" in os.environ:
-        brokers.RabbitMq.BIN = Path(os.environ["RABBITMQ_BIN"])
-    if brokers.RabbitMq.BIN.exists():
-        return brokers.RabbitMq().start()
+    scripts = Path(os.environ.get("RABBITMQ_BIN", references.OLD.scripts))
+    if scripts.exists():
+        return brokers.RabbitMq(scripts).start()
     return brokers.Leveret(durable=True).start()
 
 

@@ -169,8 +169,8 @@ class NagiosPlugins(ManagementCase):
         self.check("overview")
         self.check("queue", "--queue=q")
         self.check("connections")
-        # As of a RabbitMQ without shovels.
-        self.assertIn("404", self.run_check("shovels").stdout)
+        # The list of shovels is empty.
+        self.assertIn("empty JSON", self.run_check("shovels").stdout)
 
 
 @needs_own_broker

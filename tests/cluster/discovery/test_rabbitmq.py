@@ -16,6 +16,7 @@ from probe import Case, until
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "conformance"))
 import brokers  # noqa: E402
+import references  # noqa: E402
 from certificates import Authority  # noqa: E402, tests/integration, found by probe
 
 
@@ -73,10 +74,10 @@ class Proxy:
 
 class RabbitMqCase(Case):
     def boot(self, plugin, *settings):
-        broker = brokers.RabbitMq([f"cluster_formation.peer_discovery_backend = {plugin}",
-                                   *("cluster_formation." + line for line in settings)])
-        broker.PLUGINS = f"[rabbitmq_peer_discovery_{plugin}]."
-        (broker.directory / "plugins").write_text(broker.PLUGINS)
+        broker = brokers.RabbitMq(references.OLD.scripts,
+                                  [f"cluster_formation.peer_discovery_backend = {plugin}",
+                                   *("cluster_formation." + line for line in settings)],
+                                  plugins=[f"rabbitmq_peer_discovery_{plugin}"])
         broker.start()
         self.broker = broker
         self.addCleanup(self.stop)
@@ -88,7 +89,7 @@ class RabbitMqCase(Case):
             broker.stop()
 
 
-@unittest.skipUnless(brokers.RabbitMq.BIN.exists(), "Debian's rabbitmq-server is not installed")
+@unittest.skipUnless(references.OLD.scripts.exists(), "Debian's rabbitmq-server is not installed")
 class TestRabbitMq(RabbitMqCase):
     def test_consul(self):
         double = Consul(self, token="t0ken")
