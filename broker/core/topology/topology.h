@@ -145,7 +145,7 @@ public:
 
     /// Changes with every command: what was cached of routes and permissions before is void.
     std::uint64_t epoch() const { return epoch_; }
-    /// Changes with what decides which queues are to move into a shard (queue_move_in.h).
+    /// Changes with what decides which queues are to move into a shard (queue_migration.h).
     std::uint64_t placement_epoch() const { return placement_epoch_; }
     /// No queue ever had this uid.
     storage::QueueUid next_queue_uid() const { return storage::QueueUid(queue_uid_max_ + 1); }
