@@ -11,7 +11,7 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// The flags of a content header without any.
+/// The property flags of a content header without properties.
 constexpr ByteView kNoProperties("\0\0", 2);
 constexpr std::size_t kFewQueues = 16;
 
@@ -97,7 +97,8 @@ void CoreState::perform(ChannelState& channel, Perform& command) {
     const auto visit = [&]<class M>(const M& method) {
         Done done;
         if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
-            // A publish that its lane refuses, as what it would be answered with. What publishing_.route() looks at comes first.
+            // The lane has rejected a publish, and passes the error as a basic.return. The errors
+            // of publishing_.route() take precedence.
             const MessageParts parts{method.exchange, method.routing_key, kNoProperties};
             if (!publishing_.route(channel, *MessageBuilder::build(core_.pool, parts, {}))) return;
             done = AmqpError{
@@ -143,7 +144,7 @@ void CoreState::on_due(Waiter& waiter) {
         if (!queue) return;
         core_.list_to_run(*queue);
         if (!queue->entry.replicated || queue->record.delivering()) return;
-        // It was agreed on.
+        // The shard has committed the entry, but the queue's record does not have it yet.
         shards_.hurry_records(queue->entry.home);
         core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue->uid}});
     } else if (auto* const gone = std::get_if<Waiter::ConsumerGone>(&waiter.action)) {

@@ -98,7 +98,7 @@ void CoreSession::cancel(
 
 void CoreSession::settle(
     ChannelId channel, ConsumerSlot slot, DeliveryIndex index, Outcome outcome) {
-    // Messages that are done with in their order are one command.
+    // Consecutive deliveries with the same outcome share one command.
     if (auto* const last = batch_.empty() ? nullptr : std::get_if<Settle>(&batch_.back());
         last && last->session == id_ && last->channel == channel && last->slot == slot &&
         last->outcome == outcome && last->first + last->count == index) {

@@ -29,13 +29,13 @@ public:
     virtual void on_returned() {}
     virtual void on_reply(amqp::Method& /*method*/) {}
     virtual void on_confirm(const Confirm& /*confirm*/) {}
-    /// The queue that it consumed is gone.
+    /// The consumer's queue has been deleted.
     virtual void on_cancelled(ConsumerSlot /*slot*/) {}
-    /// The channel is gone, and all that it held went back to its queue.
+    /// The channel is closed, and its unacknowledged messages have been requeued.
     virtual void on_failed(const amqp::AmqpError& error) = 0;
-    /// All that a turn of the core had for the session has come.
+    /// All effects of the core's turn for this session have arrived.
     virtual void on_turn_end() {}
-    /// See SlotProgress: what was handed out and never shown to a client.
+    /// Reports the deliveries that were never shown to a client (see SlotProgress).
     virtual void add_progress(std::vector<SlotProgress>& /*progress*/) {}
 };
 
@@ -60,9 +60,9 @@ public:
     /// the lane from `id` on that none of its earlier logins still occupies.
     CoreSession(Submit submit, LocalLogin login, SessionId id = {});
 
-    /// The channel ends with close() or on_failed(); so long it keeps `user`.
+    /// Opens a channel, which keeps `user` alive until close() or on_failed().
     ChannelId open(std::shared_ptr<ChannelUser> user);
-    /// `user` must outlive it.
+    /// `user` must outlive the channel.
     ChannelId open(ChannelUser& user) { return open({std::shared_ptr<void>(), &user}); }
     void close(ChannelId channel, std::vector<SlotProgress> progress = {});
 
@@ -72,13 +72,14 @@ public:
     /// See PublishOnce.
     void publish_once(ChannelId channel, std::uint64_t seqno, DeduplicatedSend send);
     void consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue);
-    /// `encoded`: deliveries from there on go back as if they had never left. Nothing: all that the queue has for the consumer comes first. Answered with
-    /// basic.cancel-ok.
+    /// Deliveries from `encoded` on are requeued as if they had never been sent. Without `encoded`,
+    /// the consumer first gets all that the queue has for it. The reply is basic.cancel-ok.
     void cancel(ChannelId channel, ConsumerSlot slot, std::optional<DeliveryIndex> encoded);
     void settle(ChannelId channel, ConsumerSlot slot, DeliveryIndex index, Outcome outcome);
-    /// Answered with on_confirm() of this number, when the disk knows it.
+    /// The reply is on_confirm() with `number`, once the leases are durable.
     void lease(ChannelId channel, std::uint64_t number, std::vector<LeasedMessage> messages);
-    /// The slot, which is to be free, gets what clients hold since before the process. Answered with on_confirm() of this number.
+    /// Delivers the messages that clients have held since before the restart to `slot`, which must
+    /// be free. The reply is on_confirm() with `number`.
     void take_held(ChannelId channel, ConsumerSlot slot, std::uint64_t number, const Bytes& queue);
     /// See Pick.
     void pick(
@@ -96,7 +97,7 @@ public:
 
     void on_effects(EffectBatch& batch);
 
-    /// The core takes no messages: it is out of memory or disk.
+    /// Returns true while a memory or disk alarm blocks publishes.
     bool is_blocked() const { return blocked_; }
     /// The session is not open, and the core has confirmed the end of all its logins.
     bool has_ended() const { return !open_ && ending_slots_.empty(); }
@@ -119,10 +120,10 @@ private:
     bool blocked_ = false;
     std::uint64_t taken_bytes_ = 0;
     std::map<ChannelId, std::shared_ptr<ChannelUser>> users_;
-    /// Closed here, and the core has not answered yet.
+    /// The channels whose close the core has not answered yet.
     std::set<ChannelId> closing_;
     std::uint16_t last_channel_ = 0;
-    /// Of earlier sessions whose end the core has not answered.
+    /// The slots of earlier logins whose close the core has not answered yet.
     std::set<std::uint32_t> ending_slots_;
 };
 

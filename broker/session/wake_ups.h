@@ -1,4 +1,4 @@
-// When a client whose event loop sleeps over its own acks is sent something to read.
+// WakeUps: schedules frames that wake a client whose event loop sleeps on its unsent acks.
 #pragma once
 
 #include "protocol/base/clock.h"
@@ -7,7 +7,8 @@
 
 namespace lvt::broker {
 
-/// After each delivery and each ack, in steps that double from 1 ms up to about a second: so an ack waits about as long as its task took.
+/// After each delivery and each ack, the intervals double from 1 ms up to about a second. So an ack
+/// waits about as long as its task took.
 class WakeUps {
 public:
     void restart(Milliseconds now) {
@@ -17,7 +18,7 @@ public:
     void stop() { next_.reset(); }
     std::optional<Milliseconds> next() const { return next_; }
 
-    /// True where one is due.
+    /// Returns true if a wake-up is due, and schedules the next one.
     bool look(Milliseconds now) {
         if (!next_ || now < *next_) return false;
         step_ *= 2;

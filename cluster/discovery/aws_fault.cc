@@ -26,9 +26,9 @@ constexpr std::string_view kPassing[] = {
     "TooManyRequestsException",
     "Unavailable",
 };
-/// "Throttling", "ThrottlingException", "RequestThrottled", "EC2ThrottledException" ...
+/// This matches "Throttling", "ThrottlingException", "RequestThrottled" and similar codes.
 constexpr std::string_view kThrottled = "Throttl";
-/// Of a signature, where the clock of one side is wrong.
+/// Signature errors contain these words if the clock of one side is wrong.
 constexpr std::string_view kClockWords[] = {"Signature expired", "Signature not yet current"};
 
 }  // namespace
@@ -36,7 +36,7 @@ constexpr std::string_view kClockWords[] = {"Signature expired", "Signature not 
 std::string aws_error_code(const std::string& body) {
     pugi::xml_document document;
     document.load_buffer(body.data(), body.size());
-    // <Response><Errors><Error> of EC2, <ErrorResponse><Error> of the others.
+    // EC2 sends <Response><Errors><Error>, and the other services send <ErrorResponse><Error>.
     const pugi::xml_node root = document.document_element();
     const pugi::xml_node errors = root.child("Errors");
     return (errors ? errors : root).child("Error").child_value("Code");

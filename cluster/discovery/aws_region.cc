@@ -6,12 +6,12 @@ namespace lvt::discovery {
 namespace {
 
 struct Partition {
-    /// Up to the region's first or second "-".
+    /// The region's name up to its first or second "-".
     std::string_view prefix;
     std::string_view domain;
 };
 
-/// The longer prefixes first.
+/// Longer prefixes must come first.
 constexpr Partition kPartitions[] = {
     {"us-iso-", "c2s.ic.gov"},
     {"us-isob-", "sc2s.sgov.gov"},

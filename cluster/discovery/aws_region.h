@@ -1,4 +1,4 @@
-// What follows from an AWS region's name.
+// Derives an AWS region from a zone's name, and the domain of its endpoints from the region.
 #pragma once
 
 #include <string>
@@ -6,10 +6,11 @@
 
 namespace lvt::discovery {
 
-/// "us-west-2" of the zones "us-west-2a", "us-west-2-lax-1a" and "us-west-2-wl1-las-wlz-1".
+/// Returns "us-west-2" for "us-west-2a", "us-west-2-lax-1a" and "us-west-2-wl1-las-wlz-1".
 [[nodiscard]] std::string region_of_zone(std::string_view zone);
 
-/// What a region's endpoints end in: "amazonaws.com", "c2s.ic.gov", ...; empty: the region is of no partition that is known here.
+/// Returns the domain of the region's endpoints, such as "amazonaws.com" or "c2s.ic.gov". Returns
+/// an empty string if the region belongs to no known partition.
 [[nodiscard]] std::string_view domain_of_region(std::string_view region);
 
 }  // namespace lvt::discovery

@@ -7,11 +7,12 @@
 namespace lvt::discovery {
 namespace {
 
-/// Several renewals that fail still leave time for one more before the registration lapses.
+/// This many tries per interval leave time for another after several failed renewals.
 constexpr int kTriesAnInterval = 5;
 constexpr Milliseconds kTryIntervalMin{1000};
 constexpr Milliseconds kComplainInterval{60'000};
-/// Where a mechanism wants no renewals, its registration is tried again so often until it is made.
+/// If a mechanism needs no renewals, this interval determines how often a failed registration is
+/// retried.
 constexpr Milliseconds kWithoutRenewals{30'000};
 
 }  // namespace
@@ -33,7 +34,7 @@ DiscoveryResult<void> Registration::begin(Milliseconds now) {
     if (!wanted_ || registered_) return {};
     DiscoveryResult<void> done = mechanism_.register_node();
     registered_ = done.has_value();
-    // A service that did not answer may know the node; one that refused does not.
+    // A service that did not reply may have registered the node. One that rejected it has not.
     begun_ = registered_ || done.error().failure != Failure::permanent;
     due_ = now + (registered_ ? interval() : retry_interval());
     if (!registered_) return done;
@@ -67,7 +68,7 @@ DiscoveryResult<void> Registration::renew_mark() {
     else
         there = found->has_value() ? **std::move(found) : mechanism_.create_mark(mark_);
     if (there.has_error()) {
-        // Who may not write there need not be told so again.
+        // A node that may not write the mark does not try again.
         if (there.error().failure == Failure::permanent) mark_.clear();
         return std::move(there).error();
     }
@@ -79,7 +80,7 @@ DiscoveryResult<void> Registration::renew_mark() {
         marked_cluster(mark_)));
 }
 
-/// Once a minute while nothing else is wrong.
+/// Logs the error. The same error is logged at most once per minute.
 void Registration::complain(Milliseconds now, const DiscoveryError& error) {
     if (error.message == said_ && now < silent_until_) return;
     said_ = error.message;

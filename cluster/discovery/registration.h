@@ -1,5 +1,6 @@
-// Registration: keeps this node, and its cluster's mark, known to the discovery service for as long as the process lives. Renewals have a deadline of
-// their own, which nothing else that is asked of the service moves. No thread, no clock; calls block as the mechanism's do.
+// Registration: keeps this node and its cluster's mark registered with the discovery service while
+// the process runs. Renewals have their own deadline, which other requests to the service do not
+// move. It has no thread and no clock, and its calls block like those of the mechanism.
 #pragma once
 
 #include "cluster/discovery/peer_discovery.h"
@@ -7,25 +8,27 @@
 
 namespace lvt::discovery {
 
-/// A mark begins with the cluster's id.
+/// Returns the cluster's id, with which a mark begins.
 [[nodiscard]] std::string_view marked_cluster(std::string_view mark);
 
 class Registration {
 public:
-    /// Not `wanted`: the service is told nothing. Both references outlive it. Times are monotonic.
+    /// Unless `wanted` is set, nothing is sent to the service. Both references must outlive this
+    /// object. All times are monotonic.
     Registration(PeerDiscovery& mechanism, bool wanted, LogSink& log);
 
-    /// Makes the first registration. Before a listing: a node that is not registered is not found, so a failure is one of discovery.
+    /// Makes the first registration, which must precede a listing. Other nodes cannot find an
+    /// unregistered node, so a failure counts as a failure of discovery.
     [[nodiscard]] DiscoveryResult<void> begin(Milliseconds now);
-    /// When renew() is due; nothing: never.
+    /// Returns when renew() is due, or nothing if it never is.
     [[nodiscard]] std::optional<Milliseconds> deadline() const { return due_; }
     void renew(Milliseconds now);
-    /// Once the node is to go or to have no part in anything.
+    /// Unregisters the node, when it stops or will not take part in a cluster.
     void end();
 
-    /// Whether the service is told of clusters, too.
+    /// Returns true if the service also stores the marks of clusters.
     [[nodiscard]] bool keeps_marks() const { return wanted_ && mechanism_.supports_mark(); }
-    /// Of this node's cluster: written anew where the service has lost it.
+    /// Sets the mark of this node's cluster, which is written again if the service loses it.
     void keep_mark(std::string mark) { mark_ = std::move(mark); }
 
 private:
@@ -37,12 +40,12 @@ private:
     PeerDiscovery& mechanism_;
     const bool wanted_;
     LogSink& log_;
-    /// The service has been asked, with success or not.
+    /// A registration was attempted, and the service may have it.
     bool begun_ = false;
     bool registered_ = false;
     std::optional<Milliseconds> due_;
     std::string mark_;
-    /// What was said last, and when it may be said again.
+    /// The last logged error, and the time at which it may be logged again.
     std::string said_;
     Milliseconds silent_until_{};
 };

@@ -1,5 +1,6 @@
-// ClusterMark: what a discovery service keeps of the cluster that was founded with its help, so that nobody founds a second one while all
-// registrations are gone. As text: "0123456789abcdef rabbit@a rabbit@b", the cluster's id and its founders.
+// ClusterMark: the record that a discovery service keeps of the cluster that was founded through
+// it. It prevents a second cluster while all registrations have lapsed. Its text has the cluster's
+// id and its founders: "0123456789abcdef rabbit@a rabbit@b".
 #pragma once
 
 #include "cluster/node/peer.h"
@@ -11,7 +12,7 @@
 namespace lvt::cluster {
 
 struct ClusterMark {
-    /// As to_text() has it; what somebody else wrote there is no id of any cluster.
+    /// The id in the form of to_text(). A text that another program wrote matches no cluster.
     std::string cluster;
     std::vector<std::string> founders;
 

@@ -1,5 +1,6 @@
-// The mark at the discovery service. Registrations lapse, and then nodes see nobody and would each found a cluster; the mark is written once, so that
-// only one of these is: the rest is void, and its voters join the one that is marked.
+// How formation uses the mark at the discovery service. When registrations lapse, nodes see no
+// peers, and each would found a cluster. The mark can be written only once, so only one of these
+// clusters is founded. The others are void, and their voters join the marked one.
 #include "cluster/node/formation.h"
 
 #include <fmt/format.h>
@@ -30,7 +31,7 @@ void Formation::marked(
     now_ms_ = now_ms;
     claiming_ = false;
     next_claim_ms_ = now_ms + kClaimIntervalMs;
-    // A member of a cluster was met meanwhile.
+    // This node has met a member of a cluster meanwhile.
     if (!chosen_ || state_.cluster) return;
     const Charter charter = *chosen_;
     if (in_force.has_value()) {
@@ -43,7 +44,7 @@ void Formation::marked(
         chosen_.reset();
         mark_ = *in_force;
     } else if (in_force.error().failure == discovery::Failure::permanent) {
-        // Without the right to write it a cluster is founded as where no service keeps marks.
+        // Without permission to write the mark, the cluster is founded as if the service kept none.
         log(LogLevel::warning,
             fmt::format(
                 "the cluster's mark cannot be written, so nothing but its size keeps a second one "
@@ -61,7 +62,7 @@ void Formation::marked(
 
 const ClusterMark* Formation::awaited() const {
     if (!mark_) return nullptr;
-    // Its founding was under way when this node ended.
+    // This node was founding the marked cluster when its previous process ended.
     if (state_.vote.charter && mark_->is_of(*state_.vote.charter)) return nullptr;
     return &*mark_;
 }

@@ -31,7 +31,7 @@ public:
     std::vector<NodeId> update(std::uint64_t now_ms, const std::vector<Member>& others);
 
 private:
-    /// A node that has just started has heard nobody, however short their silence is.
+    /// A node that has just started has heard no member yet, however short their silence is.
     std::optional<std::uint64_t> first_update_ms_;
     std::map<NodeId, std::uint64_t> unheard_since_ms_;
 };

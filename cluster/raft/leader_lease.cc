@@ -14,7 +14,7 @@ constexpr std::uint16_t kTimeBits = 0x7ffe;
 constexpr std::uint64_t kTimeMask = (std::uint64_t{1} << 30) - 1;
 constexpr std::uint64_t kForEver = std::numeric_limits<std::uint64_t>::max();
 
-/// 0: none.
+/// Returns 0 if the words carry no time.
 std::uint64_t time_in(const EngineWords& words) {
     return (std::uint64_t{words.features} & kTimeBits) << 15 | words.capacity;
 }
@@ -27,7 +27,7 @@ void LeaderLease::begin(std::uint64_t now_ms) {
 }
 
 void LeaderLease::stamp(EngineWords& words, std::uint64_t now_ms) {
-    // 0 means that there is none.
+    // The value 0 is reserved for a missing time.
     const std::uint64_t time = std::max<std::uint64_t>(now_ms & kTimeMask, 1);
     words.features = static_cast<std::uint16_t>(kKnown | (time >> 15 & kTimeBits));
     words.capacity = static_cast<std::uint16_t>(time);

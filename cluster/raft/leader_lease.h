@@ -1,11 +1,15 @@
-// LeaderLease: until when a leader may be sure that nobody else leads. Whoever has heard of a leader votes for nobody else for an election timeout.
-// So the leader writes into each message when it sent it, and followers repeat that in their answers: what a majority has answered was sent
-// at a time from which the timeout counts.
+// LeaderLease: computes until when a leader can be sure that no other node leads. A follower that
+// has heard from a leader votes for no other node during an election timeout. So the leader puts
+// the send time into each message, and followers echo it in their replies. The lease counts from
+// the latest time that a majority has echoed.
 //
-// The words stand in two fields of a message that the engine leaves alone in AppendEntries, and of which it reads one bit in the answer:
+// The time uses two fields of a message. The engine ignores them in AppendEntries, and reads only
+// one of their bits in the reply:
 //
 //   features   bit 15: 1 | bits 14 to 1: the time's upper 14 bits | bit 0: the engine's
-//   capacity   the time's lower 16 bits                              0: the follower has not heard any yet
+//   capacity   the time's lower 16 bits
+//
+// A time of 0 means that the follower has not received one yet.
 #pragma once
 
 #include "cluster/raft/configuration.h"
@@ -21,36 +25,39 @@ public:
 
     std::uint64_t length_ms() const { return length_ms_; }
 
-    // Of a leader.
+    // These functions run at the leader.
 
-    /// From here on this node leads.
+    /// Records that this node has become the leader.
     void begin(std::uint64_t now_ms);
-    /// The leases of earlier leaders have ended by then, also if a follower took its leader for gone and voted early. Clocks may differ by a tenth.
+    /// Returns when the leases of earlier leaders have ended, even if a follower considered its
+    /// leader dead and voted early. Clock rates may differ by a tenth.
     std::uint64_t earlier_ones_end_ms() const {
         return leads_since_ms_ + length_ms_ + length_ms_ / 9;
     }
-    /// Into an AppendEntries or a TimeoutNow.
+    /// Writes the time into an AppendEntries or a TimeoutNow.
     static void stamp(EngineWords& words, std::uint64_t now_ms);
-    /// An answer of this term. The words are the engine's alone after that.
+    /// Records the time in a reply of this term, and leaves only the engine's bit in `words`.
     void take_answer(NodeId from, EngineWords& words, std::uint64_t now_ms);
-    /// 0: another one may lead already. The maximum: the node is alone, or others are of a version that tells no times.
+    /// Returns the end of the lease, or 0 if another node may lead already. Returns the maximum if
+    /// this node is the only voter, or if the others run a version that echoes no times.
     std::uint64_t end_ms(const Configuration& configuration, NodeId self) const;
 
-    // Of a follower.
+    // These functions run at a follower.
 
-    /// An AppendEntries of the leader.
+    /// Records the time in an AppendEntries from the leader.
     void hear(const EngineWords& words) { heard_ = words; }
-    /// A TimeoutNow comes so late that its leader has gone on.
+    /// Returns true if a TimeoutNow arrives so late that its leader has abandoned the handover.
     bool is_late(const EngineWords& words) const;
-    /// A leader of this term is not known.
+    /// Forgets the recorded time, because the current term has no known leader.
     void forget_leader() { heard_ = {}; }
-    /// Into an answer to the leader. `is_stale`: it is not the one that was heard.
+    /// Echoes the time in a reply. `is_stale` says that it goes to another leader than the last
+    /// heard.
     void repeat(EngineWords& words, bool is_stale) const;
 
 private:
     std::uint64_t length_ms_;
     std::uint64_t leads_since_ms_ = 0;
-    /// When it was sent what they have answered.
+    /// For each follower, the send time of the latest message that it has answered.
     std::map<NodeId, std::uint64_t> answered_;
     EngineWords heard_;
 };

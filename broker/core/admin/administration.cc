@@ -32,7 +32,7 @@ constexpr ByteView kTooEarly =
     "cluster_replicate = \"policy\": a node of the cluster does not know this value, or is silent. "
     "Upgrade all nodes, and set it while they run";
 
-/// They would be those of the next virtual host of that name.
+/// Deletes the parameters of deleted virtual hosts, which a new one of that name would inherit.
 void add_deleted_parameters(const Topology& topology, std::vector<MetadataCommand>& commands) {
     std::vector<MetadataCommand> gone;
     for (const MetadataCommand& command : commands) {
@@ -93,7 +93,7 @@ std::optional<AdminReply> refuse_proposal(
     return AdminReply{AdminOutcome::in_use, protection_refusal(vhost->name)};
 }
 
-/// What it holds is known there only.
+/// Returns the error for a queue whose contents only another node knows.
 AdminReply elsewhere(const QueueEntry& queue) {
     return {
         AdminOutcome::unavailable,
@@ -106,7 +106,8 @@ AdminReply elsewhere(const QueueEntry& queue) {
 
 }  // namespace
 
-/// A new queue is made where this node would make it, whatever the one who asks says of it. One that is there may move (queue_move_in.h).
+/// Places a new queue as this node would, whatever the request says. An existing queue keeps the
+/// requested place, since it may be migrating (see queue_migration.h).
 void Administration::make_own(MetadataCommand& command) {
     auto* const put = std::get_if<PutQueue>(&command);
     if (!put || core_.topology.find_entry(put->uid)) return;

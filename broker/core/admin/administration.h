@@ -27,7 +27,7 @@ public:
           definitions_(definitions),
           changes_(changes) {}
 
-    // One overload for each AdminRequest; each ends in answer() or answer_when_durable().
+    // Each AdminRequest has one overload, which ends in answer() or answer_when_durable().
     void administer(AdminId id, ChangeDefinitions& request);
     void administer(AdminId id, PurgeQueue& request);
     void administer(AdminId id, RemoveQueue& request);
@@ -36,19 +36,20 @@ public:
     void administer(AdminId id, const ShortenShardLog& request);
 
     void answer(AdminId id, AdminReply reply);
-    /// When all that was collected so far is durable.
+    /// Answers when all changes so far are durable.
     void answer_when_durable(AdminId id, AdminReply reply);
-    /// Null: there is none, or it lives at another node, and that has been answered. What its consumers are to have has been handed out.
+    /// Returns the queue after running its pending deliveries. If it does not exist or is at
+    /// another node, answers the request and returns null.
     Queue* queue_here(AdminId id, ByteView vhost, ByteView name);
     bool is_importing() const { return !imports_.empty(); }
-    /// Imports take turns with everybody else.
+    /// Continues the imports for as long as the turn's share of client work allows.
     void go_on();
 
 private:
-    /// True where there is more to do.
+    /// Returns true if the import has more to do.
     bool go_on(Import& import);
     void make_own(MetadataCommand& command);
-    /// What its consumers are to have has been handed out. Null: there is none.
+    /// Returns the queue after running its pending deliveries, or null if it does not exist.
     QueueEntry* queue_to_operate(ByteView vhost, ByteView name);
 
     CoreContext& core_;
@@ -57,7 +58,7 @@ private:
     Shards& shards_;
     Definitions& definitions_;
     ClusterChanges& changes_;
-    /// The first one is under way.
+    /// Only the first import is in progress.
     std::deque<std::unique_ptr<Import>> imports_;
 };
 

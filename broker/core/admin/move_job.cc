@@ -52,7 +52,7 @@ bool MoveJob::go_on_in_order(Queue& queue) {
             return bring(queue, *absent), false;
         if (!next || next->seq >= end_) return true;
         if (left_ > 0 && request_.to == MoveMessages::To::queue) {
-            // None of the others would go either.
+            // The remaining messages have the same target, and would be left too.
             left_ = std::min(request_.count - moved_, queue.order.ready());
             return true;
         }
@@ -64,7 +64,7 @@ bool MoveJob::go_on_in_order(Queue& queue) {
 
 void MoveJob::bring(Queue& queue, const AbsentPart& part) {
     if (!part.page) return paging_.request_page_in(queue, true);
-    // Pages come back in their order alone: one with messages that were left may stand in front.
+    // Pages load only in order, and one with messages that were left may come first.
     const QueuePage* first = part.page;
     queue.order.for_each_page([&](const QueuePage& page) {
         if (page.from < first->from) first = &page;
@@ -120,7 +120,7 @@ bool MoveJob::bring_chosen(Queue& queue, Seq seq) {
 
 template <class Take>
 void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
-    // Other queues may have their turn before it is taken out, and its place may change.
+    // Other queues may run before the message is removed, which can invalidate `entry`.
     const MessagePtr message = entry.message;
     work_.add_message(message->properties().size(), message->body().size(), 1);
     QueueEntry* to = nullptr;

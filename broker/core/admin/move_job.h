@@ -1,4 +1,5 @@
-// MoveJob: sends messages of a queue elsewhere, as somebody has asked: to another queue, back to where they died, or nowhere.
+// MoveJob: moves messages of a queue at an operator's request, either to another queue or back to
+// the queue that dead-lettered them. It can also discard them.
 #pragma once
 
 #include "broker/core/admin/queue_jobs.h"
@@ -21,14 +22,14 @@ public:
 private:
     bool go_on_in_order(Queue& queue);
     bool go_on_by_position(Queue& queue);
-    /// Has the store or the scratch file give it back.
+    /// Loads the part from the store or the scratch file.
     void bring(Queue& queue, const AbsentPart& part);
-    /// Has a page give back what of it was chosen; false: none can have the message that is looked for.
+    /// Loads the chosen messages of a page. Returns false if no page can contain `seq`.
     bool bring_chosen(Queue& queue, storage::Seq seq);
-    /// `take()` takes it out of the queue; nothing: it has gone meanwhile.
+    /// `take()` removes the message from the queue, and returns nothing if it has left meanwhile.
     template <class Take>
     void move(Queue& queue, const QueuedMessage& entry, Take&& take);
-    /// Null where it is to stay, for a reason that is noted.
+    /// Returns null, and records the reason, if the message must stay.
     QueueEntry* target_of(const Queue& queue, const Message& message);
     QueueEntry* find_target(const Queue& queue, ByteView name);
     void leave(std::string reason);
@@ -38,19 +39,19 @@ private:
     DeadLetters& letters_;
     RefusingQueues& refusing_;
     MoveMessages request_;
-    /// Those that came later stay.
+    /// Messages from this seq on arrived after the request, and stay.
     const storage::Seq end_;
-    /// All in front of it has been looked at.
+    /// All messages before this seq have been examined.
     storage::Seq at_ = 0;
-    /// The same among the positions.
+    /// All positions of the request before this index have been examined.
     std::size_t next_position_ = 0;
     std::shared_ptr<const PagedLook> look_;
-    /// Pages that have given back what was chosen.
+    /// The pages whose chosen messages have been loaded.
     std::set<storage::PageId> searched_;
     TurnWork work_;
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;
-    /// The first one.
+    /// The first reason for which a message was left in the queue.
     std::string reason_;
 };
 

@@ -6,7 +6,8 @@ using storage::Seq;
 
 namespace {
 
-// A request ends at the first of these bounds, and the next one goes on where it ended: nobody waits long for the turn.
+// A request ends at the first of these limits, which keeps turns short. The next request resumes
+// where it ended.
 constexpr std::uint64_t kScannedMax = 10'000;
 constexpr std::uint64_t kBytesMax = 16 * 1024 * 1024;
 constexpr std::size_t kReadsMax = 32;
@@ -43,7 +44,7 @@ void PeekJob::look_at(const QueuedMessage& entry) {
 void PeekJob::take_look(const Queue& queue) {
     const std::shared_ptr<const PagedLook> look = std::move(look_);
     for (const QueuedMessage& entry : look->entries) {
-        // What was returned stands among them.
+        // Requeued messages in memory may lie between those that were read.
         while (const QueuedMessage* const between = queue.order.find_from(at_)) {
             if (between->seq >= entry.seq || is_full()) break;
             look_at(*between);

@@ -1,4 +1,5 @@
-// PeekJob: looks through the messages of a queue, wherever they are. None is taken out, and none is marked.
+// PeekJob: browses the messages of a queue, in memory and on disk. It neither removes them nor
+// marks them as redelivered.
 #pragma once
 
 #include "broker/core/admin/queue_jobs.h"
@@ -23,7 +24,7 @@ private:
     Paging& paging_;
     const PeekMessages request_;
     MessagePreviews seen_;
-    /// All in front of it has been looked at.
+    /// All messages before this seq have been examined.
     storage::Seq at_;
     std::uint64_t bytes_ = 0;
     std::size_t reads_ = 0;

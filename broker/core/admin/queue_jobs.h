@@ -1,4 +1,5 @@
-// QueueJobs: what people ask of single messages of a queue, and what may take many turns and reads. All jobs go on side by side, in small steps.
+// QueueJobs: operators' requests for individual messages of a queue, which may take many turns and
+// reads. All jobs advance concurrently, in small steps.
 #pragma once
 
 #include "broker/core/delivery/paging.h"
@@ -18,9 +19,10 @@ public:
 
     AdminId id() const { return id_; }
     storage::QueueUid queue() const { return queue_; }
-    /// One step. True: it is done. Where the queue is being read it comes back here when that has arrived, else in the next turn.
+    /// Runs one step, and returns true if the job is done. The next step follows in the next turn,
+    /// or after the queue's pending read.
     virtual bool go_on(Queue& queue) = 0;
-    /// The answer, when it is done.
+    /// Returns the reply. Requires that the job is done.
     virtual AdminReply reply() = 0;
     /// Other jobs fail on a queue that has unreadable messages.
     virtual bool handles_damage() const { return false; }
@@ -36,9 +38,9 @@ public:
 
     void add(std::unique_ptr<QueueJob> job) { jobs_.push_back(std::move(job)); }
     bool empty() const { return jobs_.empty(); }
-    /// One of them can go on at once.
+    /// Returns true if a job can run without waiting for the disk.
     bool has_work() const;
-    /// A step of each. Answers those that are done.
+    /// Runs one step of each job. Returns the replies of those that are done.
     std::vector<AdminAnswer> go_on();
 
 private:

@@ -1,5 +1,5 @@
-// QueueOperations: what people do with the messages of one queue. They look at them and search them, send them elsewhere, pause the queue, and watch
-// what comes in.
+// QueueOperations: operators' requests for the messages of one queue. They browse, search and move
+// messages, pause the queue, and watch new messages arrive.
 #pragma once
 
 #include "broker/core/admin/administration.h"
@@ -29,14 +29,14 @@ public:
     void administer(AdminId id, const RestoreMessages& request);
 
     bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
-    /// Once a turn.
+    /// Advances the jobs. It is called once per turn.
     void go_on() {
         if (!jobs_.empty()) run_jobs();
     }
 
 private:
     void run_jobs();
-    /// Why none of them can go there; nothing: some may.
+    /// Returns why no message can move to the target, or nothing if some may.
     std::optional<AdminReply> refuse(const Queue& queue, const MoveMessages& request) const;
 
     CoreContext& core_;

@@ -12,7 +12,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// For a node that hangs or does not hear the leader. One that works needs a thousandth of it.
+/// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
 
 }  // namespace
@@ -69,7 +69,7 @@ void ClusterChanges::on_leading() {
     if (definitions.empty() && !core_.options.default_vhost.empty())
         definitions = definitions_.defaults();
     const Replicate wanted = core_.options.replicate.value_or(Replicate::durable);
-    // What a founder of an earlier version would refuse is said when none is left.
+    // A founder of an older version would reject this value, so it is set once none is left.
     const bool is_known = wanted != Replicate::policy || core_.all_replicate_by_policy;
     if (is_known && !core_.topology.global_parameters().contains(kReplicateParameter))
         seed.commands.emplace_back(replicate_parameter(wanted));
@@ -84,7 +84,7 @@ void ClusterChanges::on_leading() {
     (void)propose(seed, Proposal::Nothing{});
 }
 
-/// Clients of an earlier process have gone, and so have what only they could use and what was not to survive it.
+/// Deletes the exclusive and non-durable queues that this node's previous process left behind.
 void ClusterChanges::on_joined() {
     core_.topology.for_each_entry([&](QueueEntry& queue) {
         if (queue.home != core_.node.id || queue.persistent || queue.owner) return;
@@ -100,7 +100,8 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
     const bool next = entry.starts == starts ? entry.number == number + 1
                                              : entry.starts > starts && entry.number == 1;
     if (!next)
-        return;  // It came twice, or one before it is still on its way and this one comes again.
+        // The entry is a duplicate, or its predecessor is missing and both will be sent again.
+        return;
     const bool own = entry.origin == core_.node.id && entry.starts == core_.node.starts;
     std::optional<Proposal> proposal;
     SessionState* client = nullptr;
@@ -125,7 +126,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         outcome = definitions_.define_all(*request, client);
         core_.events.applies_own_proposal = false;
     } else {
-        // Of a later version of Leveret: all of this one pass over it alike.
+        // A later version wrote the entry. All nodes of this version skip it alike.
         core_.log.log(LogLevel::error, "cluster: {}", request.error().message);
         outcome = {AdminOutcome::invalid, request.error().message, 0};
     }
@@ -157,7 +158,8 @@ void ClusterChanges::answer_applied() {
     run_closes();
 }
 
-/// As where there is no cluster: the end of a queue's consumers reaches its channel after delete-ok.
+/// Sends the reply early, so that delete-ok precedes the cancels of the queue's consumers, as on a
+/// single node.
 void ClusterChanges::tell_before(Proposal::Client& client) {
     const ChannelKey& key = client.channel;
     if (client.before && sessions_.find_channel(key))
@@ -184,7 +186,7 @@ void ClusterChanges::go_on(Proposal::Client& client, const AdminReply& outcome) 
         sessions_.run_deferred(*still);
 }
 
-/// A state that came as a whole may hold what was proposed here.
+/// Completes this node's proposals that an installed snapshot already contains.
 void ClusterChanges::settle() {
     const auto mark = core_.topology.applied().marks.find(core_.node.id);
     if (mark == core_.topology.applied().marks.end() || mark->second.starts != core_.node.starts)
@@ -195,7 +197,7 @@ void ClusterChanges::settle() {
         proposals_.pending().pop_front();
         if (auto* const client = std::get_if<Proposal::Client>(&proposal.action))
             tell_before(*client);
-        // The others were ahead of this node.
+        // The other nodes were ahead of this one, so there is no index to wait for.
         await_others(std::move(proposal), 0, {});
     }
 }
@@ -238,7 +240,7 @@ void ClusterChanges::propose_for(
     const auto* const queue = std::get_if<PutQueue>(&command);
     const bool replicated = queue && core_.topology.shards().contains(queue->home);
     request.commands.push_back(std::move(command));
-    // Whoever serves it is to know who has declared it.
+    // Every future leader of the queue needs to know who declared it.
     if (replicated && !user.empty())
         request.commands.emplace_back(
             PutGlobalParameter{queue_parameter_name(QueueParameter::maker, {}), user});

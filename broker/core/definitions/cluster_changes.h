@@ -27,37 +27,39 @@ public:
           proposals_(proposals),
           definitions_(definitions) {}
 
-    /// Answers the number of the last proposal that it takes.
+    /// Returns the number of the request's last proposal.
     std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action) {
         return proposals_.propose(request, std::move(action));
     }
-    /// The channel does nothing else until the change is made.
+    /// Proposes the command, and pauses the channel until it is applied.
     void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
-    /// Makes the change that the method M needs: alone at once, in a cluster when all nodes make it. Then the client has its answer by
-    /// `answer(ChannelState&)`, which fails the channel where it is an error.
+    /// Makes the change that the method M needs: at once on a single node, and through the metadata
+    /// group in a cluster. Then `answer(ChannelState&)` replies to the client. An error from it
+    /// fails the channel.
     template <class M, class Answer>
     Done make(ChannelState& channel, MetadataCommand command, Answer answer);
-    /// At once, or when the cluster has agreed.
+    /// Deletes the queue at once on a single node, and proposes its deletion in a cluster.
     void delete_queue(QueueEntry& entry);
-    /// True where the command waits until what its connection has proposed is done.
+    /// Returns true, and parks the close, while the connection has unanswered proposals.
     bool wait_with_close(SessionState& session, CloseSession& command);
 
     void on_committed(const std::vector<ClusterEntry>& entries);
-    /// The state of a node that is far ahead takes the place of this one's.
+    /// Replaces this node's definitions with a snapshot from a node that is far ahead.
     Result<void> on_installed(std::uint64_t index, ByteView state);
-    /// Whoever leads first founds the cluster, with what it has.
+    /// The first leader seeds the cluster with its own definitions.
     void on_leading();
     void on_joined();
-    /// Answers what all nodes have applied, or were waited for long enough.
+    /// Answers the proposals that all nodes have applied, or whose wait for them has timed out.
     void answer_applied();
-    /// What has no majority is given up as far as clients are concerned; the group may still come to it.
+    /// Fails the requests whose proposals have found no majority in time. The group may still
+    /// commit these proposals later.
     void give_up_overdue();
     std::optional<Milliseconds> next_deadline() const;
 
 private:
     void fail(ChannelState& channel, amqp::AmqpError error);
     void apply_entry(const ClusterEntry& entry);
-    /// Its answer is due when the other nodes have applied the log up to `index`.
+    /// Delays the proposal's answer until the other nodes have applied the log up to `index`.
     void await_others(Proposal proposal, std::uint64_t index, AdminReply outcome);
     bool is_answered(std::uint64_t number) const;
     void tell_before(Proposal::Client& client);

@@ -1,4 +1,5 @@
-// A cluster's definitions as a whole: what a node gives to one that is too far behind for the group's log, and what that one has to change.
+// The snapshot of a cluster's definitions. A node receives it when it lags behind the start of the
+// metadata group's log, and derives the changes that it must apply.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -7,11 +8,11 @@
 
 namespace lvt::broker {
 
-/// Each node of a cluster has its own: the group is not told.
+/// Returns true if the command is local to one node, and is never sent to the metadata group.
 bool is_of_one_node(const MetadataCommand& command, const Topology& topology);
 
 Bytes encode_cluster_state(const Topology& topology);
-/// The commands that make of `topology` what the state says, in their order.
+/// Returns the commands that turn `topology` into `state`, in the order in which to apply them.
 Result<std::vector<MetadataCommand>> commands_towards(ByteView state, const Topology& topology);
 
 }  // namespace lvt::broker

@@ -10,11 +10,11 @@ namespace lvt::broker {
 namespace {
 
 using Require = ChangeDefinitions::Require;
-using Checked = std::optional<AdminReply>;  // nothing: go on
+using Checked = std::optional<AdminReply>;  // An empty value means that the check passed.
 
 AdminReply refusal(AdminOutcome outcome, Bytes text) { return {outcome, std::move(text), 0}; }
 
-/// Are the things there that the command speaks of, and is it sound?
+/// Checks that a command is valid, and that the objects which it names exist.
 class Check {
 public:
     Check(const Topology& topology, Require require) : topology_(topology), require_(require) {}

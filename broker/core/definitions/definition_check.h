@@ -1,4 +1,4 @@
-// Is a change of definitions sound, and are the things there that it speaks of?
+// Checks that a change of definitions is valid, and that the objects which it names exist.
 #pragma once
 
 #include "broker/core/api/admin_request.h"
@@ -8,7 +8,7 @@
 
 namespace lvt::broker {
 
-/// Why the change cannot be made; nothing: it can.
+/// Returns why the change cannot be made, or nothing if it can.
 std::optional<AdminReply> refuse(
     const Topology& topology, const MetadataCommand& command, ChangeDefinitions::Require require);
 

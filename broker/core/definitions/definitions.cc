@@ -52,7 +52,7 @@ void Definitions::change(const MetadataCommand& command, bool durable) {
 AdminReply Definitions::define_all(ChangeDefinitions& request, SessionState* client) {
     const EventLog::Actor actor(core_.events, request.user);
     for (MetadataCommand& command : request.commands) {
-        // Another node was quicker to found the cluster.
+        // Another node has seeded the cluster first.
         if (std::holds_alternative<BeginSeed>(command) && core_.topology.applied().seeded)
             return {};
         if (auto refused = refuse(core_.topology, command, request.require))
@@ -156,7 +156,7 @@ void Definitions::carry_out(PutQueue& command) {
     if (!queue.here) return;
     ++core_.stats.queues_created;
     if (!client_) ++core_.stats.queues_declared;
-    // Of a replicated queue all nodes are told (ClusterChanges::propose_for).
+    // For a replicated queue, ClusterChanges::propose_for sends the user to all nodes.
     if (client_ && !queue.replicated) {
         queue.here->maker = client_->user;
         const Bytes name = queue_parameter_name(QueueParameter::maker, queue.uid);
@@ -164,7 +164,7 @@ void Definitions::carry_out(PutQueue& command) {
             change(PutGlobalParameter{name, client_->user}, true);
     }
     if (!queue.exclusive) return;
-    // Its connection may be gone by now.
+    // The declaring connection may have closed by now.
     if (!client_ || client_->closing) {
         ownerless_.push_back(queue.uid);
         return;
@@ -241,7 +241,7 @@ void Definitions::drop_queue(QueueEntry& entry) {
     }
     if (entry.persistent) forget_parameters(entry.uid);
     if (entry.owner) {
-        // Where all of them go, it is the last one.
+        // When a connection closes, its queues are deleted from the back of the list.
         auto& of_owner = entry.owner->exclusive_queues;
         if (!of_owner.empty() && of_owner.back() == entry.uid)
             of_owner.pop_back();
@@ -294,7 +294,7 @@ void Definitions::let_go(cluster::NodeId shard) {
     resume(waiting);
 }
 
-/// They hear that their queue has gone.
+/// Cancels all consumers of the queue, and notifies their clients.
 void Definitions::drop_consumers(Queue& queue) {
     const std::vector<Consumer*> consumers = queue.consumers.all();
     for (Consumer* const consumer : consumers) consumer->leaving = true;
@@ -416,7 +416,7 @@ void Definitions::restore_queue_parameters() {
     }
 }
 
-/// What is known here of its times to live is as new.
+/// Applies a stored parameter to its queue. A TTL history in memory is at least as new, and stays.
 void Definitions::restore(const QueueParameterName& name, const Bytes& value) {
     Queue* const queue = core_.topology.find_queue(name.queue);
     if (!queue) return;
@@ -432,7 +432,7 @@ void Definitions::restore(const QueueParameterName& name, const Bytes& value) {
 
 void Definitions::make_delay_queue(const Exchange& exchange, const Bytes& vhost) {
     if (!exchange.delays || exchange.delay_queue()) return;
-    // Of a cluster's nodes each has its own.
+    // Each node of a cluster has its own delay queue.
     const storage::QueueUid uid =
         core_.clustered() ? storage::QueueUid(Topology::kPrivateQueueUid | core_.random.next())
                           : core_.topology.next_queue_uid();

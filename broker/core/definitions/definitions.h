@@ -29,31 +29,32 @@ public:
           consumer_failover_(consumer_failover),
           proposals_(proposals) {}
 
-    /// Carries out what was found sound. `client`: who asks for it; null: nobody who is connected here.
+    /// Applies a validated command. `client` is the requesting session, or null if it is not local.
     void define(MetadataCommand& command, SessionState* client = nullptr);
-    /// All of them, up to one that cannot be made.
+    /// Validates and applies the commands in order, and stops at the first invalid one.
     AdminReply define_all(ChangeDefinitions& request, SessionState* client = nullptr);
-    /// Applies it, and puts it into the journal where `durable`, or where it is a cluster's. Auto-delete exchanges that it orphans go too.
+    /// Applies the command to the topology, and writes it to the journal if it is `durable` or the
+    /// node is clustered. Auto-delete exchanges that lose their last binding are deleted too.
     void change(const MetadataCommand& command, bool durable);
 
     void drop_queue(QueueEntry& entry);
-    /// This node serves the shard's queues from here on.
+    /// Starts the shard's queues, because this node has become its leader.
     void take_over(cluster::NodeId shard);
-    /// It does no more.
+    /// Stops the shard's queues, because this node has lost its leadership.
     void let_go(cluster::NodeId shard);
-    /// Exclusive queues whose connection had gone when the cluster came to make them.
+    /// Returns the exclusive queues whose connection closed before the cluster had created them.
     std::vector<storage::QueueUid> take_ownerless() { return std::exchange(ownerless_, {}); }
-    /// Their time to live has held for all messages that are there.
+    /// Drops the queue's earlier TTLs, once the current TTL applies to all of its messages.
     void forget_ttls(Queue& queue);
     void apply_changed_policies();
-    /// Its consumers get nothing, over a restart too; false: they do again.
+    /// Pauses or resumes deliveries to the queue's consumers. The setting survives a restart.
     void pause(Queue& queue, bool paused);
-    /// The same, for all nodes that may serve it.
+    /// Returns the command that pauses or resumes the queue on every node that may lead it.
     static MetadataCommand pausing(storage::QueueUid queue, bool paused);
 
-    /// What a blank broker begins with.
+    /// Returns the definitions that an empty broker starts with.
     std::vector<MetadataCommand> defaults();
-    /// The end of a start: what follows from the definitions.
+    /// Rebuilds the state that follows from the definitions, at the end of recovery.
     void restore();
 
 private:
@@ -75,20 +76,21 @@ private:
     void carry_out(ForgetNode& command);
     void carry_out(BeginRun& command);
     void drop_consumers(Queue& queue);
-    /// Nobody holds on to it any more. Answers whose basic.get waits for it.
+    /// Removes all references to the queue. Returns the channels whose basic.get waits for it.
     std::vector<ChannelKey> forget(Queue& queue);
     void resume(const std::vector<ChannelKey>& channels);
-    /// `before` was its time to live until now: what waits keeps it, over a restart too.
+    /// Keeps the previous TTL `before` for the messages that are in the queue, also across a
+    /// restart.
     void keep_ttl(Queue& queue, MessageTtl before);
-    /// Makes the change here, or at all nodes where another one may come to serve the queue.
+    /// Applies the change locally, or proposes it to all nodes if the queue is replicated.
     void keep(const QueueEntry& queue, MetadataCommand command);
-    /// It has become a replicated one.
+    /// Sends the parameters of a queue that has become replicated to all nodes.
     void share_parameters(const QueueEntry& queue);
     void forget_parameters(storage::QueueUid queue);
     void restore_queue_parameters();
     void restore(const QueueParameterName& name, const Bytes& value);
     void set_paused(Queue& queue, bool paused);
-    /// Where the exchange is to have one and has none.
+    /// Creates the delay queue of a delayed exchange that has none.
     void make_delay_queue(const Exchange& exchange, const Bytes& vhost);
     void forget_delay_queue(const Exchange& exchange);
 
@@ -100,10 +102,10 @@ private:
     Dispatcher& dispatcher_;
     ConsumerFailover& consumer_failover_;
     Proposals& proposals_;
-    /// Of the change that is being made.
+    /// The session that requested the change being applied, or null.
     SessionState* client_ = nullptr;
     std::vector<storage::QueueUid> ownerless_;
-    /// By the last PutQueue; none: it was there.
+    /// The queue that the last PutQueue created, or 0 if that queue existed already.
     storage::QueueUid made_;
 };
 

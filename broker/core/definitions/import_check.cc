@@ -17,7 +17,7 @@ namespace lvt::broker {
 
 namespace {
 
-using Refusal = std::optional<AdminReply>;  // nothing: go on
+using Refusal = std::optional<AdminReply>;  // An empty value means that the check passed.
 
 Refusal refused(AdminOutcome outcome, Bytes text) {
     return AdminReply{outcome, std::move(text), 0};
@@ -29,7 +29,8 @@ Refusal refused_where(const amqp::AmqpResult<T>& result) {
     return refused(AdminOutcome::invalid, result.error().text);
 }
 
-/// A type that there is here; queues of others become classic ones, whatever their arguments ask for.
+/// Returns true if the queue's type is supported. Queues of other types become classic queues,
+/// whatever their arguments are.
 bool has_known_type(const PutQueue& queue) {
     const auto type = queue.arguments.find("x-queue-type");
     return !type || !type->string() || type->string() == "classic" || type->string() == "quorum";
@@ -37,7 +38,7 @@ bool has_known_type(const PutQueue& queue) {
 
 }  // namespace
 
-/// Asked for each command in its order. What is put is known to those behind it.
+/// Checks the commands in order. Later commands may refer to what earlier ones create.
 class Import::Check {
 public:
     explicit Check(const Topology& topology) : topology_(topology) {
@@ -45,7 +46,7 @@ public:
     }
 
     std::vector<Bytes> take_passed_over() { return std::exchange(passed_over_, {}); }
-    /// The last command that was asked for is to be left out.
+    /// Returns true if the command that was checked last is to be skipped.
     bool take_left_out() { return std::exchange(left_out_, false); }
 
     /// Reports what the cluster does not support yet, and returns whether the command is to be left
@@ -108,7 +109,7 @@ public:
     }
     Refusal operator()(const PutQueue& c) {
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
-        // There is nothing to do.
+        // A queue that exists already is skipped.
         left_out_ = has_queue(c.vhost, c.name);
         if (left_out_) note_difference(c);
         if (left_out_ || !queues_.emplace(c.vhost, c.name).second) return {};
@@ -192,7 +193,7 @@ private:
     static Refusal unsound(Bytes fault) {
         return fault.empty() ? Refusal() : refused(AdminOutcome::invalid, std::move(fault));
     }
-    /// Not counting those of the import.
+    /// Ignores the exchanges that the import creates.
     bool has_exchange(const Bytes& vhost, const Bytes& name) const {
         const VirtualHost* const there = topology_.find_vhost(vhost);
         return (there ? there : blank_.find_vhost(""))->find_exchange(name) != nullptr;
@@ -203,11 +204,11 @@ private:
     }
 
     const Topology& topology_;
-    /// Its one virtual host has what each has from the beginning.
+    /// This topology has one virtual host, with the exchanges that every new one starts with.
     Topology blank_;
     std::set<Bytes> vhosts_;
     std::set<Bytes> users_;
-    std::set<std::pair<Bytes, Bytes>> exchanges_;  // virtual host and name
+    std::set<std::pair<Bytes, Bytes>> exchanges_;  // The pairs are virtual host and name.
     std::set<std::pair<Bytes, Bytes>> queues_;
     std::vector<Bytes> passed_over_;
     bool left_out_ = false;

@@ -1,4 +1,4 @@
-// Definitions that are to be imported, held against what the broker has, before anything of them is changed.
+// Import: checks imported definitions against those of the broker, before anything is changed.
 #pragma once
 
 #include "broker/core/api/admin_request.h"
@@ -11,10 +11,11 @@
 
 namespace lvt::broker {
 
-/// One that is under way: its commands are looked at, some a turn, and then carried out in the same way.
+/// An import in progress. Its commands are first checked and then applied, a few per turn.
 ///
-/// Refuses what a client could not declare, what a virtual host or user is missing for, and patterns that are none; queues and exchanges that are there
-/// already are not looked at. Bindings that lack an end are taken out, as RabbitMQ passes over them, with a line each in AdminReply::passed_over.
+/// It rejects what a client could not declare, what lacks its virtual host or user, and invalid
+/// patterns. Queues and exchanges that exist already are not validated. Bindings that lack a source
+/// or a destination are skipped as in RabbitMQ, with one line each in AdminReply::passed_over.
 class Import {
 public:
     Import(const Topology& topology, AdminId id, ChangeDefinitions request);
@@ -24,15 +25,16 @@ public:
 
     AdminId id() const { return id_; }
     bool looks() const { return check_ != nullptr; }
-    /// Looks at so many commands more. False where all were seen, or reply() refuses one.
+    /// Checks up to `commands` more commands. Returns false when all are checked, or when one is
+    /// rejected, in which case reply() has the error.
     bool look_on(std::size_t commands);
     AdminReply& reply() { return reply_; }
-    /// What it takes of memory, when all were seen.
+    /// Returns the memory that the definitions need. Requires that all are checked.
     std::uint64_t added_bytes() const { return added_bytes_; }
 
-    /// Once look_on() is false and nothing was refused: what is to be done.
+    /// Returns the commands to apply. Requires that all have passed the check.
     ChangeDefinitions& request() { return request_; }
-    /// The next command; null behind the last one.
+    /// Returns the next command, or null after the last one.
     MetadataCommand* next() {
         return next_ < request_.commands.size() ? &request_.commands[next_++] : nullptr;
     }

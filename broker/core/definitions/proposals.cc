@@ -10,10 +10,10 @@ namespace lvt::broker {
 
 namespace {
 
-/// Below what an entry of the group's log can hold.
+/// This limit leaves a margin below the capacity of an entry in the group's log.
 constexpr std::size_t kProposalBytesMax = cluster::kEntryBytesMax - 4096;
 
-// In the group's log, frozen:
+// A proposal has this format in the group's log, which must not change:
 //   u8 format version (1) | u8 require | { u32 length, command } *
 constexpr std::uint8_t kProposalFormat = 1;
 
@@ -51,7 +51,7 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
     const auto add = [&](const MetadataCommand& command) {
         const Bytes encoded = encode_metadata(command);
         if (bytes.size() + encoded.size() + 4 > kProposalBytesMax && bytes.size() > 2) {
-            // What is too large for one entry comes in several; the last one answers.
+            // A request that is too large for one entry is split. The last part triggers the reply.
             submit(std::exchange(bytes, begin_proposal(request.require)), Proposal::Nothing{});
         }
         ByteWriter(bytes).long_string(encoded);

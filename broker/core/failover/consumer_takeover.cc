@@ -18,7 +18,7 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
     const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
     if (!all_read && waits) {
-        // The same again when they are in memory.
+        // The command runs again when the messages are in memory.
         queue->waiting_gets.push_back(key_of(channel));
         return sessions_.park(channel, std::move(command), ParkReason::queue);
     }
@@ -32,7 +32,7 @@ bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     const std::unique_ptr<amqp::BasicConsume> method = std::move(command.method);
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
     if (!entry || !entry->here) {
-        // It is gone, or yet another node serves it by now. A client's own node knows which.
+        // The queue is deleted, or has yet another leader. The client's node knows which.
         if (entry && channel.remote && !sessions_.is_guest(*channel.session))
             consumer_failover_.add(key_of(channel), command.slot);
         else
@@ -61,7 +61,7 @@ void ConsumerTakeover::hand_back(
     ChannelState& channel, Consumer& consumer, const ClaimList& claims) {
     Queue& queue = *consumer.queue;
     UnackedList& list = consumer.unacked;
-    // It has got something newer, since they took too long: they come back to the queue.
+    // If the consumer got newer messages while the claimed ones were read, those are requeued.
     if (!queue.claimed || list.next_index() != claims.next) return;
     for (const ClaimedMessage& one : claims.messages) {
         std::optional<QueuedMessage> entry = queue.claimed->take(one.seq);
@@ -69,7 +69,7 @@ void ConsumerTakeover::hand_back(
         consumer.prefetch.take(1);
         consumer.channel_credit->take(1);
         entry->delivered = true;
-        // The node before may have taken it back, and counted this hand-out then.
+        // The previous leader may have requeued the message, and counted this delivery then.
         entry->delivery_count = std::max<std::uint32_t>(entry->delivery_count, 1);
         list.begin_at(one.index);
         list.push(
@@ -92,7 +92,7 @@ void ConsumerTakeover::release(Queue& queue, const std::vector<ClaimedMessage>& 
     if (queue.claimed->empty()) queue.claimed.reset();
 }
 
-/// The node before may not have been able to tell what became of them.
+/// Repeats the client's rejects, which the previous leader may not have committed.
 void ConsumerTakeover::settle_again(ChannelState& channel, const Attach& command) {
     for (const ClaimedMessage& one : command.claims->messages) {
         if (one.state == ClaimState::discarded)

@@ -27,14 +27,14 @@ public:
           acks_(acks),
           basic_(basic) {}
 
-    /// Where the channel does not wait.
+    /// Requires that the channel is not paused.
     void attach(ChannelState& channel, Attach& command);
 
 private:
-    /// False: the client does not consume here.
+    /// Starts the consumer. Returns false if it cannot consume at this node.
     bool begin(ChannelState& channel, Attach& command);
     void hand_back(ChannelState& channel, Consumer& consumer, const ClaimList& claims);
-    /// What its consumer has not got is anybody's.
+    /// Requeues the claimed messages that the consumer has not received.
     void release(Queue& queue, const std::vector<ClaimedMessage>& messages);
     void settle_again(ChannelState& channel, const Attach& command);
 

@@ -17,7 +17,7 @@
 namespace lvt::broker {
 
 struct ReplicationEvents {
-    /// The metadata group's log has come further.
+    /// Handles newly applied entries of the metadata group's log.
     void on_definitions() {
         shards.on_definitions();
         leaders.note_members();
@@ -28,7 +28,7 @@ struct ReplicationEvents {
         leaders.look();
     }
 
-    // What other nodes say of shards.
+    // These functions handle the items that other nodes send about shards.
     Result<void> take(RemoteNode& peer, const PeerLeads& item) { return leaders.take(peer, item); }
     Result<void> take(RemoteNode& peer, const PeerAttached& item) {
         return leaders.take(peer, item), Result<void>();

@@ -22,7 +22,7 @@ using cluster::NodeId;
 
 namespace {
 
-/// Nodes that are well answer within milliseconds.
+/// Healthy nodes reply within milliseconds.
 constexpr Milliseconds kAttachPatience{200};
 
 }  // namespace
@@ -30,9 +30,9 @@ constexpr Milliseconds kAttachPatience{200};
 void ShardLeaders::look() {
     for (const auto& [shard, server] : servers_) {
         const auto place = core_.topology.shards().find(shard);
-        // What is told of one may come before its definition.
+        // A leader's announcement may arrive before the shard's definition.
         if (place == core_.topology.shards().end() || place->second.server == server.node) continue;
-        // Another node has taken over from this one. Its own group will tell it so, too.
+        // Another node has replaced this one as the leader. The Raft group will report that too.
         if (place->second.server == core_.node.id) continue;
         set_server(shard, server.node);
         return look();
@@ -60,7 +60,7 @@ void ShardLeaders::begin_copies() {
 void ShardLeaders::set_server(NodeId shard, NodeId node) {
     transactions_.finish_at_once();
     RemoteNode* const before = leader_of(shard);
-    // What has no answer from it until now is told to the next one.
+    // The publishes that the previous leader has not answered are retried at the next one.
     if (before) retries_.take_back(*before, shard);
     if (node == core_.node.id)
         definitions_.take_over(shard);
@@ -159,12 +159,12 @@ void ShardLeaders::lose(const RemoteNode& peer) {
 }
 
 void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
-    // This node has slept, and another one leads by now. Its own group will tell it so soon.
+    // This node was stalled, and another one leads by now. The Raft group will report that soon.
     if (servers_[shard].term > term) return;
     core_.log.log(
         LogLevel::info, "cluster: this node serves the queues of shard {:016x}", shard.value());
     servers_[shard] = {term, core_.node.id};
-    // Its messages are in the journal, where so far nobody had to look for them.
+    // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});
     for (const auto& [id, peer] : peers_.all())
         broker::tell(*peer, PeerLeads{shard, term.value(), true});
@@ -181,7 +181,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
     if (servers_[shard].node == core_.node.id) servers_[shard].node = {};
     attaching_.erase(shard);
     core_.topology.note_attaching(shard, false);
-    // While it is known which messages they are.
+    // Pending deliveries are sent first, while their seqs are still known.
     forwarded_sessions_.tell_guests();
     refuse_waiting();
     detached_.on_shard_lost(shard);

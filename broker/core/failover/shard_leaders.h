@@ -57,17 +57,17 @@ public:
           transactions_(transactions),
           basic_(basic) {}
 
-    /// There are new shards, or a member may be behind.
+    /// Applies announced leaders, and starts catch-ups. It is called when shards may have changed.
     void look();
-    /// For listings: who can be reached.
+    /// Records which members are reachable, for listings.
     void note_members();
     Result<void> take(RemoteNode& peer, const PeerLeads& item);
     void take(const RemoteNode& peer, const PeerAttached& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
-    /// A stream to it begins.
+    /// Announces the shards that this node leads to a node whose stream has begun.
     void tell(RemoteNode& peer);
-    /// It has ended.
+    /// Handles the end of the stream to a node.
     void lose(const RemoteNode& peer);
 
     void on_shard_gained(cluster::NodeId shard, cluster::Term term) override;
@@ -79,16 +79,16 @@ public:
 
 private:
     struct Server {
-        /// In which it leads the shard's group.
+        /// The term in which the node leads the shard's group.
         cluster::Term term;
-        /// 0: none is known.
+        /// This is 0 if no leader is known.
         cluster::NodeId node;
     };
 
-    /// Of a shard that has come to this node.
+    /// The state of a shard that this node has just begun to lead.
     struct Attaching {
         cluster::Term term;
-        /// Nodes that have not told all that their clients have in hand.
+        /// The nodes that have not yet reported all unacknowledged messages of their clients.
         std::set<cluster::NodeId> awaited;
         Milliseconds until{0};
     };
@@ -96,14 +96,15 @@ private:
     void set_server(cluster::NodeId shard, cluster::NodeId node);
     void await_consumers(cluster::NodeId shard, cluster::Term term);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
-    /// Its queues hand out what they have.
+    /// Resumes the deliveries of the shard's queues.
     void let_run(cluster::NodeId shard);
-    /// Null: this node, or nobody.
+    /// Returns null if this node is the leader, or if there is none.
     RemoteNode* leader_of(cluster::NodeId shard) const;
     void begin_copies();
-    /// What waits for an answer that there may never be is refused.
+    /// Fails the requests that wait for a commit which may never complete.
     void refuse_waiting();
-    /// Nobody will come back to the shard's queues with what clients have in hand.
+    /// Detaches the clients' unacknowledged messages from the shard's local queues, which are about
+    /// to be removed.
     void disown(cluster::NodeId shard);
 
     CoreContext& core_;

@@ -26,9 +26,9 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// What clients may hold by basic.get, in what they may hold as consumers.
+/// Clients may hold this many times more bytes through basic.get than through consumers.
 constexpr std::uint64_t kGotShare = 2;
-/// Messages of one consumer; the rest has its turn later.
+/// A turn requeues this many messages of one consumer. The rest follows in later turns.
 constexpr std::size_t kRecoveredAtOnce = 20'000;
 
 AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, std::move(text)}; }
@@ -174,7 +174,7 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
     if (command.slot && command.slot == channel.reply_slot) replies_.forget(channel);
     amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
     if (queue && core_.clustered() && is_done_with(*queue) && !queue->entry.going) {
-        // The cluster is to delete the queue: the client does not meet it again.
+        // The channel waits for the cluster to delete the queue, so the client cannot see it again.
         queue->entry.going = true;
         Proposal::Client client;
         client.done = true;
@@ -188,14 +188,14 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
     if (!command.no_wait) sessions_.reply(channel, std::move(ok));
 }
 
-/// Answers its queue; null where that is gone.
+/// Returns the consumer's queue, or null if that has been deleted.
 Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Cancel& command) {
-    // What came before the cancel is its own: messages, and room in its window.
+    // The consumer still gets what the messages and the credit before the cancel allow.
     if (command.keep && consumer.queue && consumer.queue->listed_to_run)
         dispatcher_.run(*consumer.queue);
     Queue* const queue = consumers_.remove(consumer);
     consumer.id = 0;
-    // What never went out is taken back; what is in the client's hands stays there.
+    // Deliveries that were never sent are requeued. Those that were sent stay unacknowledged.
     std::vector<QueuedMessage> taken_back;
     std::uint64_t count = 0;
     const DeliveryIndex end = consumer.unacked.next_index();
@@ -232,7 +232,7 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
         return 0;
     };
     bool all = true;
-    // Answers how many went back.
+    // The lambda returns the number of requeued messages.
     const auto return_up_to = [&](ConsumerSlot slot, UnackedList& list, DeliveryIndex end) {
         const std::uint64_t before = list.count();
         const auto return_some = [&](DeliveryIndex to) {
@@ -268,7 +268,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue || !queue->held || !queue->held->awaits())
         return take_held(core_, channel, queue, command);
-    // The same again when they are in memory.
+    // The command runs again when the messages are in memory.
     sessions_.park(channel, std::move(command), ParkReason::queue);
     queue->waiting_gets.push_back(key_of(channel));
     paging_.request_page_in(*queue, true);
@@ -302,7 +302,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
             queue.entry.name,
             queue.entry.vhost->name()));
     }
-    // An answer that waits for an ack would wait for ever.
+    // The get fails, because the client would never send the ack that a delayed reply waits for.
     const std::uint64_t most = kGotShare * core_.options.unacked_bytes_max;
     if (!method.no_ack && most != 0 && sessions_.got_bytes() >= most &&
         channel.gets.count() >= kUnackedFree) {
@@ -316,7 +316,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const bool closed = !held_back && (!dispatcher_.may_hand_out(queue) ||
                                        (queue.order.has_first() && !queue.is_first_agreed()));
     if (held_back || closed || queue.behind || !queue.order.has_first()) {
-        // The same method again when the queue is ready for it.
+        // The method runs again when the queue is ready for it.
         sessions_.park(channel, perform_again(channel, method), ParkReason::queue);
         if (closed) {
             dispatcher_.open(queue);
@@ -349,7 +349,7 @@ void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack)
                       : as_seen(core_.pool, entry.message);
     if (queue.needs_upkeep) {
         queue_limits_.drop_expired(queue, core_.wall_ms());
-        // What is first now has its own time, or is still on the disk.
+        // The new first message has its own expiry time, or is still on disk.
         core_.list_to_run(queue);
     }
     got.message_count = static_cast<std::uint32_t>(queue.order.ready());

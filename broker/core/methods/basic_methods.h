@@ -41,13 +41,13 @@ public:
           transactions_(transactions),
           queue_methods_(queue_methods) {}
 
-    // Commands of a channel that does not wait.
+    // These functions require that the channel is not paused.
     void perform(ChannelState& channel, Consume& command);
     void perform(ChannelState& channel, Cancel& command);
     void perform(ChannelState& channel, Recover& command);
     void perform(ChannelState& channel, TakeHeld& command);
 
-    // The caller fails the channel with an error.
+    // If one of these functions returns an error, the caller fails the channel.
     Done run(ChannelState& channel, const amqp::ChannelFlow& method);
     Done run(ChannelState& channel, const amqp::AccessRequest&);
     Done run(ChannelState& channel, const amqp::ConfirmSelect& method);
@@ -58,14 +58,14 @@ public:
     Done run(ChannelState& channel, const amqp::BasicGet& method);
     Done consume(ChannelState& channel, Consume& command);
 
-    /// An auto-delete queue goes with its last one.
+    /// Deletes an auto-delete queue that has lost its last consumer.
     void queue_lost_consumer(Queue& queue);
-    /// Each basic.get that waits for the queue, once more.
+    /// Retries each basic.get that waits for the queue.
     void resume_gets(Queue& queue);
 
 private:
     Queue* cancel(ChannelState& channel, Consumer& consumer, const Cancel& command);
-    /// It goes with its last consumer.
+    /// Returns true if the queue is auto-delete and has lost its last consumer.
     static bool is_done_with(const Queue& queue);
     void hand_to_get(ChannelState& channel, Queue& queue, bool no_ack);
 

@@ -269,7 +269,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeUnbind& met
 Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueBind& method) {
     const auto name = resolve_queue_name(channel, method.queue);
     if (name.has_error()) return name.error();
-    // With neither queue nor key named, the queue's name is the key.
+    // If the method names neither a queue nor a key, the queue's name is the key.
     const bool by_name = method.queue.empty() && method.routing_key.empty();
     return bind<amqp::QueueBind, amqp::QueueBindOk>(
         channel,

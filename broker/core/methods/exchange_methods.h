@@ -31,12 +31,12 @@ private:
     };
 
     Done make(ChannelState& channel, const amqp::ExchangeDeclare& method);
-    /// It is there, made by this declaration or by another one.
+    /// Replies once the exchange exists, whether this declaration or another one created it.
     Done answer(ChannelState& channel, const amqp::ExchangeDeclare& method);
-    /// The change that it takes; nothing where all is as it is to be.
     /// Checks what only a new binding must satisfy.
     Done check_new_binding(
         const SessionState& session, const Exchange& source, const PutBinding& binding) const;
+    /// Returns the change that the request needs, or nothing if the bindings already match it.
     amqp::AmqpResult<std::optional<MetadataCommand>> plan(
         const SessionState& session, const BindingRequest& request) const;
     template <class M, class Ok>

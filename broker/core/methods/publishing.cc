@@ -198,7 +198,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     const bool died = bytes.find(kDeaths) != ByteView::npos && headers.find(kDeaths);
     if (!cc && !bcc && !asks && !died) return true;
 
-    // Whether it may publish there at all comes first.
+    // Errors about the exchange and its permissions take precedence.
     if (!route(channel, *command.message)) return false;
     const auto refuse = [&](Bytes text) {
         sessions_.fail(channel, publish_error(ReplyCode::precondition_failed, std::move(text)));
@@ -245,10 +245,12 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     return &copies_route_;
 }
 
-/// The queue that the channel declared last takes the message as it is. Exchange and routing key only
-/// tell how the message reached its queue in the other broker, so they, CC and BCC route nothing here.
-/// A queue drops nothing to make room for such a message. It refuses the message instead, and with it
-/// all that follow on the channel: what is refused would otherwise come behind what is not.
+/// Imports the message unchanged into the queue that the channel declared last. Its exchange and
+/// routing key only record how it reached the queue in the other broker, so they, CC and BCC are
+/// not routed.
+///
+/// A full queue drops nothing for such a message. It rejects the message and all later ones of the
+/// channel, because a rejected message would otherwise end up behind accepted ones.
 [[gnu::noinline]] void Publishing::move_in(ChannelState& channel, Publish& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(channel.last_queue);
     Queue* const queue = entry ? entry->here.get() : nullptr;

@@ -39,19 +39,21 @@ public:
 
     void publish(ChannelState& channel, Publish& command);
     void publish_once(ChannelState& channel, Queue& queue, PublishOnce& command);
-    /// False where a queue refused it. `transaction`: its commit waits for other nodes' answers; null: the publish is of none.
+    /// Returns false if a queue rejected the message. `transaction` collects the answers of other
+    /// nodes for tx.commit, and is null outside a transaction.
     bool publish_to(
         const Route& route, ChannelState& channel, Publish& command,
         const RemoteWaitPtr* transaction = nullptr);
-    /// Null where the channel was failed.
+    /// Returns null if it has failed the channel.
     const Route* route(ChannelState& channel, const Message& message);
 
 private:
-    /// As route(), where the channel's cache does not know it.
+    /// Does the work of route() when the channel's cache has no entry.
     const Route* find_route(ChannelState& channel, const Message& message);
-    /// Notes the keys of CC and BCC headers, hides BCC, and gives replies their way back. False where the channel was failed.
+    /// Collects the keys of the CC and BCC headers, hides BCC, and sets the address for direct
+    /// replies. Returns false if it has failed the channel.
     bool rewrite(ChannelState& channel, Publish& command);
-    /// By all its keys; null where the channel was failed.
+    /// Routes the message by all its keys. Returns null if it has failed the channel.
     const Route* route_copies(ChannelState& channel, const Publish& command);
     void move_in(ChannelState& channel, Publish& command);
     void count_copies(SessionState& session, std::size_t queues);
@@ -68,7 +70,7 @@ private:
     LeaderWait& leader_wait_;
     Tracer& tracer_;
     TransactionBuffer& transaction_buffer_;
-    /// Reused from publish to publish.
+    /// This route is reused by every publish.
     Route copies_route_;
 };
 

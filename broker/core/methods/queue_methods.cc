@@ -23,9 +23,9 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// Bindings of one queue that go in one turn.
+/// A turn removes this many bindings of one queue.
 constexpr std::size_t kUnboundAtOnce = 1'000;
-/// In settled messages.
+/// Removing a binding costs as much as settling this many messages.
 constexpr std::size_t kUnbindCost = 30;
 
 /// Records the deprecated features that a declaration uses. A denied feature fails it, unless the
@@ -97,7 +97,7 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_accessible(ChannelState& channe
     if (!entry) return not_found("queue", name, vhost);
     if (is_locked(*entry, *channel.session)) return locked(*entry);
     Queue* const queue = entry->here.get();
-    // What its consumers are to have is handed out first, so that counts and gets see the rest.
+    // Pending deliveries go out first, so that counts and basic.get see only the rest.
     if (queue && (queue->listed_to_run || queue->needs_upkeep)) dispatcher_.run(*queue);
     return entry;
 }
@@ -188,7 +188,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     SessionState& session = *channel.session;
     const QueueEntry* const queue = session.vhost->find_queue(method.queue);
     if (!queue) {
-        // It was made, and has gone while the other nodes learnt of it.
+        // The queue was created, and deleted again while the other nodes applied the declaration.
         channel.last_queue = method.queue;
         if (!method.no_wait) sessions_.reply(channel, amqp::QueueDeclareOk{method.queue, 0, 0});
         return {};
@@ -260,14 +260,15 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     };
     if (method.if_unused && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && queue.order.ready() > 0) return refuse("not empty");
-    // Of very many bindings, most go before it: nobody sees a queue that is on its way out.
+    // A large number of bindings is removed over several turns first, so that no client sees a
+    // half-deleted queue.
     if (!core_.clustered() && !sessions_.is_draining() &&
         core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
         core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
         sessions_.park(channel, perform_again(channel, method), ParkReason::turn);
         return {};
     }
-    // The answer first: the end of its own consumers reaches the channel after it.
+    // The reply must reach the channel before the cancels of its own consumers.
     const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(queue.order.ready())};
     if (core_.clustered()) {
         Proposal::Client client;

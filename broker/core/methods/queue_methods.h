@@ -12,7 +12,7 @@ class QueueLimits;
 class RemoteQueues;
 class Sessions;
 
-/// The empty name stands for the queue that the channel declared last.
+/// Resolves the empty name to the queue that the channel declared last.
 amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView name);
 
 class QueueMethods {
@@ -34,13 +34,14 @@ public:
     Done run(ChannelState& channel, const amqp::QueueDelete& method);
     Done run(ChannelState& channel, const amqp::QueuePurge& method);
 
-    /// The named or last declared queue, where this connection may use and the user read it: consume, get, purge.
+    /// Finds the named or last declared queue for consume, get and purge. Fails if it is exclusive
+    /// to another connection, or if the user may not read it.
     amqp::AmqpResult<QueueEntry*> find_readable(ChannelState& channel, ByteView name);
 
 private:
     Done look(ChannelState& channel, const amqp::QueueDeclare& method);
     Done make(ChannelState& channel, const amqp::QueueDeclare& method);
-    /// It is there, made by this declaration or by another one.
+    /// Replies once the queue exists, whether this declaration or another one created it.
     Done answer(ChannelState& channel, const amqp::QueueDeclare& method);
     amqp::AmqpResult<QueueEntry*> find_accessible(ChannelState& channel, ByteView name);
 
@@ -54,7 +55,8 @@ private:
     ClusterChanges& changes_;
 };
 
-/// What forwards messages on its own (a dead-letter or alternate exchange) needs the right to read here and to write there.
+/// Checks the permissions for a dead-letter or alternate exchange: the user must be able to read
+/// from `name` and to write to `target`.
 Done check_forwarding(
     const Topology& topology, const SessionState& session, ByteView kind, ByteView name,
     const std::optional<Bytes>& target);

@@ -24,7 +24,7 @@ void SessionMethods::perform(LaneIndex lane, Login& command) {
     LoginRequest& request = *command.request;
     const User* const user = core_.topology.find_user(request.user);
     LoginDecided decided{command.session};
-    // A user that is not there costs as much as a wrong password.
+    // An unknown user takes as long to reject as a wrong password.
     const bool proved =
         request.owner || request.internal || request.by_certificate
             ? user != nullptr || request.owner
@@ -64,7 +64,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     SessionState* const session = sessions_.find(lane, command.session);
     if (!session) return;
     const auto refuse = [&](ReplyCode code, Bytes text) {
-        // What is on its way behind this command has no virtual host to work in.
+        // Commands that follow this one have no virtual host to run in.
         session->closing = true;
         core_.effects(lane).push_back(SessionFailed{
             session->id,
@@ -77,7 +77,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     };
     VirtualHost* const vhost = core_.topology.find_vhost(request.vhost);
     if (!vhost) {
-        // What some clients make of amqp://HOST/, others of amqp://HOST//.
+        // Some clients derive an empty name from amqp://HOST/, and others from amqp://HOST//.
         const char* const remedy =
             request.vhost.empty() ? ": its name is empty; a URL ends with /%2F for the one named /"
                                   : "";
@@ -126,7 +126,7 @@ void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
 void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     ChannelState* const channel = sessions_.addressed(lane, command.session, command.channel);
     if (!channel) {
-        // The core has failed it in the same moment.
+        // The core has just failed the channel.
         core_.effects(lane).push_back(ChannelClosed{command.session, command.channel});
         return;
     }
@@ -140,7 +140,7 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
         return;
     if (!core_.options.close_barrier || core_.commits.durable(ticket))
         return sessions_.finish_channel(key_of(*channel));
-    // It stays known until then, for the confirms that come before its end.
+    // The channel stays registered until the commit, for the confirms that precede close-ok.
     core_.commits.request();
     core_.wait({ticket, key_of(*channel), Waiter::ChannelDone{}});
 }
@@ -181,12 +181,12 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
         core_.client_work.add_method();
         const storage::QueueUid uid = session->exclusive_queues.back();
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
-        // A cluster takes its time.
+        // In a cluster the queue is deleted later, and must not refer to the session until then.
         if (QueueEntry* const still = core_.topology.find_entry(uid)) still->owner = nullptr;
         if (!session->exclusive_queues.empty() && session->exclusive_queues.back() == uid)
             session->exclusive_queues.pop_back();
     }
-    // They are gone when it is: another connection may declare them again.
+    // The close waits for the deletions, so that another connection can then declare the queues.
     CloseSession again{command.session, {}};
     if (changes_.wait_with_close(*session, again)) return;
     finish_session(*session, ticket);
@@ -197,7 +197,7 @@ void SessionMethods::finish_session(SessionState& session, Ticket ticket) {
     if (core_.clustered() && remote_.ends_elsewhere(session, ticket)) return;
     if (!core_.options.close_barrier || core_.commits.durable(ticket))
         return sessions_.forget_session(key);
-    // Its channels stay known until then, for the confirms that come before its end.
+    // The channels stay registered until the commit, for the confirms that precede close-ok.
     core_.commits.request();
     core_.wait({ticket, key, Waiter::SessionDone{}});
 }

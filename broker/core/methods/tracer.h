@@ -23,7 +23,7 @@ public:
           enqueuer_(enqueuer),
           dead_letters_(dead_letters) {}
 
-    /// False where there is no such virtual host.
+    /// Returns false if the virtual host does not exist.
     bool set(ByteView vhost, bool on);
     void on_published(ChannelState& channel, const Message& message, const Route& route);
     void on_delivered(

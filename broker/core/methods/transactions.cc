@@ -12,7 +12,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// Of one transaction, in one turn whatever else there is.
+/// A transaction with up to this many publishes is applied in one turn, however busy the turn is.
 constexpr std::size_t kPublishedAtOnce = 1'000;
 
 /// Sends PeerTransaction to every node that may get one of the acks.

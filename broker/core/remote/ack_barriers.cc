@@ -13,7 +13,7 @@ using cluster::NodeId;
 
 namespace {
 
-/// This bit marks the number of a question as a round of RemoteNode::acks.
+/// This bit marks the number of a barrier as a round of RemoteNode::acks.
 constexpr std::uint64_t kAckRoundBit = std::uint64_t{1} << 63;
 
 }  // namespace
@@ -30,7 +30,7 @@ void AckBarriers::ask(ChannelState& channel, const RemoteWaitPtr& wait) {
     if (!channel.remote) return;
     const Milliseconds until = core_.now.monotonic + kLeaderTimeout;
     for (auto& [shard, open] : channel.remote->pending_acks.shards) {
-        // Receipts of a shard come in order, so the last one stands for all.
+        // A shard answers barriers in order, so the last one stands for all.
         auto last = questions_.find(open.last_question);
         if (std::exchange(open.changed, false)) {
             Question question;
@@ -81,7 +81,7 @@ bool AckBarriers::send(const Question& question) {
 
 void AckBarriers::note_ack(const RemoteChannel::Place& place) {
     RemoteNode::AckRounds& acks = place.peer->acks;
-    // The channel is missing while RemoteAnswers::lose_shadow is at work on its shadow.
+    // The channel is missing while RemoteAnswers::lose_shadow is removing its session stub.
     const auto channel = place.shadow->channels.find(place.channel);
     if (channel != place.shadow->channels.end()) channel->second.ack_round = acks.asked + 1;
     if (!acks.next) acks.next = core_.now.monotonic + core_.options.state_interval;
@@ -115,7 +115,7 @@ void AckBarriers::finish(std::uint64_t number, bool refused, bool ends) {
     // A transaction reports the failure in the answer to its commit.
     if (refused && !question.of_transaction && (ends || !waits.empty()))
         sessions_.deny_close(question.channel, question.of_acks ? kAcksInDoubt : kPublishesInDoubt);
-    // A later close waits for the question again.
+    // A later close waits for the barrier again.
     const bool stays = !question.of_transaction && (question.of_acks || question.is_unconfirmed);
     if (ends || !stays) questions_.erase(found);
     for (const RemoteWaitPtr& wait : waits) confirms_.answered(wait, refused);
@@ -146,7 +146,7 @@ std::optional<Milliseconds> AckBarriers::next_deadline() const {
 }
 
 void AckBarriers::take(const RemoteNode& peer, const PeerAckBarrier& item) {
-    // Otherwise it asks again when it knows who serves the shard.
+    // Otherwise the peer resends the barrier when it knows the shard's leader.
     if (peer.follows.contains(item.shard)) return answer(item, peer.id, peer.stream);
     // An acknowledgement that waits for its turn is in no commit yet, so the round stays open.
     if (item.shard == core_.node.id && !sessions_.has_yielded())

@@ -34,21 +34,24 @@ public:
           confirms_(confirms),
           detached_(detached) {}
 
-    // At the client's node.
+    // These functions run at the client's node.
 
-    /// For all that the channel has done so far. `wait` may be null; it is refused if no receipt comes within kLeaderTimeout.
+    /// Sends barriers for all that the channel has done so far. `wait` may be null. It fails if a
+    /// barrier gets no reply within kLeaderTimeout.
     void ask(ChannelState& channel, const RemoteWaitPtr& wait);
-    /// Another node serves the shard. It has been told the publishes that have no answer.
+    /// Resends the shard's barriers to its new leader. Requires that the unanswered publishes have
+    /// been resent.
     void ask_again(cluster::NodeId shard);
     /// Records an acknowledgement to a durable queue that is not replicated.
     void note_ack(const RemoteChannel::Place& place);
-    /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the shadow.
+    /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the session
+    /// stub.
     void on_shadow_lost(const RemoteNode& peer, const Shadow& shadow);
     void take(RemoteNode& peer, const PeerAckBarrierDone& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
-    // At the node that serves the shard.
+    // These functions run at the shard's leader.
 
     void take(const RemoteNode& peer, const PeerAckBarrier& item);
     void give(const Waiter::Receipt& receipt);
@@ -60,22 +63,22 @@ private:
         ChannelKey channel;
         /// The channel has neither confirms nor transactions.
         bool is_unconfirmed = false;
-        /// It has acknowledgements, or an earlier one of its channel has.
+        /// This barrier or an earlier one of its channel covers acknowledgements.
         bool of_acks = false;
-        /// They must not count without the transaction's publishes.
+        /// The acknowledgements must not take effect without the transaction's publishes.
         bool of_transaction = false;
         std::vector<RemoteWaitPtr> waits;
-        /// Monotonic: nobody waits for it any longer.
+        /// The monotonic time at which the waits fail.
         Milliseconds until{0};
     };
 
     void ask_all();
-    /// False: the server is of a version without receipts.
+    /// Returns false if the leader's version does not support barriers.
     bool send(const Question& question);
     void ask_homes();
     void give_when_committed(const Waiter::Receipt& receipt);
     void answer(const PeerAckBarrier& item, cluster::NodeId peer, std::uint64_t stream);
-    /// Tells those who wait. Where it `ends`, the question is not asked again.
+    /// Completes the barrier's waits. If `ends` is set, the barrier is never resent.
     void finish(std::uint64_t number, bool refused, bool ends);
     template <class Which>
     std::vector<std::uint64_t> numbers(Which&& which) const;
@@ -87,9 +90,9 @@ private:
     LateAcks& late_acks_;
     PublishConfirms& confirms_;
     DetachedDeliveries& detached_;
-    /// Receipts that wait until rejected messages are read and dead-lettered.
+    /// The replies that wait until rejected messages are read and dead-lettered.
     std::vector<Waiter::Receipt> parked_;
-    /// Without a receipt, by their numbers.
+    /// The unanswered barriers, by number.
     std::map<std::uint64_t, Question> questions_;
     std::uint64_t last_number_ = 0;
 };

@@ -24,9 +24,10 @@ void ConsumerFailover::add(const ChannelKey& channel, ConsumerSlot slot) {
 
 void ConsumerFailover::go_on() {
     next_try_ = core_.now.monotonic + kMoveRetry;
-    // What moves may be lost again at once.
+    // A consumer that attaches may lose its leader at once, and be added to the list again.
     std::vector<Moving> all = std::exchange(moving_, {});
-    // A client may have cancelled a consumer that waited, and begun another one in its slot. The slot moves once, by its last entry.
+    // A client may have cancelled a waiting consumer and started another in the same slot. Only the
+    // slot's last entry counts.
     std::map<std::pair<std::uint64_t, ConsumerSlot>, std::size_t> entries;
     for (const Moving& one : all) ++entries[{one.channel.incarnation, one.slot}];
     std::erase_if(all, [&](const Moving& one) {
@@ -44,7 +45,7 @@ bool ConsumerFailover::move(const Moving& one) {
     ChannelState* const channel = sessions_.find_channel(one.channel);
     RemoteConsumer* const consumer =
         channel && !channel->session->closing ? channel->remote->consumer(one.slot) : nullptr;
-    // Its client has cancelled it, or has gone.
+    // The client has cancelled the consumer or has disconnected.
     if (!consumer || consumer->peer || !consumer->again) return true;
     const QueueEntry* const queue = core_.topology.find_entry(consumer->queue);
     if (queue) return consume_again(*channel, *queue, one.slot);
@@ -69,7 +70,7 @@ bool ConsumerFailover::consume_again(
                 channel.remote->pending_acks.in_hand[{slot, one.index}] = {queue.uid, one.seq};
         }
         (void)queue_limits_.reserve(*queue.here, command.claims->messages);
-        // Before what the client has said of these messages while its channel waited.
+        // The attach must precede the acks that the client sent while its channel was waiting.
         channel.deferred.insert(
             std::next(channel.deferred.begin(), channel.parked == ParkReason::alarm ? 1 : 0),
             std::move(command));
@@ -81,7 +82,7 @@ bool ConsumerFailover::consume_again(
     consumer.peer = place->peer;
     command.session = place->shadow->id;
     command.channel = place->channel;
-    // From here on that one counts: as this node does, or from 0.
+    // The new leader continues this node's delivery indexes. An older version starts at 0.
     consumer.first = takes_claims(*place->peer) ? 0 : consumer.next;
     if (takes_claims(*place->peer)) {
         tell(*place->peer, command);

@@ -26,7 +26,7 @@ public:
           queue_limits_(queue_limits),
           remote_(remote) {}
 
-    /// Nobody serves the consumer in this slot any more.
+    /// Registers a consumer that has lost its queue's leader.
     void add(const ChannelKey& channel, ConsumerSlot slot);
     /// Makes a local consumer wait for the next leader, when this node loses the queue's shard.
     void move_away(Consumer& consumer);
@@ -40,7 +40,7 @@ private:
         ChannelKey channel;
         ConsumerSlot slot = 0;
     };
-    /// True where it need not wait any longer.
+    /// Returns true if the consumer does not need to wait any longer.
     bool move(const Moving& one);
     /// Attaches the consumer to its queue's leader. Returns false if there is none.
     bool consume_again(ChannelState& channel, const QueueEntry& queue, ConsumerSlot slot);
@@ -51,7 +51,7 @@ private:
     QueueLimits& queue_limits_;
     RemoteQueues& remote_;
     std::vector<Moving> moving_;
-    /// The monotonic time of the next go_on().
+    /// The monotonic time of the next try.
     Milliseconds next_try_{0};
 };
 

@@ -34,7 +34,7 @@ public:
           peers_(peers),
           late_acks_(late_acks) {}
 
-    // At the client's node.
+    // These functions run at the client's node.
 
     /// Asks the shard's new leader to hold the detached deliveries of all clients of this node.
     void announce(cluster::NodeId shard);
@@ -45,7 +45,7 @@ public:
     /// Does nothing if the shard has no leader, or if the leader's version lacks the item.
     void send(const PeerDetached& item);
 
-    // At the leader.
+    // These functions run at the leader.
 
     /// `node` is the client's node, which may be this one.
     void take(cluster::NodeId node, const PeerDetached& item);

@@ -24,9 +24,9 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const ShardPublish& item, ClusterNode from) {
-    // What is there already may be on its way to the other nodes still.
+    // A duplicate counts as stored, because the original may not be replicated yet.
     if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added())) {
-        // The log does not tell whether a queue had room for it.
+        // The log does not record whether a full queue rejected the original.
         const auto may_have_refused = [&](storage::QueueUid uid) {
             const Queue* const queue = core_.topology.find_queue(uid);
             return queue && queue->refuses_when_full;
@@ -46,7 +46,8 @@ void ForwardedPublishes::take(RemoteNode& peer, PeerPublish& item) {
 }
 
 void ForwardedPublishes::take(RemoteNode& peer, const ShardPublish& item) {
-    // Its mark would stand for earlier ones too, which were lost while this node did not serve the shard. The node tells them all again.
+    // The mark would also cover earlier publishes, which were lost while this node did not lead the
+    // shard. The peer resends them all once it follows this leader.
     if (takes_claims(peer) && !peer.follows.contains(item.shard))
         return note(peer, {true, false}, item.awaited);
     note(peer, publish(item, {peer.id, peer.starts}), item.awaited);

@@ -21,20 +21,20 @@ public:
 
     struct Published {
         bool refused = false;
-        /// It is to become durable.
+        /// The message was added to a commit.
         bool stored = false;
     };
     /// Enqueues the message in queues of this node, each of which may reject it.
     Published publish(const std::vector<storage::QueueUid>& uids, const MessagePtr& published);
-    /// To a shard that this node serves; `from` numbers its publishes there.
+    /// Publishes to a shard that this node leads. `from` is the process that numbered the publish.
     Published publish(const ShardPublish& item, ClusterNode from);
 
     void take(RemoteNode& peer, PeerPublish& item);
     void take(RemoteNode& peer, LentPublish& item) { take(peer, item.publish); }
     void take(RemoteNode& peer, const ShardPublish& item);
-    /// One answer for all of a batch.
+    /// Sends one answer for all publishes of a batch, as soon as they are durable.
     void answer(RemoteNode& peer);
-    /// All of this one is durable, or refused.
+    /// Sends the answer for a batch whose publishes are all durable or rejected.
     static void tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
 
 private:
@@ -44,7 +44,7 @@ private:
     Enqueuer& enqueuer_;
     DeadLetters& dead_letters_;
     Shards& shards_;
-    /// Memory to work in.
+    /// This buffer is reused by every publish.
     std::vector<Queue*> queues_;
 };
 

@@ -10,15 +10,16 @@ namespace lvt::broker {
 
 namespace {
 
-/// A client has less than 65,536 channels of less consumers; what is far beyond is no slot.
+/// A client has fewer than 65,536 channels with few consumers each, so a higher slot is invalid.
 constexpr ConsumerSlot kSlotMax = 1u << 24;
-/// Octets of deliveries that may be on their way to one client of another node: the way is longer than to a lane, and credit comes back
-/// behind that client's node's publishes.
+/// The bytes of deliveries that may be in transit to one client of another node. The path is longer
+/// than to a lane, and credit returns behind the publishes of the client's node.
 constexpr std::uint64_t kGuestWindowBytesMax = 4 * 1024 * 1024;
-/// What the clients of one node share of that, about; each has at least a lane's window.
+/// The clients of one node share about this many bytes. Each has at least a lane's window.
 constexpr std::uint64_t kGuestWindowsBytes = 64 * 1024 * 1024;
 
-/// Where the message stands in its replicated queue. Nothing: the client does not have it in hand, or no other node has it.
+/// Returns the seq of an unacknowledged delivery. Returns nothing if there is no such delivery, or
+/// if the message is not replicated.
 std::optional<storage::Seq> seq_of(
     const Topology& topology, ChannelState* channel, ConsumerSlot slot, DeliveryIndex index) {
     Consumer* const consumer = channel ? channel->consumer(slot) : nullptr;
@@ -35,8 +36,8 @@ bool is_get(const LaneCommand& command) {
     return perform && std::holds_alternative<amqp::BasicGet>(*perform->method);
 }
 
-/// For a consumer that is to begin. The slot may have a consumer of a replicated queue still: its own node has taken that one to the queue's
-/// next server, and this node has not yet heard that there is one.
+/// Frees the slot for a new consumer. It may still hold a consumer of a replicated queue, which the
+/// client's node has moved to a new leader that this node has not heard of yet.
 Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, ConsumerSlot slot) {
     const ChannelState* const channel = guest ? guest->channel(id) : nullptr;
     const Consumer* const there = channel ? channel->consumer(slot) : nullptr;
@@ -57,7 +58,7 @@ Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, Co
 constexpr std::uint64_t kHandoverHoldMs = 60'000;
 
 /// Moves the unacknowledged messages of replicated queues from `list` to Queue::claimed. The client
-/// keeps them at the next leader, so the end of its shadow must not requeue them.
+/// keeps them at the next leader, so the end of its session stub must not requeue them.
 void hold_for_next_leader(CoreContext& core, UnackedList& list) {
     std::vector<DeliveryIndex> indexes;
     list.for_each([&](const Unacked& one) {
@@ -105,7 +106,7 @@ Result<void> ForwardedSessions::take(RemoteNode& peer, OpenShadow& item) {
     sessions_.perform(sessions_.forwarded_lane(), Login{id, std::move(request)});
     VhostRequest vhost;
     vhost.vhost = std::move(item.vhost);
-    // For listings: whose client it is.
+    // Listings show which node the client is connected to.
     vhost.client_properties.add_string(kGuestNode, peer.name);
     sessions_.perform(sessions_.forwarded_lane(), OpenVhost{id, std::move(vhost)});
     if (SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id)) {
@@ -118,7 +119,7 @@ Result<void> ForwardedSessions::take(RemoteNode& peer, OpenShadow& item) {
 template <class Command>
 Result<void> ForwardedSessions::take_command(RemoteNode& peer, Command& command) {
     const SessionState* const guest = find_guest(peer, command.session);
-    // It was closed here, and the other node does not know yet.
+    // The session was closed here, and the other node does not know that yet.
     if (!guest) return {};
     command.session = guest->id;
     sessions_.perform(sessions_.forwarded_lane(), std::move(command));
@@ -160,7 +161,7 @@ Result<void> ForwardedSessions::take(RemoteNode& peer, CloseSession& item) {
 
 void ForwardedSessions::end_guest(SessionId id) {
     if (std::exchange(slots_[id.slot].ended, true)) return;
-    // The close would carry out a basic.get that waits, and nobody would have its message.
+    // The close would run a waiting basic.get, whose message no client would receive.
     if (SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id)) {
         for (const auto& [number, channel] : guest->channels)
             std::erase_if(channel->deferred, is_get);

@@ -31,13 +31,14 @@ public:
     Result<void> take(RemoteNode& peer, Consume& item);
     Result<void> take(RemoteNode& peer, Attach& item);
     Result<void> take(RemoteNode& peer, PeerDirectReply& item);
-    /// What the turn had for guests.
+    /// Sends the turn's effects for forwarded sessions to their nodes.
     void tell_guests();
-    /// The guest's node is to ask whoever serves the queue next. False where it is of a version that cannot.
+    /// Tells the client's node to retry at the queue's next leader. Returns false if that node's
+    /// version cannot.
     bool tell_not_served(const ChannelState& channel);
-    /// Its node is gone.
+    /// Ends the forwarded sessions of a node whose stream has ended.
     void end_guests(RemoteNode& peer);
-    /// This node is about to be gone.
+    /// Ends all forwarded sessions, because this node is stopping.
     void end_guests();
 
 private:
@@ -51,7 +52,7 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     DirectReplies& replies_;
-    /// Whose shadow each session of the guests' lane is.
+    /// The origin of each forwarded session, by its slot in the lane.
     std::vector<Guest> slots_;
     std::vector<std::uint32_t> free_slots_;
     std::uint32_t last_epoch_ = 0;

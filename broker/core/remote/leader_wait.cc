@@ -11,7 +11,7 @@ namespace lvt::broker {
 
 namespace {
 
-/// Between two looks at those that wait.
+/// The interval between two checks of the waiting channels.
 constexpr Milliseconds kLook{250};
 constexpr Milliseconds kDeletionRetry{50};
 

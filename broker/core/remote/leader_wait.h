@@ -27,29 +27,30 @@ public:
           forwarded_sessions_(forwarded_sessions),
           retries_(retries) {}
 
-    /// The command, which is about the queue, waits. An error where it cannot: there is none, or it has waited for too long.
+    /// Parks a command for the queue. Returns an error if there is no command to park, or if the
+    /// channel has waited too long.
     Done wait(ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command);
     void wait(ChannelState& channel, LaneCommand command);
-    /// True where the publish waits: nobody serves one of its queues.
+    /// Returns true, and parks the publish, if one of its queues has no leader.
     bool wait(ChannelState& channel, const Route& route, Publish& command);
-    /// The same of tx.commit.
+    /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
-    /// True where the connection's end waits: it would take publishes along.
+    /// Returns true, and parks the close, if it would discard publishes that wait for a leader.
     bool wait_with_close(SessionState& session, CloseSession& command);
     /// Returns true, and parks `method`, if the cluster is about to delete `queue` because it is
     /// exclusive or non-durable and its node is down. The method then finds the name free.
     bool wait_for_deletion(
         ChannelState& channel, const QueueEntry& queue, const amqp::Method& method);
 
-    /// Somebody serves what nobody did.
+    /// Resumes the channels that wait for a shard leader.
     void wake();
-    /// The same with the next timer: somebody may do so already.
+    /// Resumes them with the next timer, since the shard may have a leader already.
     void wake_soon() { wakes_ = true; }
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
 private:
-    /// Null: it is gone.
+    /// `queue` is null if it has been deleted.
     bool takes_publishes(const QueueEntry* queue) const;
 
     CoreContext& core_;

@@ -58,7 +58,7 @@ void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
 Result<void> PublishConfirms::take(RemoteNode& peer, PeerPublished& item) {
     if (item.up_to > peer.published)
         return Error{ErrorKind::corrupt, "it answers what was not asked"};
-    // An answer that waited for the disk may be overtaken by a later one that had not to.
+    // An answer that waited for the disk may be overtaken by a later one that did not.
     if (item.up_to <= peer.answered) return {};
     peer.answered = item.up_to;
     while (!peer.unanswered.empty() && peer.unanswered.front().number <= item.up_to) {

@@ -41,7 +41,7 @@ public:
         std::optional<ChannelKey> unconfirmed;
     };
 
-    /// Of the next publish to the shard.
+    /// Returns the number of the next publish to the shard.
     std::uint64_t next_mark(cluster::NodeId shard) { return ++marks_[shard]; }
     /// Does the same for a shard that this node leads, and adds the number to the shard's log.
     /// Requires that the publish is the last message that was added to the commit.
@@ -54,18 +54,19 @@ public:
     void take_back_own(cluster::NodeId shard);
     /// Adds the confirms that keep_own() delays to `counts`, by the incarnations of channels.
     void count_unconfirmed(std::unordered_map<std::uint64_t, std::uint64_t>& counts) const;
-    /// The node, which may go on, does not serve the shard any more.
+    /// Prepares the retry of the publishes that `peer` has not answered. It has lost the shard's
+    /// leadership, but may still be running.
     void take_back(RemoteNode& peer, cluster::NodeId shard);
-    /// Somebody may serve what nobody did, or the time of some is over: these are nacked.
+    /// Retries the publishes whose shard has a leader, and nacks those that have timed out.
     void go_on();
-    /// Others to the shard have to wait: some here come first.
+    /// Returns true if the shard has pending retries, which new publishes must wait for.
     bool holds(cluster::NodeId shard) const { return items_.contains(shard); }
     std::optional<Milliseconds> next_deadline() const;
 
 private:
     struct Waiting {
         Item item;
-        /// Monotonic: it is given up then.
+        /// The monotonic time at which the publish is nacked.
         Milliseconds until{0};
     };
     struct Own {
@@ -86,10 +87,10 @@ private:
     Shards& shards_;
     ForwardedPublishes& forwarded_publishes_;
     PublishConfirms& confirms_;
-    /// In the order of their tickets.
+    /// These publishes are in the order of their tickets.
     Ring<Own> own_;
     std::map<cluster::NodeId, std::uint64_t> marks_;
-    /// By shard.
+    /// The publishes that wait for a leader, by shard.
     std::map<cluster::NodeId, std::deque<Waiting>> items_;
 };
 

@@ -17,7 +17,8 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// What the node says of the slot is about the consumer that is in it. A node that hung may speak of an earlier one, until its consume-ok.
+/// Returns true if the node's items for the slot refer to the current consumer. A node that hung
+/// may refer to an earlier consumer until it sends consume-ok.
 bool is_heard(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
 }
@@ -29,7 +30,7 @@ Shadow* RemoteAnswers::find_shadow(RemoteNode& peer, SessionId id) {
     return shadow && shadow->id == id ? shadow : nullptr;
 }
 
-/// The client's channel; null where it is gone.
+/// Returns the client's channel, or null if it is closed.
 ChannelState* RemoteAnswers::client_of(RemoteNode& peer, SessionId session, ChannelId channel) {
     Shadow* const shadow = find_shadow(peer, session);
     if (!shadow) return nullptr;
@@ -43,10 +44,10 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
     const std::uint64_t bytes = item.message->charge();
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(item.slot) : nullptr;
-    // A node that hung does not know yet that another one serves the queue.
+    // A node that hung does not know yet that the queue has another leader.
     const bool has_moved = consumer && !is_heard(*channel->remote, peer, item.slot);
     if (!channel || has_moved) {
-        // Nobody takes it: its session there may go on to others.
+        // The delivery is dropped. Its credit is returned for the session's other consumers.
         if (!shadow->closing) tell(peer, DeliveriesTaken{shadow->id, bytes});
         return {};
     }
@@ -80,7 +81,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
     return take(peer, item.deliver);
 }
 
-/// Its index there is not the one that the client's lane counts with.
+/// Translates the delivery index of the queue's node into the one that the client's lane uses.
 Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
@@ -123,14 +124,15 @@ void RemoteAnswers::ask_next_leader(ChannelState& channel) {
 }
 
 Result<void> RemoteAnswers::take(RemoteNode& peer, Reply& item) {
-    // The client has had its own answer.
+    // The client has had its reply from this node.
     if (std::holds_alternative<amqp::BasicQosOk>(*item.method)) return {};
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
     RemoteChannel& remote = *channel->remote;
     if (std::holds_alternative<amqp::QueueDeleteOk>(*item.method) &&
         core_.topology.find_entry(remote.asked_queue)) {
-        // It is still on its way to here: the client must not meet it again.
+        // The reply waits until this node has applied the deletion, or the client could still see
+        // the queue.
         remote.when_gone = std::move(item.method);
         awaiting_gone_.push_back(key_of(*channel));
         return {};
@@ -178,7 +180,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
         ack_barriers_.on_shadow_lost(peer, *shadow);
     if (shadow->closing) return {};
     SessionState* const session = sessions_.find(shadow->lane, shadow->client);
-    // It shuts down, else it is the client's own fault.
+    // connection_forced means that the node is stopping. Any other error is the client's fault.
     if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
         session->closing = true;
         core_.effects(session->lane).push_back(SessionFailed{session->id, std::move(item.error)});
@@ -208,8 +210,8 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, SessionClosed& item) {
     return {};
 }
 
-/// Another node has come to serve its queue, or will: the consumer is nowhere until then. False: the queue has gone, or `cancelled_by` serves it
-/// still.
+/// Detaches the consumer until its queue has a new leader. Returns false if the queue is deleted or
+/// not replicated, or if `cancelled_by` still leads it.
 bool RemoteAnswers::goes_on(
     const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by) {
     RemoteConsumer& consumer = *sessions_.find_channel(key)->remote->consumer(slot);
@@ -227,7 +229,7 @@ void RemoteAnswers::leave_server(RemoteNode& before) {
         const auto place = core_.topology.shards().find(home);
         return place == core_.topology.shards().end() || place->second.server == before.id;
     };
-    // Channels go on meanwhile, and may add shadows.
+    // Channels resume during the loop, and may add session stubs.
     for (std::size_t slot = 0; slot < before.shadows.size(); ++slot) {
         Shadow* const shadow = before.shadows[slot].get();
         if (shadow && std::ranges::none_of(shadow->homes, is_served_there))
@@ -292,7 +294,7 @@ void RemoteAnswers::lose_shadow(RemoteNode& peer, Shadow& shadow) {
         confirms_.answered(wait, false);
 }
 
-/// As RabbitMQ, whose clients learn that a node of their queues is down.
+/// Cancels consumers as RabbitMQ does when the node of their queue is down.
 void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
     ChannelState* const channel = sessions_.find_channel(key);
     if (!channel) return;
@@ -306,14 +308,15 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
     for (ConsumerSlot slot = 0; slot < remote.consumers.size(); ++slot) {
         if (remote.consumers[slot].peer != &peer) continue;
         const bool is_asked = remote.asks_to_consume(&peer, slot);
-        // Also where the node still serves the queue: one that stops ends its guests before it hands over.
+        // This also applies if the node still leads: a stopping node ends its forwarded sessions
+        // before the handover.
         if (!is_asked && goes_on(key, slot)) continue;
-        // What it has in hand may still be acknowledged.
+        // The consumer's deliveries may still be acknowledged.
         remote.consumers[slot].peer = nullptr;
         if (remote.consumers[slot].cancel() && !is_asked)
             out.push_back(ConsumerCancelled{key.session, key.channel, slot});
     }
-    // The queue is gone there, so it will be here.
+    // With `when_gone` set, the queue is deleted there, and the deletion will arrive here too.
     if (remote.asked != &peer || remote.when_gone) return;
     if (remote.if_lost) return answer_asked(*channel, std::move(remote.if_lost));
     if (remote.again && !channel->session->closing) return ask_next_leader(*channel);

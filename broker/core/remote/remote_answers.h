@@ -33,18 +33,19 @@ public:
     Result<void> take(RemoteNode& peer, ShardGot& item);
     Result<void> take(RemoteNode& peer, NotLeader& item);
     Result<void> take(RemoteNode& peer, Reply& item);
-    /// Queues that were deleted elsewhere may be gone here by now.
+    /// Sends queue.delete-ok for the queues whose deletion this node has applied by now.
     void answer_gone();
     Result<void> take(RemoteNode& peer, ChannelFailed& item);
     Result<void> take(RemoteNode& peer, SessionFailed& item);
     Result<void> take(RemoteNode& peer, ChannelClosed& item);
     Result<void> take(RemoteNode& peer, SessionClosed& item);
-    /// The node serves the shard no more: consumers go on at the next one.
+    /// Detaches the shard's consumers from its former leader, so that they attach to the next one.
     void detach_consumers(cluster::NodeId shard, const RemoteNode& before);
-    /// Another node has taken over without its word, so it may hang. Clients that want nothing else of it do not wait for its answers.
+    /// Abandons the session stubs that have no queue left at a former leader. It was replaced
+    /// without resigning and may hang, so clients must not wait for its replies.
     void leave_server(RemoteNode& before);
     Result<void> take(RemoteNode& peer, ConsumerCancelled& item);
-    /// The stream to the node has ended.
+    /// Drops all session stubs at a node whose stream has ended.
     void lose_shadows(RemoteNode& peer);
 
 private:
@@ -56,7 +57,7 @@ private:
     void abandon(RemoteNode& peer, Shadow& shadow);
     bool goes_on(
         const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by = nullptr);
-    /// It answers nothing any more.
+    /// Releases all that waits for a session stub that will not reply any more.
     void lose_shadow(RemoteNode& peer, Shadow& shadow);
     void lose_place(RemoteNode& peer, const ChannelKey& key);
 
@@ -67,7 +68,7 @@ private:
     LeaderWait& leader_wait_;
     AckBarriers& ack_barriers_;
     ConsumerFailover& consumer_failover_;
-    /// Channels that deleted a queue elsewhere which is still known here.
+    /// The channels that have deleted a remote queue which this node's topology still has.
     std::vector<ChannelKey> awaiting_gone_;
 };
 

@@ -124,7 +124,7 @@ void RemoteMover::settle_move(const RemoteMove& move) {
         std::ranges::copy(move.queues, std::back_inserter(original.death->arrived));
     if (--original.awaited > 0) return;
     Queue* const queue = core_.topology.find_queue(original.queue);
-    // A queue that was made anew meanwhile has the message again, or another one in its place.
+    // A queue that was rebuilt meanwhile has the message again, or another one with its seq.
     if (!queue || original.began.value() < queue->served_since) return;
     if (queue->delayed) {
         queue->delayed->end_transit(*original.message);
@@ -139,7 +139,7 @@ void RemoteMover::settle_move(const RemoteMove& move) {
 }
 
 void RemoteMover::finish_move(RemoteMove& move) {
-    // What has to arrive has its time for another try.
+    // An at-least-once dead letter is retried by its own timer.
     const bool waits = move.original && move.original->death;
     if (!move.refused || waits || move.unserved.empty()) return settle_move(move);
     move.queues = std::exchange(move.unserved, {});

@@ -29,13 +29,15 @@ public:
     bool move(
         RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) override;
     void send_moves(RemoteNode& peer);
-    /// Another node serves the shard, or none does. Whom it was told before refuses it perhaps for that alone.
+    /// Redirects the shard's moves after its leader has changed. The previous leader may reject a
+    /// pending move only because it has lost the shard.
     void forward_moves(cluster::NodeId shard);
-    /// To where its queues are served by now. For those that cannot be reached it waits.
+    /// Sends the move to the current nodes of its queues. It waits for those that are unreachable.
     void forward_move(RemoteMove move);
-    /// A queue without room has refused it for good. Where another node may serve the queue by now, that one is asked.
+    /// Handles the answer to a move. A rejection by a full queue is final. If the queue's leader
+    /// has changed meanwhile, the move is retried there.
     void finish_move(RemoteMove& move);
-    /// Waiter::MovedHere.
+    /// Handles Waiter::MovedHere.
     void on_moved_here(Ticket ticket);
     /// Returns the originals whose copies have not arrived yet. They return to their queues if the
     /// broker stops now.
@@ -51,7 +53,7 @@ private:
     Peers& peers_;
     DeadLetters& dead_letters_;
     ForwardedPublishes& forwarded_publishes_;
-    /// To queues of this node, and not agreed on yet.
+    /// The moves to queues of this node that are not committed yet.
     std::deque<RemoteMove> moved_here_;
 };
 

@@ -101,9 +101,10 @@ bool RemotePublishes::publish(
 void RemotePublishes::add_elsewhere(Parts& parts, const QueueEntry& queue) {
     RemoteNode* const peer = peers_.reachable_home(queue);
     const bool stores = queue.persistent && parts.message->persistent();
-    // What was published before comes first.
+    // The publish must not overtake earlier ones that wait for a retry.
     if (!peer || (queue.replicated && retries_.holds(queue.home))) {
-        // Nothing that is confirmed is missing anywhere when its node is back.
+        // The publish is nacked, so that the queue lacks no confirmed message when its node
+        // returns.
         parts.refused |= queue.persistent;
         (queue.replicated ? parts.misses_leader : parts.misses_home) |= stores;
         return;
@@ -166,7 +167,8 @@ void RemotePublishes::return_unreached(
             channel.session->id, channel.id, ReplyCode::no_route, as_seen(core_.pool, message)});
 }
 
-/// When all parts of the publish are answered, and what this node stores of it is durable.
+/// Returns a wait that confirms the publish when all parts are answered and the local part is
+/// durable.
 RemoteWaitPtr RemotePublishes::confirm_when_all(
     const ChannelState& channel, std::uint64_t seqno, bool stored) {
     auto wait = std::make_shared<RemoteWait>();
@@ -178,7 +180,7 @@ RemoteWaitPtr RemotePublishes::confirm_when_all(
     return wait;
 }
 
-/// With the answer to the last publish to that node.
+/// Confirms the publish when the node answers the last publish that was sent to it.
 void RemotePublishes::confirm_across(
     const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer) const {
     const ChannelKey key = key_of(channel);

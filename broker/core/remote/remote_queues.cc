@@ -41,12 +41,12 @@ Shadow& RemoteQueues::open_shadow(SessionState& session, RemoteNode& peer) {
 
 RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntry& queue) {
     RemoteNode* const peer = peers_.reachable_home(queue);
-    // Another node's client is told so there.
+    // A forwarded session is never forwarded again. The client's own node handles that case.
     if (!peer || sessions_.is_guest(*channel.session)) return nullptr;
     Shadow& shadow = open_shadow(*channel.session, *peer);
     shadow.homes.insert(queue.home);
     if (RemoteChannel::Place* const there = remote_of(channel).place(peer)) return there;
-    // The client's number, as listings show it, or another: one that is about to end may still be spoken of.
+    // The stub uses the client's channel number, which listings show, unless a closing stub has it.
     if (shadow.channels.size() == std::numeric_limits<std::uint16_t>::max()) return nullptr;
     ChannelId id = channel.id;
     while (id.value() == 0 || shadow.channels.contains(id)) id = ChannelId(++shadow.last_channel);
@@ -69,7 +69,7 @@ void RemoteQueues::tell_method(const RemoteChannel::Place& place, amqp::Method m
             place.shadow->id, place.channel, std::make_unique<amqp::Method>(std::move(method))});
 }
 
-/// The channel does nothing else until the answer has come.
+/// Pauses the channel until the reply has arrived.
 template <class M>
 void RemoteQueues::await_answer(
     ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent) {
@@ -155,7 +155,7 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
     if (consumers.size() <= command.slot) consumers.resize(command.slot + 1);
     RemoteConsumer& consumer = consumers[command.slot] = {};
     consumer.peer = place->peer;
-    // It may come to be replicated.
+    // A durable queue may become replicated later.
     if (queue.persistent) {
         consumer.again = std::make_unique<amqp::BasicConsume>(*command.method);
         consumer.queue = queue.uid;
@@ -168,7 +168,8 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
     return {};
 }
 
-/// As the node counts them that the consumer is at: what came from others before is none of its.
+/// Translates a delivery index into that of the consumer's current node, which does not count the
+/// deliveries of earlier nodes.
 DeliveryIndex RemoteQueues::index_there(
     const RemoteChannel& remote, ConsumerSlot slot, DeliveryIndex index) {
     const DeliveryIndex first = slot < remote.consumers.size() ? remote.consumers[slot].first : 0;
@@ -205,7 +206,7 @@ void RemoteQueues::release_from(ChannelState& channel, ConsumerSlot slot, Delive
     detached_.give_back(channel, slot, rest, DetachedAction::release);
 }
 
-/// For the next node to serve a replicated queue.
+/// Records the settlement for the next leader of a replicated queue.
 void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
     const DeliveryIndex end = command.first + command.count;
     if (command.outcome == Outcome::requeue) {
@@ -259,7 +260,7 @@ bool RemoteQueues::settle(ChannelState& channel, const Settle& command) {
         there.first = index_there(remote, command.slot, command.first);
         there.count = index_there(remote, command.slot, end) - there.first;
         forward_settle(channel, remote.place(consumer->peer), consumer->queue, there);
-        // If its queue has no leader, the next one is told.
+        // If the queue has no leader, the settlement is sent to the next one.
         return consumer->peer || consumer->again;
     }
     for (auto at = remote.gets.lower_bound(command.first);
@@ -337,7 +338,7 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
     RemoteChannel& remote = *channel.remote;
     remote.gets.clear();
     remote.asked = nullptr;
-    // Those on their way to another node do not go on there.
+    // Consumers that wait for a new leader must not attach to it.
     for (RemoteConsumer& consumer : remote.consumers) consumer.cancel();
     const std::size_t slots = std::max(remote.consumers.size(), channel.consumers.size());
     for (ConsumerSlot slot = 0; slot == 0 || slot < slots; ++slot) release_from(channel, slot, 0);

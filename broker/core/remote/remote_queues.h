@@ -27,7 +27,7 @@ public:
           detached_(detached),
           ack_barriers_(ack_barriers) {}
 
-    // `silent`: the client wants no answer.
+    // In these functions, `silent` means that the client wants no reply.
     Done declare(ChannelState& channel, const QueueEntry& queue, bool silent);
     Done purge(ChannelState& channel, const QueueEntry& queue, bool silent);
     Done remove(ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method);
@@ -39,22 +39,24 @@ public:
     /// Opens the channel's stub at the queue's node. Returns null if that node is unreachable.
     RemoteChannel::Place* reach(ChannelState& channel, const QueueEntry& queue);
 
-    // These need channel.remote, or session.remote.
+    // The following functions require channel.remote or session.remote.
 
-    /// False where it does not consume elsewhere.
+    /// Returns false if the consumer is not at another node.
     bool cancel(ChannelState& channel, Cancel& command);
-    /// What a consumer here in a slot that was one elsewhere has to forget.
+    /// Clears the remote state of a slot that a local consumer is about to use.
     static void consumes_here(ChannelState& channel, ConsumerSlot slot);
-    /// True where all of it is done with. What basic.get brought may be from here and from elsewhere.
+    /// Returns true if nothing is left to settle locally. Deliveries of basic.get may be a mix of
+    /// local and remote ones.
     bool settle(ChannelState& channel, const Settle& command);
-    /// In a transaction what it is to settle stays where it is, so ranges go back one by one.
+    /// In a transaction, the messages that it settles are left out, so ranges are requeued one by
+    /// one.
     void recover(ChannelState& channel, const Recover& command);
     void qos(ChannelState& channel, const amqp::BasicQos& method);
-    /// What its client has taken is credit again where it came from.
+    /// Returns the credit for bytes that the client has received to the nodes that sent them.
     void grant(SessionState& session, std::uint64_t bytes);
-    /// The channel ends here, so it does elsewhere.
+    /// Closes the channel's stubs at other nodes.
     void close(ChannelState& channel, const std::vector<SlotProgress>& progress);
-    /// True where other nodes have to answer first: then `then` happens when they have.
+    /// Returns true if other nodes must reply first. `then` runs when they have.
     bool ends_elsewhere(ChannelState& channel, Waiter then);
     bool ends_elsewhere(SessionState& session, Ticket ticket);
 
@@ -64,15 +66,15 @@ private:
     template <class M>
     void await_answer(
         ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent);
-    /// Its shadow at the queue's home carries it out. `silent`: the client wants no answer.
+    /// Runs the method in the session stub at the queue's node. `silent` suppresses the reply.
     template <class M>
     Done ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent);
     void note_settled(ChannelState& channel, const Settle& command);
-    /// Forwards `command` to the shadow at `place`, which is null if its node is lost.
+    /// Forwards `command` to the session stub at `place`, which is null if its node is lost.
     void forward_settle(
         ChannelState& channel, const RemoteChannel::Place* place, storage::QueueUid uid,
         Settle command);
-    /// Gives back all deliveries of the slot from `first` on, which the client will never settle.
+    /// Releases all deliveries of the slot from `first` on, which the client will never settle.
     void release_from(ChannelState& channel, ConsumerSlot slot, DeliveryIndex first);
     static DeliveryIndex index_there(
         const RemoteChannel& remote, ConsumerSlot slot, DeliveryIndex index);

@@ -17,20 +17,23 @@ namespace lvt::broker {
 
 class CommittedEntries {
 public:
-    /// Of an entry of the log; it must be there until write().
+    /// Returns the payload of a log entry. The entry must stay in the log until write().
     using PayloadOf = std::function<ByteView(cluster::LogIndex)>;
 
-    /// `said`: by its payload. `has_pieces`: of contents whose message may come later.
+    /// `changes` is the decoded payload. `has_pieces` says that the payload has pieces of a large
+    /// message, whose own record may come in a later entry.
     void add(
         cluster::LogIndex index, cluster::Term term, std::vector<QueueLogEntry> said,
         bool has_pieces, Milliseconds now);
-    /// Since when the oldest one waits.
+    /// Returns the time at which the oldest waiting entry was added.
     std::optional<Milliseconds> oldest() const;
-    /// Those that came until then go into the next commit. Answers the last of them that does not stand amid the pieces of a message; 0: there is
-    /// none. Only there may a log be cut, or a member go on from a copy: a copy has no pieces without their message.
+    /// Adds the entries that arrived up to `came_until` to the next commit. Returns the last of
+    /// them that is not between the pieces of a message, or 0 if there is none. Only there may a
+    /// log be cut or a member resume from a copy, because a copy has no pieces without their
+    /// message.
     cluster::LogIndex write(
         Milliseconds came_until, const PayloadOf& payload_of, CommitBuilder& commits);
-    /// Somebody else will have to say it again.
+    /// Drops the waiting entries, when a copy from another member replaces them.
     void clear() { *this = {}; }
 
 private:
@@ -42,12 +45,12 @@ private:
         Milliseconds came{0};
     };
 
-    /// Of each entry: all of its messages are settled by what comes behind them. What comes before is about others, which had the same places
-    /// in their queue and were never agreed on.
+    /// Returns for each entry whether later entries settle all of its messages. Earlier entries do
+    /// not count: they refer to other messages, which had the same seqs and were never committed.
     std::vector<bool> settled() const;
 
     std::deque<Entry> entries_;
-    /// Pieces of this term wait for their message. The leader of a later one will not bring it.
+    /// The term whose pieces still wait for their message. A later term's leader will not send it.
     std::optional<cluster::Term> amid_in_;
 };
 

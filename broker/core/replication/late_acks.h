@@ -19,7 +19,8 @@ public:
     LateAcks(CoreContext& core, Sessions& sessions, Settlement& settlement)
         : core_(core), sessions_(sessions), settlement_(settlement) {}
 
-    /// Most are settled already. False where one stays: it is in a page, or on its way to another queue.
+    /// Settles acknowledged messages, most of which are settled already. Returns false if one
+    /// remains because it is in a page or on its way to another queue.
     bool settle(const std::vector<storage::TargetRun>& acked);
     /// Dead-letters or drops rejected messages. Returns those that must be read from the store
     /// first.
@@ -33,9 +34,9 @@ private:
     void for_each_live(const std::vector<storage::TargetRun>& runs, Visit&& visit);
     /// Takes the message out of the queue's memory, if it is ready or held there.
     std::optional<QueuedMessage> take_resident(Queue& queue, storage::Seq seq);
-    /// False where the queue does not have it.
+    /// Returns false if the queue does not have the message.
     bool settle_in_queue(Queue& queue, storage::Seq seq);
-    /// Those that other clients have got since; they are taken out of `messages`.
+    /// Settles the messages that have been delivered again, and removes them from `messages`.
     void settle_in_hand(Messages& messages, Outcome outcome);
 
     CoreContext& core_;

@@ -11,16 +11,16 @@ using cluster::NodeId;
 
 namespace {
 
-/// A change of definitions has a limit.
+/// The most queues per batch, because a change of definitions has a size limit.
 constexpr std::size_t kQueuesAtOnce = 1000;
 
-/// Exclusive, transient and auto-delete queues are not for several nodes.
+/// Exclusive, transient and auto-delete queues are never replicated.
 template <class Queue>
 bool is_lasting(const Queue& queue) {
     return queue.durable && !queue.exclusive && !queue.auto_delete;
 }
 
-/// Shards that one node founded alone and serves, by that node.
+/// Maps each node to the shard that it leads as the only member.
 std::map<NodeId, NodeId> open_shards(const Topology& topology) {
     std::map<NodeId, NodeId> out;
     for (const auto& [id, place] : topology.shards()) {

@@ -12,27 +12,29 @@
 
 namespace lvt::broker {
 
-/// Whether three nodes are to keep a queue that is declared so.
+/// Returns true if a queue with this declaration is to be replicated.
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue);
 
 /// Returns true if one node has the queue, and it is due to become replicated.
 bool is_to_move(Replicate which, const QueueEntry& queue);
 
 struct QueueMigration {
-    /// Commands that have queues move into shards that their nodes serve alone; some at a time.
+    /// One batch of commands that migrate queues into the single-member shards of their nodes.
     std::vector<MetadataCommand> moves;
-    /// Nodes that have more of them than that, or no such shard: theirs does not grow yet.
+    /// The nodes that have queues beyond this batch, or no such shard. Their shards must not grow
+    /// yet.
     std::set<cluster::NodeId> alone;
 };
 QueueMigration move_in(const Topology& topology, Replicate which);
 
-/// The command has a queue move into a shard that has grown since it was proposed. The shard's other nodes would never hear of the queue's messages.
+/// Returns true if the command migrates a queue into a shard that has grown since the proposal. The
+/// shard's other members would never receive the queue's messages.
 bool comes_too_late(const Topology& topology, const MetadataCommand& command);
 
-/// The same, asked for again and again: looks at the queues only when something has changed.
+/// Caches the migration plan, and scans the queues only when their placement or `which` changes.
 class MigrationWatch {
 public:
-    /// Until the next call.
+    /// The result is valid until the next call.
     const QueueMigration& look(const Topology& topology, Replicate which);
 
 private:

@@ -12,7 +12,7 @@ using storage::Seq;
 
 namespace {
 
-/// Of one answer, about.
+/// The approximate size of one reply.
 constexpr std::size_t kAnswerBytes = 1024 * 1024;
 
 }  // namespace
@@ -85,7 +85,7 @@ Result<void> ShardCatchUp::ask_next(NodeId shard, Copy& copy, RemoteNode& server
 }
 
 void ShardCatchUp::take(RemoteNode& member, const PeerAsksShard& item) {
-    // It begins anew, and would take answers to earlier questions for those to the next ones.
+    // The member starts over, and would mistake replies to its earlier requests for new ones.
     std::erase_if(states_, [&](const auto& one) {
         return one.first.member == &member && one.second.shard == item.shard;
     });
@@ -133,7 +133,7 @@ bool ShardCatchUp::go_on(Read& read) {
     if (read.begun) return false;
     if (!read.asker.is_there()) return true;
     const PeerAsksMessages& asked = read.asked;
-    // Batches of a queue come in the order in which they were asked for.
+    // The batches of a queue arrive in the order in which they were requested.
     const Queue* const queue = core_.topology.find_queue(asked.queue);
     if (queue && queue->reading) return false;
     read.begun = true;
@@ -153,8 +153,8 @@ bool ShardCatchUp::on_read(const LoadedBatch& batch) {
     return true;
 }
 
-/// An answer without the unreadable messages would settle them at the asker. The asker gets none,
-/// and asks again when this node has handed the shard over.
+/// A reply without the unreadable messages would settle them at the requester. So it gets no reply,
+/// and retries when this node has handed the shard over.
 bool ShardCatchUp::is_damaged(const LoadedBatch& batch) {
     const QueueEntry* const queue = core_.topology.find_entry(batch.queue);
     if (!queue || !queue->record()) return false;
@@ -164,9 +164,9 @@ bool ShardCatchUp::is_damaged(const LoadedBatch& batch) {
     return true;
 }
 
-/// Counts that have changed since are in the state.
+/// Delivery counts that have changed since a message was stored are part of the shard's state.
 void ShardCatchUp::answer(const Read& read, const LoadedBatch& batch) {
-    // Null: it was deleted meanwhile.
+    // The record is null if the queue was deleted meanwhile.
     const QueueRecord* const record = core_.topology.find_record(batch.queue);
     storage::RecordWriter out;
     for (const LoadedBatch::Stored& stored : batch.messages) {

@@ -21,47 +21,47 @@ public:
     ShardCatchUp(CoreContext& core, Shards& shards, QueueLogReader& reader)
         : core_(core), shards_(shards), reader_(reader) {}
 
-    // A member that is behind.
+    // These functions run at the lagging replica.
 
-    /// Asks the node, unless it has been asked or another one has answered.
+    /// Requests the shard's state, unless the node has been asked already or another has replied.
     void begin(cluster::NodeId shard, RemoteNode& server);
-    /// The state can answer a question of this node.
+    /// Returns true if the state is a valid reply to a request of this node.
     bool awaits(const PeerShardState& item) const;
-    /// Where it awaits().
+    /// Requires awaits(item).
     Result<void> take(RemoteNode& server, PeerShardState& item);
     Result<void> take(RemoteNode& server, const PeerMessages& item);
-    /// Another node serves the shard, or none does.
+    /// Abandons the copy, because the shard's leader has changed.
     void end(cluster::NodeId shard) { copies_.erase(shard); }
-    /// The stream to the node has ended.
+    /// Abandons the copies from a node whose stream has ended.
     void lose(const RemoteNode& node) {
         std::erase_if(copies_, [&](const auto& one) { return one.second.asked.contains(node.id); });
     }
 
-    // The node that is asked.
+    // These functions run at the node that is copied from.
 
     void take(RemoteNode& member, const PeerAsksShard& item);
     void take(RemoteNode& member, const PeerAsksMessages& item);
-    /// False: the store was asked by somebody else.
+    /// Returns false if another component requested the batch.
     bool on_read(const LoadedBatch& batch);
-    /// At the end of a turn.
+    /// Continues with the pending requests. It is called at the end of a turn.
     void go_on();
 
 private:
     struct Copy {
-        /// Once the state has come: its sender alone.
+        /// The nodes that were asked. Once the state has arrived, only its sender remains.
         std::set<cluster::NodeId> asked;
-        /// Of the log, as first asked for. An older state answers another question (ShardLeftovers).
+        /// The log index of the first request. An older state is a reply to ShardLeftovers.
         std::uint64_t index = 0;
-        /// Nothing: the state has not come.
+        /// This is empty until the state has arrived.
         std::optional<PeerShardState> state;
-        /// What is missing.
+        /// The ranges of messages that are still missing.
         std::deque<PeerAsksMessages> wanted;
     };
-    /// Where an answer goes: a member, and its stream.
+    /// The member and the stream that a reply goes to.
     struct Asker {
         RemoteNode* member = nullptr;
         std::uint64_t stream = 0;
-        /// What was written before it asked is to be in the records.
+        /// The reply waits for this commit, so that the records have all that preceded the request.
         Ticket ticket;
 
         bool is_there() const { return member->up && member->stream == stream; }
@@ -69,13 +69,13 @@ private:
     struct Read {
         Asker asker;
         PeerAsksMessages asked;
-        /// The store has been asked.
+        /// The read request has been sent to the store.
         bool begun = false;
     };
 
     Result<void> keep(ByteView payload);
     Result<void> ask_next(cluster::NodeId shard, Copy& copy, RemoteNode& server);
-    /// True: there is nothing more to do for it.
+    /// Returns true if the request is finished.
     bool go_on(const Asker& asker, const PeerAsksShard& asked);
     bool go_on(Read& read);
     bool is_damaged(const LoadedBatch& batch);

@@ -1,8 +1,9 @@
 // How a member that cannot apply a shard's log takes part in the shard's Raft group.
 //
-// A member that is still copying the queues votes by its log. It is also a candidate of last resort: its log may be the longest of the
-// remaining majority, so that no other member can win. As the leader it serves nothing. It commits
-// its log, which gives the others complete records, and then hands the leadership over.
+// A member that is still copying the queues votes by its log. It is also a candidate of last
+// resort: its log may be the longest of the remaining majority, so that no other member can win. As
+// the leader it runs no queues. It commits its log, which gives the others complete records, and
+// then hands the leadership over.
 #include "broker/core/replication/shards.h"
 
 #include <limits>
@@ -13,7 +14,7 @@ namespace {
 
 /// The limit of the log that grows while the member copies the queues.
 constexpr std::size_t kBytesWhileBehind = 64 * 1024 * 1024;
-/// The member stands for election this much later than members that could serve at once.
+/// The member stands for election this much later than members that could run the queues at once.
 constexpr std::uint64_t kCandidacyDelayMs = 1500;
 
 }  // namespace
@@ -28,8 +29,8 @@ bool Shards::admits_while_behind(Shard& shard, const cluster::Message& message) 
     if (shard.is_standby(core_.node.id)) return false;
     const bool grows_log = std::holds_alternative<cluster::AppendEntries>(message.body) ||
                            std::holds_alternative<cluster::InstallSnapshot>(message.body);
-    // The leader sends dropped entries again. A leader that does not serve yet adds no messages,
-    // and may need this member to commit its first entry.
+    // The leader sends dropped entries again. A leader that does not run the queues yet adds no
+    // messages, and may need this member to commit its first entry.
     const bool is_served = core_.topology.shards().at(shard.id).server != cluster::NodeId{};
     return !grows_log || !is_served || shard.group.log().bytes() <= kBytesWhileBehind;
 }

@@ -46,7 +46,7 @@ bool TakenPublishes::take(cluster::NodeId node, AppliedLog::Mark mark, std::uint
     AppliedLog::Mark& known = taken_[node];
     if (known.starts == mark.starts && mark.number <= known.number) return false;
     known = mark;
-    // The one before was transient or refused: no entry will have it.
+    // The previous publish was transient or rejected, so no entry will contain it.
     if (!unwritten_.empty() && unwritten_.back().position == position) unwritten_.pop_back();
     unwritten_.push_back({node, mark, position});
     return true;

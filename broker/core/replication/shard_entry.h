@@ -1,8 +1,10 @@
-// An entry of a shard's log: what a commit would say of its queues, and which publishes are in them by then.
+// The format of an entry in a shard's log. The entry holds the changes of the shard's queues, and
+// marks that say which publishes the queues include by then.
 //
-//   payload of a commit | { u64 node, u64 its start, u64 number of its last publish here } * | u32 how many | u64 index
+//   commit payload | { u64 node, u64 start number, u64 last publish } * | u32 count | u64 index
 //
-// `index` is that of the metadata group's log that the queues need. A snapshot's state has the marks alone.
+// `index` is the position in the metadata group's log that the queues require. The state of a
+// snapshot holds only the marks.
 #pragma once
 
 #include "broker/core/topology/topology.h"
@@ -13,7 +15,7 @@
 
 namespace lvt::broker {
 
-/// By node: up to which number its publishes are in the shard's queues, and in which of its processes.
+/// For each node, the number of its last publish in the shard's queues, and its start number.
 using PublishMarks = std::map<cluster::NodeId, AppliedLog::Mark>;
 
 void append_marks(Bytes& to, const PublishMarks& marks);
@@ -21,7 +23,7 @@ void read_marks(ByteView bytes, PublishMarks& marks);
 
 Bytes make_shard_entry(Bytes payload, const PublishMarks& marks, std::uint64_t index);
 
-/// Its parts, for as long as the octets live.
+/// The parts of an entry. They are views into `data`, which must outlive them.
 struct ShardEntry {
     explicit ShardEntry(ByteView data);
 
@@ -30,15 +32,17 @@ struct ShardEntry {
     std::uint64_t index = 0;
 };
 
-/// The publishes that the node which serves a shard has taken. A commit may need several entries, of which only the first ones may be agreed on:
-/// each has the marks of what is whole in it and before it.
+/// The publishes that a shard's leader has accepted. A commit may need several entries, of which
+/// Raft may commit only the first few. So each entry has the marks of the publishes that are
+/// complete in it or before it.
 class TakenPublishes {
 public:
     explicit TakenPublishes(const PublishMarks& agreed = {}) : taken_(agreed), written_(agreed) {}
 
-    /// False where it was taken before. `position`: how many messages were added to commits before it.
+    /// Returns false for a duplicate. `position` is the number of messages that were added to
+    /// commits before this publish.
     bool take(cluster::NodeId node, AppliedLog::Mark mark, std::uint64_t position);
-    /// Of those before this position.
+    /// Returns the marks of the publishes before `position`.
     const PublishMarks& marks_before(std::uint64_t position);
 
 private:

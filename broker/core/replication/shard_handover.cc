@@ -1,4 +1,4 @@
-// How a node has another one serve a shard.
+// How a node transfers the leadership of a shard to another member.
 #include "broker/core/replication/shards.h"
 
 #include <limits>
@@ -9,12 +9,12 @@ using cluster::NodeId;
 
 namespace {
 
-/// A group gives up a handover after an election timeout.
+/// A Raft group abandons a handover after an election timeout.
 constexpr Milliseconds kHandoverTime{600};
 constexpr Milliseconds kHandoverInterval{2000};
-/// Of a queue with more, all messages count as handed out.
+/// If a queue has more runs of delivered messages than this, all its messages count as delivered.
 constexpr std::size_t kHandedOutRunsMax = 50'000;
-/// Of one entry, about.
+/// The approximate size of one entry with such runs.
 constexpr std::size_t kHandedOutBytes = 1024 * 1024;
 
 }  // namespace
@@ -46,13 +46,14 @@ void Shards::stop_serving(Shard& shard) {
     shard.opens.reset();
     if (shard.serves) {
         listener_.on_handover();
-        // Nobody would tell the next node what clients here have published without confirms.
+        // The pending changes go into the log, so that the next leader has what local clients have
+        // published without confirms.
         submit();
         submit(shard, std::numeric_limits<std::size_t>::max());
         tell_handed_out(shard);
         lose(shard);
     }
-    // Meanwhile nothing can be added to the log.
+    // Nothing can be added to the log during the handover.
     shard.hands_over_until = core_.now.monotonic + kHandoverTime;
     shard.next_handover = core_.now.monotonic + kHandoverInterval;
 }
@@ -72,7 +73,7 @@ bool Shards::hand_over(NodeId id, NodeId to) {
     const auto found = shards_.find(id);
     if (found == shards_.end() || to == core_.node.id) return false;
     Shard& shard = *found->second;
-    // A leader whose disk hangs may never come to serve the shard.
+    // A leader whose disk hangs may never open the shard, so only its Raft state counts here.
     if (shard.group.state() != cluster::GroupState::leader) return false;
     const ShardPlace::Member* const heir = core_.topology.shards().at(id).find(to);
     if (!heir || heir->part != ShardPart::keeps || !heir->online) return false;

@@ -9,7 +9,7 @@ using cluster::NodeId;
 
 namespace {
 
-/// What the entry says to be settled.
+/// Returns the runs that the entry settles.
 std::vector<storage::SeqRun> settled_by(const QueueLogEntry& said) {
     if (const auto* const settled = std::get_if<storage::SettledEntry>(&said)) return settled->runs;
     const auto* const floor = std::get_if<storage::FloorEntry>(&said);
@@ -37,7 +37,7 @@ void ShardLeftovers::on_timer() {
             with_messages.insert(queue.home);
     });
     for (const NodeId shard : with_messages) {
-        // The server would take the question for the start of another copy.
+        // The leader would mistake the request for the start of another copy.
         if (shards_.is_behind(shard)) continue;
         if (RemoteNode* const server = peers_.reachable(shards.at(shard).server))
             tell(*server, PeerAsksShard{shard, core_.commits.recorded(shard)});
@@ -52,7 +52,8 @@ Result<void> ShardLeftovers::take(const PeerShardState& state) {
     for (const QueueLogEntry& one : *said) {
         const QueueEntry* const queue = core_.topology.find_entry(queue_of(one));
         if (!queue || queue->home != state.shard || !queue->replica) continue;
-        // Later messages are not here. Its record must not pass them: a copy begins where the record ends.
+        // This node lacks later messages. The record must not advance past them, because a copy
+        // begins where the record ends.
         const storage::Seq end = queue->replica->next_seq();
         storage::SettledEntry settled{queue->uid, {}};
         for (const storage::SeqRun& run : settled_by(one)) {

@@ -13,7 +13,7 @@ class ShardLeftovers {
 public:
     static constexpr Milliseconds kInterval{10'000};
 
-    /// All must outlive it.
+    /// All arguments must outlive this object.
     ShardLeftovers(CoreContext& core, Peers& peers, const Shards& shards)
         : core_(core), peers_(peers), shards_(shards) {}
 
@@ -22,7 +22,7 @@ public:
     std::optional<Milliseconds> next_deadline() const {
         return core_.topology.shards().empty() ? std::nullopt : std::optional(next_look_);
     }
-    /// Of a shard that this node has left. `corrupt` where the state makes no sense.
+    /// Requires that this node has left the shard. Returns `corrupt` if the state is invalid.
     Result<void> take(const PeerShardState& state);
 
 private:

@@ -17,7 +17,8 @@ bool others_there(const ShardPlace& place, cluster::NodeId self) {
     });
 }
 
-/// True: somebody is on the way into the group. What is refused is tried again.
+/// Adds and promotes new members. Returns true while one is joining. A step that the group rejects
+/// is retried by the next call.
 bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
     bool comes = false;
     for (const ShardPlace::Member& member : place.members) {
@@ -35,7 +36,7 @@ bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
         else if (state != CatchUp::running)
             (void)group.catch_up(now_ms, member.id);
         else if (group.commit_index() == group.log().last())
-            // It answers to entries, and there may be none.
+            // The new member reports progress only in reply to entries, and there may be none.
             (void)group.submit_barrier(now_ms);
     }
     return comes;
@@ -55,9 +56,10 @@ void log_rolled_back(LogSink& log, cluster::NodeId shard, const cluster::GroupOu
 
 ShardStep step_towards(
     const ShardPlace& place, cluster::NodeId self, RaftGroup& group, std::uint64_t now_ms) {
-    // Who is gone first: it can only be missed. Who is there helps until the next one has everything.
+    // Unreachable members are removed first, because they only weaken the majority. Reachable ones
+    // stay until their successor has caught up.
     for (const ShardPlace::Member& member : place.members) {
-        // It was to come back, and somebody still told of its leaving.
+        // The member was about to rejoin when a late report marked it as having left.
         if (member.part == ShardPart::left && group.configuration().role_of(member.id))
             (void)group.remove(now_ms, member.id);
         if (member.part != ShardPart::leaves) continue;

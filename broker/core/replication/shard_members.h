@@ -8,13 +8,13 @@
 namespace lvt::broker {
 
 struct ShardStep {
-    /// Not 0: this node is out of the group for good.
+    /// If not 0, this node has been removed from the group permanently.
     cluster::NodeId left;
-    /// The leader is to leave: another node has to lead first.
+    /// The leader is to leave, so it must transfer its leadership first.
     bool hands_over = false;
 };
 
-/// To be called now and then, at the node that leads.
+/// Takes the next step. The leader calls it periodically.
 ShardStep step_towards(
     const ShardPlace& place, cluster::NodeId self, cluster::RaftGroup& group, std::uint64_t now_ms);
 

@@ -1,4 +1,4 @@
-// What operators ask of the shards that this node keeps.
+// The operators' requests to the shards that this node is a member of.
 #include "broker/core/replication/shards.h"
 
 namespace lvt::broker {

@@ -15,7 +15,8 @@ using Places = std::map<NodeId, ShardPlace>;
 
 namespace {
 
-/// The node that keeps the fewest shards, of those that never were in this one, or that have left it; 0: there is none.
+/// Returns the node with the fewest shards, or 0 if there is none. The candidates are the nodes
+/// that have left this shard if `has_left` is set, and otherwise those that were never in it.
 NodeId newcomer(
     const ShardPlace& place, const std::vector<NodeId>& nodes,
     const std::map<NodeId, std::size_t>& kept, bool has_left) {
@@ -67,7 +68,7 @@ NodeId home_for(CoreContext& core, const PutQueue& queue) {
         const auto& [id, place] = shard;
         // The shard that this node founded stays its choice through restarts and failovers.
         const bool is_own = place.is_default_of(self, id);
-        // A shard that takes old queues in has a single member until it has them.
+        // A shard that existing queues migrate into has a single member until the migration ends.
         return std::tuple(
             is_available(core, id, place), is_own, place.server == self, place.keepers());
     };
@@ -106,7 +107,7 @@ std::vector<MetadataCommand> place_shards(
             ++kept[next];
             changes.push_back({id, next, ShardPart::keeps});
         }
-        // Somebody has to have the messages.
+        // At least one replica must keep the messages.
         if (after.keepers() == 0) continue;
         out.insert(out.end(), changes.begin(), changes.end());
     }

@@ -16,19 +16,25 @@ struct CoreContext;
 /// go to one shard, as long as that shard is available.
 cluster::NodeId home_for(CoreContext& core, const PutQueue& queue);
 
-/// By node: how many shards it keeps and is to go on keeping.
+/// Returns for each node the number of shards that it is a replica of and is not leaving.
 std::map<cluster::NodeId, std::size_t> count_kept(
     const std::map<cluster::NodeId, ShardPlace>& shards);
 
-/// What has to be said so that every shard is kept by `nodes` alone, and by as many as it needs. Nothing: it is so, or will be.
-/// Shards that were founded by one of `alone` do not grow yet. A node that has left a shard comes back only where no other one is there, and
-/// only in place of a node that goes from the cluster: with these commands, or before where the shard is `bereaved`.
+/// Returns the commands that give every shard enough replicas, all among `nodes`. There are none if
+/// that holds already or is under way.
+///
+/// Shards that a node in `alone` founded do not grow yet. A node that has left a shard rejoins only
+/// if there is no other candidate, and only in place of a node that leaves the cluster: either
+/// through these commands, or earlier if the shard is in `understaffed`.
 std::vector<MetadataCommand> place_shards(
     const std::map<cluster::NodeId, ShardPlace>& shards, const std::vector<cluster::NodeId>& nodes,
     const std::set<cluster::NodeId>& alone = {}, const std::set<cluster::NodeId>& bereaved = {});
 
-/// A shard for each node that has none, so that each serves its share. The nodes of each one follow each other in the ring of all. Two nodes
-/// have shards of two until a third one comes. Those of `alone` keep theirs alone at first. If theirs has grown, they found a further one where `further`.
+/// Founds a shard for each node that has none, so that each leads its share. A shard's members are
+/// consecutive in the ring of all nodes. Two nodes have shards of two until a third joins.
+///
+/// The nodes in `alone` start as the only member of their shards. If such a shard has grown and
+/// `further` is set, the node founds another.
 std::optional<MetadataCommand> found_shards(
     const std::map<cluster::NodeId, ShardPlace>& shards, const std::vector<cluster::NodeId>& nodes,
     Random& random, const std::set<cluster::NodeId>& alone = {}, bool further = false);

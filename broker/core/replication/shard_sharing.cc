@@ -10,7 +10,7 @@ using cluster::NodeId;
 
 namespace {
 
-/// An operator may be emptying such a node.
+/// An operator may be emptying a node that has left a shard, so it is given no others.
 bool has_left_any(const ShardSharing::Places& shards, NodeId node) {
     return std::ranges::any_of(shards, [node](const auto& shard) {
         const ShardPlace::Member* const member = shard.second.find(node);
@@ -63,7 +63,7 @@ std::vector<MetadataCommand> ShardSharing::next_move(
             if (place.find(to) || place.keepers() < ShardPlace::kCopies) continue;
             if (place.server == NodeId{}) continue;
             for (const ShardPlace::Member& from : place.members) {
-                // The server stays, so that clients notice nothing.
+                // The leader stays, so that clients notice nothing.
                 if (from.part != ShardPart::keeps || from.id == place.server) continue;
                 if (kept[from.id] <= kept[to] + widest) continue;
                 widest = kept[from.id] - kept[to];

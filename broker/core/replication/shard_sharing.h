@@ -1,4 +1,5 @@
-// ShardSharing: a node that joins a standing cluster takes shards off the nodes that keep most, one shard at a time.
+// ShardSharing: moves replicas from the nodes with the most shards to a node that joins an existing
+// cluster, one shard at a time.
 #pragma once
 
 #include "broker/core/api/metadata_command.h"
@@ -10,21 +11,24 @@
 
 namespace lvt::broker {
 
-/// Every node watches, since any of them may come to lead the cluster.
+/// It runs on every node, since any of them may become the cluster's leader.
 class ShardSharing {
 public:
     using Places = std::map<cluster::NodeId, ShardPlace>;
 
-    /// Nothing moves until the same nodes have run for so long: more of them may be about to come or go.
+    /// No shard moves until the same nodes have run for this long, since more may join or leave
+    /// soon.
     static constexpr Milliseconds kCalm{10'000};
 
-    /// Once in a while, with the members of the cluster in ascending order.
+    /// Must be called periodically, with the cluster's members in ascending order.
     void watch(
         const Places& shards, const std::vector<cluster::NodeId>& nodes, bool all_run,
         Milliseconds now);
-    /// Shards that lack a node because it was removed from the cluster. Nodes that have left them may come back (place_shards()).
+    /// Returns the shards that lack a replica because its node was removed from the cluster. Nodes
+    /// that have left these shards may rejoin them (see place_shards()).
     const std::set<cluster::NodeId>& bereaved() const { return bereaved_; }
-    /// One node gives one shard to another. Nothing: shards are spread evenly, a move is under way, or the cluster is not calm.
+    /// Returns the commands that move one replica to another node. There are none if the shards are
+    /// spread evenly, a move is under way, or the same nodes have not run for kCalm.
     std::vector<MetadataCommand> next_move(
         const Places& shards, const std::vector<cluster::NodeId>& nodes, Milliseconds now) const;
 

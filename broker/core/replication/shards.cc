@@ -14,12 +14,13 @@ using storage::Lsn;
 
 namespace {
 
-/// Entries of a large content are made when the log has fewer that are not agreed on. To make all at once would take as long as followers wait.
+/// The entries of a large message are built only while the log has fewer uncommitted entries than
+/// this. Building them all at once could take as long as the followers' election timeout.
 constexpr std::size_t kPiecesAhead = 8;
-/// Members that saw the leader go stand for election one after the other: else none would have a majority.
+/// Members that saw the leader end stand for election at this interval, to avoid a split vote.
 constexpr Milliseconds kElectionStep{40};
 
-/// A node that takes over has to look through so much of its journal at most, before it finds the messages there.
+/// A new leader has to scan at most this much of its journal before it can read messages from it.
 constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
 
 cluster::GroupId group_of(NodeId shard) { return cluster::GroupId{shard.value()}; }
@@ -54,14 +55,14 @@ void Shards::on_definitions() {
     for (const auto& [id, shard] : shards_) {
         // The topology may know more members than before.
         shard->noted.reset();
-        // Who is alone has no heartbeat that would look at it.
+        // A single member has no heartbeat that would trigger this check.
         if (shard->group.state() == GroupState::leader) change_members(*shard);
         serve(*shard);
     }
 }
 
 void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log) {
-    // Of one that it has left, it goes on keeping what it has: it may come back.
+    // A node keeps the log of a shard that it has left, because it may rejoin.
     if (!place.find(core_.node.id) || (!log && !place.has(core_.node.id))) return;
     if (!log && place.find(core_.node.id)->founder) {
         std::vector<cluster::Member> founders;
@@ -69,7 +70,7 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
             if (member.founder) founders.push_back({member.id, cluster::Role::voter});
         log = cluster::LogStore::bootstrapped(cluster::Configuration(std::move(founders)));
     }
-    // Who comes later is told everything.
+    // A member that joins later starts with an empty log, and receives everything from the leader.
     if (!log) log.emplace();
     cluster::RaftGroup::Options options;
     options.group = group_of(id);
@@ -107,7 +108,7 @@ void Shards::add_pieces(NodeId id, std::uint64_t written, UnsubmittedEntries::Wr
 }
 
 std::uint64_t Shards::new_body_id() {
-    // Above all that a node makes of the numbers of its own commits.
+    // The top bit keeps the id above those that a node derives from its own commit numbers.
     return core_.random.next() | std::uint64_t{1} << 63;
 }
 
@@ -116,7 +117,7 @@ void Shards::end_entry(Shard& shard, std::uint64_t written) {
 }
 
 void Shards::submit() {
-    // Half of what waits may be settled soon.
+    // The newer half of the waiting entries stays, because their messages may be settled soon.
     for (const auto& [id, shard] : shards_) {
         const auto oldest = shard->agreed.oldest();
         if (oldest && core_.now.monotonic - *oldest >= core_.options.state_interval)
@@ -169,7 +170,7 @@ void Shards::on_durable(Lsn lsn) {
         const Unstored stored = unstored_.front();
         unstored_.pop_front();
         stored.shard->group.persisted(now_ms(*stored.shard), stored.ticket);
-        // Who is alone has no heartbeat that would tell of the last one's leaving.
+        // A single member has no heartbeat that would report the last other member's removal.
         if (stored.shard->group.state() == GroupState::leader &&
             stored.shard->group.configuration().members().size() == 1)
             change_members(*stored.shard);
@@ -265,8 +266,9 @@ void Shards::take(Shard& shard) {
         core_.commits.hurry();
         unstored_.push_back({Lsn{}, &shard, out.ticket});
     }
-    // A newcomer that has a snapshot, and lacks its messages, would be given a vote. It would hear of that in the log alone, which it does not take
-    // before it has copied them; and without its word nobody could serve it a copy.
+    // A new member that has a snapshot but not its messages must not report its progress, or it
+    // would become a voter. It would learn that only from the log, which it rejects until it has
+    // copied the messages. Without its vote, no leader could be elected to copy from.
     const bool is_silent = shard.is_behind() && shard.is_standby(core_.node.id);
     for (cluster::Outgoing& message : out.messages)
         if (!is_silent || !cluster::tells_what_is_stored(message.bytes))
@@ -324,7 +326,7 @@ void Shards::apply(Shard& shard) {
     if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
     await_agreed(shard);
     if (!shard.group.wants_snapshot()) return;
-    // What has come last may be settled soon: it waits for that in the log.
+    // The newest entries stay in the log, because their messages may be settled soon.
     const Milliseconds now = core_.now.monotonic;
     write_agreed(shard, now - (now - shard.agreed.oldest().value_or(now)) / 2);
     cut_log(shard, trailing_bytes());
@@ -358,7 +360,7 @@ void Shards::shorten_log(Shard& shard, std::size_t trailing_bytes) {
     cut_log(shard, trailing_bytes);
 }
 
-/// What this node's commits have need not stand in the log.
+/// Drops the entries that are in this node's commits from the log.
 void Shards::cut_log(Shard& shard, std::size_t trailing_bytes) {
     // After a copy this node may have more than its log.
     const LogIndex index = std::min(shard.applied, shard.group.applied());
@@ -403,12 +405,12 @@ void Shards::look_at_role(Shard& shard) {
     if (!leads || shard.serves || shard.opens == term) return;
     if (core_.now.monotonic < shard.hands_over_until || shard.group.can_submit().has_error())
         return;
-    // Not before its own first word is agreed on, and with it all that came before. Nor while there is something left to agree on, which it said
-    // when it served them before.
+    // The shard opens only when an entry of this term is committed, and with it all earlier ones.
+    // No entry from an earlier leadership of this node may be uncommitted either.
     const LogIndex last = shard.group.commit_index();
     if (shard.group.log().last() != last) return;
     if (shard.group.log().term_of(last) != term || shard.group.wants_barrier()) {
-        // Who is alone needs not say one.
+        // A single member would not append such an entry by itself.
         (void)shard.group.submit_barrier(now_ms(shard));
         return take(shard);
     }
@@ -426,7 +428,7 @@ void Shards::open(NodeId id, cluster::Term term) {
     shard.serves = term;
     shard.taken = TakenPublishes(shard.marks);
     ++served_;
-    // Nobody has led before where the log has its founding and one barrier alone.
+    // There was no earlier leader if the log has only its first configuration and one barrier.
     if (shard.group.log().last() > LogIndex{2} && shard.group.configuration().voters() > 1)
         shard.hands_out_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
     listener_.on_shard_gained(id, term);
@@ -457,7 +459,7 @@ bool Shards::may_grow(Shard& shard) {
     if (shard.group.configuration().members().size() > 1 || log.first() > LogIndex{1}) return true;
     shorten_log(shard, 0);
     if (log.first() > LogIndex{1}) return true;
-    // There has to be something behind the last snapshot.
+    // A new snapshot needs an entry after the previous one.
     (void)shard.group.submit_barrier(now_ms(shard));
     return false;
 }

@@ -20,20 +20,20 @@
 
 namespace lvt::broker {
 
-/// What the rest of the core does when a shard's queues come or go.
+/// Tells the rest of the core when this node gains or loses the leadership of a shard.
 class ShardListener {
 public:
-    /// All that was agreed on is in this node's records: it serves the shard from here on.
+    /// This node now leads the shard, and its records have all committed entries.
     virtual void on_shard_gained(cluster::NodeId shard, cluster::Term term) = 0;
-    /// Another node may serve it by now. What was not agreed on may never be.
+    /// Another node may lead the shard by now. Uncommitted entries may be lost.
     virtual void on_shard_lost(cluster::NodeId shard) = 0;
     /// This node is about to submit its last entries and hand a shard over.
     virtual void on_handover() = 0;
-    /// Another node is to serve it: which messages clients have had, of each queue.
+    /// Returns the delivered messages of each queue, for the shard's next leader.
     virtual std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) = 0;
-    /// For a while it was not sure that no other node serves it too. It is again.
+    /// This node holds the lease again, so no other node can be leading the shard.
     virtual void on_shard_sure(cluster::NodeId shard) = 0;
-    /// The node keeps it no more, and was to leave.
+    /// A member that was due to leave has been removed from the shard's Raft group.
     virtual void on_member_left(cluster::NodeId shard, cluster::NodeId node) = 0;
 
 protected:
@@ -42,67 +42,73 @@ protected:
 
 class Shards final : private ShardLog {
 public:
-    /// `reader` is to have read the journal. All must outlive it.
+    /// `reader` must have read the journal. All arguments must outlive this object.
     Shards(CoreContext& core, QueueLogReader& reader, ShardListener& listener)
         : core_(core), reader_(reader), listener_(listener) {}
 
-    /// At the end of a start: what the journal has of their logs. `corrupt` where it does not have all of one.
+    /// Restores the shards' logs at the end of recovery. Returns `corrupt` if one is incomplete.
     Result<void> restore(GroupLogs logs, storage::Lsn last);
     bool any() const { return !shards_.empty(); }
-    /// Its log begins behind what this node has of it. The queues have to be copied first.
+    /// Returns true if the log starts after what this node has applied. The node must then copy the
+    /// queues first.
     bool is_behind(cluster::NodeId shard) const;
-    /// Where the log of one that is behind begins.
+    /// Returns the index at which the log of a lagging shard begins.
     std::uint64_t log_begin(cluster::NodeId shard) const {
         return shards_.at(shard)->group.log().snapshot_index().value();
     }
-    /// What is agreed on is to be in the records soon.
+    /// Requests a commit that brings the committed entries into the queue records.
     void hurry_records(cluster::NodeId shard);
-    /// It has all up to `index` again.
+    /// Reports that a copy has brought this node up to `index`.
     void on_copied(cluster::NodeId shard, std::uint64_t index);
-    /// False: the shard's nodes have this publish already. Each node numbers its own in one process.
-    /// `position` is CommitBuilder::messages_added() before the publish is enqueued.
+    /// Records a publish, and returns false if the shard has it already. `mark` is its number
+    /// within the process `from`. `position` is CommitBuilder::messages_added() before the publish
+    /// is enqueued.
     bool is_news(
         cluster::NodeId shard, ClusterNode from, std::uint64_t mark, std::uint64_t position);
-    /// Of a content in pieces, for whatever shard.
+    /// Returns an id for a body that is written in pieces. It is valid in any shard.
     std::uint64_t new_body_id() override;
-    /// Of one that this node is a member of.
+    /// Requires that this node is a member of the shard.
     cluster::Term term_of(cluster::NodeId shard) const { return shards_.at(shard)->group.term(); }
-    /// Nothing: this node does not serve it.
+    /// Returns the term in which this node leads the shard, or nothing if it does not.
     std::optional<cluster::Term> serves_in(cluster::NodeId shard) const {
         const auto found = shards_.find(shard);
         return found == shards_.end() ? std::nullopt : found->second->serves;
     }
     std::vector<ShardStatus> status() const;
 
-    // Events, each with the time in the context.
+    // The following functions handle events. They take the time from the context.
 
-    /// Definitions have changed: there may be new shards, and entries that waited for their queues.
+    /// Joins new shards and applies entries that waited for their queues, after definitions change.
     void on_definitions();
     void receive(cluster::Message message);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
-    /// The process is gone, and not only out of reach: the shards that it leads elect another one at once.
+    /// Starts elections at once in the shards that `node` leads. Requires that its process has
+    /// ended, and is not merely unreachable.
     void on_node_gone(cluster::NodeId node);
-    /// Waiter::ShardOpened.
+    /// Handles Waiter::ShardOpened.
     void open(cluster::NodeId shard, cluster::Term term);
-    /// This node is about to stop: others serve its shards.
+    /// Hands over all shards that this node leads, before it stops.
     void resign();
-    /// False: this node does not serve it, or the other one cannot.
+    /// Returns false if this node does not lead the shard, or if `to` cannot lead it.
     bool hand_over(cluster::NodeId shard, cluster::NodeId to);
-    /// False: nothing is kept of it here.
+    /// Returns false if this node has no log of the shard.
     bool shorten_log(cluster::NodeId shard);
 
-    // Around each commit.
+    // The core calls the following functions around each commit.
 
-    /// Before it is built: what it would say of shards that are served here goes into their logs.
+    /// Appends the changes of the shards that this node leads to their logs, before a commit is
+    /// built.
     void submit();
-    /// It is, or several are: the last one.
+    /// Reports that one or more commits were built, of which `last` is the last.
     void on_built(storage::Lsn last);
-    /// All up to `lsn` is on this node's disk.
+    /// Reports that all commits up to `lsn` are on this node's disk.
     void on_durable(storage::Lsn lsn);
-    /// Up to here it is, and what was said of shards is agreed on.
+    /// Returns the last commit that is on this node's disk and whose shard entries Raft has
+    /// committed.
     storage::Lsn agreed();
-    /// The journal is to forget what is old: the next commit has all that is needed of the logs.
+    /// Puts all that the logs still need into the next commit, so that the journal can drop old
+    /// ones.
     void checkpoint();
 
 private:
@@ -112,57 +118,61 @@ private:
 
         const cluster::NodeId id;
         cluster::RaftGroup group;
-        /// What this node's commits have, or the next one will.
+        /// The last entry that is in this node's commits, or will be in the next one.
         cluster::LogIndex applied;
-        /// What is agreed on behind that, as far as its queues are known.
+        /// The committed entries after `applied`, as far as their queues are known.
         CommittedEntries agreed;
         cluster::LogIndex seen;
         cluster::LogIndex committed;
-        /// The term in which this node serves it, or will as soon as the disk has all.
+        /// The term in which this node runs the queues, and the term in which it will once the disk
+        /// has all entries.
         std::optional<cluster::Term> serves;
         std::optional<cluster::Term> opens;
-        /// It serves, and the lease of the node before may last until then.
+        /// The previous leader's lease may last until this time, so nothing is delivered before it.
         std::optional<Milliseconds> hands_out_from;
         UnsubmittedEntries unsubmitted;
-        /// Publishes that are agreed on, and those that were taken since this node serves.
+        /// The committed publishes, and those that this node has accepted as the leader.
         PublishMarks marks;
         TakenPublishes taken;
-        /// Up to here they are in `marks`.
+        /// The last entry whose publishes are in `marks`.
         cluster::LogIndex marked;
-        /// Time runs ahead for the group by so much: its leader was seen to go.
+        /// The group's clock is ahead by this much, which starts an election early when its leader
+        /// ends.
         std::uint64_t ahead_ms = 0;
         std::optional<Milliseconds> elects_at;
-        /// Until then another node may come to lead, so this one does not serve the queues.
+        /// Until this time a handover may succeed, so this node does not run the queues.
         Milliseconds hands_over_until{0};
-        /// Not asked before: the others may have to copy from this node first.
+        /// No handover starts before this time, since the others may have to copy from this node
+        /// first.
         Milliseconds next_handover{0};
-        /// Whom to hand over to next, by its place.
+        /// The position among the members of the next handover's target.
         std::size_t heir = 0;
-        /// An entry of this node that is not agreed on, and when it was made.
+        /// An uncommitted entry of this node and the time of its submission, to measure
+        /// `commit_time`.
         std::optional<std::pair<cluster::LogIndex, Milliseconds>> measured;
         std::optional<Milliseconds> commit_time;
-        /// The last one of which the listener was told.
+        /// The last removed member that was reported to the listener.
         cluster::NodeId left;
-        /// As the topology was last told.
+        /// The configuration that was last recorded in the topology.
         std::optional<cluster::Configuration> noted;
 
         bool is_behind() const { return applied < group.log().snapshot_index(); }
-        /// It has no vote yet, and gets none before it has all.
+        /// Returns true if the node is not a voter. It becomes one only after it has caught up.
         bool is_standby(cluster::NodeId self) const {
             return group.configuration().role_of(self) != cluster::Role::voter;
         }
     };
-    /// A group's record that is not on the disk yet; lsn 0: not in a commit either.
+    /// A group's record that is not on disk yet. `lsn` is 0 until the record is in a commit.
     struct Unstored {
         storage::Lsn lsn;
         Shard* shard = nullptr;
         std::uint64_t ticket = 0;
     };
-    /// The commit counts as durable when the shard has agreed on this entry.
+    /// The commit `lsn` counts as durable once the shard has committed the entry `index`.
     struct Awaited {
         storage::Lsn lsn;
         Shard* shard = nullptr;
-        /// Nothing: it is not submitted yet.
+        /// This is empty until the entry is submitted.
         std::optional<cluster::LogIndex> index;
     };
 
@@ -183,42 +193,44 @@ private:
     std::uint64_t next_tick_ms(const Shard& shard) const;
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);
     void end_entry(Shard& shard, std::uint64_t written);
-    /// What waits goes into its log, with so many entries of pieces at most beside those that are not agreed on yet.
+    /// Submits the waiting entries. Entries with pieces are submitted only while the log has fewer
+    /// than `pieces_ahead` uncommitted entries.
     void submit(Shard& shard, std::size_t pieces_ahead);
     void note_marks(Shard& shard);
-    /// Carries out what the group wants.
+    /// Handles the group's output, applies committed entries, and updates the role and the lease.
     void serve(Shard& shard);
     void take(Shard& shard);
-    /// What is agreed on is to go into a commit, as far as its queues are known.
+    /// Queues the committed entries for a commit, as far as their queues are known.
     void apply(Shard& shard);
-    /// What came until then goes into the next one.
+    /// Adds the committed entries that arrived up to `came_until` to the next commit.
     void write_agreed(Shard& shard, Milliseconds came_until);
-    /// Whose word counts in the group.
+    /// Records the shard's current voters in the topology.
     void note_voters(Shard& shard);
-    /// There is to be a next one.
+    /// Schedules a commit for the committed entries that are waiting.
     void await_agreed(const Shard& shard);
     void write_all_agreed(Shard& shard) { write_agreed(shard, core_.now.monotonic); }
-    /// Where the queue is served here, its messages may be handed out.
+    /// Allows the delivery of the entry's messages, if this node runs their queue.
     void note_agreed(const QueueLogEntry& said);
-    /// What a shortened log keeps for members that are a little behind.
+    /// Returns how much a shortened log keeps for members that lag slightly.
     std::size_t trailing_bytes() const { return core_.options.shard_log_bytes_max / 4; }
     void shorten_log(Shard& shard, std::size_t trailing_bytes);
     void cut_log(Shard& shard, std::size_t trailing_bytes);
-    /// A shard that one node founded alone may have queues from before: its log does not tell of
-    /// all that they have, and who joins must not begin with it. True: it does not any more.
+    /// Returns true once the shard may get more members. A single-member shard may have migrated
+    /// queues whose messages are not in its log. So the log is cut first, which makes new members
+    /// copy the queues.
     bool may_grow(Shard& shard);
     void note_applied(Shard& shard, cluster::LogIndex index);
     void look_at_role(Shard& shard);
-    /// Until when this node alone serves it.
+    /// Records in the topology until when this node is certain to be the only leader.
     void note_lease(const Shard& shard);
     void lose(Shard& shard);
     void hand_over(Shard& shard);
     void stop_serving(Shard& shard);
-    /// The next node to serve it knows exactly what was handed out.
+    /// Logs which messages were delivered, so that the next leader knows them exactly.
     void tell_handed_out(Shard& shard);
-    /// The leader brings its group's members to those that it is to have.
+    /// Moves the group's members towards the shard's placement. Requires that this node leads.
     void change_members(Shard& shard);
-    /// This node has nothing to do with it any more.
+    /// Returns true if this node has left the shard.
     bool is_out(cluster::NodeId shard) const;
 
     CoreContext& core_;
@@ -226,7 +238,7 @@ private:
     ShardListener& listener_;
     std::map<cluster::NodeId, std::unique_ptr<Shard>> shards_;
     std::size_t served_ = 0;
-    /// Of all logs, since the last FollowJournalRequest.
+    /// The bytes that were added to all logs since the last FollowJournalRequest.
     std::size_t unfollowed_bytes_ = 0;
     std::deque<Unstored> unstored_;
     std::deque<Awaited> awaited_;

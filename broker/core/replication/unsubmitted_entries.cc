@@ -6,13 +6,14 @@ namespace lvt::broker {
 
 namespace {
 
-/// An entry that has this size is followed by another one. Below what an entry can hold, with the largest message whose pieces stand beside it.
+/// An entry ends when it reaches this size. The rest of an entry's capacity suffices for the
+/// largest message that is not written in pieces.
 constexpr std::size_t kFullEntryBytes = std::size_t{3} * 1024 * 1024;
 
 }  // namespace
 
 storage::RecordWriter& UnsubmittedEntries::writer() {
-    // The next entry may be like the last one. One that grows is copied again and again.
+    // The next entry is probably as large as the last. Reserving avoids copies while it grows.
     if (writer_.empty()) writer_.reserve(last_entry_bytes_ * 5 / 4);
     return writer_;
 }

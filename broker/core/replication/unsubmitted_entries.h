@@ -17,28 +17,28 @@ public:
     using Write = std::function<void(storage::RecordWriter&)>;
     struct Taken {
         std::vector<Bytes> entries;
-        /// For each commit that ends among them: how many entries stand before its end.
+        /// For each commit that ends within `entries`, the number of entries up to its end.
         std::vector<std::size_t> commit_ends;
     };
 
-    /// Of the entry that grows.
+    /// Returns the writer of the current entry.
     storage::RecordWriter& writer();
-    /// That entry is to end before the next message.
+    /// Returns true if the current entry must end before the next message.
     bool is_full() const;
-    /// Nothing where nothing was written. `index`: see ShardEntry.
+    /// Ends the current entry, unless it is empty. See ShardEntry for `index`.
     void end_entry(const PublishMarks& marks, std::uint64_t index);
-    /// After end_entry(). An entry that is written when it is taken.
+    /// Adds an entry that is encoded only when it is taken. Must follow end_entry().
     void add_pieces(Write write, std::uint64_t index);
-    /// After end_entry(). False: there is no entry since the last call.
+    /// Must follow end_entry(). Returns false if no entry was added since the last call.
     bool end_commit();
 
-    /// From the front on, with so many entries of pieces at most.
+    /// Removes entries from the front, including at most `pieces_max` entries with pieces.
     Taken take(std::size_t pieces_max);
 
 private:
     struct Entry {
         Bytes bytes;
-        /// Not empty: in place of `bytes`.
+        /// If set, this produces the payload, and `bytes` is unused.
         Write write = {};
         std::uint64_t index = 0;
         bool ends_commit = false;

@@ -14,7 +14,7 @@
 
 namespace lvt::broker {
 
-/// Shared with the thread, which may outlive the resolver.
+/// The state is shared with the thread, which may outlive the resolver.
 struct NameResolver::State {
     std::mutex mutex;
     std::condition_variable changed;
@@ -57,14 +57,14 @@ void NameResolver::run(const std::shared_ptr<State>& state, const LookUp& look_u
     while (true) {
         state->changed.wait(lock, [&] { return !state->loop || !state->open.empty(); });
         if (!state->loop) return;
-        // What is to be told stays behind: stop() drops it, on its own thread.
+        // The callback stays in the queue, so that stop() can destroy it on its own thread.
         const std::string host = state->open.front().first;
         state->looking_up = true;
         lock.unlock();
         std::vector<std::string> found = look_up(host);
         lock.lock();
         state->looking_up = false;
-        // The loop is there as long as the lock is held.
+        // The loop stays alive while the lock is held.
         if (!state->loop) return;
         Resolved done = std::move(state->open.front().second);
         state->open.pop_front();

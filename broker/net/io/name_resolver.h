@@ -1,5 +1,5 @@
-// NameResolver: the addresses of names, looked up on a thread of their own. getaddrinfo blocks for as long as the machine's DNS servers are silent, half a
-// minute with three of them, and cannot be ended.
+// NameResolver: resolves host names on a thread of its own. getaddrinfo cannot be cancelled, and
+// blocks while the DNS servers do not reply, which takes half a minute with three of them.
 #pragma once
 
 #include "broker/net/io/event_loop.h"
@@ -14,24 +14,25 @@ namespace lvt::broker {
 
 class NameResolver {
 public:
-    /// Numeric addresses; none where the look-up failed. On the loop's thread.
+    /// Receives numeric addresses on the loop's thread. There are none if the lookup failed.
     using Resolved = std::function<void(std::vector<std::string> addresses)>;
-    /// What it asks, for tests: blocks, and answers numeric addresses.
+    /// The blocking lookup, which returns numeric addresses. Tests replace it.
     using LookUp = std::function<std::vector<std::string>(const std::string& host)>;
 
     /// The loop must outlive stop().
     explicit NameResolver(EventLoop& loop, LookUp look_up = system_addresses);
-    /// As stop().
+    /// Calls stop().
     ~NameResolver();
     NameResolver(const NameResolver&) = delete;
     NameResolver& operator=(const NameResolver&) = delete;
 
-    /// Any thread. One after the other.
+    /// May be called from any thread. Lookups run one at a time.
     void resolve(std::string host, Resolved done);
-    /// Nobody is told any more, and nothing is waited for: a look-up under way ends by itself.
+    /// Drops all callbacks and returns without waiting. A running lookup finishes in the
+    /// background.
     void stop();
 
-    /// getaddrinfo's answer.
+    /// Returns the addresses that getaddrinfo finds.
     static std::vector<std::string> system_addresses(const std::string& host);
 
 private:

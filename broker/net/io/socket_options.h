@@ -1,4 +1,4 @@
-// SocketOptions: how the sockets of clients behave.
+// SocketOptions: the TCP settings of client sockets.
 #pragma once
 
 #include "protocol/base/clock.h"
@@ -18,7 +18,7 @@ struct SocketOptions {
     std::optional<int> linger_s = 0;
 };
 
-/// What the kernel is to know of them. Sockets have it from the listening one that they were accepted from.
+/// Applies the options to a listening socket. Accepted sockets inherit them.
 void set_options(int listening, const SocketOptions& options);
 
 /// Applies `linger_s` to a connection in case the process dies without closing it.

@@ -9,9 +9,9 @@
 namespace lvt::broker {
 namespace {
 
-/// Read at once.
+/// The size of one read.
 constexpr std::size_t kLinkReadBytes = std::size_t{128} * 1024;
-/// Of most frames, the head too.
+/// Most frames have at most this many parts, including the header.
 constexpr std::size_t kUsualParts = 8;
 
 }  // namespace
@@ -57,7 +57,8 @@ void LinkDriver::flush() {
             socket_.wait_writable(shared_from_this());
             waits_to_write_ = true;
         } else if (errno != EINTR) {
-            // Its owner lets go of it.
+            // The owner drops its reference during the call, so another one keeps this object
+            // alive.
             return shared_from_this()->on_lost(std::strerror(errno));
         }
     }
@@ -78,7 +79,7 @@ void LinkDriver::on_readable() {
         return on_lost(std::strerror(errno));
     const bool was_ready = link_.ready();
     if (got > 0) link_.receive({buffer.data(), static_cast<std::size_t>(got)});
-    // The other side shall learn why it is refused.
+    // The output is sent first, so that the peer learns why it is rejected.
     flush();
     if (is_closed()) return;
     if (link_.fault()) return on_lost(link_.fault_text());

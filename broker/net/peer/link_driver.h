@@ -12,20 +12,20 @@
 
 namespace lvt::broker {
 
-/// The loop's thread only. A call may end in on_lost().
+/// It must be used on the loop's thread only. Any call may end in on_lost().
 class LinkDriver : public SocketEvents, public std::enable_shared_from_this<LinkDriver> {
 public:
-    /// Output that waits for one peer; send() drops what is more.
+    /// send() drops frames when more than this much output waits for the peer.
     static constexpr std::size_t kOutputBytesMax = 80u << 20;
 
     /// Takes ownership of `fd`.
     LinkDriver(EventLoop& loop, int fd, LinkStream stream, cluster::PeerLink link);
 
-    /// The stream is open: from here on the socket is read and written.
+    /// Starts reading and writing the socket. Requires that the stream is open.
     void run();
-    /// Nothing before the link is ready. Only what the socket does not take at once is copied.
+    /// Does nothing before the link is ready. Copies only what the socket does not accept at once.
     void write(cluster::FrameType type, ByteView payload, ByteView rest);
-    /// The same, but it is dropped where too much waits.
+    /// Works like write(), but drops the frame if too much output is waiting.
     void send(cluster::FrameType type, const storage::Spread& payload);
     bool is_backed_up() const { return waits_to_write_; }
     /// Closes the socket without calling on_lost().
@@ -35,12 +35,12 @@ public:
     void on_writable() override;
 
 protected:
-    /// Both sides have proved themselves.
+    /// Both sides have authenticated.
     virtual void on_ready() {}
-    /// It was backed up, and is no more.
+    /// The output that was backed up has been sent.
     virtual void on_drained() = 0;
     virtual void on_frame(cluster::LinkFrame frame) = 0;
-    /// The socket is of no more use, and is to be closed.
+    /// The socket has failed, and must be closed.
     virtual void on_lost(const std::string& reason) = 0;
 
     bool is_closed() const { return socket_.fd() < 0; }
@@ -49,7 +49,7 @@ protected:
     cluster::PeerLink& link() { return link_; }
 
 private:
-    /// The first of them is free for the frame's head.
+    /// The first element of `parts` is reserved for the frame's header.
     void write_parts(cluster::FrameType type, std::span<ByteView> parts);
     void flush();
     void wait_for_input();

@@ -13,9 +13,9 @@
 namespace lvt::broker {
 namespace {
 
-/// The type of a TLS record that begins a connection.
+/// A TLS connection starts with this record type.
 constexpr char kFirstOctetOfTls = 0x16;
-/// Thrown away at once, at a close, and how often.
+/// A close discards unread input in reads of this size, up to the following number of them.
 constexpr std::size_t kUnreadLinkBytes = 4096;
 constexpr int kUnreadLinkLooks = 8;
 
@@ -30,7 +30,7 @@ LinkStream::Opening LinkStream::open() {
         const ssize_t got = ::recv(fd_, &first, 1, MSG_PEEK | MSG_DONTWAIT);
         if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
             return Opening::wants_read;
-        // An end or an error is found again by who reads.
+        // The next read reports an end of file or an error again.
         if (got != 1 || first != kFirstOctetOfTls) context_.reset();
     }
     if (const std::shared_ptr<TlsContext> context = std::exchange(context_, nullptr)) {
@@ -47,8 +47,8 @@ LinkStream::Opening LinkStream::open() {
 std::string LinkStream::failure() const {
     if (out_of_memory_) return "no memory is left for TLS";
     if (!tls_ || tls_->failure().empty()) return {};
-    // A dialer is through before the other side has looked at its certificate; all else that ends
-    // an open stream is no fault of TLS.
+    // The dialling side finishes its handshake before the peer has checked its certificate. Any
+    // other end of an open stream is not a TLS failure.
     if (is_open_ && !tls_->refused_by_peer()) return {};
     if (!tls_->received_anything())
         return "it has closed the connection without a word of TLS (cluster.tls.mode there must be "

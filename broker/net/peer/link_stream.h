@@ -1,5 +1,5 @@
-// LinkStream: what stands between a link of two nodes and its socket: nothing, or TLS. An acceptor
-// tells one from the other by the first octet.
+// LinkStream: the layer between a link of two nodes and its socket, which is plain or TLS. The
+// accepting side tells them apart by the first byte.
 #pragma once
 
 #include "broker/config/tls_config.h"
@@ -14,44 +14,47 @@ namespace lvt::broker {
 /// How the links of this node are encrypted.
 struct LinkTls {
     LinkTlsMode mode = LinkTlsMode::off;
-    /// Null where the mode is off.
+    /// This is null if the mode is off.
     std::shared_ptr<TlsContext> context;
 };
 
-/// One thread at a time.
+/// Only one thread at a time may use it.
 class LinkStream {
 public:
     using Side = TlsContext::Side;
     using Opening = TlsStream::Handshake;
 
-    /// `context`: whoever dials speaks TLS with it, whoever accepts does so where the peer begins
-    /// with it; null: neither. The socket stays its owner's, and must outlive the stream's use.
+    /// With a `context`, the dialling side uses TLS, and the accepting side does if the peer starts
+    /// with it. Null disables TLS. The caller owns the socket, and keeps it open while the stream
+    /// is used.
     LinkStream(int fd, Side side, std::shared_ptr<TlsContext> context);
 
-    /// Before all else, until it is done; again when the socket is ready for what it wants.
+    /// Must be called first, and again whenever the socket is ready as requested, until it is done.
     Opening open();
-    /// After open(). There may be TLS, but it was never agreed on where that has failed.
+    /// Requires open(). It also returns true after a failed TLS handshake.
     bool encrypted() const { return tls_ != nullptr; }
-    /// Why TLS has failed and what to look at, for the log; empty: it has not.
+    /// Returns a log text on why TLS has failed and what to check, or an empty string if it has
+    /// not.
     std::string failure() const;
-    /// Of an encrypted one: what PeerLink::bind() wants.
+    /// Returns the value for PeerLink::bind(). Requires encrypted().
     Bytes binding() const { return tls_->binding(); }
 
-    /// As recv(2) and send(2), but see TlsStream.
+    /// These work like recv(2) and send(2), with the differences that TlsStream describes.
     ssize_t receive(char* buffer, std::size_t size);
     ssize_t send(ByteView bytes);
-    /// Of one that is not encrypted: how many octets of the parts the socket has taken. An error
-    /// shows at the next send().
+    /// Returns how many bytes of the parts the socket has accepted. The next send() reports any
+    /// error. Requires that the stream is not encrypted.
     std::size_t send_parts(std::span<const ByteView> parts);
     /// receive() must be called again without waiting for the socket.
     bool holds_input() const { return tls_ && tls_->holds_input(); }
-    /// Before the socket is closed: the peer shall learn why.
+    /// Sends the final TLS alert, so that the peer learns the reason. Call it before the socket
+    /// closes.
     void say_goodbye();
 
 private:
     const int fd_;
     const Side side_;
-    /// Until open() knows whether there is TLS.
+    /// The context is kept until open() knows whether the link uses TLS.
     std::shared_ptr<TlsContext> context_;
     std::unique_ptr<TlsStream> tls_;
     bool is_open_ = false;

@@ -1,4 +1,4 @@
-// Links: connections to other nodes, as whoever wants one for itself alone sees them.
+// Links: the interface through which a component uses dedicated connections to other nodes.
 #pragma once
 
 #include "cluster/transport/peer_link.h"
@@ -8,17 +8,19 @@
 
 namespace lvt::broker {
 
-/// A link has a number that is never used again. Their owner tells when one is open, drained or closed, and what comes on it.
+/// Each link has a number that is never reused. The links' owner reports when one is open, drained
+/// or closed, and passes on its frames.
 class Links {
 public:
-    /// Dials a connection that nothing else uses. It is told as closed where it cannot be made.
+    /// Dials a dedicated connection. If that fails, the link is reported as closed.
     virtual std::uint64_t open(const std::string& host, std::uint16_t port) = 0;
-    /// Nothing is dropped while the link stands. The payload may come in two parts.
+    /// Drops nothing while the link is open. The payload may be given in two parts.
     virtual void write(
         std::uint64_t link, cluster::FrameType type, ByteView payload, ByteView rest) = 0;
-    /// Output waits for its socket: more would only be copied. It is told as drained when all has gone.
+    /// Returns true while output waits for the socket, so that more would only be copied. The link
+    /// is reported as drained when all of it is sent.
     virtual bool is_backed_up(std::uint64_t link) const = 0;
-    /// Closes the link, which is told as any other close.
+    /// Closes the link, which is reported like any other close.
     virtual void drop(std::uint64_t link, const std::string& reason) = 0;
 
 protected:

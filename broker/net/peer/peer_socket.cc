@@ -12,10 +12,10 @@
 namespace lvt::broker {
 namespace {
 
-/// Unacknowledged for so long: the peer's machine is gone.
+/// A peer counts as dead when sent data stays unacknowledged for this long.
 constexpr unsigned kUserTimeoutMs = 10'000;
 
-/// An address as the socket calls want it, from numbers alone.
+/// A socket address that is parsed from a numeric host, without a name lookup.
 struct Numeric {
     sockaddr_storage storage{};
     socklen_t size = 0;

@@ -6,13 +6,14 @@
 
 namespace lvt::broker {
 
-/// An address, not a name.
+/// Returns true if `host` is an IP address rather than a name.
 [[nodiscard]] bool is_numeric_host(const std::string& host);
 
-/// A connection to a numeric host that is being made, watched over; -1 with errno.
+/// Starts a non-blocking connect to a numeric host, with keepalive. Returns -1 and sets errno if it
+/// fails.
 [[nodiscard]] int dial_peer(const std::string& host, std::uint16_t port);
 
-/// A peer whose machine is gone shows even where nothing is said.
+/// Enables keepalive and timeouts, so that a dead peer is detected even on an idle link.
 void watch_over_peer(int fd);
 
 }  // namespace lvt::broker

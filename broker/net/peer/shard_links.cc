@@ -19,7 +19,8 @@ void ShardLinks::look(const std::vector<cluster::Peer>& peers) {
             ++at;
             continue;
         }
-        // A link to a machine that has lost its power would stand for seconds, while the node is back at another address.
+        // A link to a machine that has lost power would stay open for seconds, while the node is
+        // already back at another address.
         const Way gone = std::move(at->second);
         at = ways_.erase(at);
         if (gone.peer.id > self_) links_.drop(gone.link, "its process is no more");

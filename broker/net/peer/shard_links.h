@@ -1,5 +1,6 @@
-// ShardLinks: which link carries the messages of shards' groups to another node. Two nodes have one such link, for both directions, and the node
-// with the lower id dials it when it has something to say. It is not their stream's link: a heartbeat must not wait behind a large batch.
+// ShardLinks: selects the link that carries the shards' Raft messages to another node. Two nodes
+// share one such link for both directions, which the node with the lower id dials on demand. It is
+// separate from their stream's link, so that a heartbeat never waits behind a large batch.
 #pragma once
 
 #include "broker/net/peer/links.h"
@@ -12,25 +13,27 @@ namespace lvt::broker {
 
 class ShardLinks {
 public:
-    /// `links` must outlive it.
+    /// `links` must outlive this object.
     ShardLinks(cluster::NodeId self, Links& links) : self_(self), links_(links) {}
 
-    /// There is a message for the node. 0: it has no link, and the message has to take another way.
+    /// Returns the link for a message to the node. Returns 0 if there is none, in which case the
+    /// message must take another link.
     std::uint64_t link_to(cluster::NodeId node);
-    /// Dials those that were asked for in vain, and gives up links to processes that are no more. `peers`: the members.
+    /// Dials the nodes for which link_to() had no link, and drops links to processes that have
+    /// ended. `peers` are the cluster's members.
     void look(const std::vector<cluster::Peer>& peers);
 
-    /// False: it is none of these links.
+    /// Returns false if the link is not a shard link.
     bool on_open(std::uint64_t link);
     void on_closed(std::uint64_t link);
-    /// A message of the node has come on the link.
+    /// Reports that a message from the node has arrived on the link.
     void on_message(std::uint64_t link, cluster::NodeId from);
 
 private:
     struct Way {
-        /// Another start or another address is another way.
+        /// A restart or a new address of the node gets a new entry.
         cluster::Peer peer;
-        /// 0: none.
+        /// This is 0 if there is no link.
         std::uint64_t link = 0;
         bool open = false;
         bool wanted = false;

@@ -1,5 +1,6 @@
-// Strangers: the connections to a port that have not proved yet who they are. There is always room for one more: where they are too many, one of the
-// source that has most of them goes, so that a peer finds a place whoever else is there.
+// UnauthenticatedLinks: limits the connections to a port that have not authenticated yet. A new one
+// is always accepted. If there are too many, the source with the most loses one, so that other
+// clients cannot lock a peer out.
 #pragma once
 
 #include <cstddef>
@@ -14,17 +15,18 @@ class UnauthenticatedLinks {
 public:
     explicit UnauthenticatedLinks(std::size_t count_max) : count_max_(count_max) {}
 
-    /// `link`: larger than those before.
+    /// `link` must be larger than all earlier ones.
     void add(std::uint64_t link, const std::string& address);
-    /// It is known, or gone.
+    /// Forgets a link that has authenticated or closed.
     void remove(std::uint64_t link) { sources_.erase(link); }
 
-    /// Who is to be closed: the oldest of the source with the most. Nothing: they are not too many.
+    /// Returns the link to close, which is the oldest of the source with the most. Returns nothing
+    /// if the limit is not exceeded.
     [[nodiscard]] std::optional<std::uint64_t> one_too_many() const;
 
 private:
     const std::size_t count_max_;
-    /// By link.
+    /// The source of each link.
     std::map<std::uint64_t, std::string> sources_;
 };
 
