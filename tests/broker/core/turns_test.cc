@@ -1,4 +1,5 @@
-// One client's work does not keep the others waiting: what takes long takes turns, in order, and nothing of it is lost.
+// One client's work must not delay the others. Long work is spread over turns, stays in order, and
+// loses nothing.
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/sim_broker.h"
 
@@ -50,7 +51,7 @@ protected:
 
 TEST_P(Turns, NeighbourIsServedBeforeAFloodOfCopiesIsThrough) {
     flood();
-    // The flood is on its way in when the neighbour comes.
+    // The flood is being enqueued when the other client publishes.
     for (int step = 0; step < 10'000 && broker.queue("q0").messages_ready == 0; ++step)
         broker.run(1);
     neighbour->publish(1, "", "small", "mine", false);
@@ -147,7 +148,7 @@ protected:
         for (int i = 0; i < kMessages; ++i) client.publish(1, "", "q", fmt::format("{}", i));
         broker.run();
     }
-    /// The commit has begun, and takes more turns.
+    /// Starts the commit, and returns while it needs more turns.
     void begin_commit() {
         client.send(1, amqp::TxCommit{});
         for (int step = 0; step < 1'000 && broker.queue("q").messages_ready == 0; ++step)
@@ -195,7 +196,7 @@ TEST_F(LargeTransaction, LetsOthersCommitAfterIt) {
     EXPECT_EQ(broker.queue("q").messages_ready, 2u * kMessages);
 }
 
-/// A consumer has so many in hand that they go back in several turns.
+/// A consumer has so many unacknowledged messages that requeuing them takes several turns.
 class InHand : public testing::TestWithParam<std::size_t> {
 protected:
     static constexpr int kMessages = 50'000;
@@ -327,7 +328,7 @@ TEST(MemoryLimits, DeclaresEndWhereTheirMemoryDoesAndGoOnWhenThereIsRoom) {
     EXPECT_NE(closed.reply_text.find("vm_memory_high_watermark"), Bytes::npos);
     client.send(1, amqp::ChannelCloseOk{});
     client.open_channel(1);
-    client.declare_queue(1, "q3", false);  // it is there: nothing is added
+    client.declare_queue(1, "q3", false);  // The queue exists, so this needs no memory.
     amqp::QueueDelete remove;
     remove.queue = "q3";
     client.call<amqp::QueueDeleteOk>(1, remove);
@@ -354,7 +355,7 @@ TEST(MemoryLimits, WhoGetsAndNeverAcksIsRefusedAtTheLimit) {
     EXPECT_TRUE(other.get(1, "q", false));
 }
 
-/// As much comes out as goes in.
+/// The fair client consumes as much as it publishes.
 TEST(MemoryLimits, AnAlarmSparesWhoTakesOutWhatItPutsIn) {
     SimBroker broker;
     SimClient& fair = broker.connect();

@@ -1,4 +1,4 @@
-// What people do with single messages: look, search, send elsewhere, pause, watch. Every case inline and with three lanes.
+// Tests browsing, searching, moving, pausing and tailing messages, inline and with three lanes.
 #include "broker/core/message/message_preview.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/properties.h"
@@ -32,7 +32,7 @@ protected:
         method.arguments = arguments;
         client_.call<amqp::QueueDeclareOk>(1, method);
     }
-    /// Bodies "0" and so on, of about so many octets.
+    /// Publishes bodies of about `bytes` bytes, which begin with "0", "1" and so on.
     void fill(ByteView queue, int count, std::size_t bytes = 1, bool persistent = true) {
         for (int i = 0; i < count; ++i) {
             client_.publish(1, "", queue, std::to_string(i) + Bytes(bytes - 1, ' '), persistent);
@@ -48,7 +48,7 @@ protected:
         EXPECT_EQ(reply.outcome, AdminOutcome::done) << reply.text;
         return reply.seen ? *reply.seen : MessagePreviews();
     }
-    /// Page after page.
+    /// Browses the whole queue, page by page.
     Bodies peek_all(ByteView queue, std::uint64_t count, std::vector<storage::Seq>* at = nullptr) {
         Bodies out;
         for (std::optional<storage::Seq> from = 0; from;) {
@@ -149,13 +149,13 @@ TEST_P(QueueOperations, MovesSelectedOnesOverARestart) {
     declare("from");
     declare("to");
     fill("from", 3000, 1000);
-    // All of it is in the store then, and little in memory.
+    // After the restart all messages are in the store, and few are in memory.
     broker_.restart();
     for (int life = 0; life < 2; ++life) {
         std::vector<storage::Seq> at;
         const Bodies before = peek_all("from", 1000, &at);
         ASSERT_EQ(before.size(), at.size());
-        // The first, one that is on disk only, the last, and one that is not there.
+        // The test chooses an early message, one that is only on disk, the last, and a missing one.
         const std::vector<storage::Seq> chosen{at[2], at[at.size() / 2], at.back(), at.back() + 7};
         const AdminReply reply = move("from", To::queue, "to", chosen);
         EXPECT_EQ(reply.count, 3u);
@@ -187,7 +187,7 @@ TEST_P(QueueOperations, MovesSelectedOnesOutOfPages) {
         if (priorities) arguments.add_long("x-max-priority", priorities);
         declare(from, arguments);
         declare("to");
-        // No store has them.
+        // The messages are transient, so the store does not have them.
         fill(from, 3000, 1000, false);
         const std::uint64_t paged = broker_.queue(from).messages_paged_out;
         EXPECT_GT(paged, 1000u);
@@ -196,7 +196,7 @@ TEST_P(QueueOperations, MovesSelectedOnesOutOfPages) {
         ASSERT_EQ(at.size(), 3000u);
         std::vector<storage::Seq> chosen{at[1]};
         for (std::size_t i = 600; i < 2900; i += 23) chosen.push_back(at[i]);
-        // A whole stretch, so that pages end.
+        // A contiguous range empties whole pages.
         for (std::size_t i = 1500; i < 1900; ++i) chosen.push_back(at[i]);
         chosen.push_back(at.back() + 1);
         const std::set<storage::Seq> all(chosen.begin(), chosen.end());
@@ -204,7 +204,7 @@ TEST_P(QueueOperations, MovesSelectedOnesOutOfPages) {
         EXPECT_EQ(reply.count, all.size() - 1);
         EXPECT_EQ(reply.left, 1u);
         EXPECT_EQ(reply.text, "some are not in the queue any more");
-        // The others have stayed where they were, and in order.
+        // The other messages have stayed in their pages, and in order.
         EXPECT_GT(broker_.queue(from).messages_paged_out, paged / 2);
         Bodies moved;
         Bodies stayed;
@@ -321,7 +321,7 @@ TEST_P(QueueOperations, AQueueKnowsWhoDeclaredIt) {
     broker_.advance(Milliseconds{100});
     broker_.crash();
     EXPECT_EQ(maker(), "guest");
-    // Nothing is left of the other one.
+    // The deleted queue has left no parameter behind.
     EXPECT_EQ(broker_.core().topology().global_parameters().size(), 1u);
 }
 

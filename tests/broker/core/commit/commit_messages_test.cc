@@ -1,4 +1,5 @@
-// A large commit tells the store whose messages it holds, so that retirement reads it only where one of them lives.
+// A large commit lists its messages for the store, so that retirement reads it only if one of them
+// is still unsettled.
 #include "tests/broker/core/support/sim_broker.h"
 
 #include <gtest/gtest.h>
@@ -44,7 +45,7 @@ protected:
                 told[append.lsn].emplace(target.queue.value(), seq);
         }
     }
-    /// To both queues in turn, while a commit is under way.
+    /// Publishes to both queues while a commit is being written.
     void publish(int count) {
         broker.set_auto_sync(false);
         for (int i = 0; i < count; ++i) client.publish(1, "", i % 3 ? "a" : "b", Bytes(200, 'x'));

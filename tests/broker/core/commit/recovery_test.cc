@@ -1,4 +1,4 @@
-// Commits as they are built, and what a start makes of them.
+// Tests the commits that the core builds, and the state that recovery derives from them.
 #include "broker/core/commit/recovery.h"
 
 #include "tests/broker/core/support/queue_components.h"
@@ -17,7 +17,7 @@ protected:
         options.durable = true;
         return options;
     }
-    /// What is to be written, as the store gets it.
+    /// Returns the pending records as the store would receive them.
     std::vector<std::pair<Lsn, Bytes>> take_records() {
         std::vector<std::pair<Lsn, Bytes>> out;
         for (StoreRequest& request : std::exchange(rooms_.core.output.store, {})) {
@@ -26,7 +26,7 @@ protected:
         }
         return out;
     }
-    /// Another broker that has the same definitions and reads these records.
+    /// Recovers a second broker with the same definitions from these records.
     void start(const std::vector<std::pair<Lsn, Bytes>>& records) {
         for (const MetadataCommand& command : rooms_.core.topology.durable_commands())
             ASSERT_TRUE(topology_.apply(command).has_value());

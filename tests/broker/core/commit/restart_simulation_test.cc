@@ -1,8 +1,10 @@
-// What a queue holds after a restart: random queues with random arguments, random work, and from one seed a power failure, kill -9 or a
-// clean stop in between. A journal that has room for a few messages only sends the others to the store.
+// Tests what queues hold after a restart. A seed chooses the queues, their arguments, the workload,
+// and between a power failure, kill -9 and a clean stop. The journal holds only a few messages, so
+// the others move to the store.
 //
-// Each start is compared with all that was ever written (JournalHistory). Where nothing is under way, the broker that starts from a copy
-// of the disk must also do from then on what the one that goes on does: expire, drop, dead-letter, delay, and give away the same messages.
+// Each recovery is compared with all that was ever written (JournalHistory). When the broker is
+// idle, a second one that starts from a copy of the disk must also behave like the first: it must
+// expire, drop, dead-letter, delay and deliver the same messages.
 #include "tests/broker/core/support/journal_history.h"
 #include "tests/broker/core/support/random_work.h"
 #include "tests/storage/seeds.h"
@@ -16,7 +18,7 @@
 namespace lvt::broker {
 namespace {
 
-/// A broker, and what it has written since its queues are there.
+/// A broker, and all that it has written since its queues were declared.
 struct Life {
     std::shared_ptr<JournalHistory> history;
     std::unique_ptr<SimBroker> broker;
@@ -80,7 +82,7 @@ private:
         return options;
     }
 
-    /// What a start after kill -9 gives, beside the one that goes on.
+    /// Starts a second broker from the disk as kill -9 would leave it. The first keeps running.
     Life twin(std::size_t kept = 0) {
         Life other;
         other.history = std::make_shared<JournalHistory>(*life_.history);
@@ -88,9 +90,9 @@ private:
         return other;
     }
 
-    // Ends.
+    // These functions end a broker's process.
 
-    /// In the middle of it all. Some of what was not synced may have reached the disk.
+    /// Cuts the power during the workload. Some unsynced writes may have reached the disk.
     void fail_power() {
         SCOPED_TRACE("power failure");
         Life next = twin(random_() % 4);
@@ -99,7 +101,7 @@ private:
             for (const auto& [seq, stored] : messages) there.insert(RandomWork::id_of(stored.body));
         }
         broker().core().topology().for_each_queue([&](const Queue& queue) {
-            // Acks that were not synced are void: then other messages are the ones too many.
+            // Unsynced acks are lost, so a length limit may drop different messages.
             if (graph_.depends_on_order()) return;
             queue.order.for_each_resident([&](const QueuedMessage& entry) {
                 const Bytes id = RandomWork::id_of(entry.message->body());
@@ -110,11 +112,11 @@ private:
         life_ = std::move(next);
     }
 
-    /// All clients go, and all is written. No time passes behind the last commit.
+    /// Disconnects all clients and writes everything. No time passes after the last commit.
     void come_to_rest() {
         broker().run();
         work_.drop();
-        // The end of a connection may wait until memory has been written out.
+        // Closing a connection may wait until messages have been paged out.
         constexpr int kPageOuts = 60;
         broker().advance(Milliseconds{kPageOuts + static_cast<int>(random_() % 300)});
         SimClient& last = broker().connect();
@@ -151,7 +153,7 @@ private:
 
     using Flags = std::map<std::pair<storage::QueueUid, storage::Seq>, bool>;
 
-    /// Of what is in memory.
+    /// Returns the redelivered flags of the messages in memory.
     Flags redelivered_flags() {
         Flags flags;
         broker().core().topology().for_each_queue([&](const Queue& queue) {
@@ -162,7 +164,7 @@ private:
         return flags;
     }
 
-    // Comparison.
+    // These functions compare two brokers.
 
     struct Seen {
         Bytes what;
@@ -171,7 +173,7 @@ private:
     };
     using Sight = std::vector<Seen>;
 
-    /// Its id, its size, and how it came here.
+    /// Returns the message's id, size, delivery count and deaths.
     static Bytes describe(const Received& received) {
         const amqp::Properties properties(received.properties);
         Bytes out = fmt::format("{}+{}", RandomWork::id_of(received.body), received.body.size());
@@ -192,8 +194,9 @@ private:
         return out;
     }
 
-    /// Dead letters stand behind the others, in the order of their ids: of what expires in one moment those go first that were handed out
-    /// before, and after a crash all may have been.
+    /// Dead letters are sorted by id, after the other messages. Their real order varies: of
+    /// messages that expire together the delivered ones go first, and after a crash all may count
+    /// as delivered.
     Sight drain(SimClient& client, ByteView queue) {
         Sight out;
         while (const auto received = client.get(1, queue)) {
@@ -207,8 +210,8 @@ private:
         return out;
     }
 
-    /// `expected` and `actual` have the same messages and treat them in the same way. `exact`: `actual` was stopped in order, and flags
-    /// no more than was handed out.
+    /// Expects both brokers to have the same messages and to treat them alike. `exact` says that
+    /// `actual` was stopped cleanly, and flags only messages that were delivered.
     void compare(SimBroker& expected, SimBroker& actual, bool exact) {
         if (transient_) return;
         constexpr std::array kTimes = {0, 40, 600, 5000};
@@ -223,7 +226,7 @@ private:
             SimClient& other = actual.connect();
             one.open_channel(1);
             other.open_channel(1);
-            // Dead letters go to queues of a higher number only: what they meet has been looked at.
+            // Dead letters only go to queues with a higher number, which have been drained by then.
             for (std::size_t i = graph_.size(); i-- > 0;) {
                 SCOPED_TRACE("queue " + graph_.name(i));
                 expect_same(drain(one, graph_.name(i)), drain(other, graph_.name(i)), exact);
@@ -285,7 +288,7 @@ TEST(RestartSimulation, AQueueHoldsWhatItHeld) {
     }
 }
 
-/// What expires stands in a page, behind messages of a higher priority.
+/// With this seed, the expiring messages are in a page, behind messages of a higher priority.
 TEST(RestartSimulation, PagedMessagesOfALowerPriorityExpireOnTime) {
     constexpr std::uint64_t kSeed = 1094;
     RestartSimulation(kSeed).run();

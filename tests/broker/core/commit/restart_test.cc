@@ -1,4 +1,4 @@
-// What a queue holds after a restart, one case each; restart_simulation_test.cc has them in any mixture.
+// Tests what a queue holds after a restart, case by case. restart_simulation_test.cc mixes them.
 #include "tests/broker/core/support/sim_broker.h"
 
 #include <gtest/gtest.h>
@@ -28,7 +28,7 @@ protected:
         c.call<amqp::QueueDeclareOk>(1, declare);
     }
 
-    /// All that was published before leaves the journal for the store.
+    /// Moves all earlier messages from the journal to the store.
     void retire(SimClient& c) {
         c.declare_queue(1, "other");
         for (int i = 0; i < 20; ++i) {
@@ -61,7 +61,7 @@ TEST_F(Restart, ALengthInBytesCountsTheBodiesOfStoredMessagesAlone) {
     broker.crash();
     EXPECT_EQ(ready("q"), 50u);
     EXPECT_EQ(body_bytes("q"), 5000u);
-    // Also where some were acked since the store has them.
+    // The count is also right if messages were acknowledged after they reached the store.
     SimClient& taker = client();
     for (int i = 0; i < 20; ++i) ASSERT_TRUE(taker.get(1, "q"));
     broker.advance(Milliseconds{300});
@@ -154,7 +154,7 @@ TEST_F(Restart, LargeBodiesLeaveNoPhantoms) {
         c.publish(1, "", "q", Bytes(300'000, 'x'));
         broker.advance(Milliseconds{30});
         if (round % 3 == 2) taker.ack(1, static_cast<std::uint64_t>(round) + 1, true);
-        // The store gives its space back, while the journal still has the message's entry.
+        // The store reclaims the space while the journal still has the message's entry.
         broker.advance(Milliseconds{300});
         const std::unique_ptr<SimBroker> killed = broker.twin(options());
         const std::uint64_t held = killed->queue("q").messages_ready;

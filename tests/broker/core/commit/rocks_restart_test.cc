@@ -1,5 +1,5 @@
-// The commits and snapshots of a broker at random work, on the real store and a disk that stops at some moment: what a core that starts
-// from there knows, and what the store gives it, is what was written.
+// Writes the commits and snapshots of a random workload to the real store, on a disk that fails at
+// a random moment. The recovered core and the stored messages must match what was written.
 #include "broker/core/message/message_codec.h"
 #include "storage/rocks_store.h"
 #include "tests/broker/core/support/journal_history.h"
@@ -66,7 +66,7 @@ private:
         };
         events.on_page = [](const storage::Page&) {};
         events.on_pages_settled = [](std::uint64_t) {};
-        events.on_fatal = [](const Error&) {};  // the disk stops
+        events.on_fatal = [](const Error&) {};  // The test stops the disk on purpose.
         return events;
     }
     template <class Change>
@@ -173,7 +173,7 @@ private:
 
 TEST(RocksRestart, TheStoreAndTheJournalHaveAllThatLives) {
     for (const std::uint64_t seed : storage::seeds(20)) {
-        // Threads take part: one seed is one graph and one lot of work, and not always the same end.
+        // The store has threads, so a seed fixes the graph and the workload, but not the outcome.
         SCOPED_TRACE("replay with LEVERET_SEED=" + std::to_string(seed));
         RocksRestart(seed).run();
         if (testing::Test::HasFailure()) return;

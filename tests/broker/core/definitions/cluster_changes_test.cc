@@ -1,4 +1,4 @@
-// What one node answers as done, the other nodes know: a client may turn to any of them next.
+// A change that one node has confirmed is known to all, because a client may use any of them next.
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
@@ -17,7 +17,7 @@ protected:
     bool is_known(std::size_t node, ByteView queue) {
         return cluster.node(node).core().topology().find_vhost("/")->find_queue(queue);
     }
-    /// The answer comes when the other node has woken, and not before.
+    /// Expects the reply only after the other node has resumed.
     template <class Answer>
     void expect_waiting(SimClient& client, std::uint16_t channel, const amqp::Method& method) {
         cluster.freeze(1);
@@ -64,7 +64,7 @@ TEST_P(ChangeOfDefinitions, WaitsOnceForANodeThatHangs) {
     client.expect<amqp::QueueDeclareOk>();
     client.call<amqp::QueueDeclareOk>(1, named("second"));
     EXPECT_FALSE(is_known(1, "first"));
-    // It has caught up, and counts again.
+    // Once the node has caught up, changes wait for it again.
     cluster.wake(1);
     cluster.run();
     expect_waiting<amqp::QueueDeclareOk>(client, 1, named("third"));

@@ -1,4 +1,4 @@
-// What `leveret ctl drain` publishes through the control socket.
+// Tests the messages that `leveret ctl drain` publishes through the control socket.
 #include "protocol/amqp/properties.h"
 #include "tests/broker/core/support/sim_broker.h"
 
@@ -75,7 +75,7 @@ TEST_F(MoveInTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
     }
     EXPECT_EQ(refused, std::vector<std::uint64_t>{3});
     EXPECT_EQ(client.get(1, "tasks")->body, "1");
-    // There is room again, but the third one has to come first.
+    // The queue has space again, but the third message must not be overtaken.
     c.publish(1, "", "tasks", "4");
     EXPECT_EQ(c.expect<amqp::BasicNack>().delivery_tag, 4u);
     EXPECT_EQ(client.get(1, "tasks")->body, "2");

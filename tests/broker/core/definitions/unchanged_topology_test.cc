@@ -1,4 +1,4 @@
-// "It is there already" and "it is gone already" are as good as the answer of whoever has made it so: both wait for the same commit.
+// A method that finds its change already made waits for the same commit as the one that made it.
 #include "tests/broker/core/support/sim_broker.h"
 
 #include <gtest/gtest.h>
@@ -8,7 +8,7 @@ namespace {
 
 struct UnchangedCase {
     const char* name;
-    /// What the first client asks for, and the second, which finds it done.
+    /// The first client's method makes the change, and the second client's finds it made.
     amqp::Method first;
     amqp::Method second;
 };

@@ -1,4 +1,4 @@
-// Where messages go that their queue gives up: round in circles or not, and many at once. Every case inline and with three lanes.
+// Tests dead-lettering, including cycles and large batches, inline and with three lanes.
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/properties.h"
 #include "tests/broker/core/support/sim_broker.h"
@@ -69,7 +69,7 @@ TEST_P(DeadLettersTest, ReachADelayedExchangeThatIsNamedLikeTheirQueue) {
     EXPECT_EQ(drain(c, "late"), Bodies{"m"});
 }
 
-/// Two delay queues, one after the other, and a client that publishes what it got once more, with all of its headers.
+/// A message passes two delay queues in a row, and the client republishes it with all its headers.
 TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
     SimClient& c = client();
     declare(c, "long", dead_letters("", "short").add_int("x-message-ttl", 100));
@@ -126,7 +126,7 @@ TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo
     EXPECT_EQ(ready("a") + ready("b"), 0u);
 }
 
-/// As RabbitMQ's, it circulates for good. Whoever has nothing to do with it notices nothing.
+/// As in RabbitMQ, the message circulates forever. Other clients must not be affected.
 TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
     SimClient& c = client();
     declare(c, "work", dead_letters("", "a"));
@@ -154,7 +154,7 @@ TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
     EXPECT_EQ(c.poll().size(), 2u);
 }
 
-/// More than a turn has room for.
+/// One turn cannot dead-letter this many messages.
 constexpr int kMany = 5000;
 
 TEST_P(DeadLettersTest, ManyAtOnceTakeSeveralTurnsAndKeepTheirOrder) {
@@ -191,7 +191,7 @@ TEST_P(DeadLettersTest, AGetWaitsUntilAllThatExpiredBeforeItIsGone) {
     EXPECT_EQ(ready("dead"), static_cast<std::uint64_t>(kMany));
 }
 
-/// A publisher that is faster than its queue can give others up is not read meanwhile; nothing is lost by that.
+/// A publisher that is faster than its queue can dead-letter is throttled, and nothing is lost.
 TEST_P(DeadLettersTest, APublisherWaitsForAQueueThatIsBehind) {
     SimClient& c = client();
     declare(c, "dead");

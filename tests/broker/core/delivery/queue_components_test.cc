@@ -1,4 +1,4 @@
-// What queues do, without a Core around them.
+// Tests the components of delivery/ without a Core.
 #include "tests/broker/core/support/queue_components.h"
 
 #include <gtest/gtest.h>

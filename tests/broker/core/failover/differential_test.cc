@@ -378,7 +378,7 @@ private:
         }
         await_leaders();
     }
-    /// Waits until each shard has a leader that hands out messages.
+    /// Waits until each shard has a leader that delivers messages.
     void await_leaders() {
         const auto is_served = [&](const auto& shard) {
             if (shard.second.server == cluster::NodeId{}) return false;

@@ -1,4 +1,4 @@
-// What remains for clients when a node or a link is lost for good.
+// Tests what clients see when a node or a link is lost permanently.
 #include "broker/core/definitions/lost_queues.h"
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
@@ -120,7 +120,7 @@ TEST_P(NodeLossTest, TwoCopyingMembersThatHaveAllMessagesBetweenThemServeTheQueu
     home.declare_queue(1, "q");
     confirm_mode(home);
     const cluster::NodeId shard = find(0, "q")->home;
-    // Each member is away for 200 messages, and gets a snapshot but none of them when it returns.
+    // Each member is down for 200 messages. When it returns, it gets a snapshot but no message.
     nodes.crash(2);
     for (const std::size_t returning : {2u, 1u}) {
         const int first = returning == 2 ? 0 : 200;

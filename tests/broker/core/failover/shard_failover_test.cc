@@ -1,4 +1,4 @@
-// What a client is told while the node that serves its queue is lost, or the majority is.
+// Tests what a client sees when its queue loses the leader or the majority.
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/properties.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
@@ -6,7 +6,7 @@
 namespace lvt::broker {
 namespace {
 
-/// Node 0 serves the queue "q", and node 1 has the client.
+/// Node 0 leads the queue "q", and node 1 has the client.
 class FailoverTest : public RemoteQueueTest {
 protected:
     FailoverTest() {
@@ -21,7 +21,7 @@ protected:
         return out;
     }
     void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
-    /// Node 0 takes what clients say, and no other member hears of it.
+    /// Node 0 still accepts the commands of clients, but cannot replicate them.
     void mute_server() {
         nodes.mute(0, 1);
         nodes.mute(0, 2);
@@ -55,7 +55,7 @@ protected:
         nodes.unmute_all();
         pass(1000);
     }
-    /// Declares "work" at node 0 with so many messages. Its dead letters go to "dead".
+    /// Declares "work" at node 0 and publishes `messages` to it. Its dead letters go to "dead".
     void declare_work(int messages, amqp::Table arguments = {}) {
         home.declare_queue(1, "dead");
         arguments.add_string("x-dead-letter-exchange", "");
@@ -152,7 +152,7 @@ TEST_P(FailoverTest, AServerThatStopsCancelsNoConsumer) {
     ASSERT_EQ(deliveries(client).size(), 3u);
     nodes.node(0).core().begin_stop(nodes.node(0).clock().now());
     nodes.node(0).end_turn();
-    // It serves the queue until its own clients have gone.
+    // The node leads the queue until its own clients have disconnected.
     pass(300);
     home.drop();
     pass(300);

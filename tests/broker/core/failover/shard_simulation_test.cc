@@ -1,15 +1,16 @@
-// Nodes that keep each other's queues, with clients at all of them, while nodes crash, lose sight of each other and are replaced. Each run is its seed's.
+// Simulates a cluster with replicated queues and clients at all nodes, while nodes crash, are
+// partitioned and are replaced. A seed determines each run. It checks these invariants:
 //
-//   1  what a confirm or close-ok covers is acknowledged or there at the end   ShardLedger
-//   2  a message comes again only flagged, and never after an answered ack     ShardLedger
-//   3  a channel's publishes come once and in order                            ShardLedger
-//   4  one node hands out a queue, to one active consumer                      expect_one_server
-//   5  all is answered, and channels work after an outage                      expect_channels_work
-//   6  records at one index are the same; no count exceeds the hand-outs       expect_same_at_same_index
-//   7  log and journal stay short beside a message that is never acknowledged  expect_short_logs
-//   8  a start comes to the same records                                       expect_same_at_same_index
-//   9  after the faults, a majority serves every queue                         expect_majority_serves
-//  10  memory stays bounded while one link is cut                              expect_short_logs
+//   1  what a confirm or close-ok covers is acked or still queued      ShardLedger
+//   2  redeliveries are flagged, and never follow an answered ack      ShardLedger
+//   3  a channel's publishes arrive once and in order                  ShardLedger
+//   4  one node delivers a queue, to one active consumer               expect_one_leader
+//   5  all is answered, and channels work after an outage              expect_channels_work
+//   6  records at one index are equal; no count exceeds the deliveries expect_same_at_same_index
+//   7  log and journal stay short despite a never acked message        expect_short_logs
+//   8  recovery arrives at the same records                            expect_same_at_same_index
+//   9  after the faults, a majority elects a leader for every queue    expect_majority_elects
+//  10  memory stays bounded while one link is cut                      expect_short_logs
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/shard_clients.h"
 #include "tests/broker/core/support/shard_states.h"
@@ -23,10 +24,10 @@
 namespace lvt::broker {
 namespace {
 
-/// Of the nodes that keep queues at first.
+/// The number of nodes that have replicas at the start.
 constexpr std::size_t kFounders = 3;
 constexpr std::size_t kQueues = 3;
-/// Leads to all of them.
+/// This exchange routes to all queues.
 constexpr const char* kAll = "all";
 
 SimClusterOptions options_of(std::uint64_t seed) {
@@ -39,9 +40,9 @@ SimClusterOptions options_of(std::uint64_t seed) {
     options.core.replicate = Replicate::durable;
     options.drift = seed % 7 < 3;
     options.exact_timers = true;
-    // Messages keep their places, so that their order can be told.
+    // Requeued messages keep their positions, so that the order can be checked.
     options.core.poison_returns_max = 0;
-    // Most are behind after a while, and copy.
+    // With a short log, most members fall behind at some time and must copy the queues.
     if (seed % 2 == 0) options.core.shard_log_bytes_max = 2000;
     if (seed % 4 < 2) options.journal_bytes_max = 20'000;
     return options;
@@ -62,7 +63,7 @@ public:
             declare.queue = queue_name(i);
             declare.durable = true;
             if (i == 0) declare.arguments.add_bool("x-single-active-consumer", true);
-            // Its deliveries are counted on disk.
+            // A quorum queue stores its delivery counts.
             if (i == 1) declare.arguments.add_string("x-queue-type", "quorum");
             nodes_.client(i).call<amqp::QueueDeclareOk>(1, declare);
         }
@@ -136,7 +137,7 @@ private:
             case 11:
                 return stop(node);
             case 2:
-                // Now and then with a wrong suspicion.
+                // Sometimes the nodes wrongly suspect each other of having ended.
                 if (nodes_.joined(node, other)) nodes_.cut(node, other, pick(2) == 0);
                 return;
             case 12:
@@ -190,7 +191,7 @@ private:
         look(node);
     }
 
-    /// kQueues: all.
+    /// The index kQueues publishes to all queues.
     void publish(ShardClient& client, std::size_t queue) {
         for (std::size_t count = 1 + pick(5); count > 0; --count) {
             if (queue == kQueues)
@@ -208,7 +209,7 @@ private:
         clients_[node].reset();
     }
 
-    /// Now and then for longer than clients wait.
+    /// Advances the time, occasionally beyond the timeouts of clients.
     void pass_time() {
         for (std::size_t left = pick(150) == 0 ? 550 : pick(35); left > 0; --left) {
             nodes_.advance(Milliseconds{20});
@@ -246,7 +247,7 @@ private:
         nodes_.place_shards(rest);
     }
 
-    /// An operator of that node takes one of the three away from a shard, or has it come back.
+    /// An operator at node `by` removes one of a shard's three members, or adds it again.
     void change_member(std::size_t by) {
         const auto& shards = nodes_.node(by).core().topology().shards();
         const auto shard =
@@ -379,7 +380,7 @@ private:
         await_rest();
     }
 
-    /// Of any node and time, before and after its starts.
+    /// Compares the records of all nodes at all times, also across restarts.
     void expect_same_at_same_index() {
         for (std::size_t node = 0; node < count_; ++node) {
             for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
@@ -426,7 +427,8 @@ private:
         }
     }
 
-    /// Nothing: the queue is empty. A group's first entry after a change of its leader waits for a heartbeat.
+    /// Returns nothing if the queue is empty. It polls, because a group's first entry after a
+    /// change of leader waits for a heartbeat.
     std::optional<Received> next(SimClient& client, const Bytes& queue) {
         amqp::BasicGet get;
         get.queue = queue;
@@ -454,17 +456,17 @@ private:
 
     std::mt19937_64 random_;
     SimClusterOptions options_;
-    /// Of all nodes.
+    /// The number of nodes.
     std::size_t count_;
-    /// A node was removed, and the newcomer has its share.
+    /// A node was removed, and the new one has taken over its replicas.
     bool replaced_ = false;
     bool taken_away_ = false;
     SimCluster nodes_;
     ShardLedger ledger_{queue_name(0)};
     std::vector<std::optional<ShardClient>> clients_;
-    /// By queue and index of its shard's log.
+    /// The first state that was seen, by queue and index in the shard's log.
     std::map<std::pair<std::size_t, cluster::LogIndex>, storage::QueueState> states_;
-    /// Of the logs of each shard.
+    /// The highest log index that was seen in each shard.
     std::map<cluster::NodeId, cluster::LogIndex> longest_;
 };
 

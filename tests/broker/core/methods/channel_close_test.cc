@@ -1,4 +1,4 @@
-// Channel numbers that are used again.
+// Tests the reuse of channel numbers.
 #include "tests/broker/core/support/sim_broker.h"
 
 #include <gtest/gtest.h>

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::uint64_t kBegin = 1'800'000'000'000;
 
-/// A model beside it, which has all in memory.
+/// Compares DelayedMessages with a model that keeps everything in memory.
 class DelayedModel {
 public:
     explicit DelayedModel(std::uint64_t seed) : random_(seed) {}
@@ -38,7 +38,7 @@ public:
         due_.emplace(now_ + delay, entry.seq);
         messages_->add(std::move(entry), now_);
     }
-    /// To the next time at which there is something to do, at most so far.
+    /// Advances to the next deadline, but by at most `most` milliseconds.
     void advance(std::uint64_t most) {
         const auto look = messages_->next_look(now_);
         ASSERT_EQ(look.has_value(), !due_.empty());
@@ -93,7 +93,7 @@ TEST(DelayedMessages, ComeInTimeAndInOrderWhateverIsInPages) {
         SCOPED_TRACE(seed);
         DelayedModel model(seed);
         for (int step = 0; step < 3'000; ++step) {
-            // From a millisecond to a year.
+            // The delays range from a millisecond to about half a year.
             model.add(
                 1 + model.random().next() % (std::uint64_t{2} << (model.random().next() % 34)));
             if (step % 3 == 0) model.page_out();

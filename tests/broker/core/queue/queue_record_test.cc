@@ -24,7 +24,7 @@ CountsEntry left(std::uint64_t bodies) {
     return {kQueue, storage::kBodyBytesSeq, 0, static_cast<std::uint32_t>(bodies * kBodyBytes)};
 }
 
-/// 1 to 9 live in the store.
+/// Returns a state in which the store has the messages 1 to 9.
 QueueState nine_stored() {
     QueueState state;
     state.queue = kQueue;
@@ -125,7 +125,7 @@ TEST(QueueRecord, KnowsWhatWasHandedOut) {
     record.apply(Lsn(2), storage::DeliveredAtStopEntry{kQueue, {{1, 1}, {6, 1}}});
     EXPECT_FALSE(record.delivering());
     EXPECT_EQ(record.delivered().size(), 2u);
-    // A transient message had that place.
+    // A transient message had that seq.
     EXPECT_EQ(record.next_seq(), 7u);
     EXPECT_EQ(record.count(), 3u);
 }
@@ -142,7 +142,7 @@ TEST(QueueRecord, CountsGoWithTheirMessage) {
     EXPECT_FALSE(record.find_counts(2));
 }
 
-/// As a commit says it.
+/// Applies the lease in the form that it has in a commit.
 void lease(QueueRecord& record, storage::Seq seq, const MessageLease& lease) {
     record.apply(Lsn(1), CountsEntry{kQueue, seq, 1, 0});
     for (const auto& [part, high, low] : LeaseRecord::parts_of(seq, lease))
@@ -169,7 +169,7 @@ TEST(QueueRecord, LeasesThatOutlivedTheirMessagesAreForgotten) {
     lease(record, 1, {5, 6});
     QueueState state = record.state(kQueue);
     EXPECT_TRUE(std::ranges::is_sorted(state.counts, {}, &QueueState::Counts::seq));
-    // As a version without leases leaves it when it has settled the message.
+    // A version without leases leaves this state when it settles the message.
     std::erase_if(state.counts, [](const QueueState::Counts& one) { return one.seq == 1; });
     EXPECT_TRUE(QueueRecord(state, Lsn(2)).leases().all().empty());
 }

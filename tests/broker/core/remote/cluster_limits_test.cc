@@ -13,7 +13,7 @@ protected:
         ASSERT_EQ(reply.outcome, AdminOutcome::done);
         cluster.run();
     }
-    /// Why a connection to a node is closed; empty: it is open.
+    /// Returns why the node closes a new connection, or an empty string if it stays open.
     Bytes refusal(std::size_t node) {
         const std::vector<Received> all = cluster.node(node).connect().take_all();
         for (const Received& one : all)
@@ -40,7 +40,7 @@ TEST_P(ClusterLimits, OfConnectionsHoldWhereverTheyAre) {
 }
 
 TEST_P(ClusterLimits, OfChannelsCountThoseOfOtherNodes) {
-    // Open before there is a limit.
+    // These channels are opened before the limit is set.
     cluster.client(0).open_channel(2);
     limit(true, "guest", "max-channels", 3);
     SimClient& client = cluster.client(1);
@@ -56,7 +56,7 @@ TEST_P(ClusterLimits, WhatANodeHadIsFreeWhenItIsGone) {
     cluster.cut(0, 1);
     cluster.run();
     EXPECT_EQ(refusal(1), "");
-    // They see each other again, and what is there.
+    // After the link is restored, the nodes count each other's connections again.
     cluster.join(0, 1);
     cluster.run();
     EXPECT_NE(refusal(0), "");

@@ -1,4 +1,4 @@
-// What of a shard's log goes into a node's commits.
+// Tests which parts of a shard's log go into a node's commits.
 #include "broker/core/replication/committed_entries.h"
 
 #include "broker/core/commit/queue_log.h"
@@ -16,7 +16,7 @@ constexpr Milliseconds kLong{1000};
 
 class AgreedEntriesTest : public testing::Test {
 protected:
-    /// Persistent messages with these places in the queue.
+    /// Adds an entry with persistent messages that have these seqs.
     void publish(storage::SeqRun run, bool has_pieces = false) {
         storage::RecordWriter record;
         for (storage::Seq seq = run.first; seq < run.end(); ++seq)
@@ -28,7 +28,8 @@ protected:
         record.settled(kReplicatedQueue, std::vector{run});
         add(record, {storage::SettledEntry{kReplicatedQueue, {run}}}, false);
     }
-    /// An entry that has nothing else; without them, it is a barrier or a change of members.
+    /// Adds an entry with nothing but pieces. Without pieces it is a barrier or a membership
+    /// change.
     void add_bare(bool has_pieces) {
         storage::RecordWriter record;
         record.piece(std::vector{storage::Target{kReplicatedQueue, 1}}, 1, 0, "", "piece");
@@ -38,7 +39,7 @@ protected:
         return entries.write(
             came_until, [this](LogIndex index) -> ByteView { return log_.at(index); }, commits);
     }
-    /// How many messages are in the next commit, and how many are settled there.
+    /// Returns how many messages the next commit stores, and how many it settles.
     std::pair<std::uint64_t, std::uint64_t> written() {
         std::vector<StoreRequest> requests;
         commits.build(requests, topology);
@@ -81,7 +82,7 @@ TEST_F(AgreedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
     publish({4, 2});
     settle({1, 3});
     EXPECT_EQ(write(), LogIndex{3});
-    // Said once for the messages that never come, and once as it was agreed on.
+    // The three are settled twice: once in place of the messages, and once by the log's own entry.
     EXPECT_EQ(written(), (Counts{2, 6}));
     EXPECT_EQ(entries.oldest(), std::nullopt);
 }
@@ -94,7 +95,7 @@ TEST_F(AgreedEntriesTest, OneThatIsLeftKeepsItsEntry) {
 }
 
 TEST_F(AgreedEntriesTest, ASettledPlaceMayBeGivenAgain) {
-    // The node that served before gave it to a message which was not agreed on.
+    // The previous leader gave these seqs to messages that were never committed.
     settle({1, 3});
     publish({1, 3});
     write();

@@ -1,4 +1,4 @@
-// Which queues three nodes are to keep, and how those come there that one node has.
+// Tests which queues are replicated, and how unreplicated queues migrate into shards.
 #include "broker/core/replication/queue_migration.h"
 
 #include "broker/core/topology/replicate_parameter.h"
@@ -32,7 +32,7 @@ protected:
         policy.definition.add_string("ha-mode", "all");
         apply(policy);
     }
-    /// A shard that node 1 serves.
+    /// Founds a shard that node 1 leads.
     void found(std::uint64_t shard, std::vector<NodeId> members) {
         apply(FoundShards{{{NodeId{shard}, std::move(members)}}});
         topology.set_server(NodeId{shard}, NodeId{1});
@@ -70,7 +70,7 @@ TEST_F(QueueMoveIn, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
     apply(queue("plain"));
     EXPECT_TRUE(move_in(topology, Replicate::policy).alone.empty());
     mirror("^m");
-    // There is no shard, or none without other nodes.
+    // There is no shard at first, and then only one with other members.
     EXPECT_EQ(move_in(topology, Replicate::policy).alone, std::set{NodeId{1}});
     found(11, {NodeId{1}, NodeId{2}, NodeId{3}});
     EXPECT_EQ(move_in(topology, Replicate::policy).alone, std::set{NodeId{1}});
@@ -98,7 +98,7 @@ TEST_F(QueueMoveIn, ManyQueuesMoveSomeAtATimeAndTheShardWaits) {
     EXPECT_TRUE(second.alone.empty());
 }
 
-/// What the metadata leader asks every second.
+/// The metadata leader makes this query every second.
 TEST_F(QueueMoveIn, TheQueuesAreLookedAtOnlyWhenSomethingHasChanged) {
     MigrationWatch watch;
     const auto changes = [&](const MetadataCommand& command) {

@@ -1,4 +1,5 @@
-// Replicate::policy: queues that a policy's ha-mode wants copies of are replicated, also those that are there when the policy comes.
+// Tests Replicate::policy, which replicates the queues for which a policy's ha-mode asks for
+// mirrors. This includes queues that are older than the policy.
 #include "broker/core/topology/replicate_parameter.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
@@ -89,7 +90,7 @@ TEST_P(ReplicatePolicyTest, AQueueWhosePolicyComesLaterMovesInUnderItsClients) {
         EXPECT_FALSE(entry(node, "plain").replicated);
         EXPECT_EQ(nodes.node(node).core().topology().shards().size(), shards + 1);
     }
-    // The policy goes, and the queue stays where it is.
+    // The queue stays replicated when the policy is deleted.
     change(DeletePolicy{"/", "mirrors", false});
     nodes.look_after_shards();
     EXPECT_TRUE(entry(0, "q").replicated);
@@ -122,7 +123,7 @@ TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
     const AdminReply refused = nodes.node(1).administer(std::move(early));
     EXPECT_EQ(refused.outcome, AdminOutcome::invalid);
     EXPECT_NE(refused.text.find("does not know this value"), Bytes::npos);
-    // An import is done without it.
+    // An import skips the parameter, and applies the rest.
     ChangeDefinitions import;
     import.is_import = true;
     import.commands.emplace_back(replicate_parameter(Replicate::policy));
@@ -137,7 +138,7 @@ TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
     EXPECT_EQ(agreed(), Replicate::policy);
 }
 
-/// A node of an earlier version would refuse the seed from there on.
+/// A node of an earlier version would reject the seed from this parameter on.
 TEST_P(ReplicatePolicyTest, TheSeedSaysItOnlyWhereAllKnowIt) {
     EXPECT_EQ(agreed_replicate(nodes.node(0).core().topology()), std::nullopt);
     EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/"));

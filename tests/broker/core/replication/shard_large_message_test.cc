@@ -1,4 +1,4 @@
-// A replicated message that needs many entries, and what may happen between two of them.
+// Tests faults between the log entries of a replicated message that needs many of them.
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
@@ -11,19 +11,19 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::size_t kBytes = 9'000'000;
-/// Of a message with so many.
+/// A message of kBytes needs this many entries.
 constexpr std::uint64_t kEntriesOfPieces = 12;
 constexpr int kStepsMax = 10'000;
 
-/// No two of its pieces are the same.
+/// Returns a body whose pieces all differ.
 Bytes large_body() {
     Bytes body;
     for (std::size_t i = 0; body.size() < kBytes; ++i) body += std::to_string(i) + Bytes(999, '.');
     return body;
 }
 
-/// By how many entries node 0, which serves "q", has agreed on when something happens. The client is
-/// at node 1.
+/// The parameter is the number of entries that are committed before the fault. Node 0 leads "q",
+/// and the client is at node 1.
 class LargeReplicatedMessageTest : public testing::TestWithParam<std::uint64_t> {
 protected:
     LargeReplicatedMessageTest() {
@@ -48,7 +48,7 @@ protected:
         const std::vector<ShardStatus> all = nodes.node(node).core().shard_status();
         return *std::ranges::find(all, queue().home, &ShardStatus::shard);
     }
-    /// A small one follows it.
+    /// Publishes the large message, and a small one after it.
     void begin_to_publish() {
         const std::uint64_t enough = status().committed.value() + GetParam();
         client.publish(1, "", "q", body);
@@ -62,7 +62,7 @@ protected:
         for (std::size_t other = 0; other < 3; ++other)
             if (other != node) nodes.join(node, other);
     }
-    /// A node that is copying the queue does not take it.
+    /// Tries twice, because a node that is copying the queue rejects the handover.
     void hand_over(std::size_t to) {
         const cluster::NodeId heir(to + 1);
         for (int tries = 0; tries < 2 && queue().server != heir; ++tries) {
@@ -71,7 +71,7 @@ protected:
         }
         ASSERT_EQ(queue().server, heir);
     }
-    /// Each node can serve both messages, once.
+    /// Expects each node to deliver both messages exactly once when it leads.
     void expect_them_everywhere() {
         pass(3000);
         const std::vector<Received> answers = client.take_all();
@@ -108,7 +108,7 @@ TEST_P(LargeReplicatedMessageTest, AMemberCopiesTheQueueMeanwhile) {
     }
     const std::uint64_t before = status().last.value();
     begin_to_publish();
-    // The server hears no answers but those that node 2 needs to get a snapshot.
+    // The leader gets only the replies of node 2, which needs a snapshot.
     nodes.mute(1, 0);
     join_others(2);
     for (int tick = 0; tick < 20 && !status(2).is_behind; ++tick) {

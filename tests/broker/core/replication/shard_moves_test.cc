@@ -1,4 +1,4 @@
-// Replicated queues: what the broker itself takes from one to another, and what their next node has to know of them.
+// Tests dead-lettering between replicated queues, and the settings that a new leader must know.
 #include "broker/core/topology/queue_parameter.h"
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
@@ -22,7 +22,7 @@ protected:
             .add_string("x-dead-letter-exchange", "")
             .add_string("x-dead-letter-routing-key", queue);
     }
-    /// Room for one message.
+    /// Returns the arguments of a queue that holds one message.
     static amqp::Table small() {
         return amqp::Table().add_long("x-max-length", 1).add_string("x-overflow", "reject-publish");
     }
@@ -31,7 +31,7 @@ protected:
             nodes.node(node).core().topology().global_parameters(),
             [](const auto& entry) { return read_queue_parameter_name(entry.first).has_value(); });
     }
-    /// Publishes so many, and rejects each.
+    /// Publishes `count` messages, and rejects each.
     void reject(SimClient& client, ByteView queue, int count) {
         for (int i = 0; i < count; ++i) {
             client.publish(1, "", queue, std::to_string(i));
@@ -41,7 +41,7 @@ protected:
             client.send(1, amqp::BasicReject{tag, false});
         }
     }
-    /// Nobody who had something to do has more than that.
+    /// All pending work finishes within this many steps.
     static constexpr std::size_t kManySteps = 5'000;
 
     SimCluster nodes{replicated()};

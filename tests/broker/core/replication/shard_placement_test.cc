@@ -1,4 +1,4 @@
-// Which nodes are given which shards.
+// Tests the placement of shards on nodes.
 #include "broker/core/replication/shard_placement.h"
 
 #include "broker/core/replication/shard_sharing.h"
@@ -26,7 +26,7 @@ protected:
         for (const MetadataCommand& command : place_shards(topology.shards(), members))
             ASSERT_TRUE(topology.apply(command).has_value());
     }
-    /// Of the shard that the node founded.
+    /// Returns the shard that the node founded.
     const ShardPlace& shard_of(std::uint64_t founder) {
         for (const auto& [id, place] : topology.shards())
             if (place.members.front().id == cluster::NodeId{founder}) return place;
@@ -85,13 +85,13 @@ TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForQueuesThatMoveInLater) {
         topology.shards(), [](const auto& one) { return is_further_shard(one.first); });
     ASSERT_NE(small, topology.shards().end());
     EXPECT_EQ(small->second.members.front().id, cluster::NodeId{2});
-    // One is enough until it grows.
+    // No further shard is founded until this one grows.
     EXPECT_FALSE(further(true));
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3}), alone).empty());
     place(nodes({1, 2, 3}));
     EXPECT_EQ(small->second.keepers(), 3u);
     EXPECT_TRUE(further(true));
-    // A snapshot has both, in whatever order.
+    // A snapshot restores both shards of the node, in whichever order it has them.
     Topology copy;
     for (const MetadataCommand& one : topology.cluster_commands())
         ASSERT_TRUE(copy.apply(one).has_value());
@@ -101,7 +101,7 @@ TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForQueuesThatMoveInLater) {
 TEST_F(ShardPlacement, WhoGoesIsReplacedByWhoKeepsLeast) {
     found(nodes({1, 2, 3}));
     found(nodes({1, 2, 3, 4, 5}));
-    // 5 keeps its own and that of 4.
+    // Node 5 is a replica of its own shard and that of node 4.
     place(nodes({1, 2, 4, 5}));
     EXPECT_EQ(keepers(1), (Ids{1, 2, 4}));
     EXPECT_EQ(shard_of(1).find(cluster::NodeId{3})->part, ShardPart::leaves);
@@ -157,7 +157,7 @@ protected:
         return !commands.empty();
     }
     bool move() { return apply(sharing.next_move(topology.shards(), members, now)); }
-    /// As the shards' leaders say when their new members have all.
+    /// Does what the shards' leaders do when their new members have caught up.
     void finish_moves() {
         for (const auto& [id, place] : topology.shards()) {
             for (const ShardPlace::Member& member : place.members)

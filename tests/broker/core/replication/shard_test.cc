@@ -1,4 +1,4 @@
-// Queues that several nodes keep: confirmed by a majority, and served by another node when theirs is gone.
+// Tests replicated queues, whose publishes a majority confirms and whose leader fails over.
 #include "broker/core/context/session_state.h"
 #include "broker/core/replication/shard_leftovers.h"
 #include "broker/core/topology/topology.h"
@@ -19,11 +19,11 @@ protected:
     const QueueEntry& entry(std::size_t node, ByteView name) {
         return *nodes.node(node).core().topology().find_vhost("/")->find_queue(name);
     }
-    /// Who serves it, as the node knows.
+    /// Returns the index of the queue's leader, as `node` knows it.
     std::size_t server(std::size_t node, ByteView name) {
         return static_cast<std::size_t>(entry(node, name).server.value()) - 1;
     }
-    /// The others do not hear it any more.
+    /// Cuts all links of the node.
     void isolate(std::size_t index) {
         for (std::size_t other = 0; other < 3; ++other)
             if (other != index && nodes.joined(index, other)) nodes.cut(index, other);
@@ -35,7 +35,8 @@ protected:
             if (other != index) nodes.join(index, other);
         nodes.run();
     }
-    /// What its clients have in hand is theirs for so long, as the endpoint of SQS says it.
+    /// Leases the unacknowledged messages of the node's clients for `time`, as the SQS endpoint
+    /// does.
     void lease_all(std::size_t node, Milliseconds time) {
         SimBroker& broker = nodes.node(node);
         const Time now = broker.clock().now();
@@ -199,7 +200,7 @@ TEST_P(ShardTest, ANodeThatIsRemovedIsReplaced) {
         EXPECT_NE(entry(1).server, cluster::NodeId{1});
         ASSERT_TRUE(entry(3).record());
         EXPECT_EQ(entry(3).record()->count(), 300u);
-        // The newcomer and one of the others are enough.
+        // The new member and one of the others form a majority.
         if (is_there) four.cut(0, 1);
         four.cut(1, 2), four.cut(1, 3);
         four.advance(Milliseconds{3000});
@@ -261,7 +262,7 @@ TEST_P(ShardTest, ANodeThatWasTakenAwayComesBack) {
         change(ShardPart::keeps);
         EXPECT_EQ(part(), ShardPart::keeps);
         EXPECT_TRUE(state(2, name) == state(0, name));
-        // It counts again: with the one that serves it is a majority.
+        // The node votes again: it forms a majority with the leader.
         isolate(1);
         confirm_mode(home);
         publish_numbers(home, name, 300, 10);
@@ -349,7 +350,7 @@ TEST_P(ShardTest, WhatClientsHaveInHandStaysTheirsWhenTheNodeIsGone) {
     ASSERT_EQ(others.size(), 3u);
     nodes.advance(Milliseconds{300});
     nodes.crash(0);
-    // While nobody serves the queue.
+    // This ack is sent while the queue has no leader.
     away.ack(1, tag_of(held[0]));
     nodes.advance(Milliseconds{1000});
     const auto next = deliveries(away);
@@ -358,7 +359,7 @@ TEST_P(ShardTest, WhatClientsHaveInHandStaysTheirsWhenTheNodeIsGone) {
     std::set<Bytes> seen;
     for (const auto* const all : {&held, &others, &next})
         for (const Received& one : *all) EXPECT_TRUE(seen.insert(one.body).second) << one.body;
-    // They count, and bring what is left.
+    // The acks take effect, and free the credit for the remaining messages.
     for (const auto* const one : {&held[1], &held[2], &next[0]}) away.ack(1, tag_of(*one));
     for (const Received& one : others) third.ack(1, tag_of(one));
     nodes.advance(Milliseconds{1000});
@@ -434,7 +435,7 @@ TEST_P(ShardTest, QueuesFromBeforeMoveInUnderTheirClients) {
     qos(away, 1000);
     away.consume(1, "busy");
     ASSERT_FALSE(entry(0, "q").replicated);
-    // One after the other: its shard is founded, takes the queues in, and grows.
+    // Step by step, the shard is founded, the queues migrate into it, and it grows.
     for (int i = 0; i < 12; ++i) {
         cluster.look_after_shards();
         publish_numbers(there, "q", 40 + 10 * i, 10);
@@ -456,7 +457,7 @@ TEST_P(ShardTest, QueuesFromBeforeMoveInUnderTheirClients) {
     there.consume(1, "q");
     cluster.advance(Milliseconds{200});
     EXPECT_EQ(bodies(deliveries(there)), numbers(5, 155));
-    // The consumer from before goes on at the next node.
+    // The earlier consumer continues at the new leader.
     publish_numbers(there, "busy", 120, 10);
     cluster.advance(Milliseconds{200});
     EXPECT_GE(deliveries(away).size(), 10u);

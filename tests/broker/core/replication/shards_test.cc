@@ -7,7 +7,7 @@ namespace {
 
 constexpr cluster::NodeId kOnlyShard{1001};
 
-/// Shards without queues, sessions or streams.
+/// A node that has Shards, but no queues, sessions or streams.
 struct ShardMember final : ShardListener, WaiterListener {
     void on_shard_gained(cluster::NodeId, cluster::Term) override { serves = true; }
     void on_shard_lost(cluster::NodeId) override { serves = false; }

@@ -11,7 +11,7 @@ using storage::Seq;
 
 namespace {
 
-/// Of all but messages.
+/// Converts any entry of a queue except a message.
 std::optional<QueueLogEntry> entry_of_queue(const storage::RecordEntry& entry) {
     return std::visit(
         [](const auto& one) -> std::optional<QueueLogEntry> {
@@ -88,7 +88,7 @@ JournalHistory::Live JournalHistory::live() const {
 
 namespace {
 
-/// What is neither settled nor still to come.
+/// Returns the seqs that are assigned and not settled.
 std::vector<Seq> live_seqs(const Queue& queue) {
     std::vector<Seq> out;
     for (Seq seq = 1; seq < queue.order.next_seq(); ++seq) {
@@ -137,7 +137,7 @@ void expect_as_written(const Core& core, const JournalHistory& history) {
         queue.order.for_each_resident([&](const QueuedMessage& entry) {
             if (!entry.message->persistent()) return;
             const auto found = expected.find(entry.seq);
-            if (found == expected.end()) return;  // was told above
+            if (found == expected.end()) return;  // The comparison of the seqs has reported this.
             EXPECT_TRUE(entry.message->body() == found->second.body) << "of message " << entry.seq;
             EXPECT_EQ(entry.message->published_at_ms(), found->second.published_at_ms);
         });

@@ -1,5 +1,6 @@
-// JournalHistory: what all commits of a broker's life say together, read one after the other and never retired. It is what a queue must
-// hold after a restart, wherever its messages have gone meanwhile.
+// JournalHistory: the combined result of all commits that a broker has ever written, applied in
+// order and never retired. A queue must hold exactly this after a restart, wherever its messages
+// are stored by then.
 #pragma once
 
 #include "broker/core/core.h"
@@ -21,9 +22,9 @@ public:
     using Live = std::map<storage::QueueUid, std::map<storage::Seq, Stored>>;
 
     void on_append(storage::Lsn lsn, ByteView record);
-    /// What the commits up to `last` make of each queue's record.
+    /// Returns each queue's record after the commits up to `last`.
     std::map<storage::QueueUid, QueueRecord> records(storage::Lsn last) const;
-    /// A power failure: what came after is void.
+    /// Drops the commits after `last`, as a power failure does.
     void forget_after(storage::Lsn last);
     Live live() const;
 
@@ -35,15 +36,16 @@ private:
         std::vector<QueueLogEntry> entries;
     };
     std::vector<Commit> commits_;
-    /// Pieces stand in front of their message, in commits of the same turn.
+    /// Pieces precede their message, in commits of the same turn.
     storage::PieceCollector pieces_{
         [](std::uint64_t, std::uint32_t) { return std::optional<Bytes>(); }};
 };
 
-/// Fails the test where a broker that has just recovered, or has nothing left to write, knows anything else than the history.
+/// Fails the test if the broker's state differs from the history. Requires that the broker has just
+/// recovered, or has nothing left to write.
 void expect_as_written(const Core& core, const JournalHistory& history);
 
-/// ... or where the record of a queue is not what its durable commits say.
+/// Fails the test if a queue's record differs from the result of its durable commits.
 void expect_records(const Core& core, const JournalHistory& history);
 
 }  // namespace lvt::broker

@@ -1,4 +1,5 @@
-// QueueRooms: the classes in which queues live, without sessions, peers and whatever else a Core has. What they tell those above them is noted.
+// QueueComponents: the components of delivery/, without the sessions, peers and other parts of a
+// Core. It records their callbacks.
 #pragma once
 
 #include "broker/core/delivery/dispatcher.h"
@@ -16,14 +17,14 @@ class QueueRooms : private QueueListener, private MessageMover {
 public:
     explicit QueueRooms(CoreOptions options = {});
 
-    /// `arguments`: x-...
+    /// `arguments` are the x-arguments of queue.declare.
     Queue& declare(ByteView name, const amqp::Table& arguments = {}, bool durable = false);
     Consumer& consume(Queue& queue, std::uint64_t prefetch = 0, bool no_ack = false);
     void publish(Queue& queue, ByteView body, bool persistent = false, ByteView expiration = {});
-    /// Gives all queues their turn, and makes what became of it durable. Answers the bodies that were handed out.
+    /// Runs all queues, and makes the result durable. Returns the delivered bodies.
     std::vector<Bytes> turn();
     void pass(Milliseconds time);
-    /// What is ready, in its order.
+    /// Returns the bodies of the ready messages, in order.
     static std::vector<Bytes> ready(const Queue& queue);
 
     NullLogSink log;

@@ -1,8 +1,8 @@
-// QueueGraph: queues with any arguments, and exchanges before and behind them, from a seed.
+// QueueGraph: queues with random arguments and the exchanges around them, generated from a seed.
 //
-//   publishers -> default exchange | kFanout | kDelayed -> queues -> dead letters -> queues further behind
+//   publishers -> default exchange | kFanout | kDelayed -> queues -> dead letters -> later queues
 //
-// What a queue gives up goes to queues behind it only: every message comes to rest.
+// A queue dead-letters only to later queues, so no message circulates.
 #pragma once
 
 #include "protocol/amqp/method.h"
@@ -18,16 +18,17 @@ class SimClient;
 class QueueGraph {
 public:
     static constexpr const char* kFanout = "fan";
-    /// An x-delayed-message exchange; a fanout, too.
+    /// This x-delayed-message exchange also routes as a fanout.
     static constexpr const char* kDelayed = "late";
 
-    /// `limits`: some queues have a length that they keep to.
+    /// With `limits`, some queues get a length limit.
     QueueGraph(std::mt19937_64& random, bool limits);
 
-    /// On channel 1, with all answers.
+    /// Declares everything on channel 1, and waits for the replies.
     void declare(SimClient& client) const;
 
-    /// Dead letters come to a queue that keeps to a length: which of them stay depends on who comes first.
+    /// Returns true if dead letters reach a queue with a length limit. Which of them stay then
+    /// depends on their order of arrival.
     bool depends_on_order() const { return depends_on_order_; }
 
     std::size_t size() const { return queues_.size(); }
@@ -42,7 +43,7 @@ private:
     std::mt19937_64& random_;
     bool limits_;
     bool depends_on_order_ = false;
-    /// Queues that get dead letters.
+    /// The queues that receive dead letters.
     std::set<std::size_t> behind_;
     std::vector<amqp::QueueDeclare> queues_;
     std::vector<amqp::QueueBind> bindings_;

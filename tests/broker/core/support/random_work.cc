@@ -173,7 +173,7 @@ void RandomWork::on_received(Client& client, const Received& received) {
     } else if (const auto* const deliver = std::get_if<amqp::BasicDeliver>(&received.method)) {
         if (!client.no_ack) client.in_hand.insert(deliver->delivery_tag);
     } else if (std::holds_alternative<amqp::ChannelClose>(received.method)) {
-        // A transaction that a queue refused a part of.
+        // A queue has rejected a part of a transaction.
         client.sim->send(received.channel, amqp::ChannelCloseOk{});
         open(client, received.channel);
     }

@@ -1,4 +1,5 @@
-// RandomWork: clients that publish to a QueueGraph, consume, settle, fetch and purge, and operators who move messages, all from one seed.
+// RandomWork: a workload on a QueueGraph, generated from a seed. Clients publish, consume, settle,
+// get and purge, and operators move messages.
 #pragma once
 
 #include "tests/broker/core/support/queue_graph.h"
@@ -11,21 +12,21 @@ namespace lvt::broker {
 
 class RandomWork {
 public:
-    /// Ids of transient messages begin with it.
+    /// The ids of transient messages begin with this prefix.
     static constexpr const char* kTransient = "t";
 
-    /// `transient`: some messages are.
+    /// With `transient`, some messages are transient.
     RandomWork(std::mt19937_64& random, const QueueGraph& graph, bool transient)
         : random_(random),
           graph_(graph),
           transient_(transient),
           large_one_in_(chance(8) ? 10 : 100) {}
 
-    /// New clients.
+    /// Connects a new set of clients.
     void connect(SimBroker& broker);
-    /// They do something; time passes; the broker gets a little further, and its disk now and then.
+    /// Each step is a client's action, passing time, some work of the broker, or a sync.
     void run(int steps);
-    /// Their connections are cut.
+    /// Drops the connections of all clients.
     void drop();
 
     /// A body begins with the id of its message.
@@ -43,7 +44,7 @@ private:
     };
 
     void act(Client& client);
-    /// Somebody looks at messages, or sends some to another queue.
+    /// Browses messages, or moves some to another queue, as an operator would.
     void operate();
     void publish(Client& client);
     Bytes send_message(Client& client, std::uint16_t channel);
@@ -52,7 +53,7 @@ private:
     void poll();
     void on_received(Client& client, const Received& received);
     void on_confirm(Client& client, std::uint64_t seqno, bool multiple, bool good);
-    /// Asks for the channel and its mode. Answers are taken as they come.
+    /// Opens the channel and selects its mode, without waiting for the replies.
     static void open(Client& client, std::uint16_t channel);
 
     bool chance(int one_in) { return random_() % one_in == 0; }
@@ -61,7 +62,7 @@ private:
     std::mt19937_64& random_;
     const QueueGraph& graph_;
     bool transient_;
-    /// Of how many messages one has a body that is stored in pieces.
+    /// One in this many messages has a body that is stored in pieces.
     int large_one_in_;
     SimBroker* broker_ = nullptr;
     std::vector<Client> clients_;

@@ -32,7 +32,7 @@ void ShardLedger::deliver(const Copy& copy, bool redelivered, std::uint64_t aske
 void ShardLedger::expect_rest(const Bytes& queue, const std::vector<Received>& rest) {
     const std::uint64_t asked = moment();
     std::set<Copy> found;
-    // Flagged or not, they stand in their publishers' order.
+    // Redelivered or not, the messages must be in the order of their publishers.
     std::map<std::uint64_t, std::uint64_t> last;
     for (const Received& one : rest) {
         const Copy copy{queue, std::stoull(one.body)};

@@ -1,4 +1,5 @@
-// The clients of the shard simulation, and the ledger of what they were told. The ledger fails the test where the cluster contradicts itself.
+// The clients of the shard simulation, and the ledger of what they have received. The ledger fails
+// the test if the cluster contradicts itself.
 #pragma once
 
 #include "tests/broker/core/support/sim_broker.h"
@@ -8,26 +9,27 @@
 
 namespace lvt::broker {
 
-/// A message is a number, which its body begins with. Numbers rise.
+/// A message is identified by an ascending number, with which its body begins.
 class ShardLedger {
 public:
     /// A message in one of its queues.
     using Copy = std::pair<Bytes, std::uint64_t>;
 
-    /// `ordered` has one active consumer. Among several, a message that one gives back unseen reaches another one behind later ones.
+    /// The queue `ordered` has a single active consumer. With several consumers, a message that one
+    /// returns unseen could reach another after later messages.
     explicit ShardLedger(Bytes ordered) : ordered_(std::move(ordered)) {}
 
-    /// Grows with each call.
+    /// Returns a logical time, which grows with each call.
     std::uint64_t moment() { return ++last_moment_; }
-    /// Answers the new message. `channel`: any number that no other channel has.
+    /// Returns the new message's number. `channel` is any number that is unique to the channel.
     std::uint64_t publish(std::uint64_t channel, std::vector<Bytes> queues);
     void confirm(std::uint64_t message);
-    /// `asked`: the moment of the basic.get or basic.consume that brought it.
+    /// `asked` is the moment of the basic.get or basic.consume that caused the delivery.
     void deliver(const Copy& copy, bool redelivered, std::uint64_t asked);
     void ack(const Copy& copy) { acked_.insert(copy); }
-    /// tx.commit-ok or close-ok has come behind the ack, or behind a reject without requeue.
+    /// Records that tx.commit-ok or close-ok has followed the ack, or a reject without requeue.
     void answer_ack(const Copy& copy) { answered_.emplace(copy, moment()); }
-    /// `rest`: all that basic.get finds in the queue at the end.
+    /// `rest` is all that basic.get finds in the queue at the end.
     void expect_rest(const Bytes& queue, const std::vector<Received>& rest);
     /// Counts deliveries at each node that they pass, also those that never reach a client, and
     /// checks that x-delivery-count does not exceed that number.
@@ -43,18 +45,18 @@ private:
     std::uint64_t last_moment_ = 0;
     std::vector<Published> published_;
     std::set<Copy> confirmed_;
-    /// Without the flag redelivered.
+    /// The copies that were delivered without the redelivered flag.
     std::set<Copy> delivered_;
-    /// By who asked and who published.
+    /// The last delivered message, by the moment of the request and the publishing channel.
     std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> last_delivered_;
     std::set<Copy> acked_;
     std::map<Copy, std::uint64_t> answered_;
     MessagePool pool_;
-    /// By body.
+    /// The number of deliveries, by body.
     std::map<Bytes, std::int64_t> hand_outs_;
 };
 
-/// One channel. It never waits for an answer.
+/// A client with one channel. It never waits for a reply.
 class ShardClient {
 public:
     /// An `unconfirmed` client relies on close-ok alone.
@@ -62,17 +64,17 @@ public:
 
     ShardClient(SimClient& client, ShardLedger& ledger, std::mt19937_64& random, Mode mode);
 
-    /// `exchange` and `key` lead to `queues`.
+    /// `exchange` and `key` must route to `queues`.
     void publish(ByteView exchange, ByteView key, std::vector<Bytes> queues);
     void get(const Bytes& queue);
-    /// Cancels its consumer of the queue, or begins one.
+    /// Cancels the client's consumer of the queue, or starts one.
     void toggle_consumer(const Bytes& queue);
-    /// Nothing where it has no transactions.
+    /// Does nothing unless the client uses transactions.
     void commit();
     /// Closes the channel or the whole connection.
     void close();
     void drop() { client_.drop(); }
-    /// Reads what has come. False: the channel has ended.
+    /// Handles what the client has received. Returns false if the channel has ended.
     bool look();
 
     bool is_closing() const { return closing_; }
@@ -104,14 +106,14 @@ private:
     bool closes_connection_ = false;
     std::uint64_t published_ = 0;
     std::uint64_t nacks_ = 0;
-    /// Messages without a confirm, by their numbers in the channel.
+    /// The unconfirmed messages, by their publish numbers in the channel.
     std::map<std::uint64_t, std::uint64_t> open_;
     std::deque<Asked> gets_;
-    /// By consumer tag, and the tags of those that are not cancelled by queue.
+    /// All consumers by tag, and the tags of the active ones by queue.
     std::map<Bytes, Asked> consumers_;
     std::map<Bytes, Bytes> tags_;
     std::vector<std::pair<std::uint64_t, ShardLedger::Copy>> held_;
-    /// Since the last tx.commit, and of those that have no answer.
+    /// The work since the last tx.commit, and that of the unanswered commits.
     Work work_;
     std::deque<Work> commits_;
 };

@@ -12,7 +12,8 @@ namespace {
 
 using amqp::Table;
 
-/// Tables that give `name` a value each: some value of every type, and the words that the rules know.
+/// Returns one table per sample value of `name`: a value of every type, and each word that the
+/// rules allow.
 std::vector<Table> samples(ByteView name, const QueueArgument& row) {
     std::vector<Table> out = {
         Table().add_long(name, 7),
@@ -44,7 +45,8 @@ amqp::QueueDeclare declaration(QueueType type, const Table& arguments) {
     return out;
 }
 
-/// What comes behind "invalid arg 'NAME' for queue 'q' in vhost '/'"; empty where it is taken.
+/// Returns the error text after "invalid arg 'NAME' for queue 'q' in vhost '/'", or an empty string
+/// if the argument is accepted.
 Bytes refusal(QueueType type, const QueueArgument& row, Table arguments) {
     if (!row.argument.needs.empty()) arguments.add_string(row.argument.needs, "x");
     const auto checked = check_queue_arguments(declaration(type, arguments), "q", "/");
@@ -54,7 +56,7 @@ Bytes refusal(QueueType type, const QueueArgument& row, Table arguments) {
     return checked.error().text.substr(before.size());
 }
 
-/// Of the types that take the argument.
+/// Returns the queue types that accept the argument.
 std::vector<QueueType> types_of(const ArgumentRule& rule) {
     std::vector<QueueType> out;
     for (const QueueType type : {QueueType::classic, QueueType::quorum}) {
