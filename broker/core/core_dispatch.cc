@@ -163,7 +163,7 @@ void CoreState::on_due(Waiter& waiter) {
     } else if (const auto* const shard = std::get_if<Waiter::ShardOpened>(&waiter.action)) {
         shards_.open(shard->shard, shard->term);
     } else if (const auto* const receipt = std::get_if<Waiter::Receipt>(&waiter.action)) {
-        ack_barriers_.give(*receipt);
+        ack_barriers_.reply(*receipt);
     } else if (std::holds_alternative<Waiter::PublishedHere>(waiter.action)) {
         retries_.on_committed(waiter.ticket);
     } else if (std::holds_alternative<Waiter::MovedHere>(waiter.action)) {
@@ -176,16 +176,16 @@ void CoreState::on_due(Waiter& waiter) {
 
 Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
     const auto visit = [&]<class Item>(Item& one) -> Result<void> {
-        if constexpr (requires { forwarded_sessions_.take(peer, one); }) {
-            return forwarded_sessions_.take(peer, one);
-        } else if constexpr (requires { answers_.take(peer, one); }) {
-            return answers_.take(peer, one);
-        } else if constexpr (requires { confirms_.take(peer, one); }) {
-            return confirms_.take(peer, one);
-        } else if constexpr (requires { replication_.take(peer, one); }) {
-            return replication_.take(peer, one);
-        } else if constexpr (requires { forwarded_publishes_.take(peer, one); }) {
-            forwarded_publishes_.take(peer, one);
+        if constexpr (requires { forwarded_sessions_.handle(peer, one); }) {
+            return forwarded_sessions_.handle(peer, one);
+        } else if constexpr (requires { answers_.handle(peer, one); }) {
+            return answers_.handle(peer, one);
+        } else if constexpr (requires { confirms_.handle(peer, one); }) {
+            return confirms_.handle(peer, one);
+        } else if constexpr (requires { replication_.handle(peer, one); }) {
+            return replication_.handle(peer, one);
+        } else if constexpr (requires { forwarded_publishes_.handle(peer, one); }) {
+            forwarded_publishes_.handle(peer, one);
         } else if constexpr (std::is_same_v<Item, PeerRelay>) {
             core_.output.relayed.push_back({peer.id, Relayed::Kind::message, std::move(one.bytes)});
         } else if constexpr (std::is_same_v<Item, PeerAlarm>) {

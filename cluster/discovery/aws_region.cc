@@ -30,7 +30,7 @@ constexpr Partition kPartitions[] = {
     {"us-", "amazonaws.com"},
 };
 
-bool is_digit(char octet) { return octet >= '0' && octet <= '9'; }
+bool is_digit(char character) { return character >= '0' && character <= '9'; }
 
 }  // namespace
 

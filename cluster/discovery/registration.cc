@@ -8,9 +8,9 @@ namespace lvt::discovery {
 namespace {
 
 /// This many tries per interval leave time for another after several failed renewals.
-constexpr int kTriesAnInterval = 5;
+constexpr int kTriesPerInterval = 5;
 constexpr Milliseconds kTryIntervalMin{1000};
-constexpr Milliseconds kComplainInterval{60'000};
+constexpr Milliseconds kFailureLogInterval{60'000};
 /// If a mechanism needs no renewals, this interval determines how often a failed registration is
 /// retried.
 constexpr Milliseconds kWithoutRenewals{30'000};
@@ -27,7 +27,7 @@ Milliseconds Registration::interval() const {
 }
 
 Milliseconds Registration::retry_interval() const {
-    return std::max(kTryIntervalMin, interval() / kTriesAnInterval);
+    return std::max(kTryIntervalMin, interval() / kTriesPerInterval);
 }
 
 DiscoveryResult<void> Registration::begin(Milliseconds now) {
@@ -54,9 +54,9 @@ void Registration::renew(Milliseconds now) {
         due_ = now + retry_interval();
     }
     if (done.has_value())
-        said_.clear();
+        last_error_.clear();
     else if (done.error().failure != Failure::cancelled)
-        complain(now, done.error());
+        log_failure(now, done.error());
 }
 
 DiscoveryResult<void> Registration::renew_mark() {
@@ -81,10 +81,10 @@ DiscoveryResult<void> Registration::renew_mark() {
 }
 
 /// Logs the error. The same error is logged at most once per minute.
-void Registration::complain(Milliseconds now, const DiscoveryError& error) {
-    if (error.message == said_ && now < silent_until_) return;
-    said_ = error.message;
-    silent_until_ = now + kComplainInterval;
+void Registration::log_failure(Milliseconds now, const DiscoveryError& error) {
+    if (error.message == last_error_ && now < silent_until_) return;
+    last_error_ = error.message;
+    silent_until_ = now + kFailureLogInterval;
     log_.log(LogLevel::warning, "cluster: registration: {}", error.message);
 }
 

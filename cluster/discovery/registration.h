@@ -35,7 +35,7 @@ private:
     [[nodiscard]] Milliseconds interval() const;
     [[nodiscard]] Milliseconds retry_interval() const;
     [[nodiscard]] DiscoveryResult<void> renew_mark();
-    void complain(Milliseconds now, const DiscoveryError& error);
+    void log_failure(Milliseconds now, const DiscoveryError& error);
 
     PeerDiscovery& mechanism_;
     const bool wanted_;
@@ -46,7 +46,7 @@ private:
     std::optional<Milliseconds> due_;
     std::string mark_;
     /// The last logged error, and the time at which it may be logged again.
-    std::string said_;
+    std::string last_error_;
     Milliseconds silent_until_{};
 };
 

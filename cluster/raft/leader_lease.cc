@@ -49,15 +49,15 @@ bool LeaderLease::is_late(const EngineWords& words) const {
 }
 
 void LeaderLease::take_answer(NodeId from, EngineWords& words, std::uint64_t now_ms) {
-    const EngineWords said = words;
+    const EngineWords echoed = words;
     words.features &= 1;
     words.capacity = 0;
     std::uint64_t& answered = answered_[from];
-    if ((said.features & kKnown) == 0) {
+    if ((echoed.features & kKnown) == 0) {
         answered = kForEver;
         return;
     }
-    const std::uint64_t time = time_in(said);
+    const std::uint64_t time = time_in(echoed);
     const std::uint64_t ago = (now_ms - time) & kTimeMask;
     if (answered == kForEver) answered = 0;
     if (time == 0 || ago > now_ms - leads_since_ms_) return;

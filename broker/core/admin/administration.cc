@@ -108,7 +108,7 @@ AdminReply elsewhere(const QueueEntry& queue) {
 
 /// Places a new queue as this node would, whatever the request says. An existing queue keeps the
 /// requested place, since it may be migrating (see queue_migration.h).
-void Administration::make_own(MetadataCommand& command) {
+void Administration::place_queue(MetadataCommand& command) {
     auto* const put = std::get_if<PutQueue>(&command);
     if (!put || core_.topology.find_entry(put->uid)) return;
     put->uid = {};
@@ -138,12 +138,12 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
     std::uint64_t added = 0;
     for (const MetadataCommand& command : request.commands)
         added += added_size(core_.topology, command);
-    if (const Done room =
+    if (const Done fits =
             check_definition_room(core_.topology, core_.options.definition_bytes_max, added);
-        added > 0 && room.has_error())
-        return answer(id, {AdminOutcome::invalid, room.error().text, 0});
+        added > 0 && fits.has_error())
+        return answer(id, {AdminOutcome::invalid, fits.error().text, 0});
     add_deleted_parameters(core_.topology, request.commands);
-    for (MetadataCommand& command : request.commands) make_own(command);
+    for (MetadataCommand& command : request.commands) place_queue(command);
     if (core_.clustered()) {
         (void)changes_.propose(request, Proposal::AnswerAdmin{id, {}});
         return;
@@ -153,25 +153,25 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
 
 void Administration::go_on() {
     while (!imports_.empty() && !core_.client_work.is_over()) {
-        if (!go_on(*imports_.front())) imports_.pop_front();
+        if (!step(*imports_.front())) imports_.pop_front();
     }
     core_.client_work.begin_turn();
 }
 
-bool Administration::go_on(Import& import) {
-    constexpr std::size_t kLookedAtOnce = 100;
-    if (import.looks()) {
-        core_.client_work.add_settles(kLookedAtOnce * 5);
-        if (import.look_on(kLookedAtOnce)) return true;
+bool Administration::step(Import& import) {
+    constexpr std::size_t kCheckedAtOnce = 100;
+    if (import.is_checking()) {
+        core_.client_work.add_settles(kCheckedAtOnce * 5);
+        if (import.look_on(kCheckedAtOnce)) return true;
         if (import.reply().outcome != AdminOutcome::done)
             return answer(import.id(), std::move(import.reply())), false;
         const std::uint64_t added = import.added_bytes();
-        if (const Done room =
+        if (const Done fits =
                 check_definition_room(core_.topology, core_.options.definition_bytes_max, added);
-            added > 0 && room.has_error())
-            return answer(import.id(), {AdminOutcome::invalid, room.error().text, 0}), false;
+            added > 0 && fits.has_error())
+            return answer(import.id(), {AdminOutcome::invalid, fits.error().text, 0}), false;
         if (!core_.clustered()) return true;
-        for (MetadataCommand& command : import.request().commands) make_own(command);
+        for (MetadataCommand& command : import.request().commands) place_queue(command);
         (void)changes_.propose(
             import.request(), Proposal::AnswerAdmin{import.id(), std::move(import.reply())});
         return false;
@@ -179,7 +179,7 @@ bool Administration::go_on(Import& import) {
     MetadataCommand* const command = import.next();
     if (!command) return answer_when_durable(import.id(), std::move(import.reply())), false;
     core_.client_work.add_method();
-    make_own(*command);
+    place_queue(*command);
     const EventLog::Actor actor(core_.events, import.request().user);
     std::optional<AdminReply> refused = refuse(core_.topology, *command, import.request().require);
     if (!refused) return definitions_.define(*command), true;

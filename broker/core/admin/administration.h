@@ -47,8 +47,8 @@ public:
 
 private:
     /// Returns true if the import has more to do.
-    bool go_on(Import& import);
-    void make_own(MetadataCommand& command);
+    bool step(Import& import);
+    void place_queue(MetadataCommand& command);
     /// Returns the queue after running its pending deliveries, or null if it does not exist.
     QueueEntry* queue_to_operate(ByteView vhost, ByteView name);
 

@@ -18,7 +18,7 @@ void DiscardJob::discard(Queue& queue, storage::Seq seq) {
     ++reply_.count;
 }
 
-bool DiscardJob::go_on(Queue& queue) {
+bool DiscardJob::step(Queue& queue) {
     if (const std::shared_ptr<const PagedLook> look = std::exchange(look_, nullptr)) {
         if (!look->damage.empty()) {
             reply_.outcome = AdminOutcome::unavailable;

@@ -12,7 +12,7 @@ public:
     DiscardJob(AdminId id, const Queue& queue, CoreContext& core, Paging& paging)
         : QueueJob(id, queue.uid), core_(core), paging_(paging), end_(queue.order.cold().to) {}
 
-    bool go_on(Queue& queue) override;
+    bool step(Queue& queue) override;
     AdminReply reply() override { return reply_; }
     bool handles_damage() const override { return true; }
 

@@ -38,18 +38,18 @@ MoveJob::MoveJob(
     positions.erase(std::unique(positions.begin(), positions.end()), positions.end());
 }
 
-bool MoveJob::go_on(Queue& queue) {
+bool MoveJob::step(Queue& queue) {
     work_.begin_turn();
-    return request_.positions.empty() ? go_on_in_order(queue) : go_on_by_position(queue);
+    return request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
 }
 
-bool MoveJob::go_on_in_order(Queue& queue) {
+bool MoveJob::step_in_order(Queue& queue) {
     const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
     while (moved_ < request_.count) {
         if (work_.is_over()) return false;
         const QueuedMessage* const next = queue.order.find_from(at_);
         if (absent && absent->from < std::min(end_, next ? next->seq : end_))
-            return bring(queue, *absent), false;
+            return load(queue, *absent), false;
         if (!next || next->seq >= end_) return true;
         if (left_ > 0 && request_.to == MoveMessages::To::queue) {
             // The remaining messages have the same target, and would be left too.
@@ -62,7 +62,7 @@ bool MoveJob::go_on_in_order(Queue& queue) {
     return true;
 }
 
-void MoveJob::bring(Queue& queue, const AbsentPart& part) {
+void MoveJob::load(Queue& queue, const AbsentPart& part) {
     if (!part.page) return paging_.request_page_in(queue, true);
     // Pages load only in order, and one with messages that were left may come first.
     const QueuePage* first = part.page;
@@ -72,7 +72,7 @@ void MoveJob::bring(Queue& queue, const AbsentPart& part) {
     paging_.load_page(queue, first->id);
 }
 
-bool MoveJob::go_on_by_position(Queue& queue) {
+bool MoveJob::step_by_position(Queue& queue) {
     if (look_) {
         const std::shared_ptr<const PagedLook> look = std::move(look_);
         const Seq wanted = request_.positions[next_position_++];
@@ -99,13 +99,13 @@ bool MoveJob::go_on_by_position(Queue& queue) {
             look_ = paging_.look(queue, seq, 1);
             return false;
         }
-        if (bring_chosen(queue, seq)) return false;
+        if (load_chosen(queue, seq)) return false;
         leave(kGone);
     }
     return true;
 }
 
-bool MoveJob::bring_chosen(Queue& queue, Seq seq) {
+bool MoveJob::load_chosen(Queue& queue, Seq seq) {
     std::optional<QueuePage> found;
     queue.order.for_each_page([&](const QueuePage& page) {
         if (page.from <= seq && seq < page.to && !searched_.contains(page.id)) found = page;

@@ -16,16 +16,16 @@ public:
         AdminId id, const Queue& queue, CoreContext& core, Paging& paging, DeadLetters& letters,
         RefusingQueues& refusing, MoveMessages request);
 
-    bool go_on(Queue& queue) override;
+    bool step(Queue& queue) override;
     AdminReply reply() override;
 
 private:
-    bool go_on_in_order(Queue& queue);
-    bool go_on_by_position(Queue& queue);
+    bool step_in_order(Queue& queue);
+    bool step_by_position(Queue& queue);
     /// Loads the part from the store or the scratch file.
-    void bring(Queue& queue, const AbsentPart& part);
+    void load(Queue& queue, const AbsentPart& part);
     /// Loads the chosen messages of a page. Returns false if no page can contain `seq`.
-    bool bring_chosen(Queue& queue, storage::Seq seq);
+    bool load_chosen(Queue& queue, storage::Seq seq);
     /// `take()` removes the message from the queue, and returns nothing if it has left meanwhile.
     template <class Take>
     void move(Queue& queue, const QueuedMessage& entry, Take&& take);

@@ -11,7 +11,7 @@ namespace {
 constexpr std::uint64_t kScannedMax = 10'000;
 constexpr std::uint64_t kBytesMax = 16 * 1024 * 1024;
 constexpr std::size_t kReadsMax = 32;
-constexpr std::size_t kLookBytes = 1024 * 1024;
+constexpr std::size_t kPeekReadBytes = 1024 * 1024;
 
 bool holds(ByteView text, ByteView wanted) { return text.find(wanted) != ByteView::npos; }
 
@@ -28,7 +28,7 @@ bool PeekJob::is_wanted(const Message& message) const {
            holds(message.routing_key(), wanted) || holds(message.properties(), wanted);
 }
 
-void PeekJob::look_at(const QueuedMessage& entry) {
+void PeekJob::examine(const QueuedMessage& entry) {
     at_ = entry.seq + 1;
     ++seen_.scanned;
     bytes_ += entry.message->charge();
@@ -41,33 +41,33 @@ void PeekJob::look_at(const QueuedMessage& entry) {
          entry.delivered});
 }
 
-void PeekJob::take_look(const Queue& queue) {
+void PeekJob::examine_read(const Queue& queue) {
     const std::shared_ptr<const PagedLook> look = std::move(look_);
     for (const QueuedMessage& entry : look->entries) {
         // Requeued messages in memory may lie between those that were read.
         while (const QueuedMessage* const between = queue.order.find_from(at_)) {
             if (between->seq >= entry.seq || is_full()) break;
-            look_at(*between);
+            examine(*between);
         }
         if (is_full()) return;
-        if (entry.seq >= at_) look_at(entry);
+        if (entry.seq >= at_) examine(entry);
     }
     at_ = std::max(at_, look->covered);
 }
 
-bool PeekJob::go_on(Queue& queue) {
-    if (look_) take_look(queue);
+bool PeekJob::step(Queue& queue) {
+    if (look_) examine_read(queue);
     const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
     while (!is_full()) {
         const QueuedMessage* const next = queue.order.find_from(at_);
         if (absent && (!next || absent->from < next->seq)) {
             look_ = absent->page ? paging_.look(queue, *absent->page)
-                                 : paging_.look(queue, absent->from, kLookBytes);
+                                 : paging_.look(queue, absent->from, kPeekReadBytes);
             ++reads_;
             return false;
         }
         if (!next) return true;
-        look_at(*next);
+        examine(*next);
     }
     if (absent || queue.order.find_from(at_)) seen_.next = at_;
     return true;

@@ -12,14 +12,14 @@ public:
     PeekJob(AdminId id, storage::QueueUid queue, Paging& paging, PeekMessages request)
         : QueueJob(id, queue), paging_(paging), request_(std::move(request)), at_(request_.from) {}
 
-    bool go_on(Queue& queue) override;
+    bool step(Queue& queue) override;
     AdminReply reply() override;
 
 private:
     bool is_full() const;
     bool is_wanted(const Message& message) const;
-    void look_at(const QueuedMessage& entry);
-    void take_look(const Queue& queue);
+    void examine(const QueuedMessage& entry);
+    void examine_read(const Queue& queue);
 
     Paging& paging_;
     const PeekMessages request_;

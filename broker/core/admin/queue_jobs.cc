@@ -17,7 +17,7 @@ bool QueueJobs::has_work() const {
     });
 }
 
-std::vector<AdminAnswer> QueueJobs::go_on() {
+std::vector<AdminAnswer> QueueJobs::step() {
     std::vector<AdminAnswer> done;
     std::erase_if(jobs_, [&](const std::unique_ptr<QueueJob>& job) {
         Queue* const queue = topology_.find_queue(job->queue());
@@ -30,7 +30,7 @@ std::vector<AdminAnswer> QueueJobs::go_on() {
                 {job->id(), {AdminOutcome::unavailable, "the queue has damaged messages", 0}});
             return true;
         }
-        if (waits_for_disk(*queue) || !job->go_on(*queue)) return false;
+        if (waits_for_disk(*queue) || !job->step(*queue)) return false;
         done.push_back({job->id(), job->reply()});
         return true;
     });

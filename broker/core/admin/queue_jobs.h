@@ -21,7 +21,7 @@ public:
     storage::QueueUid queue() const { return queue_; }
     /// Runs one step, and returns true if the job is done. The next step follows in the next turn,
     /// or after the queue's pending read.
-    virtual bool go_on(Queue& queue) = 0;
+    virtual bool step(Queue& queue) = 0;
     /// Returns the reply. Requires that the job is done.
     virtual AdminReply reply() = 0;
     /// Other jobs fail on a queue that has unreadable messages.
@@ -41,7 +41,7 @@ public:
     /// Returns true if a job can run without waiting for the disk.
     bool has_work() const;
     /// Runs one step of each job. Returns the replies of those that are done.
-    std::vector<AdminAnswer> go_on();
+    std::vector<AdminAnswer> step();
 
 private:
     const Topology& topology_;

@@ -71,16 +71,16 @@ void QueueOperations::administer(AdminId id, const DiscardDamaged& request) {
 }
 
 void QueueOperations::administer(AdminId id, const RestoreMessages& request) {
-    Result<std::vector<QueueLogEntry>> said = QueueLogReader().read_all(request.payload);
-    if (said.has_error())
-        return administration_.answer(id, {AdminOutcome::invalid, said.error().message, 0});
-    core_.commits.add_agreed(request.payload, std::move(*said));
+    Result<std::vector<QueueLogEntry>> changes = QueueLogReader().read_all(request.payload);
+    if (changes.has_error())
+        return administration_.answer(id, {AdminOutcome::invalid, changes.error().message, 0});
+    core_.commits.add_agreed(request.payload, std::move(*changes));
     core_.commits.request();
     administration_.answer_when_durable(id, {});
 }
 
 void QueueOperations::run_jobs() {
-    for (AdminAnswer& done : jobs_.go_on())
+    for (AdminAnswer& done : jobs_.step())
         administration_.answer_when_durable(done.id, std::move(done.reply));
 }
 

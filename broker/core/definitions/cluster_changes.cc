@@ -112,7 +112,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         proposals_.pending().pop_front();
         if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
             client = sessions_.find(waiting->channel.lane, waiting->channel.session);
-            tell_before(*waiting);
+            send_early_reply(*waiting);
         }
     }
     AdminReply outcome;
@@ -160,7 +160,7 @@ void ClusterChanges::answer_applied() {
 
 /// Sends the reply early, so that delete-ok precedes the cancels of the queue's consumers, as on a
 /// single node.
-void ClusterChanges::tell_before(Proposal::Client& client) {
+void ClusterChanges::send_early_reply(Proposal::Client& client) {
     const ChannelKey& key = client.channel;
     if (client.before && sessions_.find_channel(key))
         core_.effects(key.lane).push_back(
@@ -169,7 +169,7 @@ void ClusterChanges::tell_before(Proposal::Client& client) {
 
 void ClusterChanges::finish(Proposal& proposal, AdminReply outcome) {
     if (auto* const client = std::get_if<Proposal::Client>(&proposal.action)) {
-        go_on(*client, outcome);
+        resume_client(*client, outcome);
     } else if (auto* const admin = std::get_if<Proposal::AnswerAdmin>(&proposal.action)) {
         const bool done = outcome.outcome == AdminOutcome::done;
         core_.output.answers.push_back(
@@ -177,7 +177,7 @@ void ClusterChanges::finish(Proposal& proposal, AdminReply outcome) {
     }
 }
 
-void ClusterChanges::go_on(Proposal::Client& client, const AdminReply& outcome) {
+void ClusterChanges::resume_client(Proposal::Client& client, const AdminReply& outcome) {
     ChannelState* const channel = sessions_.find_channel(client.channel);
     if (!channel || channel->session->closing) return;
     channel->waiting = false;
@@ -196,7 +196,7 @@ void ClusterChanges::settle() {
         Proposal proposal = std::move(proposals_.pending().front());
         proposals_.pending().pop_front();
         if (auto* const client = std::get_if<Proposal::Client>(&proposal.action))
-            tell_before(*client);
+            send_early_reply(*client);
         // The other nodes were ahead of this one, so there is no index to wait for.
         await_others(std::move(proposal), 0, {});
     }
@@ -210,8 +210,8 @@ void ClusterChanges::give_up_overdue() {
             ChannelState* const channel = sessions_.find_channel(client->channel);
             if (!channel || channel->session->closing) continue;
             if (client->done) {
-                tell_before(*client);
-                go_on(*client, {});
+                send_early_reply(*client);
+                resume_client(*client, {});
                 continue;
             }
             sessions_.fail(

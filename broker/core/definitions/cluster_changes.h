@@ -62,9 +62,9 @@ private:
     /// Delays the proposal's answer until the other nodes have applied the log up to `index`.
     void await_others(Proposal proposal, std::uint64_t index, AdminReply outcome);
     bool is_answered(std::uint64_t number) const;
-    void tell_before(Proposal::Client& client);
+    void send_early_reply(Proposal::Client& client);
     void finish(Proposal& proposal, AdminReply outcome);
-    void go_on(Proposal::Client& client, const AdminReply& outcome);
+    void resume_client(Proposal::Client& client, const AdminReply& outcome);
     void settle();
     void run_closes();
 

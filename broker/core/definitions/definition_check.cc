@@ -54,7 +54,7 @@ public:
     Checked operator()(const DeleteTopicPermissions& c) const { return user_and_vhost(c); }
     Checked operator()(const PutPolicy& c) const {
         if (Checked checked = vhost(c.vhost)) return checked;
-        return sound(fault_in_policy(c));
+        return invalid_if(fault_in_policy(c));
     }
     Checked operator()(const DeletePolicy& c) const {
         if (Checked checked = vhost(c.vhost)) return checked;
@@ -64,7 +64,7 @@ public:
     }
     Checked operator()(const PutLimits& c) const {
         if (Checked checked = c.of_user ? user(c.name) : vhost(c.name)) return checked;
-        if (Checked checked = sound(fault_in_limits(c))) return checked;
+        if (Checked checked = invalid_if(fault_in_limits(c))) return checked;
         if (require_ == Require::nothing || c.of_user) return {};
         if (!topology_.definitions(c.name).limits.empty()) return {};
         return refusal(AdminOutcome::not_found, c.name);
@@ -131,7 +131,7 @@ private:
         if (Checked checked = user(c.user)) return checked;
         return vhost(c.vhost);
     }
-    static Checked sound(Bytes fault) {
+    static Checked invalid_if(Bytes fault) {
         if (fault.empty()) return {};
         return refusal(AdminOutcome::invalid, std::move(fault));
     }

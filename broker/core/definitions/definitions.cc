@@ -265,7 +265,7 @@ void Definitions::resume(const std::vector<ChannelKey>& channels) {
     }
 }
 
-void Definitions::take_over(cluster::NodeId shard) {
+void Definitions::start_shard_queues(cluster::NodeId shard) {
     core_.topology.set_server(shard, core_.node.id);
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard) return;
@@ -276,7 +276,7 @@ void Definitions::take_over(cluster::NodeId shard) {
     restore_queue_parameters();
 }
 
-void Definitions::let_go(cluster::NodeId shard) {
+void Definitions::stop_shard_queues(cluster::NodeId shard) {
     std::vector<ChannelKey> waiting;
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard || !entry.here) return;

@@ -39,9 +39,9 @@ public:
 
     void drop_queue(QueueEntry& entry);
     /// Starts the shard's queues, because this node has become its leader.
-    void take_over(cluster::NodeId shard);
+    void start_shard_queues(cluster::NodeId shard);
     /// Stops the shard's queues, because this node has lost its leadership.
-    void let_go(cluster::NodeId shard);
+    void stop_shard_queues(cluster::NodeId shard);
     /// Returns the exclusive queues whose connection closed before the cluster had created them.
     std::vector<storage::QueueUid> take_ownerless() { return std::exchange(ownerless_, {}); }
     /// Drops the queue's earlier TTLs, once the current TTL applies to all of its messages.

@@ -72,11 +72,11 @@ public:
     Refusal operator()(const PutLimits& c) const {
         if (Refusal missing = c.of_user ? user_missing(c.name) : vhost_missing(c.name))
             return missing;
-        return unsound(fault_in_limits(c));
+        return invalid_if(fault_in_limits(c));
     }
     Refusal operator()(const PutPolicy& c) const {
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
-        return unsound(fault_in_policy(c));
+        return invalid_if(fault_in_policy(c));
     }
     Refusal operator()(const PutPermissions& c) const {
         if (Refusal missing = ends_missing(c)) return missing;
@@ -89,7 +89,7 @@ public:
     Refusal operator()(const PutTopicPermissions& c) const {
         if (Refusal missing = ends_missing(c)) return missing;
         const auto made = make_topic_permissions(c, &PermissionPattern::parse_new);
-        return made.has_error() ? unsound(made.error().message) : Refusal();
+        return made.has_error() ? invalid_if(made.error().message) : Refusal();
     }
     Refusal operator()(const PutExchange& c) {
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
@@ -99,7 +99,7 @@ public:
         }
         if (!exchanges_.emplace(c.vhost, c.name).second) return {};
         if (!routing_type(c.type, c.arguments))
-            return unsound(fmt::format("unknown type '{}' of exchange '{}'", c.type, c.name));
+            return invalid_if(fmt::format("unknown type '{}' of exchange '{}'", c.type, c.name));
         amqp::ExchangeDeclare declare;
         declare.type = c.type;
         declare.arguments = c.arguments;
@@ -190,7 +190,7 @@ private:
         if (Refusal missing = user_missing(c.user)) return missing;
         return vhost_missing(c.vhost);
     }
-    static Refusal unsound(Bytes fault) {
+    static Refusal invalid_if(Bytes fault) {
         return fault.empty() ? Refusal() : refused(AdminOutcome::invalid, std::move(fault));
     }
     /// Ignores the exchanges that the import creates.

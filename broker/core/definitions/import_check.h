@@ -24,7 +24,7 @@ public:
     Import& operator=(const Import&) = delete;
 
     AdminId id() const { return id_; }
-    bool looks() const { return check_ != nullptr; }
+    bool is_checking() const { return check_ != nullptr; }
     /// Checks up to `commands` more commands. Returns false when all are checked, or when one is
     /// rejected, in which case reply() has the error.
     bool look_on(std::size_t commands);

@@ -22,7 +22,7 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
         queue->waiting_gets.push_back(key_of(channel));
         return sessions_.park(channel, std::move(command), ParkReason::queue);
     }
-    hand_back(channel, *consumer, *command.claims);
+    restore_unacked(channel, *consumer, *command.claims);
     settle_again(channel, command);
     release(*queue, command.claims->messages);
     core_.list_to_run(*queue);
@@ -57,7 +57,7 @@ bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     return true;
 }
 
-void ConsumerTakeover::hand_back(
+void ConsumerTakeover::restore_unacked(
     ChannelState& channel, Consumer& consumer, const ClaimList& claims) {
     Queue& queue = *consumer.queue;
     UnackedList& list = consumer.unacked;

@@ -33,7 +33,7 @@ public:
 private:
     /// Starts the consumer. Returns false if it cannot consume at this node.
     bool begin(ChannelState& channel, Attach& command);
-    void hand_back(ChannelState& channel, Consumer& consumer, const ClaimList& claims);
+    void restore_unacked(ChannelState& channel, Consumer& consumer, const ClaimList& claims);
     /// Requeues the claimed messages that the consumer has not received.
     void release(Queue& queue, const std::vector<ClaimedMessage>& messages);
     void settle_again(ChannelState& channel, const Attach& command);

@@ -6,8 +6,8 @@ namespace lvt::broker {
 
 void ReplicationEvents::on_timer() {
     leader_wait.on_timer();
-    retries.go_on();
-    consumer_failover.go_on();
+    retries.retry_pending();
+    consumer_failover.attach_pending();
     detached.on_timer();
     ack_barriers.on_timer();
     leaders.on_timer();

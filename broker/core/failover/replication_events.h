@@ -21,44 +21,46 @@ struct ReplicationEvents {
     void on_definitions() {
         shards.on_definitions();
         leaders.note_members();
-        leaders.look();
+        leaders.apply_leaders();
     }
     void on_group_message(cluster::Message message) {
         shards.receive(std::move(message));
-        leaders.look();
+        leaders.apply_leaders();
     }
 
     // These functions handle the items that other nodes send about shards.
-    Result<void> take(RemoteNode& peer, const PeerLeads& item) { return leaders.take(peer, item); }
-    Result<void> take(RemoteNode& peer, const PeerAttached& item) {
-        return leaders.take(peer, item), Result<void>();
+    Result<void> handle(RemoteNode& peer, const PeerLeads& item) {
+        return leaders.handle(peer, item);
     }
-    Result<void> take(RemoteNode& peer, const PeerFollows& item) {
+    Result<void> handle(RemoteNode& peer, const PeerAttached& item) {
+        return leaders.handle(peer, item), Result<void>();
+    }
+    Result<void> handle(RemoteNode& peer, const PeerFollows& item) {
         if (shards.serves_in(item.shard)) peer.follows.insert(item.shard);
         return {};
     }
-    Result<void> take(RemoteNode& peer, const PeerAckBarrier& item) {
-        return ack_barriers.take(peer, item), Result<void>();
+    Result<void> handle(RemoteNode& peer, const PeerAckBarrier& item) {
+        return ack_barriers.handle(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode& peer, const PeerAckBarrierDone& item) {
-        return ack_barriers.take(peer, item), Result<void>();
+    Result<void> handle(RemoteNode& peer, const PeerAckBarrierDone& item) {
+        return ack_barriers.handle(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode& peer, const PeerDetached& item) {
-        if (peer.follows.contains(item.shard)) detached.take(peer.id, item);
+    Result<void> handle(RemoteNode& peer, const PeerDetached& item) {
+        if (peer.follows.contains(item.shard)) detached.handle(peer.id, item);
         return {};
     }
-    Result<void> take(RemoteNode& peer, const PeerAsksShard& item) {
-        return catch_up.take(peer, item), Result<void>();
+    Result<void> handle(RemoteNode& peer, const PeerAsksShard& item) {
+        return catch_up.handle(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode& peer, PeerShardState& item) {
-        if (catch_up.awaits(item)) return catch_up.take(peer, item);
-        return leftovers.has_left(item.shard) ? leftovers.take(item) : Result<void>();
+    Result<void> handle(RemoteNode& peer, PeerShardState& item) {
+        if (catch_up.awaits(item)) return catch_up.handle(peer, item);
+        return leftovers.has_left(item.shard) ? leftovers.handle(item) : Result<void>();
     }
-    Result<void> take(RemoteNode& peer, const PeerAsksMessages& item) {
-        return catch_up.take(peer, item), Result<void>();
+    Result<void> handle(RemoteNode& peer, const PeerAsksMessages& item) {
+        return catch_up.handle(peer, item), Result<void>();
     }
-    Result<void> take(RemoteNode& peer, const PeerMessages& item) {
-        return catch_up.take(peer, item);
+    Result<void> handle(RemoteNode& peer, const PeerMessages& item) {
+        return catch_up.handle(peer, item);
     }
 
     void on_timer();

@@ -23,19 +23,19 @@ using cluster::NodeId;
 namespace {
 
 /// Healthy nodes reply within milliseconds.
-constexpr Milliseconds kAttachPatience{200};
+constexpr Milliseconds kAttachTimeout{200};
 
 }  // namespace
 
-void ShardLeaders::look() {
-    for (const auto& [shard, server] : servers_) {
+void ShardLeaders::apply_leaders() {
+    for (const auto& [shard, leader] : leaders_) {
         const auto place = core_.topology.shards().find(shard);
         // A leader's announcement may arrive before the shard's definition.
-        if (place == core_.topology.shards().end() || place->second.server == server.node) continue;
+        if (place == core_.topology.shards().end() || place->second.server == leader.node) continue;
         // Another node has replaced this one as the leader. The Raft group will report that too.
         if (place->second.server == core_.node.id) continue;
-        set_server(shard, server.node);
-        return look();
+        change_leader(shard, leader.node);
+        return apply_leaders();
     }
     begin_copies();
 }
@@ -57,42 +57,42 @@ void ShardLeaders::begin_copies() {
     }
 }
 
-void ShardLeaders::set_server(NodeId shard, NodeId node) {
+void ShardLeaders::change_leader(NodeId shard, NodeId node) {
     transactions_.finish_at_once();
     RemoteNode* const before = leader_of(shard);
     // The publishes that the previous leader has not answered are retried at the next one.
-    if (before) retries_.take_back(*before, shard);
+    if (before) retries_.reclaim(*before, shard);
     if (node == core_.node.id)
-        definitions_.take_over(shard);
+        definitions_.start_shard_queues(shard);
     else
         core_.topology.set_server(shard, node);
     catch_up_.end(shard);
     mover_.forward_moves(shard);
     if (node == NodeId{}) return;
     core_.leaderless_since.erase(shard);
-    RemoteNode* const server = leader_of(shard);
-    const bool is_told = server && takes_claims(*server);
-    if (is_told) broker::tell(*server, PeerFollows{shard});
-    retries_.go_on();
+    RemoteNode* const leader = leader_of(shard);
+    const bool notifies = leader && takes_claims(*leader);
+    if (notifies) broker::tell(*leader, PeerFollows{shard});
+    retries_.retry_pending();
     ack_barriers_.ask_again(shard);
     detached_.announce(shard);
     for (const auto& [id, peer] : peers_.all())
         if (id != node) answers_.detach_consumers(shard, *peer);
     if (before) answers_.leave_server(*before);
-    consumer_failover_.go_on();
-    if (is_told) broker::tell(*server, PeerAttached{shard, servers_[shard].term.value()});
+    consumer_failover_.attach_pending();
+    if (notifies) broker::tell(*leader, PeerAttached{shard, leaders_[shard].term.value()});
     leader_wait_.wake();
 }
 
 void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
-    Attaching attaching{term, {}, core_.now.monotonic + kAttachPatience};
+    Attaching attaching{term, {}, core_.now.monotonic + kAttachTimeout};
     for (const auto& [id, peer] : peers_.all())
         if (peer->up && takes_claims(*peer)) attaching.awaited.insert(id);
     core_.topology.note_attaching(shard, !attaching.awaited.empty());
     if (!attaching.awaited.empty()) attaching_[shard] = std::move(attaching);
 }
 
-void ShardLeaders::take(const RemoteNode& peer, const PeerAttached& item) {
+void ShardLeaders::handle(const RemoteNode& peer, const PeerAttached& item) {
     const auto found = attaching_.find(item.shard);
     if (found == attaching_.end() || found->second.term.value() != item.term) return;
     found->second.awaited.erase(peer.id);
@@ -117,7 +117,7 @@ void ShardLeaders::end_attaching(std::map<NodeId, Attaching>::iterator which) {
     const NodeId shard = which->first;
     attaching_.erase(which);
     core_.topology.note_attaching(shard, false);
-    let_run(shard);
+    resume_queues(shard);
 }
 
 RemoteNode* ShardLeaders::leader_of(NodeId shard) const {
@@ -125,14 +125,14 @@ RemoteNode* ShardLeaders::leader_of(NodeId shard) const {
     return found == peers_.all().end() ? nullptr : found->second.get();
 }
 
-Result<void> ShardLeaders::take(RemoteNode& peer, const PeerLeads& item) {
-    Server& known = servers_[item.shard];
+Result<void> ShardLeaders::handle(RemoteNode& peer, const PeerLeads& item) {
+    Leader& known = leaders_[item.shard];
     const cluster::Term term{item.term};
     if (item.serves && term >= known.term)
         known = {term, peer.id};
     else if (!item.serves && known.node == peer.id)
         known.node = {};
-    look();
+    apply_leaders();
     return {};
 }
 
@@ -148,28 +148,28 @@ void ShardLeaders::lose(const RemoteNode& peer) {
     catch_up_.lose(peer);
     detached_.release_all(peer.id);
     note_members();
-    for (auto& [shard, server] : servers_)
-        if (server.node == peer.id) server.node = {};
+    for (auto& [shard, leader] : leaders_)
+        if (leader.node == peer.id) leader.node = {};
     for (auto at = attaching_.begin(); at != attaching_.end();) {
         const auto one = at++;
         one->second.awaited.erase(peer.id);
         if (one->second.awaited.empty()) end_attaching(one);
     }
-    look();
+    apply_leaders();
 }
 
 void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     // This node was stalled, and another one leads by now. The Raft group will report that soon.
-    if (servers_[shard].term > term) return;
+    if (leaders_[shard].term > term) return;
     core_.log.log(
         LogLevel::info, "cluster: this node serves the queues of shard {:016x}", shard.value());
-    servers_[shard] = {term, core_.node.id};
+    leaders_[shard] = {term, core_.node.id};
     // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});
     for (const auto& [id, peer] : peers_.all())
         broker::tell(*peer, PeerLeads{shard, term.value(), true});
     await_consumers(shard, term);
-    set_server(shard, core_.node.id);
+    change_leader(shard, core_.node.id);
 }
 
 void ShardLeaders::on_shard_lost(NodeId shard) {
@@ -178,7 +178,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
         LogLevel::info,
         "cluster: this node serves the queues of shard {:016x} no more",
         shard.value());
-    if (servers_[shard].node == core_.node.id) servers_[shard].node = {};
+    if (leaders_[shard].node == core_.node.id) leaders_[shard].node = {};
     attaching_.erase(shard);
     core_.topology.note_attaching(shard, false);
     // Pending deliveries are sent first, while their seqs are still known.
@@ -190,12 +190,12 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
         peer->follows.erase(shard);
         broker::tell(*peer, PeerLeads{shard, 0, false});
     }
-    definitions_.let_go(shard);
-    retries_.take_back_own(shard);
-    look();
+    definitions_.stop_shard_queues(shard);
+    retries_.reclaim_own(shard);
+    apply_leaders();
 }
 
-void ShardLeaders::let_run(NodeId shard) {
+void ShardLeaders::resume_queues(NodeId shard) {
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard || !entry.here) return;
         core_.list_to_run(*entry.here);

@@ -58,11 +58,11 @@ public:
           basic_(basic) {}
 
     /// Applies announced leaders, and starts catch-ups. It is called when shards may have changed.
-    void look();
+    void apply_leaders();
     /// Records which members are reachable, for listings.
     void note_members();
-    Result<void> take(RemoteNode& peer, const PeerLeads& item);
-    void take(const RemoteNode& peer, const PeerAttached& item);
+    Result<void> handle(RemoteNode& peer, const PeerLeads& item);
+    void handle(const RemoteNode& peer, const PeerAttached& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
     /// Announces the shards that this node leads to a node whose stream has begun.
@@ -74,11 +74,11 @@ public:
     void on_shard_lost(cluster::NodeId shard) override;
     void on_handover() override { transactions_.finish_at_once(); }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) override;
-    void on_shard_sure(cluster::NodeId shard) override { let_run(shard); }
+    void on_shard_sure(cluster::NodeId shard) override { resume_queues(shard); }
     void on_member_left(cluster::NodeId shard, cluster::NodeId node) override;
 
 private:
-    struct Server {
+    struct Leader {
         /// The term in which the node leads the shard's group.
         cluster::Term term;
         /// This is 0 if no leader is known.
@@ -93,11 +93,11 @@ private:
         Milliseconds until{0};
     };
 
-    void set_server(cluster::NodeId shard, cluster::NodeId node);
+    void change_leader(cluster::NodeId shard, cluster::NodeId node);
     void await_consumers(cluster::NodeId shard, cluster::Term term);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
     /// Resumes the deliveries of the shard's queues.
-    void let_run(cluster::NodeId shard);
+    void resume_queues(cluster::NodeId shard);
     /// Returns null if this node is the leader, or if there is none.
     RemoteNode* leader_of(cluster::NodeId shard) const;
     void begin_copies();
@@ -124,7 +124,7 @@ private:
     Definitions& definitions_;
     Transactions& transactions_;
     BasicMethods& basic_;
-    std::map<cluster::NodeId, Server> servers_;
+    std::map<cluster::NodeId, Leader> leaders_;
     std::map<cluster::NodeId, Attaching> attaching_;
 };
 

@@ -328,7 +328,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
         }
         return {};
     }
-    hand_to_get(channel, queue, method.no_ack);
+    deliver_to_get(channel, queue, method.no_ack);
     return {};
 }
 
@@ -338,7 +338,7 @@ void BasicMethods::resume_gets(Queue& queue) {
     }
 }
 
-void BasicMethods::hand_to_get(ChannelState& channel, Queue& queue, bool no_ack) {
+void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_ack) {
     QueuedMessage entry = *queue.order.take();
     count_got(queue, channel, no_ack, entry.delivered);
     GotMessage got{channel.session->id, channel.id, entry.delivered, no_ack, 0, 0, MessagePtr{}};

@@ -67,7 +67,7 @@ private:
     Queue* cancel(ChannelState& channel, Consumer& consumer, const Cancel& command);
     /// Returns true if the queue is auto-delete and has lost its last consumer.
     static bool is_done_with(const Queue& queue);
-    void hand_to_get(ChannelState& channel, Queue& queue, bool no_ack);
+    void deliver_to_get(ChannelState& channel, Queue& queue, bool no_ack);
 
     CoreContext& core_;
     Sessions& sessions_;

@@ -76,8 +76,8 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
         return error;
     }
     if (name.empty()) return default_exchange_refused();
-    Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
-    if (right.has_error()) return right;
+    Done permission = check_right(core_.topology, session, Right::configure, "exchange", name);
+    if (permission.has_error()) return permission;
     if (exchange) return answer(channel, declare);
     if (name.starts_with("amq.")) return reserved_name("exchange", name);
     return make(channel, declare);
@@ -97,9 +97,9 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
     Done allowed = check_new_exchange(
         core_.topology, core_.options.rules.limits, vhost.name(), name, method.type);
     if (allowed.has_error()) return allowed;
-    Done room = check_definition_room(
+    Done fits = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, exchange_size(name, method.arguments));
-    if (room.has_error()) return room;
+    if (fits.has_error()) return fits;
     PutExchange put{
         vhost.name(),
         name,
@@ -136,8 +136,8 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDelete& met
             fmt::format(
                 "deletion of system exchange '{}' in vhost '{}' not allowed", name, vhost.name())};
     }
-    Done right = check_right(core_.topology, session, Right::configure, "exchange", name);
-    if (right.has_error()) return right;
+    Done permission = check_right(core_.topology, session, Right::configure, "exchange", name);
+    if (permission.has_error()) return permission;
     const Exchange* const exchange = vhost.find_exchange(name);
     if (exchange && method.if_unused && !exchange->bindings().empty()) {
         return AmqpError{
@@ -224,9 +224,9 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     if (valid.has_value())
         valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));
     if (valid.has_error()) return valid.error();
-    const Done room =
+    const Done fits =
         check_definition_room(topology, core_.options.definition_bytes_max, binding_size(key));
-    if (room.has_error()) return room.error();
+    if (fits.has_error()) return fits.error();
     return command(PutBinding{});
 }
 

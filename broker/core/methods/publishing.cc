@@ -36,7 +36,7 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (channel.session->blocked && !command.message->body().empty()) [[unlikely]]
         return flow_control_.hold_back(channel, command);
     if (channel.session->moves_in()) [[unlikely]]
-        return move_in(channel, command);
+        return import_message(channel, command);
     if (const CoreRules& rules = core_.options.rules; rules.stamps.any()) [[unlikely]]
         command.message = with_stamps(core_.pool, *command.message, rules, core_.now.wall.count());
     const Properties properties(command.message->properties());
@@ -141,14 +141,14 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     RouteCache& cache = channel.route_cache;
     VirtualHost& vhost = *channel.session->vhost;
     const ByteView name = message.exchange();
-    const auto right = check_right(
+    const auto permission = check_right(
         core_.topology,
         *channel.session,
         Right::write,
         "exchange",
         name.empty() ? "amq.default" : name);
-    if (right.has_error()) {
-        sessions_.fail(channel, publish_error(right.error().code, right.error().text));
+    if (permission.has_error()) {
+        sessions_.fail(channel, publish_error(permission.error().code, permission.error().text));
         return nullptr;
     }
     Exchange* const exchange = name.empty() ? nullptr : vhost.find_exchange(name);
@@ -251,7 +251,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
 ///
 /// A full queue drops nothing for such a message. It rejects the message and all later ones of the
 /// channel, because a rejected message would otherwise end up behind accepted ones.
-[[gnu::noinline]] void Publishing::move_in(ChannelState& channel, Publish& command) {
+[[gnu::noinline]] void Publishing::import_message(ChannelState& channel, Publish& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(channel.last_queue);
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue) {

@@ -105,9 +105,9 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_accessible(ChannelState& channe
 amqp::AmqpResult<QueueEntry*> QueueMethods::find_readable(ChannelState& channel, ByteView name) {
     const auto resolved = resolve_queue_name(channel, name);
     if (resolved.has_error()) return resolved.error();
-    const Done right =
+    const Done permission =
         check_right(core_.topology, *channel.session, Right::read, "queue", *resolved);
-    if (right.has_error()) return right.error();
+    if (permission.has_error()) return permission.error();
     return find_accessible(channel, *resolved);
 }
 
@@ -123,7 +123,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic))
         return {};
-    if (method.passive) return look(channel, declare);
+    if (method.passive) return declare_passive(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     complete_queue_type(declare, vhost, core_.topology, core_.options.features);
     if (declare.queue.empty()) {
@@ -133,14 +133,15 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
                 "Cannot declare a server-named queue for type rabbit_quorum_queue"};
         declare.queue = "amq.gen-" + core_.random.name();
     }
-    Done right = check_right(core_.topology, session, Right::configure, "queue", declare.queue);
-    if (right.has_error()) return right;
+    Done permission =
+        check_right(core_.topology, session, Right::configure, "queue", declare.queue);
+    if (permission.has_error()) return permission;
     Done permitted = check_deprecated(core_, session, declare);
     if (permitted.has_error()) return permitted;
     return vhost.find_queue(declare.queue) ? answer(channel, declare) : make(channel, declare);
 }
 
-Done QueueMethods::look(ChannelState& channel, const amqp::QueueDeclare& method) {
+Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDeclare& method) {
     const auto found = find_accessible(channel, method.queue);
     if (found.has_error()) return found.error();
     Queue* const queue = (*found)->here.get();
@@ -160,9 +161,9 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     Done allowed = check_new_queue(
         core_.topology, core_.options.rules.limits, name, declared_type(method.arguments));
     if (allowed.has_error()) return allowed;
-    Done room = check_definition_room(
+    Done fits = check_definition_room(
         core_.topology, core_.options.definition_bytes_max, queue_size(name, method.arguments));
-    if (room.has_error()) return room;
+    if (fits.has_error()) return fits;
     const auto dead_letters =
         exchange_argument(method.arguments, "x-dead-letter-exchange", "queue", name, vhost.name());
     if (dead_letters.has_error()) return dead_letters.error();
@@ -231,8 +232,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (name.has_error()) return name.error();
     SessionState& session = *channel.session;
     const Bytes stripped = without_line_ends(*name);
-    Done right = check_right(core_.topology, session, Right::configure, "queue", stripped);
-    if (right.has_error()) return right;
+    Done permission = check_right(core_.topology, session, Right::configure, "queue", stripped);
+    if (permission.has_error()) return permission;
     QueueEntry* const entry = session.vhost->find_queue(stripped);
     if (!entry) {
         sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});

@@ -39,7 +39,7 @@ public:
     amqp::AmqpResult<QueueEntry*> find_readable(ChannelState& channel, ByteView name);
 
 private:
-    Done look(ChannelState& channel, const amqp::QueueDeclare& method);
+    Done declare_passive(ChannelState& channel, const amqp::QueueDeclare& method);
     Done make(ChannelState& channel, const amqp::QueueDeclare& method);
     /// Replies once the queue exists, whether this declaration or another one created it.
     Done answer(ChannelState& channel, const amqp::QueueDeclare& method);

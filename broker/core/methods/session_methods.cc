@@ -217,12 +217,12 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
     channel.transaction = {};
     if (channel.remote) remote_.close(channel, progress);
     if (channel.consumers.empty() && channel.gets.count() == 0) return;
-    std::vector<std::optional<DeliveryIndex>> told(channel.consumers.size());
+    std::vector<std::optional<DeliveryIndex>> encoded_by_slot(channel.consumers.size());
     for (const SlotProgress& entry : progress) {
-        if (entry.slot < told.size()) told[entry.slot] = entry.encoded;
+        if (entry.slot < encoded_by_slot.size()) encoded_by_slot[entry.slot] = entry.encoded;
     }
     const auto encoded = [&](ConsumerSlot slot, const UnackedList& list) {
-        return told[slot].value_or(list.next_index());
+        return encoded_by_slot[slot].value_or(list.next_index());
     };
     std::vector<storage::QueueUid> lost;
     for (auto& consumer : channel.consumers) {

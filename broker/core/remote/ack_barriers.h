@@ -46,18 +46,18 @@ public:
     void note_ack(const RemoteChannel::Place& place);
     /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the session
     /// stub.
-    void on_shadow_lost(const RemoteNode& peer, const Shadow& shadow);
-    void take(RemoteNode& peer, const PeerAckBarrierDone& item);
+    void on_shadow_lost(const RemoteNode& peer, const Shadow& stub);
+    void handle(RemoteNode& peer, const PeerAckBarrierDone& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
     // These functions run at the shard's leader.
 
-    void take(const RemoteNode& peer, const PeerAckBarrier& item);
-    void give(const Waiter::Receipt& receipt);
+    void handle(const RemoteNode& peer, const PeerAckBarrier& item);
+    void reply(const Waiter::Receipt& receipt);
 
 private:
-    struct Question {
+    struct Barrier {
         PeerAckBarrier item;
         PeerDetached discarded;
         ChannelKey channel;
@@ -72,11 +72,11 @@ private:
         Milliseconds until{0};
     };
 
-    void ask_all();
+    void send_all();
     /// Returns false if the leader's version does not support barriers.
-    bool send(const Question& question);
-    void ask_homes();
-    void give_when_committed(const Waiter::Receipt& receipt);
+    bool send(const Barrier& barrier);
+    void send_owner_barriers();
+    void reply_when_committed(const Waiter::Receipt& receipt);
     void answer(const PeerAckBarrier& item, cluster::NodeId peer, std::uint64_t stream);
     /// Completes the barrier's waits. If `ends` is set, the barrier is never resent.
     void finish(std::uint64_t number, bool refused, bool ends);
@@ -93,7 +93,7 @@ private:
     /// The replies that wait until rejected messages are read and dead-lettered.
     std::vector<Waiter::Receipt> parked_;
     /// The unanswered barriers, by number.
-    std::map<std::uint64_t, Question> questions_;
+    std::map<std::uint64_t, Barrier> barriers_;
     std::uint64_t last_number_ = 0;
 };
 

@@ -22,7 +22,7 @@ void ConsumerFailover::add(const ChannelKey& channel, ConsumerSlot slot) {
     moving_.push_back({channel, slot});
 }
 
-void ConsumerFailover::go_on() {
+void ConsumerFailover::attach_pending() {
     next_try_ = core_.now.monotonic + kMoveRetry;
     // A consumer that attaches may lose its leader at once, and be added to the list again.
     std::vector<Moving> all = std::exchange(moving_, {});

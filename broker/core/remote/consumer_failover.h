@@ -32,7 +32,7 @@ public:
     void move_away(Consumer& consumer);
     /// Attaches the consumers whose queue has a leader, and cancels those whose queue is deleted.
     /// The others keep waiting, however long their queue has no majority.
-    void go_on();
+    void attach_pending();
     std::optional<Milliseconds> next_deadline() const;
 
 private:

@@ -72,12 +72,12 @@ void DetachedDeliveries::give_back(
 void DetachedDeliveries::send(const PeerDetached& item) {
     if (item.messages.empty()) return;
     const NodeId leader = core_.topology.shards().at(item.shard).server;
-    if (leader == core_.node.id) return take(leader, item);
+    if (leader == core_.node.id) return handle(leader, item);
     RemoteNode* const peer = peers_.reachable(leader);
     if (peer && knows<PeerDetached>(*peer)) tell(*peer, item);
 }
 
-void DetachedDeliveries::take(NodeId node, const PeerDetached& item) {
+void DetachedDeliveries::handle(NodeId node, const PeerDetached& item) {
     if (item.action == DetachedAction::discard) return discard(item.messages);
     Messages& held = held_[node];
     Messages returned;

@@ -48,7 +48,7 @@ public:
     // These functions run at the leader.
 
     /// `node` is the client's node, which may be this one.
-    void take(cluster::NodeId node, const PeerDetached& item);
+    void handle(cluster::NodeId node, const PeerDetached& item);
     /// Requeues all that is held for clients of a node whose stream has ended.
     void release_all(cluster::NodeId node);
     void on_shard_lost(cluster::NodeId shard);

@@ -40,12 +40,12 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     return publish(item.queues, message);
 }
 
-void ForwardedPublishes::take(RemoteNode& peer, PeerPublish& item) {
+void ForwardedPublishes::handle(RemoteNode& peer, PeerPublish& item) {
     item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message), item.awaited);
 }
 
-void ForwardedPublishes::take(RemoteNode& peer, const ShardPublish& item) {
+void ForwardedPublishes::handle(RemoteNode& peer, const ShardPublish& item) {
     // The mark would also cover earlier publishes, which were lost while this node did not lead the
     // shard. The peer resends them all once it follows this leader.
     if (takes_claims(peer) && !peer.follows.contains(item.shard))

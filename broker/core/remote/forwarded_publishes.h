@@ -29,9 +29,9 @@ public:
     /// Publishes to a shard that this node leads. `from` is the process that numbered the publish.
     Published publish(const ShardPublish& item, ClusterNode from);
 
-    void take(RemoteNode& peer, PeerPublish& item);
-    void take(RemoteNode& peer, LentPublish& item) { take(peer, item.publish); }
-    void take(RemoteNode& peer, const ShardPublish& item);
+    void handle(RemoteNode& peer, PeerPublish& item);
+    void handle(RemoteNode& peer, LentPublish& item) { handle(peer, item.publish); }
+    void handle(RemoteNode& peer, const ShardPublish& item);
     /// Sends one answer for all publishes of a batch, as soon as they are durable.
     void answer(RemoteNode& peer);
     /// Sends the answer for a batch whose publishes are all durable or rejected.

@@ -14,9 +14,9 @@ namespace {
 constexpr ConsumerSlot kSlotMax = 1u << 24;
 /// The bytes of deliveries that may be in transit to one client of another node. The path is longer
 /// than to a lane, and credit returns behind the publishes of the client's node.
-constexpr std::uint64_t kGuestWindowBytesMax = 4 * 1024 * 1024;
+constexpr std::uint64_t kForwardedWindowBytesMax = 4 * 1024 * 1024;
 /// The clients of one node share about this many bytes. Each has at least a lane's window.
-constexpr std::uint64_t kGuestWindowsBytes = 64 * 1024 * 1024;
+constexpr std::uint64_t kForwardedWindowsBytes = 64 * 1024 * 1024;
 
 /// Returns the seq of an unacknowledged delivery. Returns nothing if there is no such delivery, or
 /// if the message is not replicated.
@@ -38,15 +38,16 @@ bool is_get(const LaneCommand& command) {
 
 /// Frees the slot for a new consumer. It may still hold a consumer of a replicated queue, which the
 /// client's node has moved to a new leader that this node has not heard of yet.
-Result<void> free_slot(Sessions& sessions, SessionState* guest, ChannelId id, ConsumerSlot slot) {
-    const ChannelState* const channel = guest ? guest->channel(id) : nullptr;
+Result<void> free_slot(
+    Sessions& sessions, SessionState* forwarded, ChannelId id, ConsumerSlot slot) {
+    const ChannelState* const channel = forwarded ? forwarded->channel(id) : nullptr;
     const Consumer* const there = channel ? channel->consumer(slot) : nullptr;
     const Queue* const queue = there ? there->queue : nullptr;
     if (slot == 0 || slot > kSlotMax || (queue && !queue->entry.replicated))
         return Error{ErrorKind::corrupt, "it consumes in a slot that is taken"};
     if (!queue) return {};
     Cancel cancel;
-    cancel.session = guest->id;
+    cancel.session = forwarded->id;
     cancel.channel = id;
     cancel.slot = slot;
     cancel.no_wait = true;
@@ -78,13 +79,13 @@ void hold_for_next_leader(CoreContext& core, UnackedList& list) {
 
 }  // namespace
 
-SessionState* ForwardedSessions::find_guest(const RemoteNode& peer, SessionId theirs) {
+SessionState* ForwardedSessions::find_forwarded(const RemoteNode& peer, SessionId theirs) {
     const auto found = peer.guests.find(theirs.slot);
     if (found == peer.guests.end() || slots_[found->second.slot].theirs != theirs) return nullptr;
     return sessions_.find(sessions_.forwarded_lane(), found->second);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, OpenShadow& item) {
+Result<void> ForwardedSessions::handle(RemoteNode& peer, OpenShadow& item) {
     if (peer.guests.contains(item.session.slot))
         return Error{ErrorKind::corrupt, "it opens a session twice"};
     std::uint32_t slot = 0;
@@ -109,92 +110,95 @@ Result<void> ForwardedSessions::take(RemoteNode& peer, OpenShadow& item) {
     // Listings show which node the client is connected to.
     vhost.client_properties.add_string(kGuestNode, peer.name);
     sessions_.perform(sessions_.forwarded_lane(), OpenVhost{id, std::move(vhost)});
-    if (SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id)) {
-        guest->delivery_credit.limit = std::clamp(
-            kGuestWindowsBytes / peer.guests.size(), kDeliveryWindowBytes, kGuestWindowBytesMax);
+    if (SessionState* const forwarded = sessions_.find(sessions_.forwarded_lane(), id)) {
+        forwarded->delivery_credit.limit = std::clamp(
+            kForwardedWindowsBytes / peer.guests.size(),
+            kDeliveryWindowBytes,
+            kForwardedWindowBytesMax);
     }
     return {};
 }
 
 template <class Command>
-Result<void> ForwardedSessions::take_command(RemoteNode& peer, Command& command) {
-    const SessionState* const guest = find_guest(peer, command.session);
+Result<void> ForwardedSessions::handle_command(RemoteNode& peer, Command& command) {
+    const SessionState* const forwarded = find_forwarded(peer, command.session);
     // The session was closed here, and the other node does not know that yet.
-    if (!guest) return {};
-    command.session = guest->id;
+    if (!forwarded) return {};
+    command.session = forwarded->id;
     sessions_.perform(sessions_.forwarded_lane(), std::move(command));
     return {};
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, OpenChannel& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, OpenChannel& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, CloseChannel& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, CloseChannel& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, Perform& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, Perform& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, Cancel& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, Cancel& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, Recover& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, Recover& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, Settle& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, Settle& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, DeliveriesTaken& item) {
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, DeliveriesTaken& item) {
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, CloseSession& item) {
-    if (const SessionState* const guest = find_guest(peer, item.session)) end_guest(guest->id);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, CloseSession& item) {
+    if (const SessionState* const forwarded = find_forwarded(peer, item.session))
+        end_forwarded(forwarded->id);
     return {};
 }
 
-void ForwardedSessions::end_guest(SessionId id) {
+void ForwardedSessions::end_forwarded(SessionId id) {
     if (std::exchange(slots_[id.slot].ended, true)) return;
     // The close would run a waiting basic.get, whose message no client would receive.
-    if (SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id)) {
-        for (const auto& [number, channel] : guest->channels)
+    if (SessionState* const forwarded = sessions_.find(sessions_.forwarded_lane(), id)) {
+        for (const auto& [number, channel] : forwarded->channels)
             std::erase_if(channel->deferred, is_get);
     }
     sessions_.perform(sessions_.forwarded_lane(), CloseSession{id, {}});
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, Consume& item) {
-    LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
-    return take_command(peer, item);
+Result<void> ForwardedSessions::handle(RemoteNode& peer, Consume& item) {
+    LVT_TRY(free_slot(sessions_, find_forwarded(peer, item.session), item.channel, item.slot));
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode& peer, Attach& item) {
-    LVT_TRY(free_slot(sessions_, find_guest(peer, item.session), item.channel, item.slot));
+Result<void> ForwardedSessions::handle(RemoteNode& peer, Attach& item) {
+    LVT_TRY(free_slot(sessions_, find_forwarded(peer, item.session), item.channel, item.slot));
     DeliveryIndex end = 0;
     for (const ClaimedMessage& one : item.claims->messages) {
         if (one.index < end || one.index >= item.claims->next)
             return Error{ErrorKind::corrupt, "its claims are in no order"};
         end = one.index + 1;
     }
-    return take_command(peer, item);
+    return handle_command(peer, item);
 }
 
-Result<void> ForwardedSessions::take(RemoteNode&, PeerDirectReply& item) {
+Result<void> ForwardedSessions::handle(RemoteNode&, PeerDirectReply& item) {
     const VirtualHost* const vhost = core_.topology.find_vhost(item.vhost);
     if (vhost) (void)replies_.deliver(*vhost, item.name, item.message);
     return {};
 }
 
 bool ForwardedSessions::tell_not_served(const ChannelState& channel) {
-    const Guest& guest = slots_[channel.session->id.slot];
-    if (!guest.peer || !takes_claims(*guest.peer)) return false;
-    tell(*guest.peer, NotLeader{guest.theirs, channel.id});
+    const Guest& forwarded = slots_[channel.session->id.slot];
+    if (!forwarded.peer || !takes_claims(*forwarded.peer)) return false;
+    tell(*forwarded.peer, NotLeader{forwarded.theirs, channel.id});
     return true;
 }
 
@@ -202,60 +206,60 @@ void ForwardedSessions::tell_guests() {
     EffectBatch& batch = core_.effects(sessions_.forwarded_lane());
     for (LaneEffect& effect : batch) {
         const SessionId id = session_of(effect);
-        Guest& guest = slots_[id.slot];
-        if (guest.epoch != id.epoch) continue;
-        if (guest.peer) std::visit([&](auto& one) { tell_guest(guest, one); }, effect);
+        Guest& forwarded = slots_[id.slot];
+        if (forwarded.epoch != id.epoch) continue;
+        if (forwarded.peer) std::visit([&](auto& one) { send_effect(forwarded, one); }, effect);
         if (!std::holds_alternative<SessionClosed>(effect)) continue;
-        if (guest.peer) guest.peer->guests.erase(guest.theirs.slot);
-        guest = {};
+        if (forwarded.peer) forwarded.peer->guests.erase(forwarded.theirs.slot);
+        forwarded = {};
         free_slots_.push_back(id.slot);
     }
     batch.clear();
 }
 
 template <class Effect>
-void ForwardedSessions::tell_guest(const Guest& guest, Effect& effect) {
+void ForwardedSessions::send_effect(const Guest& forwarded, Effect& effect) {
     constexpr bool kOfNoConcern =
         std::is_same_v<Effect, Confirm> || std::is_same_v<Effect, ReturnMessage> ||
         std::is_same_v<Effect, LoginDecided> || std::is_same_v<Effect, VhostOpened> ||
         std::is_same_v<Effect, LimitChannels> || std::is_same_v<Effect, Throttle> ||
         std::is_same_v<Effect, Blocked>;
     if constexpr (!kOfNoConcern) {
-        [[maybe_unused]] const SessionId own = std::exchange(effect.session, guest.theirs);
+        [[maybe_unused]] const SessionId own = std::exchange(effect.session, forwarded.theirs);
         if constexpr (std::is_same_v<Effect, Deliver> || std::is_same_v<Effect, GotMessage>) {
             ChannelState* const channel =
-                effect.no_ack || !takes_claims(*guest.peer)
+                effect.no_ack || !takes_claims(*forwarded.peer)
                     ? nullptr
                     : sessions_.addressed(sessions_.forwarded_lane(), own, effect.channel);
             if constexpr (std::is_same_v<Effect, Deliver>) {
                 if (const auto seq = seq_of(core_.topology, channel, effect.slot, effect.index))
-                    return tell(*guest.peer, ShardDeliver{*seq, std::move(effect)});
+                    return tell(*forwarded.peer, ShardDeliver{*seq, std::move(effect)});
             } else if (const auto seq = seq_of(core_.topology, channel, 0, effect.index)) {
-                return tell(*guest.peer, ShardGot{*seq, std::move(effect)});
+                return tell(*forwarded.peer, ShardGot{*seq, std::move(effect)});
             }
         }
-        tell(*guest.peer, effect);
+        tell(*forwarded.peer, effect);
     }
 }
 
 void ForwardedSessions::end_guests(RemoteNode& peer) {
     for (const auto& [slot, id] : std::exchange(peer.guests, {})) {
         slots_[id.slot].peer = nullptr;
-        end_guest(id);
+        end_forwarded(id);
     }
 }
 
 void ForwardedSessions::end_guests() {
     for (std::uint32_t slot = 0; slot < slots_.size(); ++slot) {
         const SessionId id{slot, slots_[slot].epoch};
-        const SessionState* const guest = sessions_.find(sessions_.forwarded_lane(), id);
-        if (!guest) continue;
-        for (const auto& [number, channel] : guest->channels) {
+        const SessionState* const forwarded = sessions_.find(sessions_.forwarded_lane(), id);
+        if (!forwarded) continue;
+        for (const auto& [number, channel] : forwarded->channels) {
             hold_for_next_leader(core_, channel->gets);
             for (const auto& consumer : channel->consumers)
                 if (consumer) hold_for_next_leader(core_, consumer->unacked);
         }
-        end_guest(id);
+        end_forwarded(id);
     }
 }
 

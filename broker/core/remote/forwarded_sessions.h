@@ -19,18 +19,18 @@ public:
     ForwardedSessions(CoreContext& core, Sessions& sessions, DirectReplies& replies)
         : core_(core), sessions_(sessions), replies_(replies) {}
 
-    Result<void> take(RemoteNode& peer, OpenShadow& item);
-    Result<void> take(RemoteNode& peer, OpenChannel& item);
-    Result<void> take(RemoteNode& peer, CloseChannel& item);
-    Result<void> take(RemoteNode& peer, Perform& item);
-    Result<void> take(RemoteNode& peer, Cancel& item);
-    Result<void> take(RemoteNode& peer, Recover& item);
-    Result<void> take(RemoteNode& peer, Settle& item);
-    Result<void> take(RemoteNode& peer, DeliveriesTaken& item);
-    Result<void> take(RemoteNode& peer, CloseSession& item);
-    Result<void> take(RemoteNode& peer, Consume& item);
-    Result<void> take(RemoteNode& peer, Attach& item);
-    Result<void> take(RemoteNode& peer, PeerDirectReply& item);
+    Result<void> handle(RemoteNode& peer, OpenShadow& item);
+    Result<void> handle(RemoteNode& peer, OpenChannel& item);
+    Result<void> handle(RemoteNode& peer, CloseChannel& item);
+    Result<void> handle(RemoteNode& peer, Perform& item);
+    Result<void> handle(RemoteNode& peer, Cancel& item);
+    Result<void> handle(RemoteNode& peer, Recover& item);
+    Result<void> handle(RemoteNode& peer, Settle& item);
+    Result<void> handle(RemoteNode& peer, DeliveriesTaken& item);
+    Result<void> handle(RemoteNode& peer, CloseSession& item);
+    Result<void> handle(RemoteNode& peer, Consume& item);
+    Result<void> handle(RemoteNode& peer, Attach& item);
+    Result<void> handle(RemoteNode& peer, PeerDirectReply& item);
     /// Sends the turn's effects for forwarded sessions to their nodes.
     void tell_guests();
     /// Tells the client's node to retry at the queue's next leader. Returns false if that node's
@@ -42,12 +42,12 @@ public:
     void end_guests();
 
 private:
-    SessionState* find_guest(const RemoteNode& peer, SessionId theirs);
+    SessionState* find_forwarded(const RemoteNode& peer, SessionId theirs);
     template <class Command>
-    Result<void> take_command(RemoteNode& peer, Command& command);
-    void end_guest(SessionId id);
+    Result<void> handle_command(RemoteNode& peer, Command& command);
+    void end_forwarded(SessionId id);
     template <class Effect>
-    void tell_guest(const Guest& guest, Effect& effect);
+    void send_effect(const Guest& forwarded, Effect& effect);
 
     CoreContext& core_;
     Sessions& sessions_;

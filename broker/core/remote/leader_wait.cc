@@ -12,7 +12,7 @@ namespace lvt::broker {
 namespace {
 
 /// The interval between two checks of the waiting channels.
-constexpr Milliseconds kLook{250};
+constexpr Milliseconds kLeaderCheckInterval{250};
 constexpr Milliseconds kDeletionRetry{50};
 
 bool reaches_majority(const Peers& peers, const Topology& topology) {
@@ -53,10 +53,10 @@ bool LeaderWait::takes_publishes(const QueueEntry* queue) const {
 }
 
 bool LeaderWait::wait_with_commit(ChannelState& channel) {
-    const auto served = [&](storage::QueueUid uid) {
+    const auto accepts = [&](storage::QueueUid uid) {
         return takes_publishes(core_.topology.find_entry(uid));
     };
-    if (channel.server_given_up || std::ranges::all_of(channel.transaction.replicated, served))
+    if (channel.server_given_up || std::ranges::all_of(channel.transaction.replicated, accepts))
         return false;
     wait(channel, perform_again(channel, amqp::TxCommit{}));
     return true;
@@ -76,8 +76,8 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
 }
 
 bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& command) {
-    const auto served = [&](const QueueEntry* queue) { return takes_publishes(queue); };
-    if (channel.server_given_up || std::ranges::all_of(route.elsewhere, served)) return false;
+    const auto accepts = [&](const QueueEntry* queue) { return takes_publishes(queue); };
+    if (channel.server_given_up || std::ranges::all_of(route.elsewhere, accepts)) return false;
     flow_control_.throttle(*channel.session);
     wait(channel, std::move(command));
     return true;
@@ -138,7 +138,8 @@ void LeaderWait::on_timer() {
 std::optional<Milliseconds> LeaderWait::next_deadline() const {
     if (core_.awaiting_leader.empty() && !sessions_.oldest_close(ParkReason::leader))
         return std::nullopt;
-    return wakes_ ? core_.now.monotonic : retry_at_.value_or(core_.now.monotonic + kLook);
+    return wakes_ ? core_.now.monotonic
+                  : retry_at_.value_or(core_.now.monotonic + kLeaderCheckInterval);
 }
 
 }  // namespace lvt::broker

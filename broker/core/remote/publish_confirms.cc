@@ -55,7 +55,7 @@ void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
     core_.wait(std::move(then));
 }
 
-Result<void> PublishConfirms::take(RemoteNode& peer, PeerPublished& item) {
+Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPublished& item) {
     if (item.up_to > peer.published)
         return Error{ErrorKind::corrupt, "it answers what was not asked"};
     // An answer that waited for the disk may be overtaken by a later one that did not.
@@ -86,7 +86,7 @@ Result<void> PublishConfirms::take(RemoteNode& peer, PeerPublished& item) {
     return {};
 }
 
-Result<void> PublishConfirms::take(RemoteNode& peer, PeerRefused& item) {
+Result<void> PublishConfirms::handle(RemoteNode& peer, PeerRefused& item) {
     if (const auto run = take_out(peer, item.number)) {
         send(run->channel, run->seqnos, true);
         return {};

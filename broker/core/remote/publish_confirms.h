@@ -28,8 +28,8 @@ public:
           mover_(mover),
           listener_(listener) {}
 
-    Result<void> take(RemoteNode& peer, PeerPublished& item);
-    Result<void> take(RemoteNode& peer, PeerRefused& item);
+    Result<void> handle(RemoteNode& peer, PeerPublished& item);
+    Result<void> handle(RemoteNode& peer, PeerRefused& item);
     /// Counts one of the answers that `wait` needs. The last one triggers the reply to the client.
     void answered(const RemoteWaitPtr& wait, bool refused);
     /// Confirms the publish, or nacks it if it is `lost`.

@@ -34,7 +34,7 @@ void PublishRetries::on_committed(Ticket ticket) {
     }
 }
 
-void PublishRetries::take_back_own(NodeId shard) {
+void PublishRetries::reclaim_own(NodeId shard) {
     for (std::size_t left = own_.size(); left > 0; --left) {
         Own own = own_.pop_front();
         if (own.item.publish.shard == shard)
@@ -59,7 +59,7 @@ void PublishRetries::await_leader(Item item) {
     items.push_back({std::move(item), core_.now.monotonic + kLeaderTimeout});
 }
 
-void PublishRetries::take_back(RemoteNode& peer, NodeId shard) {
+void PublishRetries::reclaim(RemoteNode& peer, NodeId shard) {
     for (KeptPublish& kept : peer.kept) {
         if (kept.publish.shard != shard) continue;
         std::optional<AwaitedPublish> awaited = PublishConfirms::withdraw(peer, kept);
@@ -68,18 +68,18 @@ void PublishRetries::take_back(RemoteNode& peer, NodeId shard) {
     std::erase_if(peer.kept, [](const KeptPublish& kept) { return !kept.publish.message; });
 }
 
-void PublishRetries::go_on() {
+void PublishRetries::retry_pending() {
     for (auto& [shard, items] : items_) {
-        const NodeId server = core_.topology.shards().at(shard).server;
-        RemoteNode* const peer = peers_.reachable(server);
-        const bool is_served = peer || server == core_.node.id;
-        while (!items.empty() && (is_served || items.front().until <= core_.now.monotonic)) {
+        const NodeId leader = core_.topology.shards().at(shard).server;
+        RemoteNode* const peer = peers_.reachable(leader);
+        const bool has_leader = peer || leader == core_.node.id;
+        while (!items.empty() && (has_leader || items.front().until <= core_.now.monotonic)) {
             Item item = std::move(items.front().item);
             items.pop_front();
             if (peer)
-                repeat(*peer, item);
-            else if (is_served)
-                repeat_here(item);
+                retry(*peer, item);
+            else if (has_leader)
+                retry_here(item);
             else
                 give_up(item);
         }
@@ -94,12 +94,12 @@ std::optional<Milliseconds> PublishRetries::next_deadline() const {
     return out;
 }
 
-void PublishRetries::repeat(RemoteNode& peer, Item& item) {
+void PublishRetries::retry(RemoteNode& peer, Item& item) {
     send_to_shard(peer, std::move(item.publish), item.unconfirmed);
     if (item.awaited) peer.awaited.push_back({peer.published, std::move(item.awaited->what)});
 }
 
-void PublishRetries::repeat_here(Item& item) {
+void PublishRetries::retry_here(Item& item) {
     const bool refused = forwarded_publishes_.publish(item.publish, core_.node).refused;
     core_.commits.request();
     keep_own(std::move(item), refused);

@@ -51,14 +51,14 @@ public:
     /// Handles Waiter::PublishedHere.
     void on_committed(Ticket ticket);
     /// Prepares the retry of what keep_own() has for a shard whose leadership this node has lost.
-    void take_back_own(cluster::NodeId shard);
+    void reclaim_own(cluster::NodeId shard);
     /// Adds the confirms that keep_own() delays to `counts`, by the incarnations of channels.
     void count_unconfirmed(std::unordered_map<std::uint64_t, std::uint64_t>& counts) const;
     /// Prepares the retry of the publishes that `peer` has not answered. It has lost the shard's
     /// leadership, but may still be running.
-    void take_back(RemoteNode& peer, cluster::NodeId shard);
+    void reclaim(RemoteNode& peer, cluster::NodeId shard);
     /// Retries the publishes whose shard has a leader, and nacks those that have timed out.
-    void go_on();
+    void retry_pending();
     /// Returns true if the shard has pending retries, which new publishes must wait for.
     bool holds(cluster::NodeId shard) const { return items_.contains(shard); }
     std::optional<Milliseconds> next_deadline() const;
@@ -77,8 +77,8 @@ private:
     };
 
     void await_leader(Item item);
-    void repeat(RemoteNode& peer, Item& item);
-    void repeat_here(Item& item);
+    void retry(RemoteNode& peer, Item& item);
+    void retry_here(Item& item);
     void give_up(Item& item);
 
     CoreContext& core_;

@@ -19,36 +19,36 @@ namespace {
 
 /// Returns true if the node's items for the slot refer to the current consumer. A node that hung
 /// may refer to an earlier consumer until it sends consume-ok.
-bool is_heard(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
+bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
 }
 
 }  // namespace
 
-Shadow* RemoteAnswers::find_shadow(RemoteNode& peer, SessionId id) {
-    Shadow* const shadow = id.slot < peer.shadows.size() ? peer.shadows[id.slot].get() : nullptr;
-    return shadow && shadow->id == id ? shadow : nullptr;
+Shadow* RemoteAnswers::find_stub(RemoteNode& peer, SessionId id) {
+    Shadow* const stub = id.slot < peer.shadows.size() ? peer.shadows[id.slot].get() : nullptr;
+    return stub && stub->id == id ? stub : nullptr;
 }
 
 /// Returns the client's channel, or null if it is closed.
 ChannelState* RemoteAnswers::client_of(RemoteNode& peer, SessionId session, ChannelId channel) {
-    Shadow* const shadow = find_shadow(peer, session);
-    if (!shadow) return nullptr;
-    const auto found = shadow->channels.find(channel);
-    return found == shadow->channels.end() ? nullptr : sessions_.find_channel(found->second.key);
+    Shadow* const stub = find_stub(peer, session);
+    if (!stub) return nullptr;
+    const auto found = stub->channels.find(channel);
+    return found == stub->channels.end() ? nullptr : sessions_.find_channel(found->second.key);
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
-    Shadow* const shadow = find_shadow(peer, item.session);
-    if (!shadow) return {};
+Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
+    Shadow* const stub = find_stub(peer, item.session);
+    if (!stub) return {};
     const std::uint64_t bytes = item.message->charge();
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(item.slot) : nullptr;
     // A node that hung does not know yet that the queue has another leader.
-    const bool has_moved = consumer && !is_heard(*channel->remote, peer, item.slot);
+    const bool has_moved = consumer && !is_current_consumer(*channel->remote, peer, item.slot);
     if (!channel || has_moved) {
         // The delivery is dropped. Its credit is returned for the session's other consumers.
-        if (!shadow->closing) tell(peer, DeliveriesTaken{shadow->id, bytes});
+        if (!stub->closing) tell(peer, DeliveriesTaken{stub->id, bytes});
         return {};
     }
     SessionState& session = *channel->session;
@@ -56,7 +56,7 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
         item.index += consumer->first;
         consumer->next = item.index + 1;
     }
-    shadow->outstanding += bytes;
+    stub->outstanding += bytes;
     session.delivery_credit.take(bytes);
     core_.effects(session.lane)
         .emplace_back(Deliver{
@@ -70,19 +70,20 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, Deliver& item) {
     return {};
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, ShardDeliver& item) {
+Result<void> RemoteAnswers::handle(RemoteNode& peer, ShardDeliver& item) {
     const Deliver& deliver = item.deliver;
     ChannelState* const channel = client_of(peer, deliver.session, deliver.channel);
     RemoteConsumer* const consumer = channel ? channel->remote->consumer(deliver.slot) : nullptr;
-    if (consumer && !consumer->drops_deliveries && is_heard(*channel->remote, peer, deliver.slot)) {
+    if (consumer && !consumer->drops_deliveries &&
+        is_current_consumer(*channel->remote, peer, deliver.slot)) {
         if (!consumer->hand) consumer->hand = std::make_unique<RemoteUnacked>();
         consumer->hand->add(deliver.index + consumer->first, item.seq);
     }
-    return take(peer, item.deliver);
+    return handle(peer, item.deliver);
 }
 
 /// Translates the delivery index of the queue's node into the one that the client's lane uses.
-Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
+Result<void> RemoteAnswers::handle(RemoteNode& peer, GotMessage& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
     if (!item.no_ack) {
@@ -98,15 +99,15 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, GotMessage& item) {
     return {};
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, ShardGot& item) {
+Result<void> RemoteAnswers::handle(RemoteNode& peer, ShardGot& item) {
     ChannelState* const channel = client_of(peer, item.got.session, item.got.channel);
     if (channel && channel->remote->asked == &peer)
         channel->remote->pending_acks.in_hand[{0, channel->gets.next_index()}] = {
             channel->remote->asked_queue, item.seq};
-    return take(peer, item.got);
+    return handle(peer, item.got);
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, NotLeader& item) {
+Result<void> RemoteAnswers::handle(RemoteNode& peer, NotLeader& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
     RemoteChannel& remote = *channel->remote;
@@ -123,7 +124,7 @@ void RemoteAnswers::ask_next_leader(ChannelState& channel) {
     leader_wait_.wake_soon();
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, Reply& item) {
+Result<void> RemoteAnswers::handle(RemoteNode& peer, Reply& item) {
     // The client has had its reply from this node.
     if (std::holds_alternative<amqp::BasicQosOk>(*item.method)) return {};
     ChannelState* const channel = client_of(peer, item.session, item.channel);
@@ -160,59 +161,58 @@ void RemoteAnswers::answer_gone() {
     }
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelFailed& item) {
-    Shadow* const shadow = find_shadow(peer, item.session);
-    const auto found = shadow ? shadow->channels.find(item.channel)
-                              : std::map<ChannelId, ShadowChannel>::iterator();
-    if (!shadow || found == shadow->channels.end() || found->second.closing) return {};
+Result<void> RemoteAnswers::handle(RemoteNode& peer, ChannelFailed& item) {
+    Shadow* const stub = find_stub(peer, item.session);
+    const auto found =
+        stub ? stub->channels.find(item.channel) : std::map<ChannelId, ShadowChannel>::iterator();
+    if (!stub || found == stub->channels.end() || found->second.closing) return {};
     ChannelState* const channel = sessions_.find_channel(found->second.key);
-    shadow->channels.erase(found);
+    stub->channels.erase(found);
     if (!channel) return {};
     std::erase_if(channel->remote->places, [&](const auto& place) { return place.peer == &peer; });
     if (!channel->session->closing) sessions_.fail(*channel, std::move(*item.error));
     return {};
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, SessionFailed& item) {
-    Shadow* const shadow = find_shadow(peer, item.session);
-    if (!shadow) return {};
-    if (item.error->code == ReplyCode::connection_forced)
-        ack_barriers_.on_shadow_lost(peer, *shadow);
-    if (shadow->closing) return {};
-    SessionState* const session = sessions_.find(shadow->lane, shadow->client);
+Result<void> RemoteAnswers::handle(RemoteNode& peer, SessionFailed& item) {
+    Shadow* const stub = find_stub(peer, item.session);
+    if (!stub) return {};
+    if (item.error->code == ReplyCode::connection_forced) ack_barriers_.on_shadow_lost(peer, *stub);
+    if (stub->closing) return {};
+    SessionState* const session = sessions_.find(stub->lane, stub->client);
     // connection_forced means that the node is stopping. Any other error is the client's fault.
     if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
         session->closing = true;
         core_.effects(session->lane).push_back(SessionFailed{session->id, std::move(item.error)});
         return {};
     }
-    abandon(peer, *shadow);
+    abandon(peer, *stub);
     return {};
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, ChannelClosed& item) {
-    Shadow* const shadow = find_shadow(peer, item.session);
-    if (!shadow) return {};
-    const auto found = shadow->channels.find(item.channel);
-    if (found == shadow->channels.end()) return {};
+Result<void> RemoteAnswers::handle(RemoteNode& peer, ChannelClosed& item) {
+    Shadow* const stub = find_stub(peer, item.session);
+    if (!stub) return {};
+    const auto found = stub->channels.find(item.channel);
+    if (found == stub->channels.end()) return {};
     const RemoteWaitPtr wait = std::move(found->second.wait);
-    shadow->channels.erase(found);
+    stub->channels.erase(found);
     if (wait) confirms_.answered(wait, false);
     return {};
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, SessionClosed& item) {
-    Shadow* const shadow = find_shadow(peer, item.session);
-    if (!shadow) return {};
+Result<void> RemoteAnswers::handle(RemoteNode& peer, SessionClosed& item) {
+    Shadow* const stub = find_stub(peer, item.session);
+    if (!stub) return {};
     const std::unique_ptr<Shadow> gone = std::move(peer.shadows[item.session.slot]);
     peer.free_shadows.push_back(item.session.slot);
-    lose_shadow(peer, *gone);
+    lose_stub(peer, *gone);
     return {};
 }
 
 /// Detaches the consumer until its queue has a new leader. Returns false if the queue is deleted or
 /// not replicated, or if `cancelled_by` still leads it.
-bool RemoteAnswers::goes_on(
+bool RemoteAnswers::detach_consumer(
     const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by) {
     RemoteConsumer& consumer = *sessions_.find_channel(key)->remote->consumer(slot);
     const QueueEntry* const queue =
@@ -225,21 +225,20 @@ bool RemoteAnswers::goes_on(
 }
 
 void RemoteAnswers::leave_server(RemoteNode& before) {
-    const auto is_served_there = [&](cluster::NodeId home) {
+    const auto is_led_there = [&](cluster::NodeId home) {
         const auto place = core_.topology.shards().find(home);
         return place == core_.topology.shards().end() || place->second.server == before.id;
     };
     // Channels resume during the loop, and may add session stubs.
     for (std::size_t slot = 0; slot < before.shadows.size(); ++slot) {
-        Shadow* const shadow = before.shadows[slot].get();
-        if (shadow && std::ranges::none_of(shadow->homes, is_served_there))
-            abandon(before, *shadow);
+        Shadow* const stub = before.shadows[slot].get();
+        if (stub && std::ranges::none_of(stub->homes, is_led_there)) abandon(before, *stub);
     }
 }
 
-void RemoteAnswers::abandon(RemoteNode& peer, Shadow& shadow) {
-    if (!std::exchange(shadow.closing, true)) tell(peer, CloseSession{shadow.id, {}});
-    lose_shadow(peer, shadow);
+void RemoteAnswers::abandon(RemoteNode& peer, Shadow& stub) {
+    if (!std::exchange(stub.closing, true)) tell(peer, CloseSession{stub.id, {}});
+    lose_stub(peer, stub);
 }
 
 void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& before) {
@@ -253,16 +252,16 @@ void RemoteAnswers::detach_consumers(cluster::NodeId shard, const RemoteNode& be
                 const RemoteConsumer& consumer = remote.consumers[slot];
                 const QueueEntry* const queue = core_.topology.find_entry(consumer.queue);
                 if (consumer.peer != &before || !queue || queue->home != shard) continue;
-                if (!remote.asks_to_consume(&before, slot)) (void)goes_on(there.key, slot);
+                if (!remote.asks_to_consume(&before, slot)) (void)detach_consumer(there.key, slot);
             }
         }
     }
 }
 
-Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
+Result<void> RemoteAnswers::handle(RemoteNode& peer, ConsumerCancelled& item) {
     const ChannelState* const channel = client_of(peer, item.session, item.channel);
-    if (!channel || !is_heard(*channel->remote, peer, item.slot)) return {};
-    if (goes_on(key_of(*channel), item.slot, &peer)) return {};
+    if (!channel || !is_current_consumer(*channel->remote, peer, item.slot)) return {};
+    if (detach_consumer(key_of(*channel), item.slot, &peer)) return {};
     if (!channel->remote->consumer(item.slot)->cancel()) return {};
     item.session = channel->session->id;
     item.channel = channel->id;
@@ -273,24 +272,24 @@ Result<void> RemoteAnswers::take(RemoteNode& peer, ConsumerCancelled& item) {
 void RemoteAnswers::lose_shadows(RemoteNode& peer) {
     const auto shadows = std::exchange(peer.shadows, {});
     peer.free_shadows.clear();
-    for (const auto& shadow : shadows) {
-        if (!shadow) continue;
-        ack_barriers_.on_shadow_lost(peer, *shadow);
-        lose_shadow(peer, *shadow);
+    for (const auto& stub : shadows) {
+        if (!stub) continue;
+        ack_barriers_.on_shadow_lost(peer, *stub);
+        lose_stub(peer, *stub);
     }
 }
 
-void RemoteAnswers::lose_shadow(RemoteNode& peer, Shadow& shadow) {
-    SessionState* const session = sessions_.find(shadow.lane, shadow.client);
+void RemoteAnswers::lose_stub(RemoteNode& peer, Shadow& stub) {
+    SessionState* const session = sessions_.find(stub.lane, stub.client);
     if (session && session->remote) {
         std::erase_if(
-            session->remote->shadows, [&](const auto& one) { return one.second == &shadow; });
+            session->remote->shadows, [&](const auto& one) { return one.second == &stub; });
     }
-    for (auto& [id, channel] : std::exchange(shadow.channels, {})) {
+    for (auto& [id, channel] : std::exchange(stub.channels, {})) {
         lose_place(peer, channel.key);
         if (channel.wait) confirms_.answered(channel.wait, false);
     }
-    if (const RemoteWaitPtr wait = std::exchange(shadow.wait, nullptr))
+    if (const RemoteWaitPtr wait = std::exchange(stub.wait, nullptr))
         confirms_.answered(wait, false);
 }
 
@@ -310,7 +309,7 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
         const bool is_asked = remote.asks_to_consume(&peer, slot);
         // This also applies if the node still leads: a stopping node ends its forwarded sessions
         // before the handover.
-        if (!is_asked && goes_on(key, slot)) continue;
+        if (!is_asked && detach_consumer(key, slot)) continue;
         // The consumer's deliveries may still be acknowledged.
         remote.consumers[slot].peer = nullptr;
         if (remote.consumers[slot].cancel() && !is_asked)

@@ -27,38 +27,38 @@ public:
           ack_barriers_(ack_barriers),
           consumer_failover_(consumer_failover) {}
 
-    Result<void> take(RemoteNode& peer, Deliver& item);
-    Result<void> take(RemoteNode& peer, ShardDeliver& item);
-    Result<void> take(RemoteNode& peer, GotMessage& item);
-    Result<void> take(RemoteNode& peer, ShardGot& item);
-    Result<void> take(RemoteNode& peer, NotLeader& item);
-    Result<void> take(RemoteNode& peer, Reply& item);
+    Result<void> handle(RemoteNode& peer, Deliver& item);
+    Result<void> handle(RemoteNode& peer, ShardDeliver& item);
+    Result<void> handle(RemoteNode& peer, GotMessage& item);
+    Result<void> handle(RemoteNode& peer, ShardGot& item);
+    Result<void> handle(RemoteNode& peer, NotLeader& item);
+    Result<void> handle(RemoteNode& peer, Reply& item);
     /// Sends queue.delete-ok for the queues whose deletion this node has applied by now.
     void answer_gone();
-    Result<void> take(RemoteNode& peer, ChannelFailed& item);
-    Result<void> take(RemoteNode& peer, SessionFailed& item);
-    Result<void> take(RemoteNode& peer, ChannelClosed& item);
-    Result<void> take(RemoteNode& peer, SessionClosed& item);
+    Result<void> handle(RemoteNode& peer, ChannelFailed& item);
+    Result<void> handle(RemoteNode& peer, SessionFailed& item);
+    Result<void> handle(RemoteNode& peer, ChannelClosed& item);
+    Result<void> handle(RemoteNode& peer, SessionClosed& item);
     /// Detaches the shard's consumers from its former leader, so that they attach to the next one.
     void detach_consumers(cluster::NodeId shard, const RemoteNode& before);
     /// Abandons the session stubs that have no queue left at a former leader. It was replaced
     /// without resigning and may hang, so clients must not wait for its replies.
     void leave_server(RemoteNode& before);
-    Result<void> take(RemoteNode& peer, ConsumerCancelled& item);
+    Result<void> handle(RemoteNode& peer, ConsumerCancelled& item);
     /// Drops all session stubs at a node whose stream has ended.
     void lose_shadows(RemoteNode& peer);
 
 private:
-    static Shadow* find_shadow(RemoteNode& peer, SessionId id);
+    static Shadow* find_stub(RemoteNode& peer, SessionId id);
     ChannelState* client_of(RemoteNode& peer, SessionId session, ChannelId channel);
     void answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method);
     void ask_next_leader(ChannelState& channel);
     void fail_asked(ChannelState& channel);
-    void abandon(RemoteNode& peer, Shadow& shadow);
-    bool goes_on(
+    void abandon(RemoteNode& peer, Shadow& stub);
+    bool detach_consumer(
         const ChannelKey& key, ConsumerSlot slot, const RemoteNode* cancelled_by = nullptr);
     /// Releases all that waits for a session stub that will not reply any more.
-    void lose_shadow(RemoteNode& peer, Shadow& shadow);
+    void lose_stub(RemoteNode& peer, Shadow& stub);
     void lose_place(RemoteNode& peer, const ChannelKey& key);
 
     CoreContext& core_;

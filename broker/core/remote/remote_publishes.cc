@@ -51,7 +51,7 @@ struct RemotePublishes::Parts {
     /// A replicated queue has no leader.
     bool misses_leader = false;
     /// The only node of a queue that would store the message is down.
-    bool misses_home = false;
+    bool misses_owner = false;
 };
 
 bool RemotePublishes::publish(
@@ -92,7 +92,7 @@ bool RemotePublishes::publish(
     // Without a nack or a basic.return, only the end of its connection tells the client of a loss.
     if (!parts.is_awaited && (reached || !command.mandatory)) {
         if (parts.misses_leader) sessions_.fail_unconfirmed(key_of(channel));
-        if (parts.misses_home) sessions_.deny_close(key_of(channel), kPublishesInDoubt);
+        if (parts.misses_owner) sessions_.deny_close(key_of(channel), kPublishesInDoubt);
     }
     dead_letters_.add_rejected(enqueued);
     return !refused;
@@ -106,7 +106,7 @@ void RemotePublishes::add_elsewhere(Parts& parts, const QueueEntry& queue) {
         // The publish is nacked, so that the queue lacks no confirmed message when its node
         // returns.
         parts.refused |= queue.persistent;
-        (queue.replicated ? parts.misses_leader : parts.misses_home) |= stores;
+        (queue.replicated ? parts.misses_leader : parts.misses_owner) |= stores;
         return;
     }
     const auto add_once = [peer](Parts::Nodes& nodes) {

@@ -17,10 +17,10 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
-Shadow& RemoteQueues::open_shadow(SessionState& session, RemoteNode& peer) {
+Shadow& RemoteQueues::open_stub(SessionState& session, RemoteNode& peer) {
     if (!session.remote) session.remote = std::make_unique<RemoteSession>();
-    for (const auto& [at, shadow] : session.remote->shadows) {
-        if (at == &peer) return *shadow;
+    for (const auto& [at, stub] : session.remote->shadows) {
+        if (at == &peer) return *stub;
     }
     if (peer.free_shadows.empty()) {
         peer.free_shadows.push_back(static_cast<std::uint32_t>(peer.shadows.size()));
@@ -28,41 +28,41 @@ Shadow& RemoteQueues::open_shadow(SessionState& session, RemoteNode& peer) {
     }
     const std::uint32_t slot = peer.free_shadows.back();
     peer.free_shadows.pop_back();
-    auto& shadow = peer.shadows[slot] = std::make_unique<Shadow>();
-    shadow->id = {slot, ++peer.last_shadow_epoch};
-    shadow->lane = session.lane;
-    shadow->client = session.id;
-    session.remote->shadows.emplace_back(&peer, shadow.get());
+    auto& stub = peer.shadows[slot] = std::make_unique<Shadow>();
+    stub->id = {slot, ++peer.last_shadow_epoch};
+    stub->lane = session.lane;
+    stub->client = session.id;
+    session.remote->shadows.emplace_back(&peer, stub.get());
     tell(
         peer,
-        OpenShadow{shadow->id, session.user, session.peer, session.local, session.vhost->name()});
-    return *shadow;
+        OpenShadow{stub->id, session.user, session.peer, session.local, session.vhost->name()});
+    return *stub;
 }
 
 RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntry& queue) {
     RemoteNode* const peer = peers_.reachable_home(queue);
     // A forwarded session is never forwarded again. The client's own node handles that case.
     if (!peer || sessions_.is_guest(*channel.session)) return nullptr;
-    Shadow& shadow = open_shadow(*channel.session, *peer);
-    shadow.homes.insert(queue.home);
+    Shadow& stub = open_stub(*channel.session, *peer);
+    stub.homes.insert(queue.home);
     if (RemoteChannel::Place* const there = remote_of(channel).place(peer)) return there;
     // The stub uses the client's channel number, which listings show, unless a closing stub has it.
-    if (shadow.channels.size() == std::numeric_limits<std::uint16_t>::max()) return nullptr;
+    if (stub.channels.size() == std::numeric_limits<std::uint16_t>::max()) return nullptr;
     ChannelId id = channel.id;
-    while (id.value() == 0 || shadow.channels.contains(id)) id = ChannelId(++shadow.last_channel);
-    shadow.channels[id] = {key_of(channel), false, nullptr};
-    tell(*peer, OpenChannel{shadow.id, id, false});
-    channel.remote->places.push_back({peer, &shadow, id});
+    while (id.value() == 0 || stub.channels.contains(id)) id = ChannelId(++stub.last_channel);
+    stub.channels[id] = {key_of(channel), false, nullptr};
+    tell(*peer, OpenChannel{stub.id, id, false});
+    channel.remote->places.push_back({peer, &stub, id});
     RemoteChannel::Place& place = channel.remote->places.back();
     const auto window = [&](std::uint64_t limit, bool global) {
-        if (limit) tell_method(place, amqp::BasicQos{0, static_cast<std::uint16_t>(limit), global});
+        if (limit) send_method(place, amqp::BasicQos{0, static_cast<std::uint16_t>(limit), global});
     };
     window(channel.prefetch, false);
     window(channel.credit.limit, true);
     return &place;
 }
 
-void RemoteQueues::tell_method(const RemoteChannel::Place& place, amqp::Method method) {
+void RemoteQueues::send_method(const RemoteChannel::Place& place, amqp::Method method) {
     tell(
         *place.peer,
         Perform{
@@ -87,7 +87,8 @@ void RemoteQueues::await_answer(
 }
 
 template <class M>
-Done RemoteQueues::ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
+Done RemoteQueues::forward_method(
+    ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;
     if (queue.replicated) {
@@ -96,7 +97,7 @@ Done RemoteQueues::ask_home(ChannelState& channel, const QueueEntry& queue, M me
         again = perform_again(channel, std::move(same));
     }
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
-    tell_method(*place, std::move(method));
+    send_method(*place, std::move(method));
     await_answer<M>(channel, *place->peer, queue.uid, silent);
     channel.remote->again = std::move(again);
     return {};
@@ -106,7 +107,7 @@ Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool 
     amqp::QueueDeclare passive;
     passive.queue = queue.name;
     passive.passive = true;
-    Done asked = ask_home(channel, queue, std::move(passive), silent);
+    Done asked = forward_method(channel, queue, std::move(passive), silent);
     if (!asked.has_error()) channel.last_queue = queue.name;
     return asked;
 }
@@ -119,7 +120,7 @@ bool RemoteQueues::wait_for_deletion(
 Done RemoteQueues::purge(ChannelState& channel, const QueueEntry& queue, bool silent) {
     amqp::QueuePurge purge;
     purge.queue = queue.name;
-    return ask_home(channel, queue, std::move(purge), silent);
+    return forward_method(channel, queue, std::move(purge), silent);
 }
 
 Done RemoteQueues::remove(
@@ -127,14 +128,14 @@ Done RemoteQueues::remove(
     amqp::QueueDelete there = method;
     there.queue = queue.name;
     there.no_wait = false;
-    return ask_home(channel, queue, std::move(there), method.no_wait);
+    return forward_method(channel, queue, std::move(there), method.no_wait);
 }
 
 Done RemoteQueues::get(
     ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method) {
     amqp::BasicGet there = method;
     there.queue = queue.name;
-    return ask_home(channel, queue, std::move(there), false);
+    return forward_method(channel, queue, std::move(there), false);
 }
 
 Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const Consume& command) {
@@ -321,16 +322,16 @@ std::vector<SlotProgress> RemoteQueues::progress_at(
 }
 
 void RemoteQueues::qos(ChannelState& channel, const amqp::BasicQos& method) {
-    for (const RemoteChannel::Place& place : channel.remote->places) tell_method(place, method);
+    for (const RemoteChannel::Place& place : channel.remote->places) send_method(place, method);
 }
 
 void RemoteQueues::grant(SessionState& session, std::uint64_t bytes) {
-    for (const auto& [peer, shadow] : session.remote->shadows) {
-        const std::uint64_t part = std::min(bytes, shadow->outstanding);
+    for (const auto& [peer, stub] : session.remote->shadows) {
+        const std::uint64_t part = std::min(bytes, stub->outstanding);
         if (part == 0) continue;
-        shadow->outstanding -= part;
+        stub->outstanding -= part;
         bytes -= part;
-        tell(*peer, DeliveriesTaken{shadow->id, part});
+        tell(*peer, DeliveriesTaken{stub->id, part});
     }
 }
 
@@ -348,9 +349,9 @@ void RemoteQueues::close(ChannelState& channel, const std::vector<SlotProgress>&
         tell(
             *place.peer,
             CloseChannel{place.shadow->id, place.channel, progress_at(remote, place, progress)});
-        ShadowChannel& shadow = place.shadow->channels[place.channel];
-        shadow.closing = true;
-        shadow.wait = remote.end;
+        ShadowChannel& stub = place.shadow->channels[place.channel];
+        stub.closing = true;
+        stub.wait = remote.end;
         ++remote.end->awaited;
     }
 }
@@ -371,11 +372,11 @@ bool RemoteQueues::ends_elsewhere(SessionState& session, Ticket ticket) {
         if (core_.options.close_barrier) ack_barriers_.ask(*channel, wait);
     }
     if (session.remote) {
-        for (const auto& [peer, shadow] : std::exchange(session.remote->shadows, {})) {
-            shadow->closing = true;
-            shadow->wait = wait;
+        for (const auto& [peer, stub] : std::exchange(session.remote->shadows, {})) {
+            stub->closing = true;
+            stub->wait = wait;
             ++wait->awaited;
-            tell(*peer, CloseSession{shadow->id, {}});
+            tell(*peer, CloseSession{stub->id, {}});
         }
     }
     if (wait->awaited == 0) return false;

@@ -61,14 +61,14 @@ public:
     bool ends_elsewhere(SessionState& session, Ticket ticket);
 
 private:
-    Shadow& open_shadow(SessionState& session, RemoteNode& peer);
-    void tell_method(const RemoteChannel::Place& place, amqp::Method method);
+    Shadow& open_stub(SessionState& session, RemoteNode& peer);
+    void send_method(const RemoteChannel::Place& place, amqp::Method method);
     template <class M>
     void await_answer(
         ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent);
     /// Runs the method in the session stub at the queue's node. `silent` suppresses the reply.
     template <class M>
-    Done ask_home(ChannelState& channel, const QueueEntry& queue, M method, bool silent);
+    Done forward_method(ChannelState& channel, const QueueEntry& queue, M method, bool silent);
     void note_settled(ChannelState& channel, const Settle& command);
     /// Forwards `command` to the session stub at `place`, which is null if its node is lost.
     void forward_settle(

@@ -23,26 +23,26 @@ public:
     /// `changes` is the decoded payload. `has_pieces` says that the payload has pieces of a large
     /// message, whose own record may come in a later entry.
     void add(
-        cluster::LogIndex index, cluster::Term term, std::vector<QueueLogEntry> said,
+        cluster::LogIndex index, cluster::Term term, std::vector<QueueLogEntry> changes,
         bool has_pieces, Milliseconds now);
     /// Returns the time at which the oldest waiting entry was added.
     std::optional<Milliseconds> oldest() const;
-    /// Adds the entries that arrived up to `came_until` to the next commit. Returns the last of
+    /// Adds the entries that arrived up to `added_until` to the next commit. Returns the last of
     /// them that is not between the pieces of a message, or 0 if there is none. Only there may a
     /// log be cut or a member resume from a copy, because a copy has no pieces without their
     /// message.
     cluster::LogIndex write(
-        Milliseconds came_until, const PayloadOf& payload_of, CommitBuilder& commits);
+        Milliseconds added_until, const PayloadOf& payload_of, CommitBuilder& commits);
     /// Drops the waiting entries, when a copy from another member replaces them.
     void clear() { *this = {}; }
 
 private:
     struct Entry {
         cluster::LogIndex index;
-        std::vector<QueueLogEntry> said;
+        std::vector<QueueLogEntry> changes;
         bool has_pieces = false;
-        bool is_amid = false;
-        Milliseconds came{0};
+        bool is_mid_message = false;
+        Milliseconds added_at{0};
     };
 
     /// Returns for each entry whether later entries settle all of its messages. Earlier entries do
@@ -51,7 +51,7 @@ private:
 
     std::deque<Entry> entries_;
     /// The term whose pieces still wait for their message. A later term's leader will not send it.
-    std::optional<cluster::Term> amid_in_;
+    std::optional<cluster::Term> pieces_term_;
 };
 
 }  // namespace lvt::broker

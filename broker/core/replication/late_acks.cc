@@ -27,7 +27,7 @@ bool LateAcks::settle(const std::vector<storage::TargetRun>& acked) {
     for_each_live(acked, [&](Queue& queue, Seq seq) {
         if (!settle_in_queue(queue, seq)) rest.emplace(queue.uid, seq);
     });
-    if (!rest.empty()) settle_in_hand(rest, Outcome::ack);
+    if (!rest.empty()) settle_unacked(rest, Outcome::ack);
     return rest.empty();
 }
 
@@ -43,7 +43,7 @@ std::vector<storage::Target> LateAcks::discard(const std::vector<storage::Target
             rest.emplace(queue.uid, seq);
     });
     // A message that is not found there either is on its way to its dead-letter queue.
-    if (!rest.empty()) settle_in_hand(rest, Outcome::discard);
+    if (!rest.empty()) settle_unacked(rest, Outcome::discard);
     return unread;
 }
 
@@ -70,7 +70,7 @@ bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
     return true;
 }
 
-void LateAcks::settle_in_hand(Messages& messages, Outcome outcome) {
+void LateAcks::settle_unacked(Messages& messages, Outcome outcome) {
     sessions_.for_each_channel([&](ChannelState& channel) {
         std::vector<Settle> found;
         const auto search = [&](ConsumerSlot slot, const UnackedList& list) {

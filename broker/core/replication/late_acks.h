@@ -37,7 +37,7 @@ private:
     /// Returns false if the queue does not have the message.
     bool settle_in_queue(Queue& queue, storage::Seq seq);
     /// Settles the messages that have been delivered again, and removes them from `messages`.
-    void settle_in_hand(Messages& messages, Outcome outcome);
+    void settle_unacked(Messages& messages, Outcome outcome);
 
     CoreContext& core_;
     Sessions& sessions_;

@@ -16,7 +16,7 @@ constexpr std::size_t kQueuesAtOnce = 1000;
 
 /// Exclusive, transient and auto-delete queues are never replicated.
 template <class Queue>
-bool is_lasting(const Queue& queue) {
+bool is_replicable(const Queue& queue) {
     return queue.durable && !queue.exclusive && !queue.auto_delete;
 }
 
@@ -33,14 +33,14 @@ std::map<NodeId, NodeId> open_shards(const Topology& topology) {
 }  // namespace
 
 bool is_to_move(Replicate which, const QueueEntry& queue) {
-    if (queue.replicated || queue.home == NodeId{} || !is_lasting(queue)) return false;
+    if (queue.replicated || queue.home == NodeId{} || !is_replicable(queue)) return false;
     if (which == Replicate::durable) return true;
     return queue.settings.type == QueueType::quorum ||
            (which == Replicate::policy && asks_for_copies(queue.policy));
 }
 
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue) {
-    if (which == Replicate::none || !is_lasting(queue)) return false;
+    if (which == Replicate::none || !is_replicable(queue)) return false;
     if (which == Replicate::durable || declared_type(queue.arguments) == QueueType::quorum)
         return true;
     if (which != Replicate::policy) return false;

@@ -13,20 +13,20 @@ using storage::Seq;
 namespace {
 
 /// The approximate size of one reply.
-constexpr std::size_t kAnswerBytes = 1024 * 1024;
+constexpr std::size_t kCatchUpReplyBytes = 1024 * 1024;
 
 }  // namespace
 
-void ShardCatchUp::begin(NodeId shard, RemoteNode& server) {
+void ShardCatchUp::begin(NodeId shard, RemoteNode& source) {
     Copy& copy = copies_[shard];
-    if (copy.state || !copy.asked.insert(server.id).second) return;
+    if (copy.state || !copy.asked.insert(source.id).second) return;
     if (copy.asked.size() == 1) copy.index = shards_.log_begin(shard);
     core_.log.log(
         LogLevel::info,
         "cluster: this node copies the queues of shard {:016x} from {}",
         shard.value(),
-        server.name);
-    tell(server, PeerAsksShard{shard, shards_.log_begin(shard)});
+        source.name);
+    tell(source, PeerAsksShard{shard, shards_.log_begin(shard)});
 }
 
 bool ShardCatchUp::awaits(const PeerShardState& item) const {
@@ -34,22 +34,22 @@ bool ShardCatchUp::awaits(const PeerShardState& item) const {
     return found != copies_.end() && !found->second.state && item.index >= found->second.index;
 }
 
-Result<void> ShardCatchUp::take(RemoteNode& server, PeerShardState& item) {
+Result<void> ShardCatchUp::handle(RemoteNode& source, PeerShardState& item) {
     Copy& copy = copies_.at(item.shard);
-    copy.asked = {server.id};
+    copy.asked = {source.id};
     for (const PeerShardState::End& end : item.ends) {
         const QueueRecord* const record = core_.topology.find_record(end.queue);
         if (record && record->next_seq() < end.next)
             copy.wanted.push_back({end.queue, record->next_seq(), end.next});
     }
     copy.state = std::move(item);
-    return ask_next(copy.state->shard, copy, server);
+    return request_next(copy.state->shard, copy, source);
 }
 
-Result<void> ShardCatchUp::take(RemoteNode& server, const PeerMessages& item) {
+Result<void> ShardCatchUp::handle(RemoteNode& source, const PeerMessages& item) {
     const auto found = std::ranges::find_if(copies_, [&](const auto& copy) {
         const auto& wanted = copy.second.wanted;
-        return copy.second.asked.contains(server.id) && !wanted.empty() &&
+        return copy.second.asked.contains(source.id) && !wanted.empty() &&
                wanted.front().queue == item.queue;
     });
     if (found == copies_.end()) return {};
@@ -57,22 +57,22 @@ Result<void> ShardCatchUp::take(RemoteNode& server, const PeerMessages& item) {
     LVT_TRY(keep(item.messages));
     copy.wanted.front().from = item.covered;
     if (item.covered >= copy.wanted.front().to) copy.wanted.pop_front();
-    return ask_next(shard, copy, server);
+    return request_next(shard, copy, source);
 }
 
 /// Puts the payload into this node's next commit.
 Result<void> ShardCatchUp::keep(ByteView payload) {
     if (payload.empty()) return {};
-    Result<std::vector<QueueLogEntry>> said = reader_.read_all(payload);
-    if (said.has_error()) return std::move(said).error();
-    core_.commits.add_agreed(payload, std::move(*said));
+    Result<std::vector<QueueLogEntry>> changes = reader_.read_all(payload);
+    if (changes.has_error()) return std::move(changes).error();
+    core_.commits.add_agreed(payload, std::move(*changes));
     core_.commits.make_at(core_.now.monotonic + core_.options.state_interval);
     return {};
 }
 
-Result<void> ShardCatchUp::ask_next(NodeId shard, Copy& copy, RemoteNode& server) {
+Result<void> ShardCatchUp::request_next(NodeId shard, Copy& copy, RemoteNode& source) {
     if (!copy.wanted.empty()) {
-        tell(server, copy.wanted.front());
+        tell(source, copy.wanted.front());
         return {};
     }
     const PeerShardState state = std::move(*copy.state);
@@ -84,32 +84,32 @@ Result<void> ShardCatchUp::ask_next(NodeId shard, Copy& copy, RemoteNode& server
     return {};
 }
 
-void ShardCatchUp::take(RemoteNode& member, const PeerAsksShard& item) {
+void ShardCatchUp::handle(RemoteNode& member, const PeerAsksShard& item) {
     // The member starts over, and would mistake replies to its earlier requests for new ones.
     std::erase_if(states_, [&](const auto& one) {
         return one.first.member == &member && one.second.shard == item.shard;
     });
     for (Read& read : reads_) {
         const QueueEntry* const queue = core_.topology.find_entry(read.asked.queue);
-        if (read.asker.member == &member && queue && queue->home == item.shard)
-            read.asker.stream = 0;
+        if (read.requester.member == &member && queue && queue->home == item.shard)
+            read.requester.stream = 0;
     }
     core_.commits.request();
     states_.push_back({{&member, member.stream, core_.commits.ticket()}, item});
 }
 
-void ShardCatchUp::take(RemoteNode& member, const PeerAsksMessages& item) {
+void ShardCatchUp::handle(RemoteNode& member, const PeerAsksMessages& item) {
     reads_.push_back({{&member, member.stream, {}}, item});
 }
 
 void ShardCatchUp::go_on() {
-    std::erase_if(states_, [this](const auto& one) { return go_on(one.first, one.second); });
-    while (!reads_.empty() && go_on(reads_.front())) reads_.pop_front();
+    std::erase_if(states_, [this](const auto& one) { return try_reply(one.first, one.second); });
+    while (!reads_.empty() && try_reply(reads_.front())) reads_.pop_front();
 }
 
-bool ShardCatchUp::go_on(const Asker& asker, const PeerAsksShard& asked) {
-    if (!asker.is_there()) return true;
-    if (!core_.commits.durable(asker.ticket)) return false;
+bool ShardCatchUp::try_reply(const Requester& requester, const PeerAsksShard& asked) {
+    if (!requester.is_connected()) return true;
+    if (!core_.commits.durable(requester.ticket)) return false;
     PeerShardState state;
     state.shard = asked.shard;
     state.index = core_.commits.recorded(asked.shard);
@@ -117,28 +117,29 @@ bool ShardCatchUp::go_on(const Asker& asker, const PeerAsksShard& asked) {
         if (!shards_.is_behind(asked.shard)) shards_.hurry_records(asked.shard);
         return false;
     }
-    storage::RecordWriter said;
+    storage::RecordWriter changes;
     core_.topology.for_each_entry([&](const QueueEntry& entry) {
         if (entry.home != asked.shard) return;
         const storage::QueueState queue = core_.topology.find_record(entry.uid)->state(entry.uid);
         state.ends.push_back({entry.uid, queue.next_seq});
-        write_state(said, queue);
+        write_state(changes, queue);
     });
-    if (!said.empty()) state.said = said.take();
-    tell(*asker.member, state);
+    if (!changes.empty()) state.said = changes.take();
+    tell(*requester.member, state);
     return true;
 }
 
-bool ShardCatchUp::go_on(Read& read) {
+bool ShardCatchUp::try_reply(Read& read) {
     if (read.begun) return false;
-    if (!read.asker.is_there()) return true;
+    if (!read.requester.is_connected()) return true;
     const PeerAsksMessages& asked = read.asked;
     // The batches of a queue arrive in the order in which they were requested.
     const Queue* const queue = core_.topology.find_queue(asked.queue);
     if (queue && queue->reading) return false;
     read.begun = true;
     core_.output.store.push_back(FollowJournalRequest{});
-    core_.output.store.push_back(ReadRequest{asked.queue, asked.from, asked.to, kAnswerBytes});
+    core_.output.store.push_back(
+        ReadRequest{asked.queue, asked.from, asked.to, kCatchUpReplyBytes});
     return false;
 }
 
@@ -148,7 +149,7 @@ bool ShardCatchUp::on_read(const LoadedBatch& batch) {
     if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
         return false;
     core_.stats.disk_reads += batch.messages.size();
-    if (read.asker.is_there() && !is_damaged(batch)) answer(read, batch);
+    if (read.requester.is_connected() && !is_damaged(batch)) answer(read, batch);
     reads_.pop_front();
     return true;
 }
@@ -179,7 +180,7 @@ void ShardCatchUp::answer(const Read& read, const LoadedBatch& batch) {
     }
     PeerMessages item{read.asked.queue, record ? batch.covered : read.asked.to, {}};
     if (!out.empty()) item.messages = out.take();
-    tell(*read.asker.member, item);
+    tell(*read.requester.member, item);
 }
 
 }  // namespace lvt::broker

@@ -24,12 +24,12 @@ public:
     // These functions run at the lagging replica.
 
     /// Requests the shard's state, unless the node has been asked already or another has replied.
-    void begin(cluster::NodeId shard, RemoteNode& server);
+    void begin(cluster::NodeId shard, RemoteNode& source);
     /// Returns true if the state is a valid reply to a request of this node.
     bool awaits(const PeerShardState& item) const;
     /// Requires awaits(item).
-    Result<void> take(RemoteNode& server, PeerShardState& item);
-    Result<void> take(RemoteNode& server, const PeerMessages& item);
+    Result<void> handle(RemoteNode& source, PeerShardState& item);
+    Result<void> handle(RemoteNode& source, const PeerMessages& item);
     /// Abandons the copy, because the shard's leader has changed.
     void end(cluster::NodeId shard) { copies_.erase(shard); }
     /// Abandons the copies from a node whose stream has ended.
@@ -39,8 +39,8 @@ public:
 
     // These functions run at the node that is copied from.
 
-    void take(RemoteNode& member, const PeerAsksShard& item);
-    void take(RemoteNode& member, const PeerAsksMessages& item);
+    void handle(RemoteNode& member, const PeerAsksShard& item);
+    void handle(RemoteNode& member, const PeerAsksMessages& item);
     /// Returns false if another component requested the batch.
     bool on_read(const LoadedBatch& batch);
     /// Continues with the pending requests. It is called at the end of a turn.
@@ -58,26 +58,26 @@ private:
         std::deque<PeerAsksMessages> wanted;
     };
     /// The member and the stream that a reply goes to.
-    struct Asker {
+    struct Requester {
         RemoteNode* member = nullptr;
         std::uint64_t stream = 0;
         /// The reply waits for this commit, so that the records have all that preceded the request.
         Ticket ticket;
 
-        bool is_there() const { return member->up && member->stream == stream; }
+        bool is_connected() const { return member->up && member->stream == stream; }
     };
     struct Read {
-        Asker asker;
+        Requester requester;
         PeerAsksMessages asked;
         /// The read request has been sent to the store.
         bool begun = false;
     };
 
     Result<void> keep(ByteView payload);
-    Result<void> ask_next(cluster::NodeId shard, Copy& copy, RemoteNode& server);
+    Result<void> request_next(cluster::NodeId shard, Copy& copy, RemoteNode& source);
     /// Returns true if the request is finished.
-    bool go_on(const Asker& asker, const PeerAsksShard& asked);
-    bool go_on(Read& read);
+    bool try_reply(const Requester& requester, const PeerAsksShard& asked);
+    bool try_reply(Read& read);
     bool is_damaged(const LoadedBatch& batch);
     void answer(const Read& read, const LoadedBatch& batch);
 
@@ -85,7 +85,7 @@ private:
     Shards& shards_;
     QueueLogReader& reader_;
     std::map<cluster::NodeId, Copy> copies_;
-    std::deque<std::pair<Asker, PeerAsksShard>> states_;
+    std::deque<std::pair<Requester, PeerAsksShard>> states_;
     std::deque<Read> reads_;
 };
 

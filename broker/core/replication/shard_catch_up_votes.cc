@@ -31,8 +31,8 @@ bool Shards::admits_while_behind(Shard& shard, const cluster::Message& message) 
                            std::holds_alternative<cluster::InstallSnapshot>(message.body);
     // The leader sends dropped entries again. A leader that does not run the queues yet adds no
     // messages, and may need this member to commit its first entry.
-    const bool is_served = core_.topology.shards().at(shard.id).server != cluster::NodeId{};
-    return !grows_log || !is_served || shard.group.log().bytes() <= kBytesWhileBehind;
+    const bool has_leader = core_.topology.shards().at(shard.id).server != cluster::NodeId{};
+    return !grows_log || !has_leader || shard.group.log().bytes() <= kBytesWhileBehind;
 }
 
 bool Shards::is_backed_up(const Shard& shard, const cluster::Message& message) const {
@@ -55,7 +55,7 @@ void Shards::save_log(Shard& shard, const cluster::Snapshot& snapshot) {
         shard.committed = std::max(shard.committed, log.last());
         apply(shard);
     }
-    write_all_agreed(shard);
+    write_all_committed(shard);
 }
 
 std::uint64_t Shards::next_tick_ms(const Shard& shard) const {

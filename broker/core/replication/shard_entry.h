@@ -37,7 +37,8 @@ struct ShardEntry {
 /// complete in it or before it.
 class TakenPublishes {
 public:
-    explicit TakenPublishes(const PublishMarks& agreed = {}) : taken_(agreed), written_(agreed) {}
+    explicit TakenPublishes(const PublishMarks& committed = {})
+        : taken_(committed), written_(committed) {}
 
     /// Returns false for a duplicate. `position` is the number of messages that were added to
     /// commits before this publish.

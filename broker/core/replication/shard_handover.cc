@@ -13,44 +13,44 @@ namespace {
 constexpr Milliseconds kHandoverTime{600};
 constexpr Milliseconds kHandoverInterval{2000};
 /// If a queue has more runs of delivered messages than this, all its messages count as delivered.
-constexpr std::size_t kHandedOutRunsMax = 50'000;
+constexpr std::size_t kDeliveredRunsMax = 50'000;
 /// The approximate size of one entry with such runs.
-constexpr std::size_t kHandedOutBytes = 1024 * 1024;
+constexpr std::size_t kDeliveredEntryBytes = 1024 * 1024;
 
 }  // namespace
 
 void Shards::resign() {
     for (const auto& [id, shard] : shards_)
-        if (shard->serves) hand_over(*shard);
+        if (shard->leads_term) hand_over(*shard);
 }
 
-void Shards::tell_handed_out(Shard& shard) {
+void Shards::log_delivered(Shard& shard) {
     std::vector<Bytes> entries;
-    storage::RecordWriter said;
+    storage::RecordWriter changes;
     const auto end_one = [&] {
-        if (!said.empty())
-            entries.push_back(make_shard_entry(said.take(), {}, core_.topology.applied().index));
+        if (!changes.empty())
+            entries.push_back(make_shard_entry(changes.take(), {}, core_.topology.applied().index));
     };
     for (const storage::DeliveredAtStopEntry& one : listener_.handed_out(shard.id)) {
-        if (one.runs.size() > kHandedOutRunsMax) continue;
-        said.delivered_at_stop(one.queue, one.runs);
-        if (said.size() >= kHandedOutBytes) end_one();
+        if (one.runs.size() > kDeliveredRunsMax) continue;
+        changes.delivered_at_stop(one.queue, one.runs);
+        if (changes.size() >= kDeliveredEntryBytes) end_one();
     }
     end_one();
     if (entries.empty()) return;
     (void)shard.group.submit(now_ms(shard), std::move(entries));
-    take(shard);
+    handle_output(shard);
 }
 
-void Shards::stop_serving(Shard& shard) {
-    shard.opens.reset();
-    if (shard.serves) {
+void Shards::begin_handover(Shard& shard) {
+    shard.opening_term.reset();
+    if (shard.leads_term) {
         listener_.on_handover();
         // The pending changes go into the log, so that the next leader has what local clients have
         // published without confirms.
         submit();
         submit(shard, std::numeric_limits<std::size_t>::max());
-        tell_handed_out(shard);
+        log_delivered(shard);
         lose(shard);
     }
     // Nothing can be added to the log during the handover.
@@ -59,14 +59,14 @@ void Shards::stop_serving(Shard& shard) {
 }
 
 void Shards::hand_over(Shard& shard) {
-    stop_serving(shard);
+    begin_handover(shard);
     const auto& members = core_.topology.shards().at(shard.id).members;
     for (std::size_t tries = 0; tries < members.size(); ++tries) {
-        const ShardPlace::Member& next = members[shard.heir++ % members.size()];
+        const ShardPlace::Member& next = members[shard.successor++ % members.size()];
         if (next.id == core_.node.id || next.part != ShardPart::keeps || !next.online) continue;
         if (shard.group.transfer(now_ms(shard), next.id).has_value()) break;
     }
-    take(shard);
+    handle_output(shard);
 }
 
 bool Shards::hand_over(NodeId id, NodeId to) {
@@ -75,12 +75,12 @@ bool Shards::hand_over(NodeId id, NodeId to) {
     Shard& shard = *found->second;
     // A leader whose disk hangs may never open the shard, so only its Raft state counts here.
     if (shard.group.state() != cluster::GroupState::leader) return false;
-    const ShardPlace::Member* const heir = core_.topology.shards().at(id).find(to);
-    if (!heir || heir->part != ShardPart::keeps || !heir->online) return false;
+    const ShardPlace::Member* const successor = core_.topology.shards().at(id).find(to);
+    if (!successor || successor->part != ShardPart::keeps || !successor->online) return false;
     if (shard.group.configuration().role_of(to) != cluster::Role::voter) return false;
-    stop_serving(shard);
+    begin_handover(shard);
     const bool begun = shard.group.transfer(now_ms(shard), to).has_value();
-    take(shard);
+    handle_output(shard);
     return begun;
 }
 

@@ -10,9 +10,10 @@ using cluster::NodeId;
 namespace {
 
 /// Returns the runs that the entry settles.
-std::vector<storage::SeqRun> settled_by(const QueueLogEntry& said) {
-    if (const auto* const settled = std::get_if<storage::SettledEntry>(&said)) return settled->runs;
-    const auto* const floor = std::get_if<storage::FloorEntry>(&said);
+std::vector<storage::SeqRun> settled_by(const QueueLogEntry& change) {
+    if (const auto* const settled = std::get_if<storage::SettledEntry>(&change))
+        return settled->runs;
+    const auto* const floor = std::get_if<storage::FloorEntry>(&change);
     if (!floor || floor->floor <= 1) return {};
     return {{1, floor->floor - 1}};
 }
@@ -26,8 +27,8 @@ bool ShardLeftovers::has_left(NodeId shard) const {
 }
 
 void ShardLeftovers::on_timer() {
-    if (core_.now.monotonic < next_look_) return;
-    next_look_ = core_.now.monotonic + kInterval;
+    if (core_.now.monotonic < next_check_) return;
+    next_check_ = core_.now.monotonic + kInterval;
     const auto& shards = core_.topology.shards();
     if (std::ranges::none_of(shards, [this](const auto& one) { return has_left(one.first); }))
         return;
@@ -39,17 +40,17 @@ void ShardLeftovers::on_timer() {
     for (const NodeId shard : with_messages) {
         // The leader would mistake the request for the start of another copy.
         if (shards_.is_behind(shard)) continue;
-        if (RemoteNode* const server = peers_.reachable(shards.at(shard).server))
-            tell(*server, PeerAsksShard{shard, core_.commits.recorded(shard)});
+        if (RemoteNode* const leader = peers_.reachable(shards.at(shard).server))
+            tell(*leader, PeerAsksShard{shard, core_.commits.recorded(shard)});
     }
 }
 
-Result<void> ShardLeftovers::take(const PeerShardState& state) {
+Result<void> ShardLeftovers::handle(const PeerShardState& state) {
     if (state.said.empty()) return {};
-    const Result<std::vector<QueueLogEntry>> said = QueueLogReader().read_all(state.said);
-    if (said.has_error()) return said.error();
+    const Result<std::vector<QueueLogEntry>> changes = QueueLogReader().read_all(state.said);
+    if (changes.has_error()) return changes.error();
     std::vector<QueueLogEntry> done;
-    for (const QueueLogEntry& one : *said) {
+    for (const QueueLogEntry& one : *changes) {
         const QueueEntry* const queue = core_.topology.find_entry(queue_of(one));
         if (!queue || queue->home != state.shard || !queue->replica) continue;
         // This node lacks later messages. The record must not advance past them, because a copy

@@ -20,16 +20,16 @@ public:
     bool has_left(cluster::NodeId shard) const;
     void on_timer();
     std::optional<Milliseconds> next_deadline() const {
-        return core_.topology.shards().empty() ? std::nullopt : std::optional(next_look_);
+        return core_.topology.shards().empty() ? std::nullopt : std::optional(next_check_);
     }
     /// Requires that this node has left the shard. Returns `corrupt` if the state is invalid.
-    Result<void> take(const PeerShardState& state);
+    Result<void> handle(const PeerShardState& state);
 
 private:
     CoreContext& core_;
     Peers& peers_;
     const Shards& shards_;
-    Milliseconds next_look_{0};
+    Milliseconds next_check_{0};
 };
 
 }  // namespace lvt::broker

@@ -11,7 +11,7 @@ using cluster::Role;
 
 namespace {
 
-bool others_there(const ShardPlace& place, cluster::NodeId self) {
+bool has_online_peer(const ShardPlace& place, cluster::NodeId self) {
     return std::ranges::any_of(place.members, [&](const ShardPlace::Member& member) {
         return member.id != self && member.part == ShardPart::keeps && member.online;
     });
@@ -19,13 +19,13 @@ bool others_there(const ShardPlace& place, cluster::NodeId self) {
 
 /// Adds and promotes new members. Returns true while one is joining. A step that the group rejects
 /// is retried by the next call.
-bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
-    bool comes = false;
+bool add_members(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
+    bool is_joining = false;
     for (const ShardPlace::Member& member : place.members) {
         if (member.part != ShardPart::keeps) continue;
         const std::optional<Role> role = group.configuration().role_of(member.id);
         if (role == Role::voter) continue;
-        comes = true;
+        is_joining = true;
         if (!role) {
             (void)group.add(now_ms, member.id);
             continue;
@@ -39,7 +39,7 @@ bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
             // The new member reports progress only in reply to entries, and there may be none.
             (void)group.submit_barrier(now_ms);
     }
-    return comes;
+    return is_joining;
 }
 
 }  // namespace
@@ -63,15 +63,15 @@ ShardStep step_towards(
         if (member.part == ShardPart::left && group.configuration().role_of(member.id))
             (void)group.remove(now_ms, member.id);
         if (member.part != ShardPart::leaves) continue;
-        const Configuration agreed = group.log().configuration_at(group.commit_index()).second;
-        if (!agreed.role_of(member.id) && !group.configuration().role_of(member.id))
+        const Configuration committed = group.log().configuration_at(group.commit_index()).second;
+        if (!committed.role_of(member.id) && !group.configuration().role_of(member.id))
             return {member.id};
         if (!member.online) (void)group.remove(now_ms, member.id);
     }
-    if (let_in(place, group, now_ms)) return {};
+    if (add_members(place, group, now_ms)) return {};
     for (const ShardPlace::Member& member : place.members) {
         if (member.part != ShardPart::leaves) continue;
-        if (member.id == self) return {{}, others_there(place, self)};
+        if (member.id == self) return {{}, has_online_peer(place, self)};
         (void)group.remove(now_ms, member.id);
     }
     return {};

@@ -9,7 +9,7 @@ bool Shards::shorten_log(NodeId id) {
     const auto found = shards_.find(id);
     if (found == shards_.end()) return false;
     shorten_log(*found->second, trailing_bytes());
-    take(*found->second);
+    handle_output(*found->second);
     return true;
 }
 

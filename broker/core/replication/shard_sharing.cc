@@ -26,31 +26,31 @@ bool is_changing(const ShardPlace& place) {
 
 bool ShardSharing::is_member(NodeId node) const { return std::ranges::binary_search(nodes_, node); }
 
-bool ShardSharing::may_take_back(const ShardPlace& place) const {
-    std::size_t keepers = 0;
+bool ShardSharing::may_rejoin(const ShardPlace& place) const {
+    std::size_t replicas = 0;
     std::size_t others = 0;
     for (const ShardPlace::Member& member : place.members)
-        if (is_member(member.id)) ++(member.part == ShardPart::keeps ? keepers : others);
-    return keepers < ShardPlace::kCopies && others > 0;
+        if (is_member(member.id)) ++(member.part == ShardPart::keeps ? replicas : others);
+    return replicas < ShardPlace::kCopies && others > 0;
 }
 
 void ShardSharing::watch(
     const Places& shards, const std::vector<NodeId>& nodes, bool all_run, Milliseconds now) {
-    if (!all_run || nodes != nodes_) calm_since_ = now;
+    if (!all_run || nodes != nodes_) stable_since_ = now;
     for (const NodeId node : std::exchange(nodes_, nodes)) {
         if (is_member(node)) continue;
         for (const auto& [id, place] : shards)
-            if (place.find(node)) bereaved_.insert(id);
+            if (place.find(node)) understaffed_.insert(id);
     }
-    std::erase_if(bereaved_, [&](NodeId shard) {
+    std::erase_if(understaffed_, [&](NodeId shard) {
         const auto place = shards.find(shard);
-        return place == shards.end() || !may_take_back(place->second);
+        return place == shards.end() || !may_rejoin(place->second);
     });
 }
 
 std::vector<MetadataCommand> ShardSharing::next_move(
     const Places& shards, const std::vector<NodeId>& nodes, Milliseconds now) const {
-    if (nodes != nodes_ || now - calm_since_ < kCalm) return {};
+    if (nodes != nodes_ || now - stable_since_ < kCalm) return {};
     if (std::ranges::any_of(shards, [](const auto& one) { return is_changing(one.second); }))
         return {};
     std::map<NodeId, std::size_t> kept = count_kept(shards);

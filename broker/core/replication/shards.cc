@@ -57,7 +57,7 @@ void Shards::on_definitions() {
         shard->noted.reset();
         // A single member has no heartbeat that would trigger this check.
         if (shard->group.state() == GroupState::leader) change_members(*shard);
-        serve(*shard);
+        advance(*shard);
     }
 }
 
@@ -119,11 +119,11 @@ void Shards::end_entry(Shard& shard, std::uint64_t written) {
 void Shards::submit() {
     // The newer half of the waiting entries stays, because their messages may be settled soon.
     for (const auto& [id, shard] : shards_) {
-        const auto oldest = shard->agreed.oldest();
+        const auto oldest = shard->unwritten.oldest();
         if (oldest && core_.now.monotonic - *oldest >= core_.options.state_interval)
-            write_agreed(*shard, core_.now.monotonic - core_.options.state_interval / 2);
+            write_committed(*shard, core_.now.monotonic - core_.options.state_interval / 2);
     }
-    if (served_ == 0) return;
+    if (led_count_ == 0) return;
     core_.commits.take_replicated(core_.topology, *this);
     for (const auto& [id, shard] : shards_) {
         end_entry(*shard, core_.commits.messages_added());
@@ -146,7 +146,7 @@ void Shards::submit(Shard& shard, std::size_t pieces_ahead) {
         awaited->index = LogIndex{before + count};
     }
     if (!shard.measured) shard.measured.emplace(shard.group.log().last(), core_.now.monotonic);
-    take(shard);
+    handle_output(shard);
 }
 
 void Shards::on_built(Lsn last) {
@@ -156,11 +156,11 @@ void Shards::on_built(Lsn last) {
     };
     note(unstored_);
     note(awaited_);
-    for (const auto& [id, shard] : shards_) await_agreed(*shard);
+    for (const auto& [id, shard] : shards_) schedule_commit(*shard);
 }
 
-void Shards::await_agreed(const Shard& shard) {
-    if (const auto oldest = shard.agreed.oldest())
+void Shards::schedule_commit(const Shard& shard) {
+    if (const auto oldest = shard.unwritten.oldest())
         core_.commits.make_at(*oldest + core_.options.state_interval);
 }
 
@@ -174,7 +174,7 @@ void Shards::on_durable(Lsn lsn) {
         if (stored.shard->group.state() == GroupState::leader &&
             stored.shard->group.configuration().members().size() == 1)
             change_members(*stored.shard);
-        serve(*stored.shard);
+        advance(*stored.shard);
     }
 }
 
@@ -196,14 +196,14 @@ void Shards::receive(cluster::Message message) {
     if (const auto* const install = std::get_if<cluster::InstallSnapshot>(&message.body))
         save_log(*found->second, install->snapshot);
     found->second->group.receive(now_ms(*found->second), std::move(message));
-    serve(*found->second);
+    advance(*found->second);
 }
 
 void Shards::on_timer() {
     for (const auto& [id, shard] : shards_) {
         if (is_out(id)) continue;
-        if (shard->hands_out_from && *shard->hands_out_from <= core_.now.monotonic) {
-            shard->hands_out_from.reset();
+        if (shard->delivers_from && *shard->delivers_from <= core_.now.monotonic) {
+            shard->delivers_from.reset();
             note_lease(*shard);
         }
         if (shard->elects_at && *shard->elects_at <= core_.now.monotonic) {
@@ -215,7 +215,7 @@ void Shards::on_timer() {
         if (next_tick_ms(*shard) > now_ms(*shard)) continue;
         shard->group.tick(now_ms(*shard));
         if (shard->group.state() == GroupState::leader) change_members(*shard);
-        serve(*shard);
+        advance(*shard);
     }
 }
 
@@ -225,7 +225,7 @@ std::optional<Milliseconds> Shards::next_deadline() const {
     for (const auto& [id, shard] : shards_) {
         if (is_out(id)) continue;
         if (shard->elects_at) take_in(*shard->elects_at);
-        if (shard->hands_out_from) take_in(*shard->hands_out_from);
+        if (shard->delivers_from) take_in(*shard->delivers_from);
         const Milliseconds deadline = monotonic_of(*shard, next_tick_ms(*shard));
         if (deadline != Milliseconds::max()) take_in(deadline);
     }
@@ -244,15 +244,15 @@ void Shards::on_node_gone(NodeId node) {
     }
 }
 
-void Shards::serve(Shard& shard) {
-    take(shard);
+void Shards::advance(Shard& shard) {
+    handle_output(shard);
     apply(shard);
-    look_at_role(shard);
-    if (shard.serves) submit(shard, kPiecesAhead);
+    update_role(shard);
+    if (shard.leads_term) submit(shard, kPiecesAhead);
     note_lease(shard);
 }
 
-void Shards::take(Shard& shard) {
+void Shards::handle_output(Shard& shard) {
     cluster::GroupOutput out = shard.group.take();
     log_rolled_back(core_.log, shard.id, out);
     for (const NodeId node : out.rolled_back) core_.findings.rolled_back.push_back(node);
@@ -297,7 +297,7 @@ void Shards::note_marks(Shard& shard) {
 
 bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark, std::uint64_t position) {
     const auto found = shards_.find(id);
-    if (found == shards_.end() || !found->second->serves) return true;
+    if (found == shards_.end() || !found->second->leads_term) return true;
     return found->second->taken.take(from.id, {from.starts, mark}, position);
 }
 
@@ -308,29 +308,29 @@ void Shards::apply(Shard& shard) {
     while (shard.seen < shard.committed) {
         const LogIndex index = next(shard.seen);
         const std::uint64_t pieces = reader_.pieces();
-        std::vector<QueueLogEntry> said;
+        std::vector<QueueLogEntry> changes;
         if (log.at(index).type == cluster::EntryType::command) {
             const ShardEntry entry(log.at(index).data);
             // A queue that is not known yet would lose its messages here.
             if (entry.index > core_.topology.applied().index) break;
             auto read = reader_.read_all(entry.payload);
             ASSERT(read.has_value());
-            said = std::move(*read);
-            for (const QueueLogEntry& one : said) note_agreed(one);
+            changes = std::move(*read);
+            for (const QueueLogEntry& one : changes) note_committed(one);
         }
         shard.seen = index;
         const bool has_pieces = reader_.pieces() != pieces;
-        shard.agreed.add(
-            index, log.at(index).term, std::move(said), has_pieces, core_.now.monotonic);
+        shard.unwritten.add(
+            index, log.at(index).term, std::move(changes), has_pieces, core_.now.monotonic);
     }
     if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
-    await_agreed(shard);
+    schedule_commit(shard);
     if (!shard.group.wants_snapshot()) return;
     // The newest entries stay in the log, because their messages may be settled soon.
     const Milliseconds now = core_.now.monotonic;
-    write_agreed(shard, now - (now - shard.agreed.oldest().value_or(now)) / 2);
+    write_committed(shard, now - (now - shard.unwritten.oldest().value_or(now)) / 2);
     cut_log(shard, trailing_bytes());
-    take(shard);
+    handle_output(shard);
 }
 
 void Shards::note_voters(Shard& shard) {
@@ -342,21 +342,21 @@ void Shards::note_voters(Shard& shard) {
     core_.topology.note_voters(shard.id, voters);
 }
 
-void Shards::write_agreed(Shard& shard, Milliseconds came_until) {
+void Shards::write_committed(Shard& shard, Milliseconds added_until) {
     const cluster::LogStore& log = shard.group.log();
     const auto payload_of = [&](LogIndex index) { return ShardEntry(log.at(index).data).payload; };
-    const LogIndex last = shard.agreed.write(came_until, payload_of, core_.commits);
+    const LogIndex last = shard.unwritten.write(added_until, payload_of, core_.commits);
     if (last != LogIndex{}) note_applied(shard, last);
 }
 
 void Shards::hurry_records(NodeId id) {
     if (const auto found = shards_.find(id); found != shards_.end())
-        write_all_agreed(*found->second);
+        write_all_committed(*found->second);
     core_.commits.request();
 }
 
 void Shards::shorten_log(Shard& shard, std::size_t trailing_bytes) {
-    write_all_agreed(shard);
+    write_all_committed(shard);
     cut_log(shard, trailing_bytes);
 }
 
@@ -370,8 +370,8 @@ void Shards::cut_log(Shard& shard, std::size_t trailing_bytes) {
     shard.group.take_snapshot(now_ms(shard), index, std::move(marks), trailing_bytes);
 }
 
-void Shards::note_agreed(const QueueLogEntry& said) {
-    const auto* const messages = std::get_if<MessagesEntry>(&said);
+void Shards::note_committed(const QueueLogEntry& change) {
+    const auto* const messages = std::get_if<MessagesEntry>(&change);
     Queue* const queue = messages ? core_.topology.find_queue(messages->queue) : nullptr;
     if (!queue) return;
     queue->agreed_end = std::max(queue->agreed_end, messages->run.end());
@@ -391,18 +391,18 @@ bool Shards::is_behind(NodeId id) const {
 
 void Shards::on_copied(NodeId id, std::uint64_t index) {
     Shard& shard = *shards_.at(id);
-    shard.agreed.clear();
+    shard.unwritten.clear();
     shard.seen = LogIndex{index};
     note_applied(shard, LogIndex{index});
-    serve(shard);
+    advance(shard);
 }
 
-void Shards::look_at_role(Shard& shard) {
+void Shards::update_role(Shard& shard) {
     const bool leads = shard.group.state() == GroupState::leader && !is_out(shard.id);
     const cluster::Term term = shard.group.term();
-    if (shard.serves && (!leads || *shard.serves != term)) lose(shard);
-    if (!leads) shard.opens.reset();
-    if (!leads || shard.serves || shard.opens == term) return;
+    if (shard.leads_term && (!leads || *shard.leads_term != term)) lose(shard);
+    if (!leads) shard.opening_term.reset();
+    if (!leads || shard.leads_term || shard.opening_term == term) return;
     if (core_.now.monotonic < shard.hands_over_until || shard.group.can_submit().has_error())
         return;
     // The shard opens only when an entry of this term is committed, and with it all earlier ones.
@@ -412,42 +412,42 @@ void Shards::look_at_role(Shard& shard) {
     if (shard.group.log().term_of(last) != term || shard.group.wants_barrier()) {
         // A single member would not append such an entry by itself.
         (void)shard.group.submit_barrier(now_ms(shard));
-        return take(shard);
+        return handle_output(shard);
     }
     if (shard.seen != last) return;
-    write_all_agreed(shard);
-    shard.opens = term;
+    write_all_committed(shard);
+    shard.opening_term = term;
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::ShardOpened{shard.id, term}});
 }
 
 void Shards::open(NodeId id, cluster::Term term) {
     Shard& shard = *shards_.at(id);
-    if (shard.opens != term || shard.group.term() != term) return;
-    shard.opens.reset();
-    shard.serves = term;
+    if (shard.opening_term != term || shard.group.term() != term) return;
+    shard.opening_term.reset();
+    shard.leads_term = term;
     shard.taken = TakenPublishes(shard.marks);
-    ++served_;
+    ++led_count_;
     // There was no earlier leader if the log has only its first configuration and one barrier.
     if (shard.group.log().last() > LogIndex{2} && shard.group.configuration().voters() > 1)
-        shard.hands_out_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
+        shard.delivers_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
     listener_.on_shard_gained(id, term);
     note_lease(shard);
 }
 
 void Shards::note_lease(const Shard& shard) {
-    if (!shard.serves) return;
-    const bool waits = shard.hands_out_from > core_.now.monotonic;
+    if (!shard.leads_term) return;
+    const bool waits = shard.delivers_from > core_.now.monotonic;
     const Milliseconds until = monotonic_of(shard, waits ? 0 : shard.group.leads_surely_until_ms());
     if (core_.topology.note_surely_served(shard.id, until, core_.now.monotonic))
         listener_.on_shard_sure(shard.id);
 }
 
 void Shards::lose(Shard& shard) {
-    shard.serves.reset();
+    shard.leads_term.reset();
     shard.measured.reset();
     shard.unsubmitted = {};
-    --served_;
+    --led_count_;
     listener_.on_shard_lost(shard.id);
     std::erase_if(awaited_, [&](const Awaited& one) { return one.shard == &shard; });
 }
@@ -481,7 +481,7 @@ void Shards::checkpoint() {
     for (const auto& [id, shard] : shards_) {
         shorten_log(*shard, trailing_bytes());
         shard->group.checkpoint();
-        take(*shard);
+        handle_output(*shard);
     }
 }
 

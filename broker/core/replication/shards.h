@@ -72,7 +72,7 @@ public:
     /// Returns the term in which this node leads the shard, or nothing if it does not.
     std::optional<cluster::Term> serves_in(cluster::NodeId shard) const {
         const auto found = shards_.find(shard);
-        return found == shards_.end() ? std::nullopt : found->second->serves;
+        return found == shards_.end() ? std::nullopt : found->second->leads_term;
     }
     std::vector<ShardStatus> status() const;
 
@@ -121,15 +121,15 @@ private:
         /// The last entry that is in this node's commits, or will be in the next one.
         cluster::LogIndex applied;
         /// The committed entries after `applied`, as far as their queues are known.
-        CommittedEntries agreed;
+        CommittedEntries unwritten;
         cluster::LogIndex seen;
         cluster::LogIndex committed;
         /// The term in which this node runs the queues, and the term in which it will once the disk
         /// has all entries.
-        std::optional<cluster::Term> serves;
-        std::optional<cluster::Term> opens;
+        std::optional<cluster::Term> leads_term;
+        std::optional<cluster::Term> opening_term;
         /// The previous leader's lease may last until this time, so nothing is delivered before it.
-        std::optional<Milliseconds> hands_out_from;
+        std::optional<Milliseconds> delivers_from;
         UnsubmittedEntries unsubmitted;
         /// The committed publishes, and those that this node has accepted as the leader.
         PublishMarks marks;
@@ -146,7 +146,7 @@ private:
         /// first.
         Milliseconds next_handover{0};
         /// The position among the members of the next handover's target.
-        std::size_t heir = 0;
+        std::size_t successor = 0;
         /// An uncommitted entry of this node and the time of its submission, to measure
         /// `commit_time`.
         std::optional<std::pair<cluster::LogIndex, Milliseconds>> measured;
@@ -198,19 +198,19 @@ private:
     void submit(Shard& shard, std::size_t pieces_ahead);
     void note_marks(Shard& shard);
     /// Handles the group's output, applies committed entries, and updates the role and the lease.
-    void serve(Shard& shard);
-    void take(Shard& shard);
+    void advance(Shard& shard);
+    void handle_output(Shard& shard);
     /// Queues the committed entries for a commit, as far as their queues are known.
     void apply(Shard& shard);
-    /// Adds the committed entries that arrived up to `came_until` to the next commit.
-    void write_agreed(Shard& shard, Milliseconds came_until);
+    /// Adds the committed entries that arrived up to `added_until` to the next commit.
+    void write_committed(Shard& shard, Milliseconds added_until);
     /// Records the shard's current voters in the topology.
     void note_voters(Shard& shard);
     /// Schedules a commit for the committed entries that are waiting.
-    void await_agreed(const Shard& shard);
-    void write_all_agreed(Shard& shard) { write_agreed(shard, core_.now.monotonic); }
+    void schedule_commit(const Shard& shard);
+    void write_all_committed(Shard& shard) { write_committed(shard, core_.now.monotonic); }
     /// Allows the delivery of the entry's messages, if this node runs their queue.
-    void note_agreed(const QueueLogEntry& said);
+    void note_committed(const QueueLogEntry& change);
     /// Returns how much a shortened log keeps for members that lag slightly.
     std::size_t trailing_bytes() const { return core_.options.shard_log_bytes_max / 4; }
     void shorten_log(Shard& shard, std::size_t trailing_bytes);
@@ -220,14 +220,14 @@ private:
     /// copy the queues.
     bool may_grow(Shard& shard);
     void note_applied(Shard& shard, cluster::LogIndex index);
-    void look_at_role(Shard& shard);
+    void update_role(Shard& shard);
     /// Records in the topology until when this node is certain to be the only leader.
     void note_lease(const Shard& shard);
     void lose(Shard& shard);
     void hand_over(Shard& shard);
-    void stop_serving(Shard& shard);
+    void begin_handover(Shard& shard);
     /// Logs which messages were delivered, so that the next leader knows them exactly.
-    void tell_handed_out(Shard& shard);
+    void log_delivered(Shard& shard);
     /// Moves the group's members towards the shard's placement. Requires that this node leads.
     void change_members(Shard& shard);
     /// Returns true if this node has left the shard.
@@ -237,7 +237,7 @@ private:
     QueueLogReader& reader_;
     ShardListener& listener_;
     std::map<cluster::NodeId, std::unique_ptr<Shard>> shards_;
-    std::size_t served_ = 0;
+    std::size_t led_count_ = 0;
     /// The bytes that were added to all logs since the last FollowJournalRequest.
     std::size_t unfollowed_bytes_ = 0;
     std::deque<Unstored> unstored_;

@@ -14,10 +14,10 @@ namespace lvt::broker {
 namespace {
 
 /// A TLS connection starts with this record type.
-constexpr char kFirstOctetOfTls = 0x16;
+constexpr char kFirstByteOfTls = 0x16;
 /// A close discards unread input in reads of this size, up to the following number of them.
 constexpr std::size_t kUnreadLinkBytes = 4096;
-constexpr int kUnreadLinkLooks = 8;
+constexpr int kUnreadLinkReads = 8;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ LinkStream::Opening LinkStream::open() {
         if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
             return Opening::wants_read;
         // The next read reports an end of file or an error again.
-        if (got != 1 || first != kFirstOctetOfTls) context_.reset();
+        if (got != 1 || first != kFirstByteOfTls) context_.reset();
     }
     if (const std::shared_ptr<TlsContext> context = std::exchange(context_, nullptr)) {
         SslPtr session = context->new_session(side_);
@@ -85,7 +85,7 @@ void LinkStream::say_goodbye() {
     // Unread input would make close() answer with a reset, which can overtake an alert.
     ::shutdown(fd_, SHUT_WR);
     std::array<char, kUnreadLinkBytes> unread;
-    for (int i = 0; i < kUnreadLinkLooks; ++i)
+    for (int i = 0; i < kUnreadLinkReads; ++i)
         if (::recv(fd_, unread.data(), unread.size(), MSG_DONTWAIT) <= 0) break;
 }
 

@@ -30,7 +30,7 @@ public:
     void on_message(std::uint64_t link, cluster::NodeId from);
 
 private:
-    struct Way {
+    struct PeerState {
         /// A restart or a new address of the node gets a new entry.
         cluster::Peer peer;
         /// This is 0 if there is no link.
@@ -39,11 +39,11 @@ private:
         bool wanted = false;
     };
 
-    Way* way_of(std::uint64_t link);
+    PeerState* state_of(std::uint64_t link);
 
     const cluster::NodeId self_;
     Links& links_;
-    std::map<cluster::NodeId, Way> ways_;
+    std::map<cluster::NodeId, PeerState> states_;
 };
 
 }  // namespace lvt::broker

@@ -70,7 +70,7 @@ TEST_P(Turns, NeighbourIsServedBeforeAFloodOfCopiesIsThrough) {
     EXPECT_EQ(broker.queue("q999").messages_ready, static_cast<std::uint64_t>(kTurnPublishes));
 }
 
-TEST_P(Turns, WhatWaitsForItsTurnKeepsItsOrderAndComesBeforeTheAnswerBehindIt) {
+TEST_P(Turns, YieldedPublishesKeepTheirOrderAndPrecedeLaterReplies) {
     flooder->call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
     flood();
     amqp::QueueDeclare passive;
@@ -197,11 +197,11 @@ TEST_F(LargeTransaction, LetsOthersCommitAfterIt) {
 }
 
 /// A consumer has so many unacknowledged messages that requeuing them takes several turns.
-class InHand : public testing::TestWithParam<std::size_t> {
+class LargeUnackedBacklog : public testing::TestWithParam<std::size_t> {
 protected:
     static constexpr int kMessages = 50'000;
 
-    InHand() : broker(options()), holder(broker.connect()), other(broker.connect()) {
+    LargeUnackedBacklog() : broker(options()), holder(broker.connect()), other(broker.connect()) {
         holder.open_channel(1);
         other.open_channel(1);
         holder.declare_queue(1, "q", false);
@@ -235,17 +235,17 @@ protected:
     SimClient& other;
 };
 
-TEST_P(InHand, GoesBackWhenTheConnectionGoes) {
+TEST_P(LargeUnackedBacklog, IsRequeuedWhenTheConnectionDrops) {
     holder.drop();
     expect_all_in_order();
 }
 
-TEST_P(InHand, GoesBackWhenTheChannelCloses) {
+TEST_P(LargeUnackedBacklog, IsRequeuedWhenTheChannelCloses) {
     holder.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{200, "bye", 0, 0});
     expect_all_in_order();
 }
 
-TEST_P(InHand, ComesAgainAfterARecover) {
+TEST_P(LargeUnackedBacklog, ComesAgainAfterARecover) {
     holder.send(1, amqp::BasicRecover{true});
     const std::vector<Bytes> bodies = holder.take_bodies();
     ASSERT_EQ(bodies.size(), static_cast<std::size_t>(kMessages));
@@ -253,7 +253,7 @@ TEST_P(InHand, ComesAgainAfterARecover) {
         ASSERT_EQ(bodies[static_cast<std::size_t>(i)], fmt::format("{}", i));
 }
 
-TEST_P(InHand, IsGoneWithOneAck) {
+TEST_P(LargeUnackedBacklog, IsGoneWithOneAck) {
     holder.ack(1, kMessages, true);
     broker.run();
     holder.drop();
@@ -261,7 +261,7 @@ TEST_P(InHand, IsGoneWithOneAck) {
     EXPECT_EQ(broker.queue("q").messages_ready, 0u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Lanes, InHand, testing::Values(0, 3));
+INSTANTIATE_TEST_SUITE_P(Lanes, LargeUnackedBacklog, testing::Values(0, 3));
 INSTANTIATE_TEST_SUITE_P(Lanes, Turns, testing::Values(0, 3));
 
 constexpr std::uint64_t kLimit = 1'000'000;
@@ -287,7 +287,7 @@ TEST(MemoryLimits, TheLargestTransactionGoesAndTheOthersStay) {
     EXPECT_EQ(broker.queue("q").messages_ready, 1u);
 }
 
-TEST(MemoryLimits, ATransactionThatIsOverLeavesItsRoom) {
+TEST(MemoryLimits, AFinishedTransactionFreesItsMemory) {
     SimOptions options;
     options.core.transaction_bytes_max = kLimit;
     SimBroker broker(options);
@@ -305,7 +305,7 @@ TEST(MemoryLimits, ATransactionThatIsOverLeavesItsRoom) {
     EXPECT_EQ(broker.queue("q").messages_ready, 20u);
 }
 
-TEST(MemoryLimits, DeclaresEndWhereTheirMemoryDoesAndGoOnWhenThereIsRoom) {
+TEST(MemoryLimits, DeclaresFailAtTheLimitAndSucceedAfterADelete) {
     SimOptions options;
     options.core.definition_bytes_max = kLimit;
     SimBroker broker(options);
@@ -335,7 +335,7 @@ TEST(MemoryLimits, DeclaresEndWhereTheirMemoryDoesAndGoOnWhenThereIsRoom) {
     client.call<amqp::QueueDeclareOk>(1, declare);
 }
 
-TEST(MemoryLimits, WhoGetsAndNeverAcksIsRefusedAtTheLimit) {
+TEST(MemoryLimits, GetsWithoutAcksFailAtTheLimit) {
     SimOptions options;
     options.core.unacked_bytes_max = kLimit / 2;
     SimBroker broker(options);
@@ -356,7 +356,7 @@ TEST(MemoryLimits, WhoGetsAndNeverAcksIsRefusedAtTheLimit) {
 }
 
 /// The fair client consumes as much as it publishes.
-TEST(MemoryLimits, AnAlarmSparesWhoTakesOutWhatItPutsIn) {
+TEST(MemoryLimits, AnAlarmSparesAClientThatConsumesWhatItPublishes) {
     SimBroker broker;
     SimClient& fair = broker.connect();
     SimClient& greedy = broker.connect();

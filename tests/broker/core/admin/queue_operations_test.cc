@@ -325,7 +325,7 @@ TEST_P(QueueOperations, AQueueKnowsWhoDeclaredIt) {
     EXPECT_EQ(broker_.core().topology().global_parameters().size(), 1u);
 }
 
-TEST_P(QueueOperations, ATailHasWhatComesWhileSomebodyAsks) {
+TEST_P(QueueOperations, ATailCollectsMessagesWhileItIsPolled) {
     declare("q");
     const auto tail = [&](storage::Seq after) {
         const AdminReply reply = broker_.administer(TailQueue{"/", "q", after});

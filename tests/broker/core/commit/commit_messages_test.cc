@@ -42,7 +42,7 @@ protected:
         is_short_lived = append.record.is_short_lived;
         for (const storage::TargetRun& target : *append.record.only_for) {
             for (storage::Seq seq = target.run.first; seq < target.run.end(); ++seq)
-                told[append.lsn].emplace(target.queue.value(), seq);
+                listed[append.lsn].emplace(target.queue.value(), seq);
         }
     }
     /// Publishes to both queues while a commit is being written.
@@ -54,7 +54,7 @@ protected:
         broker.run();
     }
 
-    std::map<storage::Lsn, Messages> told;
+    std::map<storage::Lsn, Messages> listed;
     std::map<storage::Lsn, Messages> written;
     bool is_short_lived = false;
     SimBroker broker;
@@ -63,8 +63,8 @@ protected:
 
 TEST_F(CommitMessages, AreThoseOfItsRecord) {
     publish(3000);
-    ASSERT_FALSE(told.empty());
-    for (const auto& [lsn, messages] : told) EXPECT_EQ(messages, written[lsn]);
+    ASSERT_FALSE(listed.empty());
+    for (const auto& [lsn, messages] : listed) EXPECT_EQ(messages, written[lsn]);
 }
 
 TEST_F(CommitMessages, OfABacklogAreExpectedToBeRead) {

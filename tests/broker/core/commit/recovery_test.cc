@@ -20,7 +20,7 @@ protected:
     /// Returns the pending records as the store would receive them.
     std::vector<std::pair<Lsn, Bytes>> take_records() {
         std::vector<std::pair<Lsn, Bytes>> out;
-        for (StoreRequest& request : std::exchange(rooms_.core.output.store, {})) {
+        for (StoreRequest& request : std::exchange(components_.core.output.store, {})) {
             if (auto* const append = std::get_if<AppendRequest>(&request))
                 out.emplace_back(append->lsn, std::move(append->record).take().join());
         }
@@ -28,27 +28,28 @@ protected:
     }
     /// Recovers a second broker with the same definitions from these records.
     void start(const std::vector<std::pair<Lsn, Bytes>>& records) {
-        for (const MetadataCommand& command : rooms_.core.topology.durable_commands())
+        for (const MetadataCommand& command : components_.core.topology.durable_commands())
             ASSERT_TRUE(topology_.apply(command).has_value());
         for (const auto& [lsn, record] : records)
             ASSERT_TRUE(recovery_.on_commit(lsn, record).has_value());
     }
 
-    QueueRooms rooms_{durable()};
+    QueueComponents components_{durable()};
     NullLogSink log_;
     Topology topology_;
     CommitBuilder commits_{true};
     Recovery recovery_{topology_, commits_, log_};
 };
 
-TEST_F(RecoveryTest, ARecordIsWhatItsCommitsSay) {
-    Queue& queue = rooms_.declare("q", {}, true);
-    const Consumer& consumer = rooms_.consume(queue, 3);
-    for (const char* const body : {"1", "22", "333", "4444"}) rooms_.publish(queue, body, true);
-    rooms_.publish(queue, "transient");
-    (void)rooms_.turn();
-    rooms_.settlement.settle(rooms_.channel, {{}, {}, consumer.slot, Outcome::ack, 1, 1});
-    (void)rooms_.turn();
+TEST_F(RecoveryTest, ARecordMatchesItsCommits) {
+    Queue& queue = components_.declare("q", {}, true);
+    const Consumer& consumer = components_.consume(queue, 3);
+    for (const char* const body : {"1", "22", "333", "4444"})
+        components_.publish(queue, body, true);
+    components_.publish(queue, "transient");
+    (void)components_.turn();
+    components_.settlement.settle(components_.channel, {{}, {}, consumer.slot, Outcome::ack, 1, 1});
+    (void)components_.turn();
     start(take_records());
     const QueueRecord& found = topology_.find_queue(queue.uid)->record;
     EXPECT_TRUE(found.state(queue.uid) == queue.record.state(queue.uid));
@@ -57,14 +58,14 @@ TEST_F(RecoveryTest, ARecordIsWhatItsCommitsSay) {
 }
 
 TEST_F(RecoveryTest, WhatIsSettledBeforeItsCommitIsNotWritten) {
-    Queue& queue = rooms_.declare("q", {}, true);
-    rooms_.publish(queue, "gone", true);
-    rooms_.publish(queue, "there", true);
+    Queue& queue = components_.declare("q", {}, true);
+    components_.publish(queue, "gone", true);
+    components_.publish(queue, "there", true);
     EXPECT_EQ(queue.order.take()->message->body(), "gone");
     const MessagePtr gone =
-        MessageBuilder::build(rooms_.core.pool, {"", "", "\0\0", 4, 0, true}, "gone");
-    rooms_.core.settle(queue, 1, *gone);
-    (void)rooms_.turn();
+        MessageBuilder::build(components_.core.pool, {"", "", "\0\0", 4, 0, true}, "gone");
+    components_.core.settle(queue, 1, *gone);
+    (void)components_.turn();
     std::size_t messages = 0;
     for (const auto& [lsn, record] : take_records()) {
         const auto look = [&](const storage::RecordEntry& entry) -> Result<void> {
@@ -79,12 +80,13 @@ TEST_F(RecoveryTest, WhatIsSettledBeforeItsCommitIsNotWritten) {
 }
 
 TEST_F(RecoveryTest, ASnapshotHoldsWhatIsDurable) {
-    Queue& queue = rooms_.declare("q", {}, true);
-    rooms_.publish(queue, "durable", true);
-    (void)rooms_.turn();
-    rooms_.publish(queue, "on its way", true);
+    Queue& queue = components_.declare("q", {}, true);
+    components_.publish(queue, "durable", true);
+    (void)components_.turn();
+    components_.publish(queue, "on its way", true);
     ASSERT_TRUE(
-        recovery_.on_snapshot(make_snapshot(rooms_.core.topology, rooms_.core.commits, false))
+        recovery_
+            .on_snapshot(make_snapshot(components_.core.topology, components_.core.commits, false))
             .has_value());
     Queue& found = *topology_.find_queue(queue.uid);
     EXPECT_EQ(found.record.count(), 1u);

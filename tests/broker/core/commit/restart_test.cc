@@ -90,7 +90,7 @@ TEST_F(Restart, TheSpaceOfAnEmptyQueueIsReclaimed) {
     EXPECT_EQ(floors.front(), 21u);
 }
 
-TEST_F(Restart, AQueueKeepsWhatItGotWhileAnotherOneWasAsked) {
+TEST_F(Restart, AQueueKeepsDeadLettersThatArriveDuringALimitCheck) {
     SimClient& c = client();
     amqp::Table refuses;
     refuses.add_long("x-message-ttl", 0);
@@ -113,7 +113,7 @@ TEST_F(Restart, AQueueKeepsWhatItGotWhileAnotherOneWasAsked) {
     EXPECT_EQ(ready("q"), 20u);
 }
 
-TEST_F(Restart, StoredMessagesExpireThoughNobodyReadsTheQueue) {
+TEST_F(Restart, StoredMessagesExpireWithoutAConsumer) {
     SimClient& c = client();
     amqp::Table delays;
     delays.add_string("x-dead-letter-exchange", "");

@@ -12,9 +12,9 @@ namespace {
 class FlowControlTest : public testing::Test, public SessionListener, public PeerListener {
 protected:
     FlowControlTest() {
-        rooms.consume(queue, 100);
-        for (int count = 0; count < 1000; ++count) rooms.publish(queue, "x");
-        rooms.turn();
+        components.consume(queue, 100);
+        for (int count = 0; count < 1000; ++count) components.publish(queue, "x");
+        components.turn();
     }
     void perform(LaneIndex, LaneCommand&) override {}
     void on_channel_ended(ChannelState&) override {}
@@ -26,7 +26,7 @@ protected:
     void on_stream_ended(RemoteNode&) override {}
     bool is_paused() {
         flow_control.end_turn();
-        for (const LaneEffect& effect : std::exchange(rooms.core.effects(0), {}))
+        for (const LaneEffect& effect : std::exchange(components.core.effects(0), {}))
             paused = std::get<Throttle>(effect).on;
         return paused;
     }
@@ -35,22 +35,22 @@ protected:
         return is_paused();
     }
 
-    QueueRooms rooms;
-    Queue& queue = rooms.declare("q");
-    Sessions sessions{rooms.core, 1, *this};
+    QueueComponents components;
+    Queue& queue = components.declare("q");
+    Sessions sessions{components.core, 1, *this};
     SessionState& publisher = sessions.add(0, {1, 1});
-    Peers peers{rooms.core, *this};
-    FlowControl flow_control{rooms.core, sessions, peers};
+    Peers peers{components.core, *this};
+    FlowControl flow_control{components.core, sessions, peers};
     bool paused = false;
 };
 
 TEST_F(FlowControlTest, APublisherWaitsUntilConsumersHaveCaughtUp) {
     EXPECT_TRUE(flood());
-    rooms.settlement.settle(rooms.channel, {{}, {}, 1, Outcome::ack, 0, 100});
-    rooms.turn();
+    components.settlement.settle(components.channel, {{}, {}, 1, Outcome::ack, 0, 100});
+    components.turn();
     EXPECT_TRUE(is_paused());
-    rooms.consume(queue, 600);
-    rooms.turn();
+    components.consume(queue, 600);
+    components.turn();
     EXPECT_FALSE(is_paused());
     EXPECT_TRUE(flow_control.pacing_works());
 }
@@ -59,7 +59,7 @@ TEST_F(FlowControlTest, SlowConsumersCostAPublisherLittle) {
     int paused_ms = 0;
     for (int passed = 0; passed < 10'000; ++passed) {
         paused_ms += flood() ? 1 : 0;
-        rooms.pass(Milliseconds(1));
+        components.pass(Milliseconds(1));
     }
     EXPECT_GT(paused_ms, 0);
     EXPECT_LE(paused_ms, 150);
@@ -73,7 +73,7 @@ TEST_F(FlowControlTest, AConnectionThatConsumesIsRead) {
 TEST_F(FlowControlTest, TheEndOfAPauseEndsNoAlarm) {
     EXPECT_TRUE(flood());
     flow_control.set(publisher, ThrottleReason::alarm, true);
-    rooms.pass(Milliseconds(100));
+    components.pass(Milliseconds(100));
     EXPECT_TRUE(is_paused());
     EXPECT_FALSE(flow_control.next_deadline());
 }
@@ -84,7 +84,7 @@ TEST_F(FlowControlTest, OnlyTheFirstReasonAndTheLastEndReachTheLane) {
     flow_control.set(publisher, ThrottleReason::backlog, true);
     flow_control.set(publisher, ThrottleReason::alarm, false);
     flow_control.set(publisher, ThrottleReason::turn, false);
-    EXPECT_EQ(rooms.core.effects(0).size(), 1U);
+    EXPECT_EQ(components.core.effects(0).size(), 1U);
     EXPECT_TRUE(is_paused());
     flow_control.set(publisher, ThrottleReason::backlog, false);
     EXPECT_FALSE(is_paused());
@@ -95,7 +95,7 @@ TEST_F(FlowControlTest, AResumedCommandDoesNotEndAPause) {
     sessions.park(sessions.add_channel(publisher, ChannelId(1)), Settle{}, ParkReason::turn);
     sessions.resume_yielded();
     EXPECT_TRUE(is_paused());
-    rooms.pass(Milliseconds(100));
+    components.pass(Milliseconds(100));
     EXPECT_FALSE(is_paused());
 }
 

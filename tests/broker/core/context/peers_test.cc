@@ -48,7 +48,7 @@ TEST_F(PeersTest, ATurnIsOneBatchAndTheFirstOneGreets) {
     EXPECT_TRUE(std::holds_alternative<PeerHello>(item));
 }
 
-TEST_F(PeersTest, ANodeHasToSayWhoItIs) {
+TEST_F(PeersTest, APeerMustIdentifyItself) {
     EXPECT_TRUE(receive(1, PeerPublished{1}).has_error());
     peers.begin_stream(kOther, "rabbit@other");
     EXPECT_TRUE(receive(1, PeerHello{cluster::NodeId{3}, 1}).has_error());

@@ -36,7 +36,7 @@ protected:
     bool yielded = false;
 };
 
-TEST_F(SessionsTest, WhatIsLateFindsNobody) {
+TEST_F(SessionsTest, StaleKeysFindNoSessionOrChannel) {
     const ChannelKey key = key_of(channel);
     sessions.finish_channel(key);
     sessions.add_channel(session, key.channel);
@@ -55,7 +55,7 @@ TEST_F(SessionsTest, CommandsWaitInOrderBehindAnAnswer) {
     EXPECT_EQ(performed, (Indexes{2, 3}));
 }
 
-TEST_F(SessionsTest, AConnectionIsNotReadWhileACommandIsPutOff) {
+TEST_F(SessionsTest, AConnectionIsNotReadWhileACommandYields) {
     Settle large = command(1);
     ASSERT_TRUE(sessions.yield(channel, large) && defer(2));
     EXPECT_TRUE(yielded);

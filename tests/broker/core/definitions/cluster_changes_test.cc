@@ -5,7 +5,7 @@
 namespace lvt::broker {
 namespace {
 
-constexpr Milliseconds kOthersPatience{1000};
+constexpr Milliseconds kOtherNodesTimeout{1000};
 
 class ChangeOfDefinitions : public RemoteQueueTest {
 protected:
@@ -58,9 +58,9 @@ TEST_P(ChangeOfDefinitions, WaitsOnceForANodeThatHangs) {
     cluster.freeze(1);
     client.send(1, named("first"));
     cluster.run();
-    cluster.advance(kOthersPatience / 2);
+    cluster.advance(kOtherNodesTimeout / 2);
     EXPECT_TRUE(client.take_all().empty());
-    cluster.advance(kOthersPatience / 2);
+    cluster.advance(kOtherNodesTimeout / 2);
     client.expect<amqp::QueueDeclareOk>();
     client.call<amqp::QueueDeclareOk>(1, named("second"));
     EXPECT_FALSE(is_known(1, "first"));
@@ -70,7 +70,7 @@ TEST_P(ChangeOfDefinitions, WaitsOnceForANodeThatHangs) {
     expect_waiting<amqp::QueueDeclareOk>(client, 1, named("third"));
 }
 
-TEST_P(ChangeOfDefinitions, DoesNotWaitForANodeThatHasGone) {
+TEST_P(ChangeOfDefinitions, DoesNotWaitForAnUnreachableNode) {
     SimClient& client = cluster.client(0);
     cluster.freeze(1);
     client.send(1, named("q"));

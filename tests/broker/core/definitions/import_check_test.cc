@@ -53,7 +53,7 @@ TEST_F(ImportCheck, QueuesAreRefusedAsTheirDeclarationIs) {
         AdminOutcome::done);
 }
 
-TEST_F(ImportCheck, QueuesThatAreThereAreNotLookedAt) {
+TEST_F(ImportCheck, ExistingQueuesAreNotValidated) {
     PutQueue known = queue("jobs", amqp::Table().add_string("x-message-ttl", "300"));
     known.uid = topology_.next_queue_uid();
     have(known);
@@ -103,7 +103,7 @@ TEST_F(ImportCheck, ANewVirtualHostHasItsExchangesAtOnce) {
     EXPECT_EQ(left_.size(), 3u);
 }
 
-TEST_F(ImportCheck, WhatIsMissingStopsItBeforeAnythingIsDone) {
+TEST_F(ImportCheck, AMissingDependencyFailsBeforeAnyChange) {
     const AdminReply no_vhost =
         check({queue("q"), PutPolicy{"shop", "p", false, "", "all", 0, {}}});
     EXPECT_EQ(no_vhost.outcome, AdminOutcome::no_such_vhost);

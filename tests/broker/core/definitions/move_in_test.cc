@@ -7,7 +7,7 @@
 namespace lvt::broker {
 namespace {
 
-class MoveInTest : public testing::Test {
+class DrainImportTest : public testing::Test {
 protected:
     void declare(ByteView queue, std::int32_t max_length = 0) {
         amqp::QueueDeclare declare;
@@ -37,7 +37,7 @@ protected:
     SimClient& client = opened(broker.connect());
 };
 
-TEST_F(MoveInTest, PutsAMessageAsItIsIntoTheQueueThatWasDeclared) {
+TEST_F(DrainImportTest, PutsAMessageAsItIsIntoTheQueueThatWasDeclared) {
     declare("tasks");
     declare("copies");
     SimClient& c = mover("tasks");
@@ -64,7 +64,7 @@ TEST_F(MoveInTest, PutsAMessageAsItIsIntoTheQueueThatWasDeclared) {
     EXPECT_EQ(got->body, "body");
 }
 
-TEST_F(MoveInTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
+TEST_F(DrainImportTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
     declare("tasks", 2);
     SimClient& c = mover("tasks");
     for (const char* const body : {"1", "2", "3"}) c.publish(1, "", "tasks", body);
@@ -82,7 +82,7 @@ TEST_F(MoveInTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
     EXPECT_FALSE(client.get(1, "tasks"));
 }
 
-TEST_F(MoveInTest, FailsTheChannelWhenTheQueueIsGone) {
+TEST_F(DrainImportTest, FailsTheChannelWhenTheQueueIsGone) {
     declare("tasks");
     SimClient& c = mover("tasks");
     amqp::QueueDelete remove;

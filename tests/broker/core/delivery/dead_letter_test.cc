@@ -105,7 +105,7 @@ TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
     }
 }
 
-TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo) {
+TEST_P(DeadLettersTest, ACycleWithoutARejectEndsEvenWithOldDeaths) {
     SimClient& c = client();
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 100));
     declare(c, "b", dead_letters("", "a").add_int("x-message-ttl", 100));
@@ -127,7 +127,7 @@ TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo
 }
 
 /// As in RabbitMQ, the message circulates forever. Other clients must not be affected.
-TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
+TEST_P(DeadLettersTest, AnEndlessCycleDoesNotStarveOtherQueues) {
     SimClient& c = client();
     declare(c, "work", dead_letters("", "a"));
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 0));
@@ -293,7 +293,7 @@ TEST_P(KeptDeadLetters, ComeOnceToEachTarget) {
     EXPECT_EQ(drain(c, "large"), (Bodies{"1", "2"}));
 }
 
-TEST_P(KeptDeadLetters, TakeRoomInTheirQueue) {
+TEST_P(KeptDeadLetters, CountTowardsTheLengthLimit) {
     declare(c, "two", arguments().add_int("x-max-length", 2));
     c.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
     for (const char* const body : {"1", "2"}) c.publish(1, "", "two", body);

@@ -116,7 +116,7 @@ TEST_P(NodeLossTest, ANodeThatWasOnlyCutOffCancelsTheConsumersOfItsDeletedQueues
     home.call<amqp::QueueDeclareOk>(1, transient("own", true));
 }
 
-TEST_P(NodeLossTest, TwoCopyingMembersThatHaveAllMessagesBetweenThemServeTheQueue) {
+TEST_P(NodeLossTest, TwoCopyingMembersWithAllMessagesBetweenThemRecoverTheQueue) {
     home.declare_queue(1, "q");
     confirm_mode(home);
     const cluster::NodeId shard = find(0, "q")->home;

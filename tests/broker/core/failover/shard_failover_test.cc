@@ -22,11 +22,11 @@ protected:
     }
     void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
     /// Node 0 still accepts the commands of clients, but cannot replicate them.
-    void mute_server() {
+    void mute_leader() {
         nodes.mute(0, 1);
         nodes.mute(0, 2);
     }
-    void kill_server() {
+    void kill_leader() {
         nodes.run();
         nodes.crash(0);
         pass(2000);
@@ -49,7 +49,7 @@ protected:
         return *nodes.node(node).core().topology().find_vhost("/")->find_queue(queue);
     }
     /// The others elect a new leader while node 0 has clients' commands that only it knows.
-    void depose_server() {
+    void depose_leader() {
         nodes.run();
         pass(2000);
         nodes.unmute_all();
@@ -84,35 +84,35 @@ protected:
 
 INSTANTIATE_TEST_SUITE_P(Modes, FailoverTest, remote_modes(), name_of_mode);
 
-TEST_P(FailoverTest, CloseOkWaitsUntilTheAcksOfACancelledConsumerAreAgreed) {
+TEST_P(FailoverTest, CloseOkWaitsUntilTheAcksOfACancelledConsumerAreCommitted) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
-    mute_server();
+    mute_leader();
     client.ack(1, 2, true);
     client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
     client.send(1, amqp::ChannelClose{});
     EXPECT_TRUE(client.take_all().empty());
-    kill_server();
+    kill_leader();
     client.expect<amqp::ChannelCloseOk>();
     EXPECT_EQ(rest(), numbers(2, 1));
 }
 
-TEST_P(FailoverTest, ATransactionIsCommittedByTheNextServer) {
+TEST_P(FailoverTest, ATransactionIsCommittedByTheNextLeader) {
     client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
     ASSERT_TRUE(client.get(1, "q", false));
-    mute_server();
+    mute_leader();
     client.ack(1, 1);
     publish_numbers(client, "q", 3, 1);
     client.send(1, amqp::TxCommit{});
     EXPECT_TRUE(client.take_all().empty());
-    kill_server();
+    kill_leader();
     client.expect<amqp::TxCommitOk>();
     EXPECT_EQ(rest(), numbers(1, 3));
 }
 
 TEST_P(FailoverTest, TheTagOfAGetStaysValid) {
     ASSERT_TRUE(client.get(1, "q", false));
-    kill_server();
+    kill_leader();
     client.ack(1, 1);
     pass(300);
     EXPECT_EQ(
@@ -124,9 +124,9 @@ TEST_P(FailoverTest, APublishToSeveralShardsIsConfirmed) {
     client.declare_queue(1, "other");
     for (const ByteView queue : {"q", "other"}) bind(client, queue, "amq.fanout");
     confirm_mode(client);
-    mute_server();
+    mute_leader();
     client.publish(1, "amq.fanout", "", "3");
-    kill_server();
+    kill_leader();
     client.expect<amqp::BasicAck>();
     EXPECT_EQ(rest(), numbers(0, 4));
 }
@@ -140,14 +140,14 @@ TEST_P(FailoverTest, AConnectionThatClosesLosesNoPublish) {
     EXPECT_EQ(rest(), numbers(0, 5));
 }
 
-TEST_P(FailoverTest, AHandoverLosesNoPublishOfTheServersOwnClients) {
+TEST_P(FailoverTest, AHandoverLosesNoPublishOfTheLeadersOwnClients) {
     publish_numbers(home, "q", 3, 2);
     nodes.run();
     hand_over("q", 0, 1);
     EXPECT_EQ(rest(), numbers(0, 5));
 }
 
-TEST_P(FailoverTest, AServerThatStopsCancelsNoConsumer) {
+TEST_P(FailoverTest, ALeaderThatStopsCancelsNoConsumer) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
     nodes.node(0).core().begin_stop(nodes.node(0).clock().now());
@@ -157,7 +157,7 @@ TEST_P(FailoverTest, AServerThatStopsCancelsNoConsumer) {
     home.drop();
     pass(300);
     ASSERT_TRUE(nodes.node(0).core().stopped());
-    kill_server();
+    kill_leader();
     EXPECT_TRUE(client.take_all().empty());
     client.ack(1, 2, true);
     publish_numbers(client, "q", 3, 1);
@@ -167,7 +167,7 @@ TEST_P(FailoverTest, AServerThatStopsCancelsNoConsumer) {
     EXPECT_EQ(rest(), numbers(2, 2));
 }
 
-TEST_P(FailoverTest, AMethodDoesNotWaitForAServerThatHangs) {
+TEST_P(FailoverTest, AMethodDoesNotWaitForALeaderThatHangs) {
     nodes.freeze(0);
     amqp::BasicGet get;
     get.queue = "q";
@@ -177,7 +177,7 @@ TEST_P(FailoverTest, AMethodDoesNotWaitForAServerThatHangs) {
     client.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
 }
 
-TEST_P(FailoverTest, ALateDeliveryOfTheOldServerIsNotForTheNextConsumerInTheSlot) {
+TEST_P(FailoverTest, ALateDeliveryOfTheOldLeaderIsNotForTheNextConsumerInTheSlot) {
     home.declare_queue(1, "at-home", false);
     EXPECT_FALSE(client.get(1, "at-home"));
     client.consume(1, "q", true);
@@ -207,7 +207,7 @@ TEST_P(FailoverTest, ADeadLetterGoesToAnotherShardOfTheSameNode) {
     ASSERT_TRUE(client.get(1, "work", false));
     client.nack(1, 1, false, false);
     pass(500);
-    kill_server();
+    kill_leader();
     EXPECT_EQ(rest(), numbers(0, 4));
     EXPECT_TRUE(rest("work").empty());
 }
@@ -252,10 +252,10 @@ TEST_P(FailoverTest, WithoutAMajorityAnAckIsNotAnsweredButKept) {
 }
 
 TEST_P(FailoverTest, ADeposedLeaderRetriesUnconfirmedPublishesBeforeCloseOk) {
-    mute_server();
+    mute_leader();
     publish_numbers(home, "q", 3, 4);
     home.send(0, amqp::ConnectionClose{});
-    depose_server();
+    depose_leader();
     home.expect<amqp::ConnectionCloseOk>();
     EXPECT_EQ(rest(), numbers(0, 7));
 }
@@ -266,7 +266,7 @@ TEST_P(FailoverTest, ADeposedLeaderEnqueuesNoPublishTwiceAndNacksNone) {
     nodes.mute(1, 0);
     nodes.mute(2, 0);
     publish_numbers(home, "q", 3, 4);
-    depose_server();
+    depose_leader();
     EXPECT_EQ(confirms(home), std::pair(4ul, 0ul));
     EXPECT_EQ(rest(), numbers(0, 7));
 }
@@ -275,12 +275,12 @@ TEST_P(FailoverTest, ADeposedLeaderRetriesATransaction) {
     declare_work(2);
     home.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
     ASSERT_TRUE(home.get(1, "work", false) && home.get(1, "work", false));
-    mute_server();
+    mute_leader();
     home.ack(1, 1);
     home.nack(1, 2, false, false);
     publish_numbers(home, "q", 3, 1);
     home.send(1, amqp::TxCommit{});
-    depose_server();
+    depose_leader();
     home.expect<amqp::TxCommitOk>();
     EXPECT_EQ(rest(), numbers(0, 4));
     EXPECT_TRUE(rest("work").empty());
@@ -336,7 +336,7 @@ TEST_P(FailoverTest, TheDeliveryCountIsExactAfterAFailover) {
     for (int count = 0; count < 5; ++count) {
         const Received delivery = deliveries(client).at(0);
         EXPECT_EQ(delivery_count(delivery), count);
-        if (count == 2) kill_server();
+        if (count == 2) kill_leader();
         client.nack(1, tag_of(delivery), false, true);
         pass(100);
     }
@@ -349,7 +349,7 @@ TEST_P(FailoverTest, ACancelledConsumerKeepsItsMessagesAndSettlesThem) {
     client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
     SimClient& other = nodes.client(2);
     other.consume(1, "work", true);
-    kill_server();
+    kill_leader();
     pass(6000);
     EXPECT_TRUE(other.take_bodies().empty());
     client.ack(1, 1);
@@ -400,7 +400,7 @@ TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
 }
 
 TEST_P(FailoverTest, NewQueuesOfARestartedNodeShareTheLogOfItsOldOnes) {
-    kill_server();
+    kill_leader();
     nodes.join(0, 1);
     nodes.join(0, 2);
     pass(500);
@@ -433,7 +433,7 @@ TEST_P(FailoverTest, NewQueuesAvoidAShardWithoutAMajority) {
     }
 }
 
-TEST_P(FailoverTest, AMajorityServesIfItsLongestLogBelongsToAMemberThatIsCopying) {
+TEST_P(FailoverTest, AMajorityRecoversIfItsLongestLogBelongsToACopyingMember) {
     SimClusterOptions options = replicated();
     options.core.shard_log_bytes_max = 2000;
     SimCluster three(options);

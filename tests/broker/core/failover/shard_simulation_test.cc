@@ -69,7 +69,7 @@ public:
         }
         for (std::size_t node = 0; node < count_; ++node)
             nodes_.node(node).on_turn = [this](const TurnOutput& output) {
-                ledger_.count_hand_outs(output);
+                ledger_.count_deliveries(output);
             };
         SimClient& first = nodes_.client(0);
         amqp::ExchangeDeclare all;
@@ -92,7 +92,7 @@ public:
         while (steps-- > 0) act();
     }
     void finish() {
-        if (count_ == kFounders && !taken_away_) expect_majority_serves(pick(count_));
+        if (count_ == kFounders && !taken_away_) expect_majority_elects(pick(count_));
         heal();
         await_rest();
         if (taken_away_) bring_back();
@@ -124,7 +124,7 @@ private:
             disturb(node, (node + 1 + pick(count_ - 1)) % count_);
         else
             use(node);
-        expect_one_server();
+        expect_one_leader();
         expect_same_at_same_index();
     }
 
@@ -170,7 +170,7 @@ private:
     }
 
     void use(std::size_t node) {
-        look(node);
+        poll(node);
         if (!clients_[node]) {
             const auto mode = static_cast<ShardClient::Mode>(pick(3));
             clients_[node].emplace(nodes_.client(node), ledger_, random_, mode);
@@ -188,7 +188,7 @@ private:
             publish(client, pick(kQueues + 1));
         if (what > 0 && pick(2) == 0) client.commit();
         nodes_.run(pick(120));
-        look(node);
+        poll(node);
     }
 
     /// The index kQueues publishes to all queues.
@@ -201,8 +201,8 @@ private:
         }
     }
 
-    void look(std::size_t node) {
-        if (clients_[node] && !clients_[node]->look()) end_client(node);
+    void poll(std::size_t node) {
+        if (clients_[node] && !clients_[node]->poll()) end_client(node);
     }
     void end_client(std::size_t node) {
         if (clients_[node]) clients_[node]->drop();
@@ -213,7 +213,7 @@ private:
     void pass_time() {
         for (std::size_t left = pick(150) == 0 ? 550 : pick(35); left > 0; --left) {
             nodes_.advance(Milliseconds{20});
-            expect_one_server();
+            expect_one_leader();
         }
     }
 
@@ -272,13 +272,13 @@ private:
     }
 
     void crash(std::size_t node) {
-        look(node);
+        poll(node);
         clients_[node].reset();
         nodes_.wake(node);
         nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
     }
     void stop(std::size_t node) {
-        look(node);
+        poll(node);
         clients_[node].reset();
         nodes_.stop(node);
     }
@@ -289,27 +289,27 @@ private:
         if (!nodes_.joined(one, other)) nodes_.join(one, other);
     }
 
-    void expect_one_server() {
+    void expect_one_leader() {
         for (std::size_t queue = 0; queue < kQueues; ++queue) {
-            std::size_t servers = 0;
+            std::size_t leaders = 0;
             for (std::size_t node = 0; node < count_; ++node) {
                 const QueueEntry& one = entry(node, queue);
                 if (!one.here ||
                     one.shard->surely_until <= nodes_.node(node).clock().now().monotonic)
                     continue;
-                ++servers;
+                ++leaders;
                 const auto active =
                     std::ranges::count_if(one.here->consumers.all(), [](const Consumer* consumer) {
                         return consumer->state != ConsumerState::waiting;
                     });
                 EXPECT_TRUE(active <= 1 || !one.settings.single_active_consumer);
             }
-            EXPECT_LE(servers, 1u) << queue_name(queue);
+            EXPECT_LE(leaders, 1u) << queue_name(queue);
         }
     }
 
     /// Node `lost` is cut off in whatever state it has, and all other faults end.
-    void expect_majority_serves(std::size_t lost) {
+    void expect_majority_elects(std::size_t lost) {
         const std::size_t one = (lost + 1) % count_;
         const std::size_t other = (lost + 2) % count_;
         nodes_.unmute_all();
@@ -322,21 +322,21 @@ private:
                 if (first.shard == second.shard && !have_all_messages(first, second)) return;
         }
         join(one, other);
-        const auto is_served = [&](const auto& shard) {
+        const auto has_leader = [&](const auto& shard) {
             const cluster::NodeId leader = shard.second.server;
             return leader != cluster::NodeId{} &&
                    leader == topology(other).shards().at(shard.first).server;
         };
         for (int checks = 0; checks < 40; ++checks) {
             nodes_.advance(Milliseconds{250});
-            if (std::ranges::all_of(topology(one).shards(), is_served)) return;
+            if (std::ranges::all_of(topology(one).shards(), has_leader)) return;
         }
         ADD_FAILURE() << "no leader without node " << lost + 1 << "\n" << nodes_.describe_shards();
     }
 
     void expect_channels_work() {
         for (std::size_t node = 0; node < count_; ++node) {
-            look(node);
+            poll(node);
             if (!clients_[node]) continue;
             ShardClient& client = *clients_[node];
             ASSERT_TRUE(client.has_all_answers()) << "node " << node;
@@ -344,7 +344,7 @@ private:
             publish(client, kQueues);
             client.commit();
             nodes_.advance(Milliseconds{200});
-            EXPECT_TRUE(client.look() && client.has_all_answers()) << "node " << node;
+            EXPECT_TRUE(client.poll() && client.has_all_answers()) << "node " << node;
             EXPECT_EQ(client.nacks(), nacks) << "node " << node;
         }
     }

@@ -43,7 +43,7 @@ std::vector<Seq> living(const QueueRecord& record) {
     return out;
 }
 
-TEST(QueueRecord, WhatNoCommitHasIsSettled) {
+TEST(QueueRecord, SeqsThatNoCommitHasAreSettled) {
     QueueRecord record;
     record.apply(Lsn(1), messages(2, 2));
     record.apply(Lsn(2), messages(6));
@@ -73,7 +73,7 @@ TEST(QueueRecord, SettlesLowerCountAndSize) {
     EXPECT_EQ(record.body_bytes(), 6 * kBodyBytes);
 }
 
-TEST(QueueRecord, SettledMessagesWhoseSizeNobodyToldMakeItAnEstimate) {
+TEST(QueueRecord, SettlesWithoutASizeMakeItAnEstimate) {
     QueueRecord record(nine_stored(), Lsn(20));
     record.apply(Lsn(21), settled(1, 3));
     EXPECT_FALSE(record.exact());
@@ -117,7 +117,7 @@ TEST(QueueRecord, WhatAnEarlierVersionCountedIsAnEstimate) {
     EXPECT_EQ(record.count(), 9u);
 }
 
-TEST(QueueRecord, KnowsWhatWasHandedOut) {
+TEST(QueueRecord, KnowsWhichMessagesWereDelivered) {
     QueueRecord record;
     record.apply(Lsn(1), messages(1, 3));
     record.apply(Lsn(1), storage::DeliveringEntry{kQueue});

@@ -49,7 +49,7 @@ TEST_P(ClusterLimits, OfChannelsCountThoseOfOtherNodes) {
     EXPECT_TRUE(std::holds_alternative<amqp::ConnectionClose>(client.next().method));
 }
 
-TEST_P(ClusterLimits, WhatANodeHadIsFreeWhenItIsGone) {
+TEST_P(ClusterLimits, ConnectionsOfAnUnreachableNodeDoNotCount) {
     limit(false, "/", "max-connections", 1);
     cluster.client(0);
     EXPECT_NE(refusal(1), "");

@@ -14,7 +14,7 @@ using cluster::LogIndex;
 const storage::QueueUid kReplicatedQueue{7};
 constexpr Milliseconds kLong{1000};
 
-class AgreedEntriesTest : public testing::Test {
+class CommittedEntriesTest : public testing::Test {
 protected:
     /// Adds an entry with persistent messages that have these seqs.
     void publish(storage::SeqRun run, bool has_pieces = false) {
@@ -77,7 +77,7 @@ private:
 
 using Counts = std::pair<std::uint64_t, std::uint64_t>;
 
-TEST_F(AgreedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
+TEST_F(CommittedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
     publish({1, 3});
     publish({4, 2});
     settle({1, 3});
@@ -87,14 +87,14 @@ TEST_F(AgreedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
     EXPECT_EQ(entries.oldest(), std::nullopt);
 }
 
-TEST_F(AgreedEntriesTest, OneThatIsLeftKeepsItsEntry) {
+TEST_F(CommittedEntriesTest, OneThatIsLeftKeepsItsEntry) {
     publish({1, 3});
     settle({1, 2});
     write();
     EXPECT_EQ(written(), (Counts{3, 2}));
 }
 
-TEST_F(AgreedEntriesTest, ASettledPlaceMayBeGivenAgain) {
+TEST_F(CommittedEntriesTest, ASettledPlaceMayBeGivenAgain) {
     // The previous leader gave these seqs to messages that were never committed.
     settle({1, 3});
     publish({1, 3});
@@ -102,14 +102,14 @@ TEST_F(AgreedEntriesTest, ASettledPlaceMayBeGivenAgain) {
     EXPECT_EQ(written(), (Counts{3, 3}));
 }
 
-TEST_F(AgreedEntriesTest, PiecesAreAlwaysWritten) {
+TEST_F(CommittedEntriesTest, PiecesAreAlwaysWritten) {
     publish({1, 1}, true);
     settle({1, 1});
     write();
     EXPECT_EQ(written(), (Counts{1, 1}));
 }
 
-TEST_F(AgreedEntriesTest, NamesNoPlaceAmidThePiecesOfAMessage) {
+TEST_F(CommittedEntriesTest, NamesNoPlaceAmidThePiecesOfAMessage) {
     settle({7, 1});
     add_bare(true);
     EXPECT_EQ(write(), LogIndex{1});
@@ -121,14 +121,14 @@ TEST_F(AgreedEntriesTest, NamesNoPlaceAmidThePiecesOfAMessage) {
     EXPECT_EQ(write(), LogIndex{5});
 }
 
-TEST_F(AgreedEntriesTest, ALaterTermEndsPiecesWithoutAMessage) {
+TEST_F(CommittedEntriesTest, ALaterTermEndsPiecesWithoutAMessage) {
     add_bare(true);
     term = cluster::Term{2};
     add_bare(false);
     EXPECT_EQ(write(), LogIndex{2});
 }
 
-TEST_F(AgreedEntriesTest, WhatCameLaterWaitsAndStillTellsWhatIsSettled) {
+TEST_F(CommittedEntriesTest, LaterEntriesWaitButStillSettleEarlierOnes) {
     publish({1, 2});
     now = Milliseconds(100);
     settle({1, 2});

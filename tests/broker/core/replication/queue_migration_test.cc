@@ -10,9 +10,9 @@ namespace {
 
 using cluster::NodeId;
 
-class QueueMoveIn : public testing::Test {
+class QueueMigrationTest : public testing::Test {
 protected:
-    QueueMoveIn() {
+    QueueMigrationTest() {
         topology.set_node(NodeId{1});
         apply(PutVhost{"/"});
     }
@@ -41,7 +41,7 @@ protected:
     Topology topology;
 };
 
-TEST_F(QueueMoveIn, TheValueSaysWhichQueuesAreReplicated) {
+TEST_F(QueueMigrationTest, TheSettingSelectsTheReplicatedQueues) {
     mirror("^m");
     using enum Replicate;
     const auto covered = [&](const PutQueue& one) {
@@ -65,7 +65,7 @@ TEST_F(QueueMoveIn, TheValueSaysWhichQueuesAreReplicated) {
     EXPECT_TRUE(covered(transient).empty());
 }
 
-TEST_F(QueueMoveIn, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
+TEST_F(QueueMigrationTest, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
     apply(queue("m1"));
     apply(queue("plain"));
     EXPECT_TRUE(move_in(topology, Replicate::policy).alone.empty());
@@ -86,7 +86,7 @@ TEST_F(QueueMoveIn, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
     EXPECT_TRUE(move_in(topology, Replicate::policy).moves.empty());
 }
 
-TEST_F(QueueMoveIn, ManyQueuesMoveSomeAtATimeAndTheShardWaits) {
+TEST_F(QueueMigrationTest, ManyQueuesMoveSomeAtATimeAndTheShardWaits) {
     found(11, {NodeId{1}});
     for (int i = 0; i < 1500; ++i) apply(queue("q" + std::to_string(i)));
     const QueueMigration first = move_in(topology, Replicate::durable);
@@ -99,7 +99,7 @@ TEST_F(QueueMoveIn, ManyQueuesMoveSomeAtATimeAndTheShardWaits) {
 }
 
 /// The metadata leader makes this query every second.
-TEST_F(QueueMoveIn, TheQueuesAreLookedAtOnlyWhenSomethingHasChanged) {
+TEST_F(QueueMigrationTest, TheQueuesAreScannedOnlyAfterAChange) {
     MigrationWatch watch;
     const auto changes = [&](const MetadataCommand& command) {
         const std::uint64_t before = topology.placement_epoch();

@@ -57,7 +57,7 @@ TEST_P(ReplicatePolicyTest, NewQueuesThatItMatchesAreReplicated) {
     }
 }
 
-TEST_P(ReplicatePolicyTest, AQueueWhosePolicyComesLaterMovesInUnderItsClients) {
+TEST_P(ReplicatePolicyTest, ALaterPolicyMigratesAQueueThatIsInUse) {
     know_policy(true);
     change(replicate_parameter(Replicate::policy));
     SimClient& home = nodes.client(0);
@@ -102,7 +102,7 @@ TEST_P(ReplicatePolicyTest, AQueueWhosePolicyComesLaterMovesInUnderItsClients) {
     EXPECT_EQ(bodies(deliveries(there)), numbers(0, 160));
 }
 
-TEST_P(ReplicatePolicyTest, NoQueueMovesIntoAShardThatHasGrown) {
+TEST_P(ReplicatePolicyTest, NoQueueMigratesIntoAShardThatHasGrown) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     publish_numbers(home, "q", 0, 10);
@@ -114,7 +114,7 @@ TEST_P(ReplicatePolicyTest, NoQueueMovesIntoAShardThatHasGrown) {
     EXPECT_EQ(home.get(1, "q")->body, "0");
 }
 
-TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
+TEST_P(ReplicatePolicyTest, TheValueIsRejectedWhileANodeDoesNotSupportIt) {
     know_policy(false);
     const auto agreed = [&] { return agreed_replicate(nodes.node(2).core().topology()); };
     const auto before = agreed();
@@ -139,7 +139,7 @@ TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
 }
 
 /// A node of an earlier version would reject the seed from this parameter on.
-TEST_P(ReplicatePolicyTest, TheSeedSaysItOnlyWhereAllKnowIt) {
+TEST_P(ReplicatePolicyTest, TheSeedSetsTheValueOnlyIfAllSupportIt) {
     EXPECT_EQ(agreed_replicate(nodes.node(0).core().topology()), std::nullopt);
     EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/"));
 }

@@ -131,7 +131,7 @@ TEST_P(LargeReplicatedMessageTest, AMemberStartsAnewMeanwhile) {
     expect_them_everywhere();
 }
 
-TEST_P(LargeReplicatedMessageTest, TheServerIsKilledMeanwhile) {
+TEST_P(LargeReplicatedMessageTest, TheLeaderIsKilledMeanwhile) {
     begin_to_publish();
     nodes.crash(0);
     pass(2000);
@@ -139,7 +139,7 @@ TEST_P(LargeReplicatedMessageTest, TheServerIsKilledMeanwhile) {
     expect_them_everywhere();
 }
 
-TEST_P(LargeReplicatedMessageTest, TheServerHandsOverMeanwhile) {
+TEST_P(LargeReplicatedMessageTest, TheLeaderHandsOverMeanwhile) {
     begin_to_publish();
     hand_over(2);
     expect_them_everywhere();

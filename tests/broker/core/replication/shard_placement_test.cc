@@ -70,7 +70,7 @@ TEST_F(ShardPlacement, EachNodeFoundsOneOnce) {
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3, 4})).empty());
 }
 
-TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForQueuesThatMoveInLater) {
+TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForLaterMigrations) {
     found(nodes({1, 2, 3}));
     const std::set<cluster::NodeId> alone = {cluster::NodeId{2}};
     const auto further = [&](bool may) {
@@ -98,7 +98,7 @@ TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForQueuesThatMoveInLater) {
     EXPECT_EQ(copy.shards().size(), 4u);
 }
 
-TEST_F(ShardPlacement, WhoGoesIsReplacedByWhoKeepsLeast) {
+TEST_F(ShardPlacement, TheNodeWithTheFewestShardsReplacesOneThatLeaves) {
     found(nodes({1, 2, 3}));
     found(nodes({1, 2, 3, 4, 5}));
     // Node 5 is a replica of its own shard and that of node 4.
@@ -116,7 +116,7 @@ TEST_F(ShardPlacement, TheLastOneThatHasTheMessagesStays) {
     EXPECT_EQ(keepers(1), Ids{3});
 }
 
-TEST_F(ShardPlacement, ASnapshotSaysTheSame) {
+TEST_F(ShardPlacement, ASnapshotRestoresThePlacement) {
     found(nodes({1, 2, 3, 4}));
     place(nodes({1, 2, 4}));
     const cluster::NodeId shard = topology.shards().begin()->first;
@@ -184,7 +184,7 @@ protected:
     Milliseconds now{0};
 };
 
-TEST_F(SharedShards, NodesThatJoinGetTheirShareAndServersStay) {
+TEST_F(SharedShards, NodesThatJoinGetTheirShareAndLeadersStay) {
     join({1, 2, 3, 4});
     EXPECT_EQ(kept(), (Ids{4, 4, 3, 1}));
     share();
@@ -220,7 +220,7 @@ TEST_F(SharedShards, ANodeThatAnOperatorEmptiesGetsNothing) {
     EXPECT_FALSE(count_kept(topology.shards()).contains(cluster::NodeId{3}));
 }
 
-TEST_F(SharedShards, ANodeComesBackForOneThatGoesFromTheCluster) {
+TEST_F(SharedShards, ANodeRejoinsForOneThatLeavesTheCluster) {
     join({1, 2, 3, 4});
     share();
     members = nodes({2, 3, 4});
@@ -228,7 +228,7 @@ TEST_F(SharedShards, ANodeComesBackForOneThatGoesFromTheCluster) {
     EXPECT_EQ(kept(), (Ids{4, 4, 4}));
 }
 
-TEST_F(SharedShards, SoDoesOneThatWasStillLeavingThen) {
+TEST_F(SharedShards, ANodeThatWasStillLeavingRejoinsForARemovedOne) {
     join({1, 2, 3, 4});
     watch(ShardSharing::kCalm);
     ASSERT_TRUE(move());

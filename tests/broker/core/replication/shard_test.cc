@@ -72,7 +72,7 @@ private:
 
 INSTANTIATE_TEST_SUITE_P(Modes, ShardTest, remote_modes(), name_of_mode);
 
-TEST_P(ShardTest, AQueueIsServedWhereItWasDeclared) {
+TEST_P(ShardTest, TheDeclaringNodeLeadsTheQueue) {
     for (std::size_t i = 0; i < 3; ++i) {
         const Bytes name = "q" + std::to_string(i);
         nodes.client(i).declare_queue(1, name);
@@ -119,7 +119,7 @@ TEST_P(ShardTest, AllMembersHaveWhatIsConfirmed) {
     }
 }
 
-TEST_P(ShardTest, AMemberThatWasAwayForLongCopiesTheQueues) {
+TEST_P(ShardTest, AMemberThatWasDownForLongCopiesTheQueues) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     home.declare_queue(1, "empty");
@@ -157,7 +157,7 @@ TEST_P(ShardTest, AMemberThatWasAwayForLongCopiesTheQueues) {
     EXPECT_EQ(bodies(deliveries(there)), expected);
 }
 
-TEST_P(ShardTest, WhatClientsHoldIsHeldBackByTheNextNode) {
+TEST_P(ShardTest, LeasesSurviveAFailover) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     publish_numbers(home, "q", 0, 3);
@@ -212,7 +212,7 @@ TEST_P(ShardTest, ANodeThatIsRemovedIsReplaced) {
     }
 }
 
-TEST_P(ShardTest, AnotherNodeServesItWhereThatIsWanted) {
+TEST_P(ShardTest, TheLeadershipIsHandedOverOnRequest) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     confirm_mode(home);
@@ -232,7 +232,7 @@ TEST_P(ShardTest, AnotherNodeServesItWhereThatIsWanted) {
     EXPECT_TRUE(status->commit_time);
 }
 
-TEST_P(ShardTest, ANodeThatWasTakenAwayComesBack) {
+TEST_P(ShardTest, ARemovedMemberRejoins) {
     for (const bool restarts : {false, true}) {
         SCOPED_TRACE(restarts ? "after a restart" : "in the same process");
         const Bytes name = restarts ? "r" : "q";
@@ -273,7 +273,7 @@ TEST_P(ShardTest, ANodeThatWasTakenAwayComesBack) {
     }
 }
 
-TEST_P(ShardTest, ANodeThatWasTakenAwayLetsGoOfWhatIsSettledSince) {
+TEST_P(ShardTest, ARemovedMemberFreesMessagesThatAreSettledLater) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     publish_numbers(home, "q", 0, 50);
@@ -297,7 +297,7 @@ TEST_P(ShardTest, ANodeThatWasTakenAwayLetsGoOfWhatIsSettledSince) {
     EXPECT_EQ(state(2, "q").floor, state(0, "q").floor);
 }
 
-TEST_P(ShardTest, TheLastMemberGoesOnHandingOutThoughTheOneBeforeLeftInSilence) {
+TEST_P(ShardTest, TheLastMemberDeliversAfterAnUnreachableOneIsRemoved) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     publish_numbers(home, "q", 0, 5);
@@ -317,7 +317,7 @@ TEST_P(ShardTest, TheLastMemberGoesOnHandingOutThoughTheOneBeforeLeftInSilence) 
     EXPECT_EQ(home.take_bodies().size(), 5u);
 }
 
-TEST_P(ShardTest, AnotherNodeServesItWhenItsOwnIsGone) {
+TEST_P(ShardTest, AnotherNodeLeadsWhenTheLeaderIsLost) {
     SimClient& home = nodes.client(0);
     SimClient& away = nodes.client(1);
     home.declare_queue(1, "q");
@@ -334,7 +334,7 @@ TEST_P(ShardTest, AnotherNodeServesItWhenItsOwnIsGone) {
     EXPECT_EQ(bodies(got), numbers(0, 100));
 }
 
-TEST_P(ShardTest, WhatClientsHaveInHandStaysTheirsWhenTheNodeIsGone) {
+TEST_P(ShardTest, ClientsKeepUnackedMessagesThroughAFailover) {
     SimClient& home = nodes.client(0);
     SimClient& away = nodes.client(1);
     SimClient& third = nodes.client(2);
@@ -374,7 +374,7 @@ TEST_P(ShardTest, WhatClientsHaveInHandStaysTheirsWhenTheNodeIsGone) {
     for (std::size_t node = 1; node < 3; ++node) EXPECT_EQ(state(node, "q").live_messages, 0u);
 }
 
-TEST_P(ShardTest, ConsumersGoOnWithWhatTheyHaveWhenTheirNodeHandsOver) {
+TEST_P(ShardTest, ConsumersKeepUnackedMessagesThroughAHandover) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     qos(home, 5);
@@ -417,7 +417,7 @@ TEST_P(ShardTest, TheActiveConsumerStaysTheOne) {
     EXPECT_TRUE(deliveries(waiting).empty());
 }
 
-TEST_P(ShardTest, QueuesFromBeforeMoveInUnderTheirClients) {
+TEST_P(ShardTest, ExistingQueuesMigrateWhileInUse) {
     SimClusterOptions options = replicated();
     options.shards = false;
     SimCluster cluster(options);

@@ -9,8 +9,8 @@ constexpr cluster::NodeId kOnlyShard{1001};
 
 /// A node that has Shards, but no queues, sessions or streams.
 struct ShardMember final : ShardListener, WaiterListener {
-    void on_shard_gained(cluster::NodeId, cluster::Term) override { serves = true; }
-    void on_shard_lost(cluster::NodeId) override { serves = false; }
+    void on_shard_gained(cluster::NodeId, cluster::Term) override { leads = true; }
+    void on_shard_lost(cluster::NodeId) override { leads = false; }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId) override { return {}; }
     void on_handover() override {}
     void on_shard_sure(cluster::NodeId) override {}
@@ -28,8 +28,8 @@ struct ShardMember final : ShardListener, WaiterListener {
         core.commits.on_durable(shards.agreed(), core.topology, core.output.store);
         core.waiters.run_due(core.commits, *this);
     }
-    bool hands_out() const {
-        return serves && core.topology.shards().at(kOnlyShard).surely_until > core.now.monotonic;
+    bool delivers() const {
+        return leads && core.topology.shards().at(kOnlyShard).surely_until > core.now.monotonic;
     }
 
     NullLogSink log;
@@ -37,7 +37,7 @@ struct ShardMember final : ShardListener, WaiterListener {
     CoreContext core{{.durable = true}, random, log};
     QueueLogReader reader;
     Shards shards{core, reader, *this};
-    bool serves = false;
+    bool leads = false;
     bool is_cut_off = false;
 };
 
@@ -67,38 +67,38 @@ protected:
                         to.shards.receive(cluster::decode_message(message.bytes.join()).value());
                 }
             }
-            ASSERT_LE(std::ranges::count_if(members, &ShardMember::hands_out), 1);
+            ASSERT_LE(std::ranges::count_if(members, &ShardMember::delivers), 1);
         }
     }
 
     std::array<ShardMember, 3> members;
 };
 
-TEST_F(ShardsTest, TheFirstFounderServesAtOnce) { EXPECT_TRUE(members[0].hands_out()); }
+TEST_F(ShardsTest, TheFirstFounderLeadsAtOnce) { EXPECT_TRUE(members[0].delivers()); }
 
-TEST_F(ShardsTest, AServerThatIsCutOffIsReplaced) {
+TEST_F(ShardsTest, ALeaderThatIsCutOffIsReplaced) {
     members[0].is_cut_off = true;
     pass(2000);
-    EXPECT_FALSE(members[0].serves);
-    EXPECT_TRUE(members[1].hands_out() || members[2].hands_out());
+    EXPECT_FALSE(members[0].leads);
+    EXPECT_TRUE(members[1].delivers() || members[2].delivers());
 }
 
-TEST_F(ShardsTest, AfterASuspicionTheNextServerWaitsForTheOldLease) {
+TEST_F(ShardsTest, AfterASuspicionTheNextLeaderWaitsForTheOldLease) {
     members[0].is_cut_off = true;
     for (const std::size_t other : {1u, 2u}) members[other].shards.on_node_gone(cluster::NodeId{1});
     pass(100);
-    EXPECT_TRUE(members[0].hands_out());
-    EXPECT_TRUE(members[1].serves || members[2].serves);
+    EXPECT_TRUE(members[0].delivers());
+    EXPECT_TRUE(members[1].leads || members[2].leads);
     pass(250);
-    EXPECT_TRUE(members[1].hands_out() || members[2].hands_out());
+    EXPECT_TRUE(members[1].delivers() || members[2].delivers());
 }
 
-TEST_F(ShardsTest, OnlyTheServerHandsOver) {
+TEST_F(ShardsTest, OnlyTheLeaderHandsOver) {
     members[0].core.topology.note_member(cluster::NodeId{3}, "rabbit@c", true);
     EXPECT_FALSE(members[1].shards.hand_over(kOnlyShard, cluster::NodeId{3}));
     EXPECT_TRUE(members[0].shards.hand_over(kOnlyShard, cluster::NodeId{3}));
     pass(400);
-    EXPECT_TRUE(members[2].hands_out());
+    EXPECT_TRUE(members[2].delivers());
 }
 
 TEST(TakenPublishes, AnEntryHasTheMarksOfWhatIsWholeInIt) {

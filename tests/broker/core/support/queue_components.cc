@@ -8,7 +8,7 @@ namespace lvt::broker {
 
 using storage::Lsn;
 
-QueueRooms::QueueRooms(CoreOptions options) : core(std::move(options), random, log) {
+QueueComponents::QueueComponents(CoreOptions options) : core(std::move(options), random, log) {
     core.output.effects.resize(1);
     core.now.wall = Milliseconds{1'000'000};
     EXPECT_TRUE(core.topology.apply(PutVhost{"/"}).has_value());
@@ -18,7 +18,7 @@ QueueRooms::QueueRooms(CoreOptions options) : core(std::move(options), random, l
     dispatcher.begin_turn();
 }
 
-Queue& QueueRooms::declare(ByteView name, const amqp::Table& arguments, bool durable) {
+Queue& QueueComponents::declare(ByteView name, const amqp::Table& arguments, bool durable) {
     const storage::QueueUid uid = core.topology.next_queue_uid();
     const auto put =
         core.topology.apply(PutQueue{"/", Bytes(name), uid, durable, false, false, arguments, {}});
@@ -27,7 +27,7 @@ Queue& QueueRooms::declare(ByteView name, const amqp::Table& arguments, bool dur
     return *core.topology.find_queue(uid);
 }
 
-Consumer& QueueRooms::consume(Queue& queue, std::uint64_t prefetch, bool no_ack) {
+Consumer& QueueComponents::consume(Queue& queue, std::uint64_t prefetch, bool no_ack) {
     auto consumer = std::make_unique<Consumer>(core.all_unacked);
     consumer->channel = &channel;
     consumer->queue = &queue;
@@ -44,7 +44,7 @@ Consumer& QueueRooms::consume(Queue& queue, std::uint64_t prefetch, bool no_ack)
     return added;
 }
 
-void QueueRooms::publish(Queue& queue, ByteView body, bool persistent, ByteView expiration) {
+void QueueComponents::publish(Queue& queue, ByteView body, bool persistent, ByteView expiration) {
     amqp::PropertiesBuilder builder;
     if (!expiration.empty()) builder.set_text(amqp::property::kExpiration, expiration);
     const Bytes properties = builder.build();
@@ -56,7 +56,7 @@ void QueueRooms::publish(Queue& queue, ByteView body, bool persistent, ByteView 
     (void)enqueuer.enqueue(queues, std::move(message), Origin::broker, &queue);
 }
 
-std::vector<Bytes> QueueRooms::turn() {
+std::vector<Bytes> QueueComponents::turn() {
     dispatcher.run_all();
     if (core.commits.enabled()) {
         const Lsn last = core.commits.build(core.output.store, core.topology);
@@ -74,12 +74,12 @@ std::vector<Bytes> QueueRooms::turn() {
     return out;
 }
 
-void QueueRooms::pass(Milliseconds time) {
+void QueueComponents::pass(Milliseconds time) {
     core.now.monotonic += time;
     core.now.wall += time;
 }
 
-std::vector<Bytes> QueueRooms::ready(const Queue& queue) {
+std::vector<Bytes> QueueComponents::ready(const Queue& queue) {
     std::vector<Bytes> out;
     queue.order.for_each_resident(
         [&](const QueuedMessage& entry) { out.emplace_back(entry.message->body()); });

@@ -13,9 +13,9 @@
 
 namespace lvt::broker {
 
-class QueueRooms : private QueueListener, private MessageMover {
+class QueueComponents : private QueueListener, private MessageMover {
 public:
-    explicit QueueRooms(CoreOptions options = {});
+    explicit QueueComponents(CoreOptions options = {});
 
     /// `arguments` are the x-arguments of queue.declare.
     Queue& declare(ByteView name, const amqp::Table& arguments = {}, bool durable = false);

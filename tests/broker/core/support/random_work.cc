@@ -148,11 +148,11 @@ void RandomWork::consume(Client& client) {
 }
 
 void RandomWork::settle(Client& client) {
-    if (client.in_hand.empty()) return;
+    if (client.unacked.empty()) return;
     const auto at =
-        std::next(client.in_hand.begin(), static_cast<int>(random_() % client.in_hand.size()));
+        std::next(client.unacked.begin(), static_cast<int>(random_() % client.unacked.size()));
     const std::uint64_t tag = *at;
-    client.in_hand.erase(at);
+    client.unacked.erase(at);
     if (chance(2))
         client.sim->ack(kConsumes, tag);
     else
@@ -171,7 +171,7 @@ void RandomWork::on_received(Client& client, const Received& received) {
     } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&received.method)) {
         on_confirm(client, nack->delivery_tag, nack->multiple, false);
     } else if (const auto* const deliver = std::get_if<amqp::BasicDeliver>(&received.method)) {
-        if (!client.no_ack) client.in_hand.insert(deliver->delivery_tag);
+        if (!client.no_ack) client.unacked.insert(deliver->delivery_tag);
     } else if (std::holds_alternative<amqp::ChannelClose>(received.method)) {
         // A queue has rejected a part of a transaction.
         client.sim->send(received.channel, amqp::ChannelCloseOk{});

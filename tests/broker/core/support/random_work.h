@@ -38,7 +38,7 @@ private:
         SimClient* sim = nullptr;
         std::uint64_t next_seqno = 1;
         std::map<std::uint64_t, Bytes> unconfirmed;
-        std::set<std::uint64_t> in_hand;
+        std::set<std::uint64_t> unacked;
         bool consuming = false;
         bool no_ack = false;
     };

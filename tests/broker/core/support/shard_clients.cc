@@ -47,11 +47,11 @@ void ShardLedger::expect_rest(const Bytes& queue, const std::vector<Received>& r
     }
 }
 
-void ShardLedger::count_hand_outs(const TurnOutput& output) {
+void ShardLedger::count_deliveries(const TurnOutput& output) {
     std::vector<MessagePtr> messages;
     const auto count = [&](const MessagePtr& message) {
         messages.push_back(message);
-        ++hand_outs_[Bytes(message->body())];
+        ++deliveries_[Bytes(message->body())];
     };
     for (const PeerBatch& batch : output.peers) {
         PeerBatchReader reader(batch.bytes, pool_);
@@ -72,7 +72,7 @@ void ShardLedger::count_hand_outs(const TurnOutput& output) {
         const amqp::TableView headers(
             amqp::Properties(message->properties()).headers().value_or(ByteView()));
         const auto counted = headers.find("x-delivery-count");
-        EXPECT_LT(counted ? counted->integer().value_or(0) : 0, hand_outs_[Bytes(message->body())])
+        EXPECT_LT(counted ? counted->integer().value_or(0) : 0, deliveries_[Bytes(message->body())])
             << message->body();
     }
 }
@@ -161,7 +161,7 @@ void ShardClient::on_done(const Work& work) {
     for (const ShardLedger::Copy& copy : work.acked) ledger_.answer_ack(copy);
 }
 
-bool ShardClient::look() {
+bool ShardClient::poll() {
     for (const Received& one : client_.poll()) {
         if (const auto* const ack = std::get_if<amqp::BasicAck>(&one.method)) {
             on_confirm(ack->delivery_tag, ack->multiple, true);

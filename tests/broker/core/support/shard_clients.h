@@ -33,7 +33,7 @@ public:
     void expect_rest(const Bytes& queue, const std::vector<Received>& rest);
     /// Counts deliveries at each node that they pass, also those that never reach a client, and
     /// checks that x-delivery-count does not exceed that number.
-    void count_hand_outs(const TurnOutput& output);
+    void count_deliveries(const TurnOutput& output);
 
 private:
     struct Published {
@@ -53,7 +53,7 @@ private:
     std::map<Copy, std::uint64_t> answered_;
     MessagePool pool_;
     /// The number of deliveries, by body.
-    std::map<Bytes, std::int64_t> hand_outs_;
+    std::map<Bytes, std::int64_t> deliveries_;
 };
 
 /// A client with one channel. It never waits for a reply.
@@ -75,7 +75,7 @@ public:
     void close();
     void drop() { client_.drop(); }
     /// Handles what the client has received. Returns false if the channel has ended.
-    bool look();
+    bool poll();
 
     bool is_closing() const { return closing_; }
     bool has_all_answers() const {

@@ -94,7 +94,7 @@ TEST(QueueArguments, EachEffectIsAnotherChangeOfTheSettings) {
     }
 }
 
-TEST(QueueArguments, AWrongTypeIsRefusedInRabbitMqsWords) {
+TEST(QueueArguments, AWrongTypeIsRejectedWithRabbitMqsText) {
     for (const QueueArgument& row : queue_arguments()) {
         const ValueRule& rule = row.argument.value;
         if (!rule.exists()) continue;
@@ -152,7 +152,7 @@ TEST(QueueArguments, OtherTypesOfQueueRefuseThem) {
     }
 }
 
-TEST(QueueArguments, ARedeclareMustSayTheSame) {
+TEST(QueueArguments, ARedeclareMustBeEquivalent) {
     Topology topology;
     ASSERT_TRUE(topology.apply(PutVhost{"/"}).has_value());
     for (const QueueType type : {QueueType::classic, QueueType::quorum}) {
