@@ -56,8 +56,8 @@ public:
     using Submit = std::function<void(CommandBatch)>;
 
     /// `submit` passes commands to the lane, and must not call back before it returns. The session
-    /// logs in when a channel is opened, and again after a failure. It then takes the lowest slot of
-    /// the lane from `id` on that none of its earlier logins still occupies.
+    /// logs in when a channel is opened, and again after a failure. It then takes the lowest slot
+    /// of the lane from `id` on that none of its earlier logins still occupies.
     CoreSession(Submit submit, LocalLogin login, SessionId id = {});
 
     /// Opens a channel, which keeps `user` alive until close() or on_failed().

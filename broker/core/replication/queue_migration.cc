@@ -52,7 +52,7 @@ bool is_replicated(const Topology& topology, Replicate which, const PutQueue& qu
     return policy && asks_for_copies(policy->second.definition);
 }
 
-QueueMigration move_in(const Topology& topology, Replicate which) {
+QueueMigration plan_migration(const Topology& topology, Replicate which) {
     QueueMigration out;
     if (which == Replicate::none) return out;
     const std::map<NodeId, NodeId> open = open_shards(topology);
@@ -80,7 +80,7 @@ bool comes_too_late(const Topology& topology, const MetadataCommand& command) {
 
 const QueueMigration& MigrationWatch::look(const Topology& topology, Replicate which) {
     const std::pair now{topology.placement_epoch(), which};
-    if (seen_ != now) found_ = move_in(topology, which);
+    if (seen_ != now) found_ = plan_migration(topology, which);
     seen_ = now;
     return found_;
 }

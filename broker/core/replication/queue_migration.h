@@ -25,7 +25,7 @@ struct QueueMigration {
     /// yet.
     std::set<cluster::NodeId> alone;
 };
-QueueMigration move_in(const Topology& topology, Replicate which);
+QueueMigration plan_migration(const Topology& topology, Replicate which);
 
 /// Returns true if the command migrates a queue into a shard that has grown since the proposal. The
 /// shard's other members would never receive the queue's messages.

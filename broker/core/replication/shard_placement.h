@@ -25,7 +25,7 @@ std::map<cluster::NodeId, std::size_t> count_kept(
 ///
 /// Shards that a node in `alone` founded do not grow yet. A node that has left a shard rejoins only
 /// if there is no other candidate, and only in place of a node that leaves the cluster: either
-/// through these commands, or earlier if the shard is in `understaffed`.
+/// through these commands, or earlier if the shard is in `bereaved`.
 std::vector<MetadataCommand> place_shards(
     const std::map<cluster::NodeId, ShardPlace>& shards, const std::vector<cluster::NodeId>& nodes,
     const std::set<cluster::NodeId>& alone = {}, const std::set<cluster::NodeId>& bereaved = {});

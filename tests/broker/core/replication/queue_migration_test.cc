@@ -53,7 +53,7 @@ TEST_F(QueueMigrationTest, TheSettingSelectsTheReplicatedQueues) {
     EXPECT_EQ(covered(queue("q", true)), (std::vector{quorum, policy, durable}));
     EXPECT_EQ(covered(queue("m")), (std::vector{policy, durable}));
     EXPECT_EQ(covered(queue("plain")), std::vector{durable});
-    // A policy of mirrored queues does not apply to quorum queues; they are replicated all the same.
+    // A policy of mirrored queues does not apply to quorum queues; they are replicated anyway.
     EXPECT_EQ(covered(queue("mq", true)), (std::vector{quorum, policy, durable}));
     for (bool PutQueue::*const passing : {&PutQueue::exclusive, &PutQueue::auto_delete}) {
         PutQueue one = queue("m");
@@ -68,32 +68,32 @@ TEST_F(QueueMigrationTest, TheSettingSelectsTheReplicatedQueues) {
 TEST_F(QueueMigrationTest, AQueueThatIsThereIsTakenIntoAShardOfItsNodeAlone) {
     apply(queue("m1"));
     apply(queue("plain"));
-    EXPECT_TRUE(move_in(topology, Replicate::policy).alone.empty());
+    EXPECT_TRUE(plan_migration(topology, Replicate::policy).alone.empty());
     mirror("^m");
     // There is no shard at first, and then only one with other members.
-    EXPECT_EQ(move_in(topology, Replicate::policy).alone, std::set{NodeId{1}});
+    EXPECT_EQ(plan_migration(topology, Replicate::policy).alone, std::set{NodeId{1}});
     found(11, {NodeId{1}, NodeId{2}, NodeId{3}});
-    EXPECT_EQ(move_in(topology, Replicate::policy).alone, std::set{NodeId{1}});
-    EXPECT_TRUE(move_in(topology, Replicate::policy).moves.empty());
+    EXPECT_EQ(plan_migration(topology, Replicate::policy).alone, std::set{NodeId{1}});
+    EXPECT_TRUE(plan_migration(topology, Replicate::policy).moves.empty());
     found(12, {NodeId{1}});
-    const QueueMigration found = move_in(topology, Replicate::policy);
+    const QueueMigration found = plan_migration(topology, Replicate::policy);
     EXPECT_TRUE(found.alone.empty());
     ASSERT_EQ(found.moves.size(), 1u);
     apply(found.moves.front());
     const VirtualHost& vhost = *topology.find_vhost("/");
     EXPECT_EQ(vhost.find_queue("m1")->home, NodeId{12});
     EXPECT_FALSE(vhost.find_queue("plain")->replicated);
-    EXPECT_TRUE(move_in(topology, Replicate::policy).moves.empty());
+    EXPECT_TRUE(plan_migration(topology, Replicate::policy).moves.empty());
 }
 
 TEST_F(QueueMigrationTest, ManyQueuesMoveSomeAtATimeAndTheShardWaits) {
     found(11, {NodeId{1}});
     for (int i = 0; i < 1500; ++i) apply(queue("q" + std::to_string(i)));
-    const QueueMigration first = move_in(topology, Replicate::durable);
+    const QueueMigration first = plan_migration(topology, Replicate::durable);
     EXPECT_EQ(first.moves.size(), 1000u);
     EXPECT_EQ(first.alone, std::set{NodeId{1}});
     for (const MetadataCommand& one : first.moves) apply(one);
-    const QueueMigration second = move_in(topology, Replicate::durable);
+    const QueueMigration second = plan_migration(topology, Replicate::durable);
     EXPECT_EQ(second.moves.size(), 500u);
     EXPECT_TRUE(second.alone.empty());
 }

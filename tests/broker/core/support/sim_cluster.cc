@@ -90,7 +90,7 @@ void SimCluster::look_after_shards() {
     SimBroker& proposer = *nodes_.front().broker;
     const Topology& topology = proposer.core().topology();
     const Replicate wanted = replicate_in_force(topology, options_.core.replicate);
-    QueueMigration old_queues = move_in(topology, wanted);
+    QueueMigration old_queues = plan_migration(topology, wanted);
     ChangeDefinitions change{std::move(old_queues.moves), {}};
     std::ranges::move(
         broker::place_shards(topology.shards(), ids, old_queues.alone),
