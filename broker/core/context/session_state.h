@@ -93,7 +93,7 @@ struct ChannelState {
     Ticket last_ticket;
     /// The empty queue name stands for it.
     Bytes last_queue;
-    /// See Publishing::move_in.
+    /// See Publishing::import_message.
     bool refuses_moves = false;
     RouteCache route_cache;
 
@@ -189,7 +189,7 @@ struct SessionState {
     bool internal = false;
     bool owner = false;
 
-    /// Its publishes go into the queue that their channel declared last: see Publishing::move_in.
+    /// Its publishes go into the queue that their channel declared last: see Publishing::import_message.
     bool moves_in() const { return owner && !internal; }
 
     bool is_throttled(ThrottleReason reason) const {
