@@ -40,7 +40,7 @@ public:
     }
     /// Advances to the next deadline, but by at most `most` milliseconds.
     void advance(std::uint64_t most) {
-        const auto look = messages_->next_look(now_);
+        const auto look = messages_->next_check(now_);
         ASSERT_EQ(look.has_value(), !due_.empty());
         if (look) {
             ASSERT_GT(*look, now_);
