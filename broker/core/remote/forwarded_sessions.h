@@ -19,39 +19,40 @@ public:
     ForwardedSessions(CoreContext& core, Sessions& sessions, DirectReplies& replies)
         : core_(core), sessions_(sessions), replies_(replies) {}
 
-    Result<void> take(RemoteNode& peer, OpenShadow& item);
-    Result<void> take(RemoteNode& peer, OpenChannel& item);
-    Result<void> take(RemoteNode& peer, CloseChannel& item);
-    Result<void> take(RemoteNode& peer, Perform& item);
-    Result<void> take(RemoteNode& peer, Cancel& item);
-    Result<void> take(RemoteNode& peer, Recover& item);
-    Result<void> take(RemoteNode& peer, Settle& item);
-    Result<void> take(RemoteNode& peer, DeliveriesTaken& item);
-    Result<void> take(RemoteNode& peer, CloseSession& item);
-    Result<void> take(RemoteNode& peer, Consume& item);
-    Result<void> take(RemoteNode& peer, Attach& item);
-    Result<void> take(RemoteNode& peer, PeerDirectReply& item);
-    /// What the turn had for guests.
+    Result<void> handle(RemoteNode& peer, OpenShadow& item);
+    Result<void> handle(RemoteNode& peer, OpenChannel& item);
+    Result<void> handle(RemoteNode& peer, CloseChannel& item);
+    Result<void> handle(RemoteNode& peer, Perform& item);
+    Result<void> handle(RemoteNode& peer, Cancel& item);
+    Result<void> handle(RemoteNode& peer, Recover& item);
+    Result<void> handle(RemoteNode& peer, Settle& item);
+    Result<void> handle(RemoteNode& peer, DeliveriesTaken& item);
+    Result<void> handle(RemoteNode& peer, CloseSession& item);
+    Result<void> handle(RemoteNode& peer, Consume& item);
+    Result<void> handle(RemoteNode& peer, Attach& item);
+    Result<void> handle(RemoteNode& peer, PeerDirectReply& item);
+    /// Sends the turn's effects for forwarded sessions to their nodes.
     void tell_guests();
-    /// The guest's node is to ask whoever serves the queue next. False where it is of a version that cannot.
+    /// Tells the client's node to retry at the queue's next leader. Returns false if that node's
+    /// version cannot.
     bool tell_not_served(const ChannelState& channel);
-    /// Its node is gone.
+    /// Ends the forwarded sessions of a node whose stream has ended.
     void end_guests(RemoteNode& peer);
-    /// This node is about to be gone.
+    /// Ends all forwarded sessions, because this node is stopping.
     void end_guests();
 
 private:
-    SessionState* find_guest(const RemoteNode& peer, SessionId theirs);
+    SessionState* find_forwarded(const RemoteNode& peer, SessionId theirs);
     template <class Command>
-    Result<void> take_command(RemoteNode& peer, Command& command);
-    void end_guest(SessionId id);
+    Result<void> handle_command(RemoteNode& peer, Command& command);
+    void end_forwarded(SessionId id);
     template <class Effect>
-    void tell_guest(const Guest& guest, Effect& effect);
+    void send_effect(const Guest& forwarded, Effect& effect);
 
     CoreContext& core_;
     Sessions& sessions_;
     DirectReplies& replies_;
-    /// Whose shadow each session of the guests' lane is.
+    /// The origin of each forwarded session, by its slot in the lane.
     std::vector<Guest> slots_;
     std::vector<std::uint32_t> free_slots_;
     std::uint32_t last_epoch_ = 0;

@@ -9,10 +9,11 @@ using cluster::NodeId;
 
 namespace {
 
-/// What the entry says to be settled.
-std::vector<storage::SeqRun> settled_by(const QueueLogEntry& said) {
-    if (const auto* const settled = std::get_if<storage::SettledEntry>(&said)) return settled->runs;
-    const auto* const floor = std::get_if<storage::FloorEntry>(&said);
+/// Returns the runs that the entry settles.
+std::vector<storage::SeqRun> settled_by(const QueueLogEntry& change) {
+    if (const auto* const settled = std::get_if<storage::SettledEntry>(&change))
+        return settled->runs;
+    const auto* const floor = std::get_if<storage::FloorEntry>(&change);
     if (!floor || floor->floor <= 1) return {};
     return {{1, floor->floor - 1}};
 }
@@ -26,8 +27,8 @@ bool ShardLeftovers::has_left(NodeId shard) const {
 }
 
 void ShardLeftovers::on_timer() {
-    if (core_.now.monotonic < next_look_) return;
-    next_look_ = core_.now.monotonic + kInterval;
+    if (core_.now.monotonic < next_check_) return;
+    next_check_ = core_.now.monotonic + kInterval;
     const auto& shards = core_.topology.shards();
     if (std::ranges::none_of(shards, [this](const auto& one) { return has_left(one.first); }))
         return;
@@ -37,22 +38,23 @@ void ShardLeftovers::on_timer() {
             with_messages.insert(queue.home);
     });
     for (const NodeId shard : with_messages) {
-        // The server would take the question for the start of another copy.
+        // The leader would mistake the request for the start of another copy.
         if (shards_.is_behind(shard)) continue;
-        if (RemoteNode* const server = peers_.reachable(shards.at(shard).server))
-            tell(*server, PeerAsksShard{shard, core_.commits.recorded(shard)});
+        if (RemoteNode* const leader = peers_.reachable(shards.at(shard).server))
+            tell(*leader, PeerAsksShard{shard, core_.commits.recorded(shard)});
     }
 }
 
-Result<void> ShardLeftovers::take(const PeerShardState& state) {
+Result<void> ShardLeftovers::handle(const PeerShardState& state) {
     if (state.said.empty()) return {};
-    const Result<std::vector<QueueLogEntry>> said = QueueLogReader().read_all(state.said);
-    if (said.has_error()) return said.error();
+    const Result<std::vector<QueueLogEntry>> changes = QueueLogReader().read_all(state.said);
+    if (changes.has_error()) return changes.error();
     std::vector<QueueLogEntry> done;
-    for (const QueueLogEntry& one : *said) {
+    for (const QueueLogEntry& one : *changes) {
         const QueueEntry* const queue = core_.topology.find_entry(queue_of(one));
         if (!queue || queue->home != state.shard || !queue->replica) continue;
-        // Later messages are not here. Its record must not pass them: a copy begins where the record ends.
+        // This node lacks later messages. The record must not advance past them, because a copy
+        // begins where the record ends.
         const storage::Seq end = queue->replica->next_seq();
         storage::SettledEntry settled{queue->uid, {}};
         for (const storage::SeqRun& run : settled_by(one)) {

@@ -1,4 +1,4 @@
-// What operators ask of the shards that this node keeps.
+// The operators' requests to the shards that this node is a member of.
 #include "broker/core/replication/shards.h"
 
 namespace lvt::broker {
@@ -9,7 +9,7 @@ bool Shards::shorten_log(NodeId id) {
     const auto found = shards_.find(id);
     if (found == shards_.end()) return false;
     shorten_log(*found->second, trailing_bytes());
-    take(*found->second);
+    handle_output(*found->second);
     return true;
 }
 

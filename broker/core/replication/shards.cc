@@ -14,12 +14,13 @@ using storage::Lsn;
 
 namespace {
 
-/// Entries of a large content are made when the log has fewer that are not agreed on. To make all at once would take as long as followers wait.
+/// The entries of a large message are built only while the log has fewer uncommitted entries than
+/// this. Building them all at once could take as long as the followers' election timeout.
 constexpr std::size_t kPiecesAhead = 8;
-/// Members that saw the leader go stand for election one after the other: else none would have a majority.
+/// Members that saw the leader end stand for election at this interval, to avoid a split vote.
 constexpr Milliseconds kElectionStep{40};
 
-/// A node that takes over has to look through so much of its journal at most, before it finds the messages there.
+/// A new leader has to scan at most this much of its journal before it can read messages from it.
 constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
 
 cluster::GroupId group_of(NodeId shard) { return cluster::GroupId{shard.value()}; }
@@ -54,14 +55,14 @@ void Shards::on_definitions() {
     for (const auto& [id, shard] : shards_) {
         // The topology may know more members than before.
         shard->noted.reset();
-        // Who is alone has no heartbeat that would look at it.
+        // A single member has no heartbeat that would trigger this check.
         if (shard->group.state() == GroupState::leader) change_members(*shard);
-        serve(*shard);
+        advance(*shard);
     }
 }
 
 void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log) {
-    // Of one that it has left, it goes on keeping what it has: it may come back.
+    // A node keeps the log of a shard that it has left, because it may rejoin.
     if (!place.find(core_.node.id) || (!log && !place.has(core_.node.id))) return;
     if (!log && place.find(core_.node.id)->founder) {
         std::vector<cluster::Member> founders;
@@ -69,7 +70,7 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
             if (member.founder) founders.push_back({member.id, cluster::Role::voter});
         log = cluster::LogStore::bootstrapped(cluster::Configuration(std::move(founders)));
     }
-    // Who comes later is told everything.
+    // A member that joins later starts with an empty log, and receives everything from the leader.
     if (!log) log.emplace();
     cluster::RaftGroup::Options options;
     options.group = group_of(id);
@@ -107,7 +108,7 @@ void Shards::add_pieces(NodeId id, std::uint64_t written, UnsubmittedEntries::Wr
 }
 
 std::uint64_t Shards::new_body_id() {
-    // Above all that a node makes of the numbers of its own commits.
+    // The top bit keeps the id above those that a node derives from its own commit numbers.
     return core_.random.next() | std::uint64_t{1} << 63;
 }
 
@@ -116,13 +117,13 @@ void Shards::end_entry(Shard& shard, std::uint64_t written) {
 }
 
 void Shards::submit() {
-    // Half of what waits may be settled soon.
+    // The newer half of the waiting entries stays, because their messages may be settled soon.
     for (const auto& [id, shard] : shards_) {
-        const auto oldest = shard->agreed.oldest();
+        const auto oldest = shard->unwritten.oldest();
         if (oldest && core_.now.monotonic - *oldest >= core_.options.state_interval)
-            write_agreed(*shard, core_.now.monotonic - core_.options.state_interval / 2);
+            write_committed(*shard, core_.now.monotonic - core_.options.state_interval / 2);
     }
-    if (served_ == 0) return;
+    if (led_count_ == 0) return;
     core_.commits.take_replicated(core_.topology, *this);
     for (const auto& [id, shard] : shards_) {
         end_entry(*shard, core_.commits.messages_added());
@@ -145,7 +146,7 @@ void Shards::submit(Shard& shard, std::size_t pieces_ahead) {
         awaited->index = LogIndex{before + count};
     }
     if (!shard.measured) shard.measured.emplace(shard.group.log().last(), core_.now.monotonic);
-    take(shard);
+    handle_output(shard);
 }
 
 void Shards::on_built(Lsn last) {
@@ -155,11 +156,11 @@ void Shards::on_built(Lsn last) {
     };
     note(unstored_);
     note(awaited_);
-    for (const auto& [id, shard] : shards_) await_agreed(*shard);
+    for (const auto& [id, shard] : shards_) schedule_commit(*shard);
 }
 
-void Shards::await_agreed(const Shard& shard) {
-    if (const auto oldest = shard.agreed.oldest())
+void Shards::schedule_commit(const Shard& shard) {
+    if (const auto oldest = shard.unwritten.oldest())
         core_.commits.make_at(*oldest + core_.options.state_interval);
 }
 
@@ -169,11 +170,11 @@ void Shards::on_durable(Lsn lsn) {
         const Unstored stored = unstored_.front();
         unstored_.pop_front();
         stored.shard->group.persisted(now_ms(*stored.shard), stored.ticket);
-        // Who is alone has no heartbeat that would tell of the last one's leaving.
+        // A single member has no heartbeat that would report the last other member's removal.
         if (stored.shard->group.state() == GroupState::leader &&
             stored.shard->group.configuration().members().size() == 1)
             change_members(*stored.shard);
-        serve(*stored.shard);
+        advance(*stored.shard);
     }
 }
 
@@ -195,14 +196,14 @@ void Shards::receive(cluster::Message message) {
     if (const auto* const install = std::get_if<cluster::InstallSnapshot>(&message.body))
         save_log(*found->second, install->snapshot);
     found->second->group.receive(now_ms(*found->second), std::move(message));
-    serve(*found->second);
+    advance(*found->second);
 }
 
 void Shards::on_timer() {
     for (const auto& [id, shard] : shards_) {
         if (is_out(id)) continue;
-        if (shard->hands_out_from && *shard->hands_out_from <= core_.now.monotonic) {
-            shard->hands_out_from.reset();
+        if (shard->delivers_from && *shard->delivers_from <= core_.now.monotonic) {
+            shard->delivers_from.reset();
             note_lease(*shard);
         }
         if (shard->elects_at && *shard->elects_at <= core_.now.monotonic) {
@@ -214,7 +215,7 @@ void Shards::on_timer() {
         if (next_tick_ms(*shard) > now_ms(*shard)) continue;
         shard->group.tick(now_ms(*shard));
         if (shard->group.state() == GroupState::leader) change_members(*shard);
-        serve(*shard);
+        advance(*shard);
     }
 }
 
@@ -224,7 +225,7 @@ std::optional<Milliseconds> Shards::next_deadline() const {
     for (const auto& [id, shard] : shards_) {
         if (is_out(id)) continue;
         if (shard->elects_at) take_in(*shard->elects_at);
-        if (shard->hands_out_from) take_in(*shard->hands_out_from);
+        if (shard->delivers_from) take_in(*shard->delivers_from);
         const Milliseconds deadline = monotonic_of(*shard, next_tick_ms(*shard));
         if (deadline != Milliseconds::max()) take_in(deadline);
     }
@@ -243,15 +244,15 @@ void Shards::on_node_gone(NodeId node) {
     }
 }
 
-void Shards::serve(Shard& shard) {
-    take(shard);
+void Shards::advance(Shard& shard) {
+    handle_output(shard);
     apply(shard);
-    look_at_role(shard);
-    if (shard.serves) submit(shard, kPiecesAhead);
+    update_role(shard);
+    if (shard.leads_term) submit(shard, kPiecesAhead);
     note_lease(shard);
 }
 
-void Shards::take(Shard& shard) {
+void Shards::handle_output(Shard& shard) {
     cluster::GroupOutput out = shard.group.take();
     log_rolled_back(core_.log, shard.id, out);
     for (const NodeId node : out.rolled_back) core_.findings.rolled_back.push_back(node);
@@ -265,8 +266,9 @@ void Shards::take(Shard& shard) {
         core_.commits.hurry();
         unstored_.push_back({Lsn{}, &shard, out.ticket});
     }
-    // A newcomer that has a snapshot, and lacks its messages, would be given a vote. It would hear of that in the log alone, which it does not take
-    // before it has copied them; and without its word nobody could serve it a copy.
+    // A new member that has a snapshot but not its messages must not report its progress, or it
+    // would become a voter. It would learn that only from the log, which it rejects until it has
+    // copied the messages. Without its vote, no leader could be elected to copy from.
     const bool is_silent = shard.is_behind() && shard.is_standby(core_.node.id);
     for (cluster::Outgoing& message : out.messages)
         if (!is_silent || !cluster::tells_what_is_stored(message.bytes))
@@ -295,7 +297,7 @@ void Shards::note_marks(Shard& shard) {
 
 bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark, std::uint64_t position) {
     const auto found = shards_.find(id);
-    if (found == shards_.end() || !found->second->serves) return true;
+    if (found == shards_.end() || !found->second->leads_term) return true;
     return found->second->taken.take(from.id, {from.starts, mark}, position);
 }
 
@@ -306,29 +308,29 @@ void Shards::apply(Shard& shard) {
     while (shard.seen < shard.committed) {
         const LogIndex index = next(shard.seen);
         const std::uint64_t pieces = reader_.pieces();
-        std::vector<QueueLogEntry> said;
+        std::vector<QueueLogEntry> changes;
         if (log.at(index).type == cluster::EntryType::command) {
             const ShardEntry entry(log.at(index).data);
             // A queue that is not known yet would lose its messages here.
             if (entry.index > core_.topology.applied().index) break;
             auto read = reader_.read_all(entry.payload);
             ASSERT(read.has_value());
-            said = std::move(*read);
-            for (const QueueLogEntry& one : said) note_agreed(one);
+            changes = std::move(*read);
+            for (const QueueLogEntry& one : changes) note_committed(one);
         }
         shard.seen = index;
         const bool has_pieces = reader_.pieces() != pieces;
-        shard.agreed.add(
-            index, log.at(index).term, std::move(said), has_pieces, core_.now.monotonic);
+        shard.unwritten.add(
+            index, log.at(index).term, std::move(changes), has_pieces, core_.now.monotonic);
     }
     if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
-    await_agreed(shard);
+    schedule_commit(shard);
     if (!shard.group.wants_snapshot()) return;
-    // What has come last may be settled soon: it waits for that in the log.
+    // The newest entries stay in the log, because their messages may be settled soon.
     const Milliseconds now = core_.now.monotonic;
-    write_agreed(shard, now - (now - shard.agreed.oldest().value_or(now)) / 2);
+    write_committed(shard, now - (now - shard.unwritten.oldest().value_or(now)) / 2);
     cut_log(shard, trailing_bytes());
-    take(shard);
+    handle_output(shard);
 }
 
 void Shards::note_voters(Shard& shard) {
@@ -340,25 +342,25 @@ void Shards::note_voters(Shard& shard) {
     core_.topology.note_voters(shard.id, voters);
 }
 
-void Shards::write_agreed(Shard& shard, Milliseconds came_until) {
+void Shards::write_committed(Shard& shard, Milliseconds added_until) {
     const cluster::LogStore& log = shard.group.log();
     const auto payload_of = [&](LogIndex index) { return ShardEntry(log.at(index).data).payload; };
-    const LogIndex last = shard.agreed.write(came_until, payload_of, core_.commits);
+    const LogIndex last = shard.unwritten.write(added_until, payload_of, core_.commits);
     if (last != LogIndex{}) note_applied(shard, last);
 }
 
 void Shards::hurry_records(NodeId id) {
     if (const auto found = shards_.find(id); found != shards_.end())
-        write_all_agreed(*found->second);
+        write_all_committed(*found->second);
     core_.commits.request();
 }
 
 void Shards::shorten_log(Shard& shard, std::size_t trailing_bytes) {
-    write_all_agreed(shard);
+    write_all_committed(shard);
     cut_log(shard, trailing_bytes);
 }
 
-/// What this node's commits have need not stand in the log.
+/// Drops the entries that are in this node's commits from the log.
 void Shards::cut_log(Shard& shard, std::size_t trailing_bytes) {
     // After a copy this node may have more than its log.
     const LogIndex index = std::min(shard.applied, shard.group.applied());
@@ -368,8 +370,8 @@ void Shards::cut_log(Shard& shard, std::size_t trailing_bytes) {
     shard.group.take_snapshot(now_ms(shard), index, std::move(marks), trailing_bytes);
 }
 
-void Shards::note_agreed(const QueueLogEntry& said) {
-    const auto* const messages = std::get_if<MessagesEntry>(&said);
+void Shards::note_committed(const QueueLogEntry& change) {
+    const auto* const messages = std::get_if<MessagesEntry>(&change);
     Queue* const queue = messages ? core_.topology.find_queue(messages->queue) : nullptr;
     if (!queue) return;
     queue->agreed_end = std::max(queue->agreed_end, messages->run.end());
@@ -389,63 +391,63 @@ bool Shards::is_behind(NodeId id) const {
 
 void Shards::on_copied(NodeId id, std::uint64_t index) {
     Shard& shard = *shards_.at(id);
-    shard.agreed.clear();
+    shard.unwritten.clear();
     shard.seen = LogIndex{index};
     note_applied(shard, LogIndex{index});
-    serve(shard);
+    advance(shard);
 }
 
-void Shards::look_at_role(Shard& shard) {
+void Shards::update_role(Shard& shard) {
     const bool leads = shard.group.state() == GroupState::leader && !is_out(shard.id);
     const cluster::Term term = shard.group.term();
-    if (shard.serves && (!leads || *shard.serves != term)) lose(shard);
-    if (!leads) shard.opens.reset();
-    if (!leads || shard.serves || shard.opens == term) return;
+    if (shard.leads_term && (!leads || *shard.leads_term != term)) lose(shard);
+    if (!leads) shard.opening_term.reset();
+    if (!leads || shard.leads_term || shard.opening_term == term) return;
     if (core_.now.monotonic < shard.hands_over_until || shard.group.can_submit().has_error())
         return;
-    // Not before its own first word is agreed on, and with it all that came before. Nor while there is something left to agree on, which it said
-    // when it served them before.
+    // The shard opens only when an entry of this term is committed, and with it all earlier ones.
+    // No entry from an earlier leadership of this node may be uncommitted either.
     const LogIndex last = shard.group.commit_index();
     if (shard.group.log().last() != last) return;
     if (shard.group.log().term_of(last) != term || shard.group.wants_barrier()) {
-        // Who is alone needs not say one.
+        // A single member would not append such an entry by itself.
         (void)shard.group.submit_barrier(now_ms(shard));
-        return take(shard);
+        return handle_output(shard);
     }
     if (shard.seen != last) return;
-    write_all_agreed(shard);
-    shard.opens = term;
+    write_all_committed(shard);
+    shard.opening_term = term;
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::ShardOpened{shard.id, term}});
 }
 
 void Shards::open(NodeId id, cluster::Term term) {
     Shard& shard = *shards_.at(id);
-    if (shard.opens != term || shard.group.term() != term) return;
-    shard.opens.reset();
-    shard.serves = term;
+    if (shard.opening_term != term || shard.group.term() != term) return;
+    shard.opening_term.reset();
+    shard.leads_term = term;
     shard.taken = TakenPublishes(shard.marks);
-    ++served_;
-    // Nobody has led before where the log has its founding and one barrier alone.
+    ++led_count_;
+    // There was no earlier leader if the log has only its first configuration and one barrier.
     if (shard.group.log().last() > LogIndex{2} && shard.group.configuration().voters() > 1)
-        shard.hands_out_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
+        shard.delivers_from = monotonic_of(shard, shard.group.leads_alone_from_ms());
     listener_.on_shard_gained(id, term);
     note_lease(shard);
 }
 
 void Shards::note_lease(const Shard& shard) {
-    if (!shard.serves) return;
-    const bool waits = shard.hands_out_from > core_.now.monotonic;
+    if (!shard.leads_term) return;
+    const bool waits = shard.delivers_from > core_.now.monotonic;
     const Milliseconds until = monotonic_of(shard, waits ? 0 : shard.group.leads_surely_until_ms());
     if (core_.topology.note_surely_served(shard.id, until, core_.now.monotonic))
         listener_.on_shard_sure(shard.id);
 }
 
 void Shards::lose(Shard& shard) {
-    shard.serves.reset();
+    shard.leads_term.reset();
     shard.measured.reset();
     shard.unsubmitted = {};
-    --served_;
+    --led_count_;
     listener_.on_shard_lost(shard.id);
     std::erase_if(awaited_, [&](const Awaited& one) { return one.shard == &shard; });
 }
@@ -457,7 +459,7 @@ bool Shards::may_grow(Shard& shard) {
     if (shard.group.configuration().members().size() > 1 || log.first() > LogIndex{1}) return true;
     shorten_log(shard, 0);
     if (log.first() > LogIndex{1}) return true;
-    // There has to be something behind the last snapshot.
+    // A new snapshot needs an entry after the previous one.
     (void)shard.group.submit_barrier(now_ms(shard));
     return false;
 }
@@ -479,7 +481,7 @@ void Shards::checkpoint() {
     for (const auto& [id, shard] : shards_) {
         shorten_log(*shard, trailing_bytes());
         shard->group.checkpoint();
-        take(*shard);
+        handle_output(*shard);
     }
 }
 

@@ -1,4 +1,5 @@
-// Replicate::policy: queues that a policy's ha-mode wants copies of are replicated, also those that are there when the policy comes.
+// Tests Replicate::policy, which replicates the queues for which a policy's ha-mode asks for
+// mirrors. This includes queues that are older than the policy.
 #include "broker/core/topology/replicate_parameter.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
@@ -56,7 +57,7 @@ TEST_P(ReplicatePolicyTest, NewQueuesThatItMatchesAreReplicated) {
     }
 }
 
-TEST_P(ReplicatePolicyTest, AQueueWhosePolicyComesLaterMovesInUnderItsClients) {
+TEST_P(ReplicatePolicyTest, ALaterPolicyMigratesAQueueThatIsInUse) {
     know_policy(true);
     change(replicate_parameter(Replicate::policy));
     SimClient& home = nodes.client(0);
@@ -89,7 +90,7 @@ TEST_P(ReplicatePolicyTest, AQueueWhosePolicyComesLaterMovesInUnderItsClients) {
         EXPECT_FALSE(entry(node, "plain").replicated);
         EXPECT_EQ(nodes.node(node).core().topology().shards().size(), shards + 1);
     }
-    // The policy goes, and the queue stays where it is.
+    // The queue stays replicated when the policy is deleted.
     change(DeletePolicy{"/", "mirrors", false});
     nodes.look_after_shards();
     EXPECT_TRUE(entry(0, "q").replicated);
@@ -101,7 +102,7 @@ TEST_P(ReplicatePolicyTest, AQueueWhosePolicyComesLaterMovesInUnderItsClients) {
     EXPECT_EQ(bodies(deliveries(there)), numbers(0, 160));
 }
 
-TEST_P(ReplicatePolicyTest, NoQueueMovesIntoAShardThatHasGrown) {
+TEST_P(ReplicatePolicyTest, NoQueueMigratesIntoAShardThatHasGrown) {
     SimClient& home = nodes.client(0);
     home.declare_queue(1, "q");
     publish_numbers(home, "q", 0, 10);
@@ -113,7 +114,7 @@ TEST_P(ReplicatePolicyTest, NoQueueMovesIntoAShardThatHasGrown) {
     EXPECT_EQ(home.get(1, "q")->body, "0");
 }
 
-TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
+TEST_P(ReplicatePolicyTest, TheValueIsRejectedWhileANodeDoesNotSupportIt) {
     know_policy(false);
     const auto agreed = [&] { return agreed_replicate(nodes.node(2).core().topology()); };
     const auto before = agreed();
@@ -122,7 +123,7 @@ TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
     const AdminReply refused = nodes.node(1).administer(std::move(early));
     EXPECT_EQ(refused.outcome, AdminOutcome::invalid);
     EXPECT_NE(refused.text.find("does not know this value"), Bytes::npos);
-    // An import is done without it.
+    // An import skips the parameter, and applies the rest.
     ChangeDefinitions import;
     import.is_import = true;
     import.commands.emplace_back(replicate_parameter(Replicate::policy));
@@ -137,8 +138,8 @@ TEST_P(ReplicatePolicyTest, TheWordIsRefusedWhileANodeDoesNotKnowIt) {
     EXPECT_EQ(agreed(), Replicate::policy);
 }
 
-/// A node of an earlier version would refuse the seed from there on.
-TEST_P(ReplicatePolicyTest, TheSeedSaysItOnlyWhereAllKnowIt) {
+/// A node of an earlier version would reject the seed from this parameter on.
+TEST_P(ReplicatePolicyTest, TheSeedSetsTheValueOnlyIfAllSupportIt) {
     EXPECT_EQ(agreed_replicate(nodes.node(0).core().topology()), std::nullopt);
     EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/"));
 }
