@@ -11,7 +11,7 @@ using amqp::ReplyCode;
 
 namespace {
 
-/// The flags of a content header without any.
+/// The property flags of a content header without properties.
 constexpr ByteView kNoProperties("\0\0", 2);
 constexpr std::size_t kFewQueues = 16;
 
@@ -97,7 +97,8 @@ void CoreState::perform(ChannelState& channel, Perform& command) {
     const auto visit = [&]<class M>(const M& method) {
         Done done;
         if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
-            // A publish that its lane refuses, as what it would be answered with. What publishing_.route() looks at comes first.
+            // The lane has rejected a publish, and passes the error as a basic.return. The errors
+            // of publishing_.route() take precedence.
             const MessageParts parts{method.exchange, method.routing_key, kNoProperties};
             if (!publishing_.route(channel, *MessageBuilder::build(core_.pool, parts, {}))) return;
             done = AmqpError{
@@ -143,7 +144,7 @@ void CoreState::on_due(Waiter& waiter) {
         if (!queue) return;
         core_.list_to_run(*queue);
         if (!queue->entry.replicated || queue->record.delivering()) return;
-        // It was agreed on.
+        // The shard has committed the entry, but the queue's record does not have it yet.
         shards_.hurry_records(queue->entry.home);
         core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue->uid}});
     } else if (auto* const gone = std::get_if<Waiter::ConsumerGone>(&waiter.action)) {
@@ -162,7 +163,7 @@ void CoreState::on_due(Waiter& waiter) {
     } else if (const auto* const shard = std::get_if<Waiter::ShardOpened>(&waiter.action)) {
         shards_.open(shard->shard, shard->term);
     } else if (const auto* const receipt = std::get_if<Waiter::Receipt>(&waiter.action)) {
-        ack_barriers_.give(*receipt);
+        ack_barriers_.reply(*receipt);
     } else if (std::holds_alternative<Waiter::PublishedHere>(waiter.action)) {
         retries_.on_committed(waiter.ticket);
     } else if (std::holds_alternative<Waiter::MovedHere>(waiter.action)) {
@@ -175,16 +176,16 @@ void CoreState::on_due(Waiter& waiter) {
 
 Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
     const auto visit = [&]<class Item>(Item& one) -> Result<void> {
-        if constexpr (requires { forwarded_sessions_.take(peer, one); }) {
-            return forwarded_sessions_.take(peer, one);
-        } else if constexpr (requires { answers_.take(peer, one); }) {
-            return answers_.take(peer, one);
-        } else if constexpr (requires { confirms_.take(peer, one); }) {
-            return confirms_.take(peer, one);
-        } else if constexpr (requires { replication_.take(peer, one); }) {
-            return replication_.take(peer, one);
-        } else if constexpr (requires { forwarded_publishes_.take(peer, one); }) {
-            forwarded_publishes_.take(peer, one);
+        if constexpr (requires { forwarded_sessions_.handle(peer, one); }) {
+            return forwarded_sessions_.handle(peer, one);
+        } else if constexpr (requires { answers_.handle(peer, one); }) {
+            return answers_.handle(peer, one);
+        } else if constexpr (requires { confirms_.handle(peer, one); }) {
+            return confirms_.handle(peer, one);
+        } else if constexpr (requires { replication_.handle(peer, one); }) {
+            return replication_.handle(peer, one);
+        } else if constexpr (requires { forwarded_publishes_.handle(peer, one); }) {
+            forwarded_publishes_.handle(peer, one);
         } else if constexpr (std::is_same_v<Item, PeerRelay>) {
             core_.output.relayed.push_back({peer.id, Relayed::Kind::message, std::move(one.bytes)});
         } else if constexpr (std::is_same_v<Item, PeerAlarm>) {

@@ -38,21 +38,21 @@ MoveJob::MoveJob(
     positions.erase(std::unique(positions.begin(), positions.end()), positions.end());
 }
 
-bool MoveJob::go_on(Queue& queue) {
+bool MoveJob::step(Queue& queue) {
     work_.begin_turn();
-    return request_.positions.empty() ? go_on_in_order(queue) : go_on_by_position(queue);
+    return request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
 }
 
-bool MoveJob::go_on_in_order(Queue& queue) {
+bool MoveJob::step_in_order(Queue& queue) {
     const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
     while (moved_ < request_.count) {
         if (work_.is_over()) return false;
         const QueuedMessage* const next = queue.order.find_from(at_);
         if (absent && absent->from < std::min(end_, next ? next->seq : end_))
-            return bring(queue, *absent), false;
+            return load(queue, *absent), false;
         if (!next || next->seq >= end_) return true;
         if (left_ > 0 && request_.to == MoveMessages::To::queue) {
-            // None of the others would go either.
+            // The remaining messages have the same target, and would be left too.
             left_ = std::min(request_.count - moved_, queue.order.ready());
             return true;
         }
@@ -62,9 +62,9 @@ bool MoveJob::go_on_in_order(Queue& queue) {
     return true;
 }
 
-void MoveJob::bring(Queue& queue, const AbsentPart& part) {
+void MoveJob::load(Queue& queue, const AbsentPart& part) {
     if (!part.page) return paging_.request_page_in(queue, true);
-    // Pages come back in their order alone: one with messages that were left may stand in front.
+    // Pages load only in order, and one with messages that were left may come first.
     const QueuePage* first = part.page;
     queue.order.for_each_page([&](const QueuePage& page) {
         if (page.from < first->from) first = &page;
@@ -72,7 +72,7 @@ void MoveJob::bring(Queue& queue, const AbsentPart& part) {
     paging_.load_page(queue, first->id);
 }
 
-bool MoveJob::go_on_by_position(Queue& queue) {
+bool MoveJob::step_by_position(Queue& queue) {
     if (look_) {
         const std::shared_ptr<const PagedLook> look = std::move(look_);
         const Seq wanted = request_.positions[next_position_++];
@@ -99,13 +99,13 @@ bool MoveJob::go_on_by_position(Queue& queue) {
             look_ = paging_.look(queue, seq, 1);
             return false;
         }
-        if (bring_chosen(queue, seq)) return false;
+        if (load_chosen(queue, seq)) return false;
         leave(kGone);
     }
     return true;
 }
 
-bool MoveJob::bring_chosen(Queue& queue, Seq seq) {
+bool MoveJob::load_chosen(Queue& queue, Seq seq) {
     std::optional<QueuePage> found;
     queue.order.for_each_page([&](const QueuePage& page) {
         if (page.from <= seq && seq < page.to && !searched_.contains(page.id)) found = page;
@@ -120,7 +120,7 @@ bool MoveJob::bring_chosen(Queue& queue, Seq seq) {
 
 template <class Take>
 void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
-    // Other queues may have their turn before it is taken out, and its place may change.
+    // Other queues may run before the message is removed, which can invalidate `entry`.
     const MessagePtr message = entry.message;
     work_.add_message(message->properties().size(), message->body().size(), 1);
     QueueEntry* to = nullptr;

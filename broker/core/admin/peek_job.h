@@ -1,4 +1,5 @@
-// PeekJob: looks through the messages of a queue, wherever they are. None is taken out, and none is marked.
+// PeekJob: browses the messages of a queue, in memory and on disk. It neither removes them nor
+// marks them as redelivered.
 #pragma once
 
 #include "broker/core/admin/queue_jobs.h"
@@ -11,19 +12,19 @@ public:
     PeekJob(AdminId id, storage::QueueUid queue, Paging& paging, PeekMessages request)
         : QueueJob(id, queue), paging_(paging), request_(std::move(request)), at_(request_.from) {}
 
-    bool go_on(Queue& queue) override;
+    bool step(Queue& queue) override;
     AdminReply reply() override;
 
 private:
     bool is_full() const;
     bool is_wanted(const Message& message) const;
-    void look_at(const QueuedMessage& entry);
-    void take_look(const Queue& queue);
+    void examine(const QueuedMessage& entry);
+    void examine_read(const Queue& queue);
 
     Paging& paging_;
     const PeekMessages request_;
     MessagePreviews seen_;
-    /// All in front of it has been looked at.
+    /// All messages before this seq have been examined.
     storage::Seq at_;
     std::uint64_t bytes_ = 0;
     std::size_t reads_ = 0;

@@ -57,53 +57,54 @@ public:
           transactions_(transactions),
           basic_(basic) {}
 
-    /// There are new shards, or a member may be behind.
-    void look();
-    /// For listings: who can be reached.
+    /// Applies announced leaders, and starts catch-ups. It is called when shards may have changed.
+    void apply_leaders();
+    /// Records which members are reachable, for listings.
     void note_members();
-    Result<void> take(RemoteNode& peer, const PeerLeads& item);
-    void take(const RemoteNode& peer, const PeerAttached& item);
+    Result<void> handle(RemoteNode& peer, const PeerLeads& item);
+    void handle(const RemoteNode& peer, const PeerAttached& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
-    /// A stream to it begins.
+    /// Announces the shards that this node leads to a node whose stream has begun.
     void tell(RemoteNode& peer);
-    /// It has ended.
+    /// Handles the end of the stream to a node.
     void lose(const RemoteNode& peer);
 
     void on_shard_gained(cluster::NodeId shard, cluster::Term term) override;
     void on_shard_lost(cluster::NodeId shard) override;
     void on_handover() override { transactions_.finish_at_once(); }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) override;
-    void on_shard_sure(cluster::NodeId shard) override { let_run(shard); }
+    void on_shard_sure(cluster::NodeId shard) override { resume_queues(shard); }
     void on_member_left(cluster::NodeId shard, cluster::NodeId node) override;
 
 private:
-    struct Server {
-        /// In which it leads the shard's group.
+    struct Leader {
+        /// The term in which the node leads the shard's group.
         cluster::Term term;
-        /// 0: none is known.
+        /// This is 0 if no leader is known.
         cluster::NodeId node;
     };
 
-    /// Of a shard that has come to this node.
+    /// The state of a shard that this node has just begun to lead.
     struct Attaching {
         cluster::Term term;
-        /// Nodes that have not told all that their clients have in hand.
+        /// The nodes that have not yet reported all unacknowledged messages of their clients.
         std::set<cluster::NodeId> awaited;
         Milliseconds until{0};
     };
 
-    void set_server(cluster::NodeId shard, cluster::NodeId node);
+    void change_leader(cluster::NodeId shard, cluster::NodeId node);
     void await_consumers(cluster::NodeId shard, cluster::Term term);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
-    /// Its queues hand out what they have.
-    void let_run(cluster::NodeId shard);
-    /// Null: this node, or nobody.
+    /// Resumes the deliveries of the shard's queues.
+    void resume_queues(cluster::NodeId shard);
+    /// Returns null if this node is the leader, or if there is none.
     RemoteNode* leader_of(cluster::NodeId shard) const;
     void begin_copies();
-    /// What waits for an answer that there may never be is refused.
+    /// Fails the requests that wait for a commit which may never complete.
     void refuse_waiting();
-    /// Nobody will come back to the shard's queues with what clients have in hand.
+    /// Detaches the clients' unacknowledged messages from the shard's local queues, which are about
+    /// to be removed.
     void disown(cluster::NodeId shard);
 
     CoreContext& core_;
@@ -123,7 +124,7 @@ private:
     Definitions& definitions_;
     Transactions& transactions_;
     BasicMethods& basic_;
-    std::map<cluster::NodeId, Server> servers_;
+    std::map<cluster::NodeId, Leader> leaders_;
     std::map<cluster::NodeId, Attaching> attaching_;
 };
 

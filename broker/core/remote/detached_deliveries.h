@@ -34,7 +34,7 @@ public:
           peers_(peers),
           late_acks_(late_acks) {}
 
-    // At the client's node.
+    // These functions run at the client's node.
 
     /// Asks the shard's new leader to hold the detached deliveries of all clients of this node.
     void announce(cluster::NodeId shard);
@@ -45,10 +45,10 @@ public:
     /// Does nothing if the shard has no leader, or if the leader's version lacks the item.
     void send(const PeerDetached& item);
 
-    // At the leader.
+    // These functions run at the leader.
 
     /// `node` is the client's node, which may be this one.
-    void take(cluster::NodeId node, const PeerDetached& item);
+    void handle(cluster::NodeId node, const PeerDetached& item);
     /// Requeues all that is held for clients of a node whose stream has ended.
     void release_all(cluster::NodeId node);
     void on_shard_lost(cluster::NodeId shard);

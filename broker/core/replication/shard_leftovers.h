@@ -13,23 +13,23 @@ class ShardLeftovers {
 public:
     static constexpr Milliseconds kInterval{10'000};
 
-    /// All must outlive it.
+    /// All arguments must outlive this object.
     ShardLeftovers(CoreContext& core, Peers& peers, const Shards& shards)
         : core_(core), peers_(peers), shards_(shards) {}
 
     bool has_left(cluster::NodeId shard) const;
     void on_timer();
     std::optional<Milliseconds> next_deadline() const {
-        return core_.topology.shards().empty() ? std::nullopt : std::optional(next_look_);
+        return core_.topology.shards().empty() ? std::nullopt : std::optional(next_check_);
     }
-    /// Of a shard that this node has left. `corrupt` where the state makes no sense.
-    Result<void> take(const PeerShardState& state);
+    /// Requires that this node has left the shard. Returns `corrupt` if the state is invalid.
+    Result<void> handle(const PeerShardState& state);
 
 private:
     CoreContext& core_;
     Peers& peers_;
     const Shards& shards_;
-    Milliseconds next_look_{0};
+    Milliseconds next_check_{0};
 };
 
 }  // namespace lvt::broker

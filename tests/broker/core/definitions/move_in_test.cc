@@ -1,4 +1,4 @@
-// What `leveret ctl drain` publishes through the control socket.
+// Tests the messages that `leveret ctl drain` publishes through the control socket.
 #include "protocol/amqp/properties.h"
 #include "tests/broker/core/support/sim_broker.h"
 
@@ -7,7 +7,7 @@
 namespace lvt::broker {
 namespace {
 
-class MoveInTest : public testing::Test {
+class DrainImportTest : public testing::Test {
 protected:
     void declare(ByteView queue, std::int32_t max_length = 0) {
         amqp::QueueDeclare declare;
@@ -37,7 +37,7 @@ protected:
     SimClient& client = opened(broker.connect());
 };
 
-TEST_F(MoveInTest, PutsAMessageAsItIsIntoTheQueueThatWasDeclared) {
+TEST_F(DrainImportTest, PutsAMessageAsItIsIntoTheQueueThatWasDeclared) {
     declare("tasks");
     declare("copies");
     SimClient& c = mover("tasks");
@@ -64,7 +64,7 @@ TEST_F(MoveInTest, PutsAMessageAsItIsIntoTheQueueThatWasDeclared) {
     EXPECT_EQ(got->body, "body");
 }
 
-TEST_F(MoveInTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
+TEST_F(DrainImportTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
     declare("tasks", 2);
     SimClient& c = mover("tasks");
     for (const char* const body : {"1", "2", "3"}) c.publish(1, "", "tasks", body);
@@ -75,14 +75,14 @@ TEST_F(MoveInTest, AFullQueueDropsNothingAndRefusesAllThatFollows) {
     }
     EXPECT_EQ(refused, std::vector<std::uint64_t>{3});
     EXPECT_EQ(client.get(1, "tasks")->body, "1");
-    // There is room again, but the third one has to come first.
+    // The queue has space again, but the third message must not be overtaken.
     c.publish(1, "", "tasks", "4");
     EXPECT_EQ(c.expect<amqp::BasicNack>().delivery_tag, 4u);
     EXPECT_EQ(client.get(1, "tasks")->body, "2");
     EXPECT_FALSE(client.get(1, "tasks"));
 }
 
-TEST_F(MoveInTest, FailsTheChannelWhenTheQueueIsGone) {
+TEST_F(DrainImportTest, FailsTheChannelWhenTheQueueIsGone) {
     declare("tasks");
     SimClient& c = mover("tasks");
     amqp::QueueDelete remove;

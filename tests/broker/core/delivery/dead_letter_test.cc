@@ -1,4 +1,4 @@
-// Where messages go that their queue gives up: round in circles or not, and many at once. Every case inline and with three lanes.
+// Tests dead-lettering, including cycles and large batches, inline and with three lanes.
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/properties.h"
 #include "tests/broker/core/support/sim_broker.h"
@@ -69,7 +69,7 @@ TEST_P(DeadLettersTest, ReachADelayedExchangeThatIsNamedLikeTheirQueue) {
     EXPECT_EQ(drain(c, "late"), Bodies{"m"});
 }
 
-/// Two delay queues, one after the other, and a client that publishes what it got once more, with all of its headers.
+/// A message passes two delay queues in a row, and the client republishes it with all its headers.
 TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
     SimClient& c = client();
     declare(c, "long", dead_letters("", "short").add_int("x-message-ttl", 100));
@@ -105,7 +105,7 @@ TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
     }
 }
 
-TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo) {
+TEST_P(DeadLettersTest, ACycleWithoutARejectEndsEvenWithOldDeaths) {
     SimClient& c = client();
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 100));
     declare(c, "b", dead_letters("", "a").add_int("x-message-ttl", 100));
@@ -126,8 +126,8 @@ TEST_P(DeadLettersTest, ACircleThatNobodyRejectedEndsForAMessageWithOldDeathsToo
     EXPECT_EQ(ready("a") + ready("b"), 0u);
 }
 
-/// As RabbitMQ's, it circulates for good. Whoever has nothing to do with it notices nothing.
-TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
+/// As in RabbitMQ, the message circulates forever. Other clients must not be affected.
+TEST_P(DeadLettersTest, AnEndlessCycleDoesNotStarveOtherQueues) {
     SimClient& c = client();
     declare(c, "work", dead_letters("", "a"));
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 0));
@@ -154,7 +154,7 @@ TEST_P(DeadLettersTest, WhatGoesRoundForEverLeavesTheOthersTheirTurns) {
     EXPECT_EQ(c.poll().size(), 2u);
 }
 
-/// More than a turn has room for.
+/// One turn cannot dead-letter this many messages.
 constexpr int kMany = 5000;
 
 TEST_P(DeadLettersTest, ManyAtOnceTakeSeveralTurnsAndKeepTheirOrder) {
@@ -191,7 +191,7 @@ TEST_P(DeadLettersTest, AGetWaitsUntilAllThatExpiredBeforeItIsGone) {
     EXPECT_EQ(ready("dead"), static_cast<std::uint64_t>(kMany));
 }
 
-/// A publisher that is faster than its queue can give others up is not read meanwhile; nothing is lost by that.
+/// A publisher that is faster than its queue can dead-letter is throttled, and nothing is lost.
 TEST_P(DeadLettersTest, APublisherWaitsForAQueueThatIsBehind) {
     SimClient& c = client();
     declare(c, "dead");
@@ -293,7 +293,7 @@ TEST_P(KeptDeadLetters, ComeOnceToEachTarget) {
     EXPECT_EQ(drain(c, "large"), (Bodies{"1", "2"}));
 }
 
-TEST_P(KeptDeadLetters, TakeRoomInTheirQueue) {
+TEST_P(KeptDeadLetters, CountTowardsTheLengthLimit) {
     declare(c, "two", arguments().add_int("x-max-length", 2));
     c.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
     for (const char* const body : {"1", "2"}) c.publish(1, "", "two", body);
