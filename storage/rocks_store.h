@@ -83,7 +83,7 @@ private:
     bool make_room_for_journal();
     void make_room_for_chunks();
     bool wait_for_room(const std::string& refusal, const std::function<bool()>& try_again);
-    bool give_ballast(std::uint64_t bytes, std::uint64_t rest);
+    bool release_ballast(std::uint64_t bytes, std::uint64_t rest);
     Result<void> with_room(const std::function<Result<void>()>& operation);
     std::thread guarded(const char* name, Result<void> (RocksStore::*body)());
 

@@ -36,7 +36,7 @@ bool RocksStore::is_full() const {
 
 /// Acks are written there, without which nothing ever gives room back: it may have all of the ballast, and waits when that is used up.
 bool RocksStore::make_room_for_journal() {
-    if (give_ballast(options_.segment_bytes, 0)) return true;
+    if (release_ballast(options_.segment_bytes, 0)) return true;
     Lock lock(mutex_);
     // Before start() nobody is there to wait for.
     if (!events_.on_fatal || closing_) return false;
@@ -52,7 +52,7 @@ bool RocksStore::make_room_for_journal() {
 }
 
 void RocksStore::make_room_for_chunks() {
-    (void)give_ballast(options_.memtable_bytes, options_.segment_bytes);
+    (void)release_ballast(options_.memtable_bytes, options_.segment_bytes);
 }
 
 /// Answers when `try_again` has found some; false: the store stops.
@@ -71,7 +71,7 @@ bool RocksStore::wait_for_room(const std::string& refusal, const std::function<b
     return found;
 }
 
-bool RocksStore::give_ballast(std::uint64_t bytes, std::uint64_t rest) {
+bool RocksStore::release_ballast(std::uint64_t bytes, std::uint64_t rest) {
     if (!ballast_.give(bytes, rest)) return false;
     // The retirer fills it again.
     const Lock lock(mutex_);

@@ -72,7 +72,7 @@ StoreHealth RocksStore::health() const {
         damaged_ ? damage_ : std::string()};
 }
 
-bool RocksStore::release_reserve() { return give_ballast(kReserveReleasedBytes, 0); }
+bool RocksStore::release_reserve() { return release_ballast(kReserveReleasedBytes, 0); }
 
 Result<void> RocksStore::repair_current() {
     const Path directory = options_.dir / "store";

@@ -146,7 +146,7 @@ private:
 
     /// Closes the gap, or answers what would be lost.
     Result<void> repair(const Found& found, const Gap& gap, Lsn applied);
-    Result<Behind> look_behind(const Found& found, const Gap& gap) const;
+    Result<Behind> scan_after_gap(const Found& found, const Gap& gap) const;
     Error describe(
         const Found& found, const Gap& gap, const Behind& behind, Lsn first, Lsn last) const;
     Result<void> close_gap(const Found& found, const Gap& gap, const Behind& behind);

@@ -81,7 +81,7 @@ struct SegmentLog::Behind {
 };
 
 Result<void> SegmentLog::repair(const Found& found, const Gap& gap, Lsn applied) {
-    Result<Behind> behind = look_behind(found, gap);
+    Result<Behind> behind = scan_after_gap(found, gap);
     if (behind.has_error()) return std::move(behind).error();
     const Lsn first = std::max(gap.missing, Lsn{applied.value() + 1});
     const Lsn last{behind->next.value() - 1};
@@ -100,7 +100,7 @@ Result<void> SegmentLog::repair(const Found& found, const Gap& gap, Lsn applied)
     return fs_.sync_directory(options_.dir);
 }
 
-Result<SegmentLog::Behind> SegmentLog::look_behind(const Found& found, const Gap& gap) const {
+Result<SegmentLog::Behind> SegmentLog::scan_after_gap(const Found& found, const Gap& gap) const {
     Behind behind;
     for (const SegmentPtr& segment : found.segments) {
         const Lsn begin = segment->header.first_lsn;

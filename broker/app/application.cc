@@ -165,7 +165,7 @@ Result<void> Application::build() {
             "default_pass: {}: where '{}' is made now, it cannot log in with a password",
             fault,
             config.default_user.name);
-    if (Bytes fault = fault_in_vhost_defaults(config.rules.vhost_defaults); !fault.empty())
+    if (Bytes fault = vhost_defaults_error(config.rules.vhost_defaults); !fault.empty())
         return Error{ErrorKind::invalid, std::move(fault)};
     LVT_TRY(finish_reset(config.data_dir, log_));
     Result<Budgets> budgets = measure_budgets(config);
@@ -423,7 +423,7 @@ void Application::accept_connections() {
     accepting_ = true;
     for (const auto& listener : listeners_)
         listener->start([this, from = listener.get()](int fd) { take_connection(*from, fd); });
-    tell_facts(true);
+    broadcast_facts(true);
     if (control_) control_->on_serving();
 }
 

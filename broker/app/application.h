@@ -128,7 +128,7 @@ private:
     void begin_run(std::vector<ClusterNode> alive);
     void add_queue_link_hooks(ClusterHooks& hooks);
     /// What the other members are told of this node.
-    void tell_facts(bool at_once);
+    void broadcast_facts(bool at_once);
     // application_storage.cc; all but start_store() and rejoin() run on the core's thread.
     Result<void> start_store(storage::Lsn recovered);
     /// Ends this member, so that the next start sets its data aside.

@@ -105,7 +105,7 @@ void Application::start_cluster() {
     hooks.wants_facts = [this] {
         core_thread_->loop().post([this] {
             check_member();
-            tell_facts(false);
+            broadcast_facts(false);
             founding_->look();
             failures_->check_links();
             if (joined_) replacement_->check();
@@ -118,7 +118,7 @@ void Application::start_cluster() {
     cluster_->start(std::move(hooks), [this](Error error) { fail(std::move(error)); });
 }
 
-void Application::tell_facts(bool at_once) {
+void Application::broadcast_facts(bool at_once) {
     if (!cluster_ || !management_) return;
     ToldFacts facts = management_->told_facts();
     const ClusterStatus status = cluster_->status();

@@ -28,7 +28,7 @@ void Application::stop_app(std::function<void()> done) {
     log_.log(LogLevel::info, "stop_app: listeners are closed, connections end");
     accepting_ = false;
     app_wanted_ = false;
-    tell_facts(true);
+    broadcast_facts(true);
     // Before it has opened, a node of a cluster keeps its ports without listening.
     if (opened_)
         for (const auto& listener : listeners_) listener->close();
@@ -109,7 +109,7 @@ void Application::stop_gracefully() {
     core_thread_->loop().post([this] {
         accepting_ = false;
         opened_ = true;  // or never will be
-        tell_facts(true);
+        broadcast_facts(true);
         for (const auto& listener : listeners_) listener->close();
     });
     core_thread_->begin_stop([this] {

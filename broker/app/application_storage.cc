@@ -55,7 +55,7 @@ void Application::check_storage() {
     if (!storage_watch_) return;
     const bool was_stalled = storage_watch_->is_stalled();
     storage_watch_->check(clock_.now().monotonic);
-    if (was_stalled != storage_watch_->is_stalled()) tell_facts(true);
+    if (was_stalled != storage_watch_->is_stalled()) broadcast_facts(true);
 }
 
 void Application::check_member() {
@@ -78,7 +78,7 @@ bool Application::check_member_data() {
         const std::string damage = store_->health().damage;
         if (!was_damaged && !damage.empty() && keeps_replicated_queue(core_->topology()))
             guard_->note_damage(damage, now);
-        if (!was_damaged && !guard_->damage().empty()) tell_facts(true);
+        if (!was_damaged && !guard_->damage().empty()) broadcast_facts(true);
     }
     if (storage_watch_->is_stalled() || watch_->alarm().disk || !guard_->damage().empty())
         hand_over_shards(peers);
@@ -95,7 +95,7 @@ void Application::hand_over_shards(const std::vector<PeerFacts>& peers) {
     if (now < next_handover_) return;
     if (storage_watch_->is_stalled() && cluster_->status().leads_all_members) {
         const auto successor = std::ranges::find_if(
-            peers, [](const PeerFacts& peer) { return peer.voter && has_sound_disk(peer); });
+            peers, [](const PeerFacts& peer) { return peer.voter && has_healthy_disk(peer); });
         if (successor != peers.end()) cluster_->hand_over(successor->id);
     }
     for (const ShardStatus& shard : core_->shard_status()) {

@@ -79,7 +79,7 @@ void Core::set_message_time(Milliseconds time, Time now) {
     core.now = now;
     core.clock.steer(time, now);
     core.topology.for_each_queue([&](Queue& queue) {
-        if (queue.needs_upkeep) core.list_to_run(queue);
+        if (queue.needs_limit_checks) core.list_to_run(queue);
     });
 }
 const BrokerStats& Core::counters() const { return state_->counters(); }
@@ -166,7 +166,7 @@ void CoreState::on_peer_down(cluster::NodeId id, bool gone, Time now) {
 void CoreState::on_stream_ended(RemoteNode& peer) {
     leaders_.lose(peer);
     forwarded_sessions_.end_guests(peer);
-    answers_.lose_shadows(peer);
+    answers_.lose_stubs(peer);
     confirms_.lose_publishes(peer);
     flow_control_.refresh();
 }
@@ -199,7 +199,7 @@ void CoreState::on_timer(Time now) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
     }
     flow_control_.nack_overdue();
-    changes_.give_up_overdue();
+    changes_.fail_overdue_proposals();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
     if (!core_.clustered()) return;
     replication_.on_timer();
@@ -238,7 +238,7 @@ TurnOutput& CoreState::end_turn(Time now) {
         core_.clock.reconcile(now, core_.topology, core_.log);
     if (!peers_.all().empty()) {
         forwarded_sessions_.tell_guests();
-        client_limits_.tell_peers();
+        client_limits_.send_counts_to_peers();
         peers_.end_turn();
     }
     return core_.output;

@@ -155,7 +155,7 @@ void CoreState::on_due(Waiter& waiter) {
     } else if (auto* const done = std::get_if<Waiter::Administered>(&waiter.action)) {
         core_.output.answers.push_back(std::move(done->answer));
     } else if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
-        ForwardedPublishes::tell_answer(peers_.of(published->peer), *published);
+        ForwardedPublishes::send_batch_answer(peers_.of(published->peer), *published);
     } else if (const auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
         if (sessions_.find_channel(key)) core_.effects(key.lane).push_back(leased->answer);
     } else if (const auto* const stored = std::get_if<Waiter::GroupStored>(&waiter.action)) {

@@ -106,7 +106,7 @@ public:
         core_.now = now;
         changes_.on_committed(entries);
         replication_.on_definitions();
-        peers_.go_on_with_held();
+        peers_.resume_held_batches();
         if (shards_.any()) settle_up_to(shards_.agreed());
     }
     void on_group_message(cluster::Message message, Time now);
@@ -114,7 +114,7 @@ public:
         core_.now = now;
         LVT_TRY(changes_.on_installed(index, state));
         replication_.on_definitions();
-        peers_.go_on_with_held();
+        peers_.resume_held_batches();
         return {};
     }
     ClusterState cluster_state() const;
@@ -187,7 +187,7 @@ private:
     }
     // PeerListener
     Result<void> take(RemoteNode& peer, PeerItem& item) override;
-    void on_batch_taken(RemoteNode& peer) override { forwarded_publishes_.answer(peer); }
+    void on_batch_handled(RemoteNode& peer) override { forwarded_publishes_.answer(peer); }
     void on_stream_ended(RemoteNode& peer) override;
     // WaiterListener
     void on_due(Waiter& waiter) override;

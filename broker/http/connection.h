@@ -90,7 +90,7 @@ private:
 
     AnswerForm form_;
     ResponseWriter writer_;
-    std::function<void(GivePart)> more_;
+    std::function<void(SendPart)> more_;
     MemoryShare answer_memory_;
     /// The connection sends nothing more, and discards its input.
     bool is_leaving_ = false;

@@ -27,7 +27,7 @@ void Connections::evict_if_full() {
 void Connections::watch_memory() {
     if (!options.memory || std::exchange(watches_memory_, true)) return;
     const Milliseconds now = clock_.now().monotonic;
-    stall_timer_.arm_at_latest(now + options.look_interval, now);
+    stall_timer_.arm_at_latest(now + options.stall_check_interval, now);
 }
 
 void Connections::check_stalls() {

@@ -38,7 +38,7 @@ struct Request {
 };
 
 /// Gives what comes next of an answer, on any thread; an empty part is its end.
-using GivePart = std::function<void(std::string)>;
+using SendPart = std::function<void(std::string)>;
 
 struct Response {
     unsigned status = 200;
@@ -47,7 +47,7 @@ struct Response {
     std::string content_type = {};
     std::string body = {};
     /// For a long answer: asked, on the server's thread, for what follows `body` each time that the client has taken what there was.
-    std::function<void(GivePart)> more = nullptr;
+    std::function<void(SendPart)> more = nullptr;
 };
 
 /// {"error": ..., "reason": ...}, as RabbitMQ says it. Both are known to need no escapes.

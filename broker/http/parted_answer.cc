@@ -12,7 +12,7 @@ void PartedAnswer::give(std::string part) {
     auto shared = std::make_shared<std::string>(std::move(part));
     respond_([self = shared_from_this(), shared] {
         Response response{200, {}, self->content_type_, std::move(*shared)};
-        response.more = [self](GivePart give) { self->ask(std::move(give)); };
+        response.more = [self](SendPart give) { self->ask(std::move(give)); };
         return response;
     });
 }
@@ -27,7 +27,7 @@ void PartedAnswer::end(std::string part) {
 }
 
 /// Is called on the server's thread.
-void PartedAnswer::ask(GivePart give) {
+void PartedAnswer::ask(SendPart give) {
     post_([self = shared_from_this(), give = std::move(give)] {
         if (self->ended_) return give({});
         self->give_ = give;

@@ -41,12 +41,12 @@ protected:
     /// Sends the last part.
     void end(std::string part);
     /// Yields to the thread's other work, and then calls go_on().
-    void go_on_later() {
+    void resume_later() {
         post_([self = shared_from_this()] { self->go_on(); });
     }
 
 private:
-    void ask(GivePart give);
+    void ask(SendPart give);
 
     const Respond respond_;
     const Post post_;
@@ -54,7 +54,7 @@ private:
     bool begun_ = false;
     bool ended_ = false;
     /// It is set while the connection waits for a part.
-    GivePart give_;
+    SendPart give_;
 };
 
 }  // namespace lvt::http

@@ -25,7 +25,7 @@ struct ServerOptions {
     /// Limits the time for the body, and again for sending each part of the response.
     Milliseconds body_timeout{120'000};
     /// While memory is short, a connection that stalls for three of these intervals is closed.
-    Milliseconds look_interval{1'000};
+    Milliseconds stall_check_interval{1'000};
 };
 
 /// Describes the client at the other end of a socket.

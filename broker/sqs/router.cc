@@ -81,7 +81,8 @@ void Router::route(const Caller& caller, LeaderAction action, const Done& done) 
 /// A leader that is cut off must not answer from its own state once another one may be elected.
 /// A send is safe without that certainty, because its answer waits for the commit.
 bool Router::leads(const broker::QueueEntry& queue, const LeaderAction& action) const {
-    return queue.here && (!queue.shard || queue.shard->surely_until > now() || is_send(action));
+    return queue.here &&
+           (!queue.shard || queue.shard->leader_lease_until > now() || is_send(action));
 }
 
 void Router::attempt(const RequestPtr& request) {

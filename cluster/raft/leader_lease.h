@@ -31,7 +31,7 @@ public:
     void begin(std::uint64_t now_ms);
     /// Returns when the leases of earlier leaders have ended, even if a follower considered its
     /// leader dead and voted early. Clock rates may differ by a tenth.
-    std::uint64_t earlier_ones_end_ms() const {
+    std::uint64_t earlier_leases_end_ms() const {
         return leads_since_ms_ + length_ms_ + length_ms_ / 9;
     }
     /// Writes the time into an AppendEntries or a TimeoutNow.

@@ -147,7 +147,7 @@ public:
     /// Where this node leads: no other one does so before that. 0: it may already.
     std::uint64_t leads_surely_until_ms() const;
     /// Where this node leads: no other one is sure of that from then on, however it was elected.
-    std::uint64_t leads_alone_from_ms() const { return lease_.earlier_ones_end_ms(); }
+    std::uint64_t leads_alone_from_ms() const { return lease_.earlier_leases_end_ms(); }
     /// It gave up a handover, and is sure again only behind a word of its own: submit_barrier().
     bool wants_barrier() const { return log_.last() < surely_from_; }
     LogIndex commit_index() const;

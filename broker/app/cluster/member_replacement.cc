@@ -210,7 +210,7 @@ void MemberReplacement::release_replicas(OldMember& old) {
     ChangeDefinitions change;
     for (const auto& [shard, place] : core_.topology().shards()) {
         const ShardPlace::Member* const member = place.find(old.data.state.id);
-        if (member != nullptr && member->part == ShardPart::keeps && place.keepers() > 1)
+        if (member != nullptr && member->part == ShardPart::keeps && place.staying_replicas() > 1)
             change.commands.emplace_back(ChangeShard{shard, member->id, ShardPart::leaves});
     }
     if (change.commands.empty() || std::exchange(old.releasing, true)) return;
@@ -245,7 +245,7 @@ bool MemberReplacement::are_replicas_complete(cluster::NodeId old) const {
     for (const auto& [shard, place] : core_.topology().shards()) {
         if (place.find(old) == nullptr) continue;
         // The shard's leader reports the departure only after the other replicas have committed it.
-        if (place.has(old) || place.keepers() < ShardPlace::kCopies) return false;
+        if (place.has(old) || place.staying_replicas() < ShardPlace::kCopies) return false;
         // Only an active leader is known to have every message.
         if (place.server == cluster::NodeId{}) return false;
         if (place.has(self) && !place.find(self)->votes) return false;

@@ -25,7 +25,7 @@ bool depends_on(const ShardPlace& shard, cluster::NodeId node) {
 
 }  // namespace
 
-bool has_sound_disk(const PeerFacts& peer) {
+bool has_healthy_disk(const PeerFacts& peer) {
     if (!peer.running || !peer.facts) return false;
     const ToldFacts& facts = *peer.facts;
     return !facts.disk_alarm && !facts.disk_stalled && !facts.is_damaged && !facts.is_copying;
@@ -63,7 +63,7 @@ void ReplicaGuard::note_rolled_back(cluster::NodeId follower, const Peers& peers
 }
 
 bool ReplicaGuard::can_be_replaced(const Peers& peers, const Shards& shards) const {
-    if (damage_.empty() || std::ranges::none_of(peers, has_sound_disk)) return false;
+    if (damage_.empty() || std::ranges::none_of(peers, has_healthy_disk)) return false;
     std::size_t voters = 1;
     std::size_t working = 0;
     for (const PeerFacts& peer : peers) {
@@ -83,7 +83,7 @@ std::optional<cluster::NodeId> ReplicaGuard::choose_leader(
     std::vector<cluster::NodeId> candidates;
     for (const PeerFacts& peer : peers) {
         const ShardPlace::Member* const member = shard.find(peer.id);
-        if (member && member->part == ShardPart::keeps && member->votes && has_sound_disk(peer))
+        if (member && member->part == ShardPart::keeps && member->votes && has_healthy_disk(peer))
             candidates.push_back(peer.id);
     }
     if (candidates.empty()) return std::nullopt;

@@ -17,7 +17,7 @@
 namespace lvt::broker {
 
 /// Returns true if the peer runs, has complete replicas, and reports no trouble with its disk.
-[[nodiscard]] bool has_sound_disk(const PeerFacts& peer);
+[[nodiscard]] bool has_healthy_disk(const PeerFacts& peer);
 
 /// It does no I/O. The caller carries out its decisions.
 class ReplicaGuard {

@@ -79,7 +79,7 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     const QueueMigration& old_queues = migration_.look(core_.topology(), wanted());
     ChangeDefinitions change{old_queues.moves, {}};
     std::ranges::move(
-        place_shards(shards, members, old_queues.alone, sharing_.bereaved()),
+        place_shards(shards, members, old_queues.alone, sharing_.understaffed()),
         std::back_inserter(change.commands));
     std::ranges::move(
         place_missing_delay_queues(core_.topology(), wanted()),
@@ -92,7 +92,7 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
         }
     }
     // A cluster of an earlier version has no stored value, so it gets that of the configuration.
-    if (config_.replicate && !agreed_replicate(core_.topology()) &&
+    if (config_.replicate && !committed_replicate(core_.topology()) &&
         (all_know_policy_ || config_.replicate != Replicate::policy))
         change.commands.emplace_back(replicate_parameter(*config_.replicate));
     if (change.commands.empty() && !proposed_)
@@ -162,7 +162,7 @@ bool ShardFounding::awaits_versions() const {
 }
 
 void ShardFounding::warn() const {
-    const auto committed = agreed_replicate(core_.topology());
+    const auto committed = committed_replicate(core_.topology());
     if (!committed || !config_.replicate || committed == config_.replicate) return;
     log_.log(
         LogLevel::warning,

@@ -51,7 +51,7 @@ bool is_not_replicated_yet(
             member.facts->feature_level < static_cast<std::uint64_t>(FeatureLevel::v0_3))
             return false;
     }
-    if (!is_delay_queue) return is_to_move(which, queue);
+    if (!is_delay_queue) return is_due_to_migrate(which, queue);
     return queue.here->order.ready() > 0 || !queue.here->delayed->is_idle();
 }
 

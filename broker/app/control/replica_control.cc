@@ -38,7 +38,7 @@ std::optional<ControlAnswer> replica_change_error(const QueueEntry* queue) {
 std::string full_text(const ShardPlace& place, ByteView queue) {
     return fmt::format(
         "{} nodes keep queue '{}' already, and no more can: take one away first with delete_member",
-        place.keepers(),
+        place.staying_replicas(),
         queue);
 }
 
@@ -124,7 +124,7 @@ void ReplicaControl::add_member(const json::object& args, const ControlHandler::
     if (member && member->part == ShardPart::keeps) return done({true, {}, 0});
     if (member && member->part == ShardPart::leaves)
         return done(not_changed("the node is still being removed from the queue: ask again later"));
-    if (place.keepers() >= ShardPlace::kCopies)
+    if (place.staying_replicas() >= ShardPlace::kCopies)
         return done(not_changed(full_text(place, queue->name)));
     const NodeId shard = queue->home;
     change({shard}, node.id, ShardPart::keeps, [this, shard, node, done] {
@@ -139,7 +139,8 @@ void ReplicaControl::delete_member(const json::object& args, const ControlHandle
     const Found node = find_node(text_argument(args, "node"));
     const bool alone = !queue->shard && queue->server == node.id;
     const ShardPlace::Member* const member = queue->shard ? queue->shard->find(node.id) : nullptr;
-    if (alone || (member && member->part == ShardPart::keeps && queue->shard->keepers() == 1))
+    if (alone ||
+        (member && member->part == ShardPart::keeps && queue->shard->staying_replicas() == 1))
         return done(not_changed("last_node"));
     if (!member) return done({true, {}, 0});
     const NodeId shard = queue->home;
@@ -161,7 +162,7 @@ void ReplicaControl::grow(const json::object& args, const ControlHandler::Done& 
     std::vector<NodeId> shards;
     core_.topology().for_each_entry([&](const QueueEntry& queue) {
         if (!choice->has(queue) || queue.shard->has(node.id)) return;
-        const std::size_t size = queue.shard->keepers();
+        const std::size_t size = queue.shard->staying_replicas();
         if ((even && size % 2 != 0) || !sizes.emplace(queue.home, size).second) return;
         if (size < ShardPlace::kCopies) shards.push_back(queue.home);
     });
@@ -191,7 +192,7 @@ void ReplicaControl::shrink(const json::object& args, const ControlHandler::Done
         if (!queue.shard) return;
         const ShardPlace::Member* const member = queue.shard->find(node.id);
         if (!member || member->part == ShardPart::left) return;
-        const std::size_t size = queue.shard->keepers();
+        const std::size_t size = queue.shard->staying_replicas();
         const bool last = member->part == ShardPart::keeps && size == 1;
         if (sizes.emplace(queue.home, last ? 0 : size).second && !last)
             shards.push_back(queue.home);
@@ -204,7 +205,7 @@ void ReplicaControl::shrink(const json::object& args, const ControlHandler::Done
             if (size->second == 0)
                 rows.push_back(result_row(queue, 1, "error: the last node cannot be removed"));
             else if (is_changed(queue.home, node.id, ShardPart::leaves))
-                rows.push_back(result_row(queue, queue.shard->keepers(), "ok"));
+                rows.push_back(result_row(queue, queue.shard->staying_replicas(), "ok"));
             else
                 rows.push_back(result_row(queue, "?", kReplicaTimeout));
         });

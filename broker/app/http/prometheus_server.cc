@@ -53,10 +53,10 @@ public:
             return give(scrape_->take_text());
         }
         const std::uint64_t grown = scrape_->bytes() - std::min(scrape_->bytes(), memory_->bytes());
-        if (memory_->add(grown)) return go_on_later();
+        if (memory_->add(grown)) return resume_later();
         if (!begun()) return refuse([memory = memory_, grown] { return memory->refusal(grown); });
         memory_->add_anyway(grown);
-        go_on_later();
+        resume_later();
     }
 
 private:

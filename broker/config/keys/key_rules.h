@@ -29,7 +29,7 @@ struct Assignment {
 };
 
 /// Which of credential_validator's demands hold.
-enum class PasswordCheck { nothing, length, pattern, what_is_said };
+enum class PasswordCheck { nothing, length, pattern, as_configured };
 
 /// A TlsConfig on its way.
 struct TlsDraft {

@@ -74,12 +74,12 @@ const KeyRule kLoginKeyRules[] = {
 std::span<const KeyRule> login_key_rules() { return kLoginKeyRules; }
 
 PasswordDemand password_demand(const Draft& draft) {
-    const PasswordCheck check = draft.password_check.value_or(PasswordCheck::what_is_said);
+    const PasswordCheck check = draft.password_check.value_or(PasswordCheck::as_configured);
     PasswordDemand out;
-    if (check == PasswordCheck::length || check == PasswordCheck::what_is_said)
+    if (check == PasswordCheck::length || check == PasswordCheck::as_configured)
         out.bytes_min = draft.password_bytes_min.value_or(
             check == PasswordCheck::length ? kPasswordBytesMin : 0);
-    if (check == PasswordCheck::pattern || check == PasswordCheck::what_is_said)
+    if (check == PasswordCheck::pattern || check == PasswordCheck::as_configured)
         out.pattern = draft.password_pattern;
     return out;
 }

@@ -114,7 +114,7 @@ void Administration::place_queue(MetadataCommand& command) {
     put->uid = {};
     put->exclusive = false;
     if (put->wants_default_type) give_default_type(*put, core_.topology, core_.options.features);
-    put->home = home_for(core_, *put);
+    put->home = placement_for(core_, *put);
 }
 
 void Administration::administer(AdminId id, ChangeDefinitions& request) {
@@ -162,7 +162,7 @@ bool Administration::step(Import& import) {
     constexpr std::size_t kCheckedAtOnce = 100;
     if (import.is_checking()) {
         core_.client_work.add_settles(kCheckedAtOnce * 5);
-        if (import.look_on(kCheckedAtOnce)) return true;
+        if (import.check_more(kCheckedAtOnce)) return true;
         if (import.reply().outcome != AdminOutcome::done)
             return answer(import.id(), std::move(import.reply())), false;
         const std::uint64_t added = import.added_bytes();

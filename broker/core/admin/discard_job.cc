@@ -19,7 +19,7 @@ void DiscardJob::discard(Queue& queue, storage::Seq seq) {
 }
 
 bool DiscardJob::step(Queue& queue) {
-    if (const std::shared_ptr<const PagedLook> look = std::exchange(look_, nullptr)) {
+    if (const std::shared_ptr<const PagedPeek> look = std::exchange(look_, nullptr)) {
         if (!look->damage.empty()) {
             reply_.outcome = AdminOutcome::unavailable;
             reply_.text = look->damage;

@@ -74,7 +74,7 @@ void MoveJob::load(Queue& queue, const AbsentPart& part) {
 
 bool MoveJob::step_by_position(Queue& queue) {
     if (look_) {
-        const std::shared_ptr<const PagedLook> look = std::move(look_);
+        const std::shared_ptr<const PagedPeek> look = std::move(look_);
         const Seq wanted = request_.positions[next_position_++];
         const auto found = std::ranges::find(look->entries, wanted, &QueuedMessage::seq);
         if (found == look->entries.end() || !is_cold(queue, wanted)) {

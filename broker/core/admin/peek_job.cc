@@ -42,7 +42,7 @@ void PeekJob::examine(const QueuedMessage& entry) {
 }
 
 void PeekJob::examine_read(const Queue& queue) {
-    const std::shared_ptr<const PagedLook> look = std::move(look_);
+    const std::shared_ptr<const PagedPeek> look = std::move(look_);
     for (const QueuedMessage& entry : look->entries) {
         // Requeued messages in memory may lie between those that were read.
         while (const QueuedMessage* const between = queue.order.find_from(at_)) {

@@ -16,7 +16,7 @@ bool ShardPlace::has(NodeId node) const {
     return member && member->part != ShardPart::left;
 }
 
-std::size_t ShardPlace::keepers() const {
+std::size_t ShardPlace::staying_replicas() const {
     return static_cast<std::size_t>(std::ranges::count(members, ShardPart::keeps, &Member::part));
 }
 
@@ -28,7 +28,7 @@ std::size_t ShardPlace::voters() const {
 
 bool ShardPlace::change(NodeId node, ShardPart part) {
     const auto found = std::ranges::find(members, node, &Member::id);
-    if (part == ShardPart::keeps && keepers() >= kCopies) return false;
+    if (part == ShardPart::keeps && staying_replicas() >= kCopies) return false;
     if (found == members.end()) {
         members.push_back({node, part});
         return true;

@@ -40,7 +40,7 @@ struct ShardPlace {
     /// Returns true if the node is a replica, even one that is leaving.
     bool has(cluster::NodeId node) const;
     /// Returns the number of replicas that are not leaving.
-    std::size_t keepers() const;
+    std::size_t staying_replicas() const;
     std::size_t voters() const;
     /// Returns true if `node` founded this shard, whose ID is `shard`, for its clients' queues.
     bool is_default_of(cluster::NodeId node, cluster::NodeId shard) const {
@@ -57,7 +57,7 @@ struct ShardPlace {
     cluster::NodeId server;
     /// If this node leads, no other node can lead before this monotonic time. A message that is
     /// delivered later might be delivered twice.
-    Milliseconds surely_until{0};
+    Milliseconds leader_lease_until{0};
     /// This node leads, and waits for the consumers of the previous leader to attach.
     bool attaching = false;
 };

@@ -69,7 +69,7 @@ LimitCounts::OfUser ClientLimits::count_of_user(ByteView user) {
     return count;
 }
 
-void ClientLimits::tell_peers() {
+void ClientLimits::send_counts_to_peers() {
     const std::uint64_t changes = core_.stats.connections.opened + core_.stats.connections.closed +
                                   core_.stats.channels.opened + core_.stats.channels.closed;
     if (!stale_ && changes == sent_changes_) return;
@@ -78,11 +78,11 @@ void ClientLimits::tell_peers() {
     const LimitCounts own = own_counts();
     const Bytes counts = own.encode();
     for (const auto& [id, peer] : peers_.all()) {
-        const bool has_changed = peer->limit_counts_told != counts &&
-                                 (own != LimitCounts{} || !peer->limit_counts_told.empty());
+        const bool has_changed = peer->limit_counts_sent != counts &&
+                                 (own != LimitCounts{} || !peer->limit_counts_sent.empty());
         if (!peer->up || !has_changed) continue;
-        peer->limit_counts_told = counts;
-        tell_aside(*peer, core_.pool, kLimitCounts, counts);
+        peer->limit_counts_sent = counts;
+        send_aside(*peer, core_.pool, kLimitCounts, counts);
     }
 }
 

@@ -25,7 +25,7 @@ public:
     /// Notes that a peer has connected and needs this node's counts.
     void on_peer_up() { stale_ = true; }
     /// Sends changed counts to the peers. It is called at the end of a turn.
-    void tell_peers();
+    void send_counts_to_peers();
 
 private:
     LimitCounts own_counts();

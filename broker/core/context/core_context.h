@@ -92,7 +92,7 @@ struct CoreContext {
     Milliseconds pending_acks_since{0};
     /// These channels wait for a shard leader (see LeaderWait). Some may be closed by now.
     std::vector<ChannelKey> awaiting_leader;
-    /// This has the monotonic time when home_for() first found each shard without a leader.
+    /// This has the monotonic time when placement_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;
     ShardBalancer balancer;
     /// This counts the core's own work in this turn.

@@ -18,7 +18,7 @@ bool may_have_timed_messages(const QueueEntry& entry) {
     const Queue& queue = *entry.here;
     if (queue.held || queue.claimed || !queue.earlier_ttls.empty()) return true;
     if (queue.delayed && queue.delayed->size() > 0) return true;
-    return queue.needs_upkeep && (queue.order.ready() > 0 || queue.unacked != 0);
+    return queue.needs_limit_checks && (queue.order.ready() > 0 || queue.unacked != 0);
 }
 
 }  // namespace

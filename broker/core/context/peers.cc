@@ -55,7 +55,7 @@ bool Peers::any_behind() const {
 }
 
 amqp::AmqpError Peers::unreachable(const QueueEntry& queue) const {
-    if (queue.replicated) return not_served(queue);
+    if (queue.replicated) return no_leader_error(queue);
     const auto found = peers_.find(queue.home);
     if (found != peers_.end() && !found->second->name.empty())
         return home_is_down(queue, found->second->name);
@@ -69,8 +69,8 @@ RemoteNode& Peers::begin_stream(cluster::NodeId id, ByteView name) {
     peer.up = true;
     ++peer.stream;
     tell(peer, PeerHello{core_.node.id, core_.node.starts});
-    tell_aside(peer, core_.pool, kItemsKnown, std::to_string(std::variant_size_v<PeerItem>));
-    tell_applied(peer);
+    send_aside(peer, core_.pool, kItemsKnown, std::to_string(std::variant_size_v<PeerItem>));
+    send_applied_index(peer);
     return peer;
 }
 
@@ -80,7 +80,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.items_known = kFirstItems;
     peer.out.clear();
     peer.batches_sent = peer.batches_received = 0;
-    peer.told_index = peer.needed_index = peer.overdue_index = 0;
+    peer.sent_needed_index = peer.needed_index = peer.overdue_index = 0;
     peer.applied_index.reset();
     peer.held.clear();
     peer.held_bytes = 0;
@@ -90,7 +90,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.follows.clear();
     peer.alarm = {};
     peer.limit_counts = {};
-    peer.limit_counts_told.clear();
+    peer.limit_counts_sent.clear();
     core_.output.relayed.push_back({peer.id, Relayed::Kind::unreachable, {}});
     listener_.on_stream_ended(peer);
 }
@@ -137,7 +137,7 @@ Result<void> Peers::handle_items(RemoteNode& peer, PeerBatchReader& reader) {
         const Result<bool> found = reader.next(item);
         if (found.has_error()) return found.error();
         if (!*found) {
-            listener_.on_batch_taken(peer);
+            listener_.on_batch_handled(peer);
             return {};
         }
         LVT_TRY(handle_item(peer, item));
@@ -168,8 +168,8 @@ Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
     return listener_.take(peer, item);
 }
 
-void Peers::tell_applied(RemoteNode& peer) const {
-    tell_aside(peer, core_.pool, kApplied, std::to_string(core_.topology.applied().index));
+void Peers::send_applied_index(RemoteNode& peer) const {
+    send_aside(peer, core_.pool, kApplied, std::to_string(core_.topology.applied().index));
 }
 
 bool Peers::all_have_applied(std::uint64_t index) const {
@@ -184,7 +184,7 @@ void Peers::stop_waiting_for(std::uint64_t index) {
 }
 
 /// Resumes the batches that waited for this node to apply more of the metadata log.
-void Peers::go_on_with_held() {
+void Peers::resume_held_batches() {
     for (const auto& [id, peer] : peers_) {
         bool has_begun = true;
         while (!peer->held.empty() && !peer->fault &&
@@ -205,9 +205,9 @@ void Peers::go_on_with_held() {
 /// it.
 void Peers::add_needed_index(RemoteNode& peer) const {
     const std::uint64_t index = core_.topology.applied().index;
-    if (core_.topology.shards().empty() || peer.told_index == index) return;
+    if (core_.topology.shards().empty() || peer.sent_needed_index == index) return;
     // The first batch must start with the greeting, and none of its items needs the index.
-    if (std::exchange(peer.told_index, index) == 0)
+    if (std::exchange(peer.sent_needed_index, index) == 0)
         return append_peer_item(peer.out, PeerNeeds{index});
     Bytes batch;
     begin_peer_batch(batch, peer.batches_sent);

@@ -14,7 +14,7 @@ class PeerListener {
 public:
     /// Handles one item. Returns `corrupt` if the item is invalid, which ends the stream.
     virtual Result<void> take(RemoteNode& peer, PeerItem& item) = 0;
-    virtual void on_batch_taken(RemoteNode& peer) = 0;
+    virtual void on_batch_handled(RemoteNode& peer) = 0;
     /// Requests to the node will get no reply, and its forwarded sessions have ended.
     virtual void on_stream_ended(RemoteNode& peer) = 0;
 
@@ -41,12 +41,12 @@ public:
     void end_stream(RemoteNode& peer);
     /// Handles a batch from a peer. If it returns an error, it has ended the stream.
     Result<void> on_batch(cluster::NodeId id, ByteView bytes);
-    void go_on_with_held();
+    void resume_held_batches();
     /// See Core::relay().
     void relay(cluster::NodeId id, Bytes bytes);
 
     /// Sends the peer the index up to which this node has applied the metadata log.
-    void tell_applied(RemoteNode& peer) const;
+    void send_applied_index(RemoteNode& peer) const;
     /// Considers only the nodes that have a stream and are not overdue.
     bool all_have_applied(std::uint64_t index) const;
     /// Marks the nodes that have not applied `index` as overdue.

@@ -24,7 +24,7 @@ void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
         origins.insert(entry.origin);
     }
     for (const cluster::NodeId origin : origins) {
-        if (RemoteNode* const peer = peers_.reachable(origin)) peers_.tell_applied(*peer);
+        if (RemoteNode* const peer = peers_.reachable(origin)) peers_.send_applied_index(*peer);
     }
 }
 
@@ -74,7 +74,7 @@ void ClusterChanges::on_leading() {
     if (is_known && !core_.topology.global_parameters().contains(kReplicateParameter))
         seed.commands.emplace_back(replicate_parameter(wanted));
     for (MetadataCommand& command : definitions) {
-        if (is_of_one_node(command, core_.topology)) continue;
+        if (is_node_local(command, core_.topology)) continue;
         if (auto* const queue = std::get_if<PutQueue>(&command)) queue->home = core_.node.id;
         seed.commands.push_back(std::move(command));
     }
@@ -119,7 +119,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
     auto request = decode_proposal(entry.command);
     if (request.has_value()) {
         std::erase_if(request->commands, [this](const MetadataCommand& command) {
-            return comes_too_late(core_.topology, command);
+            return is_stale_migration(core_.topology, command);
         });
         if (proposal) request->user = proposal->user;
         core_.events.applies_own_proposal = own;
@@ -202,7 +202,7 @@ void ClusterChanges::settle() {
     }
 }
 
-void ClusterChanges::give_up_overdue() {
+void ClusterChanges::fail_overdue_proposals() {
     for (Proposal& proposal : proposals_.pending()) {
         if (proposal.deadline > core_.now.monotonic) break;
         Proposal::Action action = std::exchange(proposal.action, Proposal::Nothing{});
@@ -267,7 +267,7 @@ Result<void> ClusterChanges::on_installed(std::uint64_t index, ByteView state) {
     }
     definitions_.change(NoteApplied{index, {}, 0, 0, {}}, true);
     settle();
-    for (const auto& [id, peer] : peers_.all()) peers_.tell_applied(*peer);
+    for (const auto& [id, peer] : peers_.all()) peers_.send_applied_index(*peer);
     return {};
 }
 

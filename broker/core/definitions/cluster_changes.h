@@ -53,7 +53,7 @@ public:
     void answer_applied();
     /// Fails the requests whose proposals have found no majority in time. The group may still
     /// commit these proposals later.
-    void give_up_overdue();
+    void fail_overdue_proposals();
     std::optional<Milliseconds> next_deadline() const;
 
 private:

@@ -81,7 +81,7 @@ struct Inverse {
 
 }  // namespace
 
-bool is_of_one_node(const MetadataCommand& command, const Topology& topology) {
+bool is_node_local(const MetadataCommand& command, const Topology& topology) {
     if (const auto* const parameter = std::get_if<PutGlobalParameter>(&command)) {
         const auto of_queue = read_queue_parameter_name(parameter->name);
         const QueueEntry* const queue = of_queue ? topology.find_entry(of_queue->queue) : nullptr;
@@ -98,7 +98,7 @@ Bytes encode_cluster_state(const Topology& topology) {
     ByteWriter writer(out);
     writer.u8(kStateFormat);
     for (const MetadataCommand& command : topology.cluster_commands()) {
-        if (!is_of_one_node(command, topology)) writer.long_string(encode_metadata(command));
+        if (!is_node_local(command, topology)) writer.long_string(encode_metadata(command));
     }
     return out;
 }
@@ -118,7 +118,7 @@ Result<std::vector<MetadataCommand>> commands_towards(ByteView state, const Topo
     const std::vector<MetadataCommand> had = topology.cluster_commands();
     // What stands in something goes before it.
     for (auto command = had.rbegin(); command != had.rend(); ++command) {
-        if (is_of_one_node(*command, topology)) continue;
+        if (is_node_local(*command, topology)) continue;
         const Bytes key = std::visit(KeyOf{}, *command);
         if (key.empty() || keys.contains(key)) continue;
         if (auto inverse = std::visit(Inverse{}, *command)) out.push_back(std::move(*inverse));

@@ -9,7 +9,7 @@
 namespace lvt::broker {
 
 /// Returns true if the command is local to one node, and is never sent to the metadata group.
-bool is_of_one_node(const MetadataCommand& command, const Topology& topology);
+bool is_node_local(const MetadataCommand& command, const Topology& topology);
 
 Bytes encode_cluster_state(const Topology& topology);
 /// Returns the commands that turn `topology` into `state`, in the order in which to apply them.

@@ -283,9 +283,9 @@ void Definitions::stop_shard_queues(cluster::NodeId shard) {
         for (Consumer* const consumer : std::vector(entry.here->consumers.all())) {
             const SessionState& session = *consumer->channel->session;
             if (sessions_.is_guest(session))
-                consumers_.forget_hand(*consumer);
+                consumers_.forget_unacked(*consumer);
             else if (!session.internal)
-                consumer_failover_.move_away(*consumer);
+                consumer_failover_.detach_local_consumer(*consumer);
         }
         drop_consumers(*entry.here);
         std::ranges::move(forget(*entry.here), std::back_inserter(waiting));
@@ -426,7 +426,7 @@ void Definitions::restore(const QueueParameterName& name, const Bytes& value) {
         set_paused(*queue, true);
     } else if (queue->earlier_ttls.empty()) {
         queue->earlier_ttls = TtlHistory::parse(value);
-        queue->needs_upkeep = true;
+        queue->needs_limit_checks = true;
     }
 }
 

@@ -221,7 +221,7 @@ Import::Import(const Topology& topology, AdminId id, ChangeDefinitions request)
       check_(std::make_unique<Check>(topology)) {}
 Import::~Import() = default;
 
-bool Import::look_on(std::size_t commands) {
+bool Import::check_more(std::size_t commands) {
     std::vector<MetadataCommand>& all = request_.commands;
     for (; seen_ < all.size() && commands > 0; ++seen_, --commands) {
         if (check_->leaves_out_unsupported(all[seen_])) continue;

@@ -27,7 +27,7 @@ public:
     bool is_checking() const { return check_ != nullptr; }
     /// Checks up to `commands` more commands. Returns false when all are checked, or when one is
     /// rejected, in which case reply() has the error.
-    bool look_on(std::size_t commands);
+    bool check_more(std::size_t commands);
     AdminReply& reply() { return reply_; }
     /// Returns the memory that the definitions need. Requires that all are checked.
     std::uint64_t added_bytes() const { return added_bytes_; }

@@ -24,7 +24,7 @@ Queue* Consumers::remove(Consumer& consumer) {
     return queue;
 }
 
-void Consumers::forget_hand(Consumer& consumer) {
+void Consumers::forget_unacked(Consumer& consumer) {
     const std::uint64_t count = consumer.unacked.count();
     consumer.unacked.take_range(0, consumer.unacked.next_index(), [](Unacked&&) {});
     release(*consumer.channel_credit, count);

@@ -22,7 +22,7 @@ public:
     Queue* remove(Consumer& consumer);
     /// Clears the consumer's unacknowledged list without a requeue, because the messages are held
     /// for its client on another node.
-    void forget_hand(Consumer& consumer);
+    void forget_unacked(Consumer& consumer);
 
     /// Returns credit and resumes the consumers that were parked on it, longest waiting first.
     void release(Credit& credit, std::uint64_t amount);

@@ -85,7 +85,7 @@ void DeadLetters::hold(Queue& queue, PendingDeadLetter death) {
     if (!queue.pending_dead_letters)
         queue.pending_dead_letters = std::make_unique<PendingDeadLetters>();
     // QueueLimits arms the timer for the retry in the queue's next run.
-    queue.needs_upkeep = true;
+    queue.needs_limit_checks = true;
     if (queue.pending_dead_letters->is_full()) return give_back(queue, std::move(death.entry));
     queue.pending_dead_letters->hold(std::move(death), core_.now.monotonic);
     core_.list_to_run(queue);

@@ -35,7 +35,7 @@ void Dispatcher::run_all() {
 void Dispatcher::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
         queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
-    if (!queue.needs_upkeep) return deliver(queue);
+    if (!queue.needs_limit_checks) return deliver(queue);
     if (core_.clock.is_held()) return;
     ++runs_;
     if (queue.delayed) {
@@ -78,7 +78,7 @@ void Dispatcher::open(Queue& queue) {
 [[gnu::flatten]] void Dispatcher::deliver(Queue& queue) {
     if (queue.paused || !may_hand_out(queue) || is_held_back(queue)) return;
     while (queue.order.has_first()) {
-        if (!queue.is_first_agreed()) [[unlikely]] {
+        if (!queue.is_first_committed()) [[unlikely]] {
             if (queue.consumers.has_taker()) core_.commits.request();
             break;
         }
@@ -93,13 +93,13 @@ void Dispatcher::open(Queue& queue) {
             break;
         }
         // The next message may have expired behind the one that was just delivered.
-        if (!queue.needs_upkeep) continue;
+        if (!queue.needs_limit_checks) continue;
         queue_limits_.begin_turn(queue);
         if (core_.work.is_over()) break;
     }
     for (Consumer* const consumer : queue.consumers.take_filled())
         consumers_.watch_slow_start(*consumer);
-    if (queue.needs_upkeep && queue.unacked > 0) queue_limits_.arm_ack_timeout(queue);
+    if (queue.needs_limit_checks && queue.unacked > 0) queue_limits_.arm_ack_timeout(queue);
     if (!queue.order.all_in_memory() && !queue.consumers.empty()) paging_.read_ahead(queue);
 }
 
@@ -161,7 +161,7 @@ void Dispatcher::open(Queue& queue) {
     const bool passes_on = !queue.entry.replicated && delayed.exchange().replicates_delays();
     const std::uint64_t now = passes_on ? kEndOfTime : core_.wall_ms();
     if (delayed.stalled && !release_due(queue, now)) return;
-    while (!work.is_over() && queue.order.has_first() && queue.is_first_agreed()) {
+    while (!work.is_over() && queue.order.has_first() && queue.is_first_committed()) {
         delayed.add(*queue.order.take(), now);
         work.add_delayed();
     }

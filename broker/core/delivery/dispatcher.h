@@ -53,7 +53,7 @@ public:
         const ShardPlace* const shard = queue.entry.shard;
         if (!shard) return false;
         const Milliseconds now = core_.now.monotonic;
-        return shard->surely_until <= now || shard->attaching ||
+        return shard->leader_lease_until <= now || shard->attaching ||
                (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
     }
     /// Commits the delivery count of a redelivered message of a replicated quorum queue, so that

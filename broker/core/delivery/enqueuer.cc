@@ -41,7 +41,7 @@ void Enqueuer::append(Queue& queue, MessagePtr&& message, Origin origin, Placeme
     const bool persistent = message->persistent();
     const bool on_disk = core_.commits.keeps(queue);
     if (origin == Origin::publisher) ++queue.stats.publish;
-    if (message->expires()) queue.needs_upkeep = true;
+    if (message->expires()) queue.needs_limit_checks = true;
     if (persistent && on_disk) queue.persistents.add(*message);
     if (queue.tail) [[unlikely]]
         queue.tail->add(queue.order.next_seq(), message);

@@ -35,7 +35,7 @@ std::uint64_t share_of_queue(const Topology& topology, std::uint64_t bytes) {
 
 /// Returns how many bytes stay at the head. A very large message stays only if it may be needed.
 std::uint64_t kept_bytes(const Queue& queue, std::uint64_t head_bytes) {
-    if (queue.needs_upkeep || !queue.consumers.empty() || !queue.waiting_gets.empty())
+    if (queue.needs_limit_checks || !queue.consumers.empty() || !queue.waiting_gets.empty())
         return head_bytes;
     bool is_large = false;
     queue.order.head().for_each_first(
@@ -53,7 +53,7 @@ void restore_counts(
         entry.return_count = static_cast<std::uint16_t>(counts->return_count);
     }
     entry.delivered = entry.delivery_count > 0 ||
-                      (queue.handed_out_before && queue.handed_out_before->contains(entry.seq));
+                      (queue.delivered_before && queue.delivered_before->contains(entry.seq));
 }
 
 }  // namespace
@@ -68,18 +68,18 @@ void Paging::request_page_in(Queue& queue, bool much) {
         ReadRequest{queue.uid, cold.from, cold.to, wanted ? kReadBytes : peek_bytes()});
 }
 
-std::shared_ptr<const PagedLook> Paging::look(Queue& queue, const QueuePage& page) {
+std::shared_ptr<const PagedPeek> Paging::look(Queue& queue, const QueuePage& page) {
     load_page(queue, page.id);
-    auto look = std::make_shared<PagedLook>();
+    auto look = std::make_shared<PagedPeek>();
     look->covered = page.to;
     page_peeks_[page.id] = look;
     return look;
 }
 
-std::shared_ptr<const PagedLook> Paging::look(
+std::shared_ptr<const PagedPeek> Paging::look(
     Queue& queue, storage::Seq from, std::size_t bytes_max) {
     queue.reading = true;
-    auto look = std::make_shared<PagedLook>();
+    auto look = std::make_shared<PagedPeek>();
     peeks_[queue.uid] = look;
     core_.output.store.push_back(ReadRequest{queue.uid, from, queue.order.cold().to, bytes_max});
     return look;
@@ -98,7 +98,7 @@ Queue* Paging::on_read(LoadedBatch batch) {
     core_.stats.disk_reads += batch.messages.size();
     std::vector<storage::Seq> unreadable = check_batch(*queue, batch);
     if (look) {
-        PagedLook& seen = *look.mapped();
+        PagedPeek& seen = *look.mapped();
         seen.unreadable = std::move(unreadable);
         seen.damage = batch.damage;
         seen.entries = entries_of(*queue, batch);
@@ -152,7 +152,7 @@ void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedM
             others.push_back(std::move(entry));
             continue;
         }
-        queue.persistents.add(queue.order.hand_out_cold(entry));
+        queue.persistents.add(queue.order.deliver_cold(entry));
         queue.count_unacked(*entry.message);
         held.add(std::move(entry));
     }

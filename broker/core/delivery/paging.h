@@ -12,7 +12,7 @@
 namespace lvt::broker {
 
 /// Holds paged-out messages that were read only for inspection. They stay paged out in their queue.
-struct PagedLook {
+struct PagedPeek {
     /// The entries ascend by seq, and none is settled.
     std::vector<QueuedMessage> entries;
     /// Everything below this seq has been read.
@@ -51,8 +51,8 @@ public:
     // complete when that is true again.
 
     /// Reads cold messages from `from` on, without paging them in.
-    std::shared_ptr<const PagedLook> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
-    std::shared_ptr<const PagedLook> look(Queue& queue, const QueuePage& page);
+    std::shared_ptr<const PagedPeek> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
+    std::shared_ptr<const PagedPeek> look(Queue& queue, const QueuePage& page);
     void load_page(Queue& queue, std::optional<storage::PageId> page);
     /// Pages in only these messages of a page. `positions` must ascend.
     void load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions);
@@ -93,8 +93,8 @@ private:
     /// This has the queue that requested each page.
     std::unordered_map<storage::PageId, storage::QueueUid> loading_;
     /// These are the reads in progress that only inspect messages.
-    std::unordered_map<storage::QueueUid, std::shared_ptr<PagedLook>> peeks_;
-    std::unordered_map<storage::PageId, std::shared_ptr<PagedLook>> page_peeks_;
+    std::unordered_map<storage::QueueUid, std::shared_ptr<PagedPeek>> peeks_;
+    std::unordered_map<storage::PageId, std::shared_ptr<PagedPeek>> page_peeks_;
     /// For these pages that are being loaded, only the listed messages are paged in.
     std::unordered_map<storage::PageId, std::vector<storage::Seq>> chosen_;
     /// The store has received this many bytes of pages and has not written them yet.

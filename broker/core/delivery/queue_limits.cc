@@ -74,8 +74,8 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         is_quorum && compatibility.active_consumer_follows_priority);
     const bool limited = settings.max_length || settings.max_length_bytes;
     queue.refuses_when_full = settings.overflow != Overflow::drop_head && limited;
-    queue.needs_upkeep =
-        queue.needs_upkeep || settings.message_ttl_ms || limited || ack_timeout(queue);
+    queue.needs_limit_checks =
+        queue.needs_limit_checks || settings.message_ttl_ms || limited || ack_timeout(queue);
     touch(queue);
     core_.list_to_run(queue);
 }

@@ -64,7 +64,7 @@ bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
     }
     if (!queue.held) queue.held = std::make_unique<ReservedMessages>();
     // QueueLimits arms the timer in the queue's next run.
-    queue.needs_upkeep = true;
+    queue.needs_limit_checks = true;
     queue.count_unacked(*entry.message);
     queue.held->delay(std::move(entry), core_.wall_ms() + delay, core_.retry_bytes);
     return true;

@@ -36,7 +36,7 @@ struct ReplicationEvents {
         return leaders.handle(peer, item), Result<void>();
     }
     Result<void> handle(RemoteNode& peer, const PeerFollows& item) {
-        if (shards.serves_in(item.shard)) peer.follows.insert(item.shard);
+        if (shards.leading_term(item.shard)) peer.follows.insert(item.shard);
         return {};
     }
     Result<void> handle(RemoteNode& peer, const PeerAckBarrier& item) {

@@ -74,11 +74,11 @@ void ShardLeaders::change_leader(NodeId shard, NodeId node) {
     const bool notifies = leader && takes_claims(*leader);
     if (notifies) broker::tell(*leader, PeerFollows{shard});
     retries_.retry_pending();
-    ack_barriers_.ask_again(shard);
+    ack_barriers_.resend_barriers(shard);
     detached_.announce(shard);
     for (const auto& [id, peer] : peers_.all())
         if (id != node) answers_.detach_consumers(shard, *peer);
-    if (before) answers_.leave_server(*before);
+    if (before) answers_.abandon_former_leader(*before);
     consumer_failover_.attach_pending();
     if (notifies) broker::tell(*leader, PeerAttached{shard, leaders_[shard].term.value()});
     leader_wait_.wake();

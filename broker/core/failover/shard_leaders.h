@@ -74,7 +74,7 @@ public:
     void on_shard_lost(cluster::NodeId shard) override;
     void on_handover() override { transactions_.finish_at_once(); }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) override;
-    void on_shard_sure(cluster::NodeId shard) override { resume_queues(shard); }
+    void on_lease_regained(cluster::NodeId shard) override { resume_queues(shard); }
     void on_member_left(cluster::NodeId shard, cluster::NodeId node) override;
 
 private:

@@ -266,7 +266,7 @@ MessagePtr as_before_death(MessagePool& pool, const Message& message) {
     }
     const Properties properties(message.properties());
     amqp::PropertiesBuilder changed{properties};
-    changed.set_headers(with_deaths_behind_it(TableView(*properties.headers())));
+    changed.set_headers(with_cycle_check_reset(TableView(*properties.headers())));
     const Bytes built = changed.build();
     MessageParts parts;
     parts.exchange = text_in(death, "exchange");
@@ -281,7 +281,7 @@ MessagePtr as_before_death(MessagePool& pool, const Message& message) {
     return out;
 }
 
-Table with_deaths_behind_it(TableView headers) {
+Table with_cycle_check_reset(TableView headers) {
     Table out;
     for (const auto& [name, value] : headers) {
         if (name != kDiedIn) out.add_value(name, value);

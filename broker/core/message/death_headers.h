@@ -72,6 +72,6 @@ MessagePtr as_before_death(MessagePool& pool, const Message& message);
 
 /// Returns the headers for a message that a client publishes with an existing x-death. They are
 /// marked so that forms_cycle() ignores those deaths.
-amqp::Table with_deaths_behind_it(amqp::TableView headers);
+amqp::Table with_cycle_check_reset(amqp::TableView headers);
 
 }  // namespace lvt::broker

@@ -314,7 +314,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     }
     const bool held_back = dispatcher_.is_held_back(queue);
     const bool closed = !held_back && (!dispatcher_.may_hand_out(queue) ||
-                                       (queue.order.has_first() && !queue.is_first_agreed()));
+                                       (queue.order.has_first() && !queue.is_first_committed()));
     if (held_back || closed || queue.behind || !queue.order.has_first()) {
         // The method runs again when the queue is ready for it.
         sessions_.park(channel, perform_again(channel, method), ParkReason::queue);
@@ -347,7 +347,7 @@ void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_a
     got.message = queue.entry.settings.type == QueueType::quorum && shows_count
                       ? with_delivery_count(core_.pool, *entry.message, entry.delivery_count)
                       : as_seen(core_.pool, entry.message);
-    if (queue.needs_upkeep) {
+    if (queue.needs_limit_checks) {
         queue_limits_.drop_expired(queue, core_.wall_ms());
         // The new first message has its own expiry time, or is still on disk.
         core_.list_to_run(queue);

@@ -56,7 +56,7 @@ bool MessagePicker::step(ChannelState& channel, Queue& queue, Pick& command) {
     Seq end = queue_end;
     const auto read = reads_.extract(queue.uid);
     if (read && read.mapped().channel == channel.incarnation) {
-        const PagedLook& look = *read.mapped().look;
+        const PagedPeek& look = *read.mapped().look;
         candidates = look.entries;
         end = std::min(end, look.covered);
     } else if (const auto absent = find_absent(queue.order, search.from)) {
@@ -89,7 +89,8 @@ void MessagePicker::deliver_wanted(
     for (const QueuedMessage& candidate : candidates) {
         search.from = candidate.seq;
         if (search.count_max == 0) return;
-        const bool is_committed = !queue.entry.replicated || candidate.seq < queue.agreed_end ||
+        const bool is_committed = !queue.entry.replicated ||
+                                  candidate.seq < queue.raft_committed_end ||
                                   !candidate.message->persistent();
         if (!is_committed) {
             core_.commits.request();

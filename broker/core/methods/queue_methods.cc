@@ -98,7 +98,7 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_accessible(ChannelState& channe
     if (is_locked(*entry, *channel.session)) return locked(*entry);
     Queue* const queue = entry->here.get();
     // Pending deliveries go out first, so that counts and basic.get see only the rest.
-    if (queue && (queue->listed_to_run || queue->needs_upkeep)) dispatcher_.run(*queue);
+    if (queue && (queue->listed_to_run || queue->needs_limit_checks)) dispatcher_.run(*queue);
     return entry;
 }
 
@@ -180,7 +180,7 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
         method.exclusive,
         method.arguments,
         {}};
-    put.home = home_for(core_, put);
+    put.home = placement_for(core_, put);
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }

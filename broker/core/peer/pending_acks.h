@@ -42,7 +42,8 @@ struct PendingAcks {
 
     /// Removes [first, end) of the slot from `in_hand`, and calls take(storage::Target) for each.
     template <class Take>
-    void take_in_hand(ConsumerSlot slot, DeliveryIndex first, DeliveryIndex end, Take&& take) {
+    void take_unacked_targets(
+        ConsumerSlot slot, DeliveryIndex first, DeliveryIndex end, Take&& take) {
         for (auto at = in_hand.lower_bound({slot, first});
              at != in_hand.end() && at->first < std::pair(slot, end);
              at = in_hand.erase(at))

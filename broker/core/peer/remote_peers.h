@@ -135,7 +135,7 @@ struct RemoteNode {
     std::uint64_t batches_sent = 0;
     std::uint64_t batches_received = 0;
     /// Of the metadata group's log, as it was last told.
-    std::uint64_t told_index = 0;
+    std::uint64_t sent_needed_index = 0;
     /// Batches that wait for this node to have all up to `needed_index`; the first is the rest of one that has begun.
     std::deque<Bytes> held;
     /// The size of these, without the first.
@@ -150,7 +150,7 @@ struct RemoteNode {
     AlarmState alarm;
     /// What its clients have, and what it was last told of this node's, encoded.
     LimitCounts limit_counts;
-    Bytes limit_counts_told;
+    Bytes limit_counts_sent;
 
     // What is asked of it.
     /// By slot; null where free.
@@ -206,7 +206,7 @@ void tell(RemoteNode& peer, const Item& item) {
 }
 
 /// What versions that do not know `name` pass over.
-inline void tell_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes text) {
+inline void send_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes text) {
     const MessageParts nothing{"", "", ByteView("\0\0", 2), 0};
     tell(
         peer,

@@ -76,11 +76,10 @@ const Queue& contents_of(const QueueEntry& entry) {
 SeqSet Queue::returned() const {
     SeqSet out;
     const ColdRange& cold = order.cold();
-    if (cold.active() && handed_out_before) {
-        const Seq cold_end = std::min(cold.to, handed_out_before->end);
+    if (cold.active() && delivered_before) {
+        const Seq cold_end = std::min(cold.to, delivered_before->end);
         if (cold_end > cold.from) out.insert_run({cold.from, cold_end - cold.from});
-        for (const storage::SeqRun& run : handed_out_before->exactly.all_runs())
-            out.insert_run(run);
+        for (const storage::SeqRun& run : delivered_before->exactly.all_runs()) out.insert_run(run);
     }
     order.for_each_resident([&](const QueuedMessage& entry) {
         if (entry.delivered) out.insert(entry.seq);
@@ -94,10 +93,10 @@ std::vector<storage::SeqRun> Queue::handed_out() const {
         if (!entry.delivered) others.insert(entry.seq);
     });
     const ColdRange& cold = order.cold();
-    const Seq from = std::max(cold.from, handed_out_before ? handed_out_before->end : 0);
+    const Seq from = std::max(cold.from, delivered_before ? delivered_before->end : 0);
     if (from < cold.to) {
         static const SeqSet none;
-        const SeqSet& exactly = handed_out_before ? handed_out_before->exactly : none;
+        const SeqSet& exactly = delivered_before ? delivered_before->exactly : none;
         for (const storage::SeqRun& run : exactly.missing({from, cold.to - from}))
             others.insert_run(run);
     }
@@ -107,13 +106,13 @@ std::vector<storage::SeqRun> Queue::handed_out() const {
 void Queue::restore() {
     const Seq next = record.next_seq();
     if (record.delivering() || !record.delivered().empty()) {
-        auto before = std::make_unique<HandedOutBefore>();
+        auto before = std::make_unique<DeliveredBefore>();
         if (record.delivering()) before->end = next;
         for (const storage::SeqRun& run : record.delivered()) before->exactly.insert_run(run);
-        handed_out_before = std::move(before);
+        delivered_before = std::move(before);
     }
     changes.on_committed({}, record.settled().floor());
-    stored.end = agreed_end = next;
+    stored.end = raft_committed_end = next;
     persistents = {record.count(), record.bytes(), record.body_bytes()};
     order.restore(
         next,
@@ -123,7 +122,7 @@ void Queue::restore() {
          persistents.bytes,
          persistents.body_bytes},
         record.exact());
-    needs_upkeep = needs_upkeep || record.expiring();
+    needs_limit_checks = needs_limit_checks || record.expiring();
 }
 
 }  // namespace lvt::broker

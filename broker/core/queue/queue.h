@@ -72,7 +72,7 @@ struct StoredMessages {
 };
 
 /// Which messages an earlier process may have handed out: those below `end`, or exactly these.
-struct HandedOutBefore {
+struct DeliveredBefore {
     storage::Seq end = 0;
     SeqSet exactly;
 
@@ -92,10 +92,10 @@ struct Queue {
     /// All that clients have had and the record does not know to be settled: returned, in hand, or settled just now.
     std::vector<storage::SeqRun> handed_out() const;
     /// The first ready message, which is in memory, may be handed out.
-    bool is_first_agreed() const {
+    bool is_first_committed() const {
         if (!entry.replicated) return true;
         const QueuedMessage& first = order.first();
-        return first.seq < agreed_end || !first.message->persistent();
+        return first.seq < raft_committed_end || !first.message->persistent();
     }
     bool is_settled(storage::Seq seq) const {
         return changes.is_settled(seq) || record.settled().contains(seq);
@@ -130,11 +130,11 @@ struct Queue {
     StoredMessages stored;
     /// Of a replicated queue: persistent messages below are agreed on. Others are not handed out: the next node to serve the queue would do
     /// so as if for the first time.
-    storage::Seq agreed_end = 1;
+    storage::Seq raft_committed_end = 1;
     /// The Ticket with which this node came to serve it.
     std::uint64_t served_since = 0;
     /// Null: none.
-    std::unique_ptr<const HandedOutBefore> handed_out_before;
+    std::unique_ptr<const DeliveredBefore> delivered_before;
     /// Null: none. They count as unacked.
     std::unique_ptr<ReservedMessages> held;
     /// As these, of consumers that come from another node. Until this time nothing is handed out while some are to be read.
@@ -149,7 +149,7 @@ struct Queue {
     /// Of messages that were published before the time to live in the settings held.
     TtlHistory earlier_ttls;
     /// It has messages that expire, or a limit: QueueLimits is to look at it.
-    bool needs_upkeep = false;
+    bool needs_limit_checks = false;
     /// Null: there never were any.
     std::unique_ptr<PendingDeadLetters> pending_dead_letters;
     /// Its consumers get nothing until somebody resumes it.

@@ -145,7 +145,7 @@ public:
     /// See ColdMessages::drop.
     bool drop_cold(storage::Seq seq);
     /// Removes a message from the cold range as delivered, so it may be requeued later.
-    Recount hand_out_cold(const QueuedMessage& entry) {
+    Recount deliver_cold(const QueuedMessage& entry) {
         delivered_end_ = std::max(delivered_end_, entry.seq + 1);
         return take_cold(entry);
     }

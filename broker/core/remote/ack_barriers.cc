@@ -58,7 +58,7 @@ void AckBarriers::send_all() {
         if (ChannelState* const channel = sessions_.find_channel(key)) ask(*channel, nullptr);
 }
 
-void AckBarriers::ask_again(NodeId shard) {
+void AckBarriers::resend_barriers(NodeId shard) {
     const auto never_answered =
         numbers([&](const Barrier& one) { return one.item.shard == shard && !send(one); });
     for (const std::uint64_t number : never_answered) finish(number, true, true);
@@ -95,7 +95,7 @@ void AckBarriers::send_owner_barriers() {
     }
 }
 
-void AckBarriers::on_shadow_lost(const RemoteNode& peer, const Shadow& stub) {
+void AckBarriers::on_stub_lost(const RemoteNode& peer, const Shadow& stub) {
     for (const auto& [id, channel] : stub.channels)
         if (channel.ack_round > peer.acks.receipted)
             sessions_.deny_close(channel.key, kAcksInDoubt);
@@ -153,7 +153,7 @@ void AckBarriers::handle(const RemoteNode& peer, const PeerAckBarrier& item) {
 }
 
 void AckBarriers::answer(const PeerAckBarrier& item, NodeId peer, std::uint64_t stream) {
-    const auto term = shards_.serves_in(item.shard);
+    const auto term = shards_.leading_term(item.shard);
     if (!term) return;
     const bool all = late_acks_.settle(item.acked);
     const Waiter::Receipt receipt{peer, stream, item.shard, *term, item.number, !all};
@@ -167,7 +167,8 @@ void AckBarriers::reply_when_committed(const Waiter::Receipt& receipt) {
 }
 
 void AckBarriers::reply(const Waiter::Receipt& receipt) {
-    if (receipt.shard != core_.node.id && shards_.serves_in(receipt.shard) != receipt.term) return;
+    if (receipt.shard != core_.node.id && shards_.leading_term(receipt.shard) != receipt.term)
+        return;
     const PeerAckBarrierDone item{receipt.number, receipt.refused};
     if (receipt.peer == core_.node.id) return finish(item.number, item.refused, true);
     RemoteNode& peer = peers_.of(receipt.peer);

@@ -41,12 +41,12 @@ public:
     void ask(ChannelState& channel, const RemoteWaitPtr& wait);
     /// Resends the shard's barriers to its new leader. Requires that the unanswered publishes have
     /// been resent.
-    void ask_again(cluster::NodeId shard);
+    void resend_barriers(cluster::NodeId shard);
     /// Records an acknowledgement to a durable queue that is not replicated.
     void note_ack(const RemoteChannel::Place& place);
     /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the session
     /// stub.
-    void on_shadow_lost(const RemoteNode& peer, const Shadow& stub);
+    void on_stub_lost(const RemoteNode& peer, const Shadow& stub);
     void handle(RemoteNode& peer, const PeerAckBarrierDone& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;

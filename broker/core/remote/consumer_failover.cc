@@ -95,7 +95,7 @@ bool ConsumerFailover::consume_again(
     return true;
 }
 
-void ConsumerFailover::move_away(Consumer& consumer) {
+void ConsumerFailover::detach_local_consumer(Consumer& consumer) {
     ChannelState& channel = *consumer.channel;
     const ConsumerSlot slot = consumer.slot;
     std::vector<RemoteConsumer>& consumers = remote_of(channel).consumers;
@@ -112,7 +112,7 @@ void ConsumerFailover::move_away(Consumer& consumer) {
     consumer.unacked.for_each([&](const Unacked& one) {
         if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
     });
-    consumers_.forget_hand(consumer);
+    consumers_.forget_unacked(consumer);
     (void)consumers_.remove(consumer);
     channel.consumers[slot].reset();
     add(key_of(channel), slot);

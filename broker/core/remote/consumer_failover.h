@@ -29,7 +29,7 @@ public:
     /// Registers a consumer that has lost its queue's leader.
     void add(const ChannelKey& channel, ConsumerSlot slot);
     /// Makes a local consumer wait for the next leader, when this node loses the queue's shard.
-    void move_away(Consumer& consumer);
+    void detach_local_consumer(Consumer& consumer);
     /// Attaches the consumers whose queue has a leader, and cancels those whose queue is deleted.
     /// The others keep waiting, however long their queue has no majority.
     void attach_pending();

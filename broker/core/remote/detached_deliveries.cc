@@ -55,9 +55,10 @@ void DetachedDeliveries::give_back(
     ChannelState& channel, ConsumerSlot slot, DeliveryRange range, DetachedAction action) {
     RemoteChannel& remote = *channel.remote;
     std::vector<TargetRun> runs;
-    remote.pending_acks.take_in_hand(slot, range.first, range.end, [&](storage::Target message) {
-        append_to_runs(runs, message.queue, message.seq);
-    });
+    remote.pending_acks.take_unacked_targets(
+        slot, range.first, range.end, [&](storage::Target message) {
+            append_to_runs(runs, message.queue, message.seq);
+        });
     if (const RemoteConsumer* const consumer = remote.consumer(slot); consumer && consumer->hand)
         consumer->hand->take(range.first, range.end, consumer->queue, runs);
     if (!remote.pending_acks.has_detached) return;
@@ -83,7 +84,7 @@ void DetachedDeliveries::handle(NodeId node, const PeerDetached& item) {
     Messages returned;
     for (const auto& [uid, run] : item.messages) {
         const Queue* const queue = core_.topology.find_queue(uid);
-        const Seq end = queue ? std::min(run.end(), queue->agreed_end) : 0;
+        const Seq end = queue ? std::min(run.end(), queue->raft_committed_end) : 0;
         for (Seq seq = run.first; seq < end; ++seq) {
             if (item.action != DetachedAction::hold)
                 returned.insert(held.extract({uid, seq}));

@@ -67,12 +67,12 @@ void ForwardedPublishes::answer(RemoteNode& peer) {
     const std::uint64_t first = std::exchange(peer.settled, peer.received) + 1;
     const Waiter::PublishedFor batch{peer.id, peer.stream, first, peer.received};
     if (core_.commits.durable(peer.ticket))
-        tell_answer(peer, batch);
+        send_batch_answer(peer, batch);
     else
         core_.wait({peer.ticket, {}, batch});
 }
 
-void ForwardedPublishes::tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
+void ForwardedPublishes::send_batch_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
     if (!peer.up || peer.stream != done.stream) return;
     for (std::uint64_t number = done.first; done.refused && number <= done.up_to; ++number)
         tell(peer, PeerRefused{number});

@@ -35,7 +35,7 @@ public:
     /// Sends one answer for all publishes of a batch, as soon as they are durable.
     void answer(RemoteNode& peer);
     /// Sends the answer for a batch whose publishes are all durable or rejected.
-    static void tell_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
+    static void send_batch_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
 
 private:
     void note(RemoteNode& peer, const Published& published, bool awaited);

@@ -195,7 +195,7 @@ Result<void> ForwardedSessions::handle(RemoteNode&, PeerDirectReply& item) {
     return {};
 }
 
-bool ForwardedSessions::tell_not_served(const ChannelState& channel) {
+bool ForwardedSessions::send_not_leader(const ChannelState& channel) {
     const Guest& forwarded = slots_[channel.session->id.slot];
     if (!forwarded.peer || !takes_claims(*forwarded.peer)) return false;
     tell(*forwarded.peer, NotLeader{forwarded.theirs, channel.id});

@@ -35,7 +35,7 @@ public:
     void tell_guests();
     /// Tells the client's node to retry at the queue's next leader. Returns false if that node's
     /// version cannot.
-    bool tell_not_served(const ChannelState& channel);
+    bool send_not_leader(const ChannelState& channel);
     /// Ends the forwarded sessions of a node whose stream has ended.
     void end_guests(RemoteNode& peer);
     /// Ends all forwarded sessions, because this node is stopping.

@@ -32,7 +32,7 @@ bool reaches_majority(const Peers& peers, const Topology& topology) {
 Done LeaderWait::wait(
     ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command) {
     if (command && sessions_.is_guest(*channel.session) &&
-        forwarded_sessions_.tell_not_served(channel))
+        forwarded_sessions_.send_not_leader(channel))
         return {};
     if (!command || channel.server_given_up || sessions_.is_guest(*channel.session))
         return peers_.unreachable(queue);

@@ -177,7 +177,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, ChannelFailed& item) {
 Result<void> RemoteAnswers::handle(RemoteNode& peer, SessionFailed& item) {
     Shadow* const stub = find_stub(peer, item.session);
     if (!stub) return {};
-    if (item.error->code == ReplyCode::connection_forced) ack_barriers_.on_shadow_lost(peer, *stub);
+    if (item.error->code == ReplyCode::connection_forced) ack_barriers_.on_stub_lost(peer, *stub);
     if (stub->closing) return {};
     SessionState* const session = sessions_.find(stub->lane, stub->client);
     // connection_forced means that the node is stopping. Any other error is the client's fault.
@@ -224,7 +224,7 @@ bool RemoteAnswers::detach_consumer(
     return true;
 }
 
-void RemoteAnswers::leave_server(RemoteNode& before) {
+void RemoteAnswers::abandon_former_leader(RemoteNode& before) {
     const auto is_led_there = [&](cluster::NodeId home) {
         const auto place = core_.topology.shards().find(home);
         return place == core_.topology.shards().end() || place->second.server == before.id;
@@ -269,12 +269,12 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, ConsumerCancelled& item) {
     return {};
 }
 
-void RemoteAnswers::lose_shadows(RemoteNode& peer) {
+void RemoteAnswers::lose_stubs(RemoteNode& peer) {
     const auto shadows = std::exchange(peer.shadows, {});
     peer.free_shadows.clear();
     for (const auto& stub : shadows) {
         if (!stub) continue;
-        ack_barriers_.on_shadow_lost(peer, *stub);
+        ack_barriers_.on_stub_lost(peer, *stub);
         lose_stub(peer, *stub);
     }
 }

@@ -43,10 +43,10 @@ public:
     void detach_consumers(cluster::NodeId shard, const RemoteNode& before);
     /// Abandons the session stubs that have no queue left at a former leader. It was replaced
     /// without resigning and may hang, so clients must not wait for its replies.
-    void leave_server(RemoteNode& before);
+    void abandon_former_leader(RemoteNode& before);
     Result<void> handle(RemoteNode& peer, ConsumerCancelled& item);
     /// Drops all session stubs at a node whose stream has ended.
-    void lose_shadows(RemoteNode& peer);
+    void lose_stubs(RemoteNode& peer);
 
 private:
     static Shadow* find_stub(RemoteNode& peer, SessionId id);

@@ -220,7 +220,7 @@ void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
         if (!queue || !queue->replicated) return of_deleted;
         return await_ack_barrier(core_, channel, queue->home).runs_of(command.outcome);
     };
-    channel.remote->pending_acks.take_in_hand(
+    channel.remote->pending_acks.take_unacked_targets(
         command.slot, command.first, end, [&](storage::Target message) {
             append_to_runs(runs_of(message.queue), message.queue, message.seq);
         });

@@ -15,7 +15,7 @@ void LateAcks::for_each_live(const std::vector<storage::TargetRun>& runs, Visit&
         Queue* const queue = core_.topology.find_queue(one.queue);
         if (!queue) continue;
         for (const storage::SeqRun& run : queue->record.settled().missing(one.run)) {
-            const Seq end = std::min(run.end(), queue->agreed_end);
+            const Seq end = std::min(run.end(), queue->raft_committed_end);
             for (Seq seq = std::max(run.first, queue->changes.floor()); seq < end; ++seq)
                 if (!queue->changes.is_settled(seq)) visit(*queue, seq);
         }

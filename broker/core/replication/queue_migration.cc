@@ -32,7 +32,7 @@ std::map<NodeId, NodeId> open_shards(const Topology& topology) {
 
 }  // namespace
 
-bool is_to_move(Replicate which, const QueueEntry& queue) {
+bool is_due_to_migrate(Replicate which, const QueueEntry& queue) {
     if (queue.replicated || queue.home == NodeId{} || !is_replicable(queue)) return false;
     if (which == Replicate::durable) return true;
     return queue.settings.type == QueueType::quorum ||
@@ -57,7 +57,7 @@ QueueMigration plan_migration(const Topology& topology, Replicate which) {
     if (which == Replicate::none) return out;
     const std::map<NodeId, NodeId> open = open_shards(topology);
     topology.for_each_entry([&](const QueueEntry& queue) {
-        if (!is_to_move(which, queue)) return;
+        if (!is_due_to_migrate(which, queue)) return;
         const auto shard = open.find(queue.home);
         if (shard == open.end() || out.moves.size() == kQueuesAtOnce) {
             out.alone.insert(queue.home);
@@ -70,7 +70,7 @@ QueueMigration plan_migration(const Topology& topology, Replicate which) {
     return out;
 }
 
-bool comes_too_late(const Topology& topology, const MetadataCommand& command) {
+bool is_stale_migration(const Topology& topology, const MetadataCommand& command) {
     const auto* const put = std::get_if<PutQueue>(&command);
     const QueueEntry* const queue = put ? topology.find_entry(put->uid) : nullptr;
     if (!queue || queue->replicated) return false;

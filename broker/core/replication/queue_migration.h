@@ -16,7 +16,7 @@ namespace lvt::broker {
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue);
 
 /// Returns true if one node has the queue, and it is due to become replicated.
-bool is_to_move(Replicate which, const QueueEntry& queue);
+bool is_due_to_migrate(Replicate which, const QueueEntry& queue);
 
 struct QueueMigration {
     /// One batch of commands that migrate queues into the single-member shards of their nodes.
@@ -29,7 +29,7 @@ QueueMigration plan_migration(const Topology& topology, Replicate which);
 
 /// Returns true if the command migrates a queue into a shard that has grown since the proposal. The
 /// shard's other members would never receive the queue's messages.
-bool comes_too_late(const Topology& topology, const MetadataCommand& command);
+bool is_stale_migration(const Topology& topology, const MetadataCommand& command);
 
 /// Caches the migration plan, and scans the queues only when their placement or `which` changes.
 class MigrationWatch {

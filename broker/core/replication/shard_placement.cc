@@ -50,7 +50,7 @@ bool is_available(CoreContext& core, NodeId shard, const ShardPlace& place) {
 
 }  // namespace
 
-NodeId home_for(CoreContext& core, const PutQueue& queue) {
+NodeId placement_for(CoreContext& core, const PutQueue& queue) {
     const auto& shards = core.topology.shards();
     if (shards.empty()) return core.node.id;
     const Replicate which = replicate_in_force(core.topology, core.options.replicate);
@@ -70,12 +70,12 @@ NodeId home_for(CoreContext& core, const PutQueue& queue) {
         const bool is_own = place.is_default_of(self, id);
         // A shard that existing queues migrate into has a single member until the migration ends.
         return std::tuple(
-            is_available(core, id, place), is_own, place.server == self, place.keepers());
+            is_available(core, id, place), is_own, place.server == self, place.staying_replicas());
     };
     return std::ranges::max_element(shards, {}, rank)->first;
 }
 
-std::map<NodeId, std::size_t> count_kept(const Places& shards) {
+std::map<NodeId, std::size_t> count_replicas(const Places& shards) {
     std::map<NodeId, std::size_t> kept;
     for (const auto& [id, place] : shards) {
         for (const ShardPlace::Member& member : place.members)
@@ -86,8 +86,8 @@ std::map<NodeId, std::size_t> count_kept(const Places& shards) {
 
 std::vector<MetadataCommand> place_shards(
     const Places& shards, const std::vector<NodeId>& nodes, const std::set<NodeId>& alone,
-    const std::set<NodeId>& bereaved) {
-    std::map<NodeId, std::size_t> kept = count_kept(shards);
+    const std::set<NodeId>& understaffed) {
+    std::map<NodeId, std::size_t> kept = count_replicas(shards);
     std::vector<MetadataCommand> out;
     for (const auto& [id, place] : shards) {
         if (place.members.size() == 1 && alone.contains(place.members.front().id)) continue;
@@ -98,8 +98,8 @@ std::vector<MetadataCommand> place_shards(
             if (!stays && after.change(member.id, ShardPart::leaves))
                 changes.push_back({id, member.id, ShardPart::leaves});
         }
-        const bool takes_back = !changes.empty() || bereaved.contains(id);
-        while (after.keepers() < ShardPlace::kCopies) {
+        const bool takes_back = !changes.empty() || understaffed.contains(id);
+        while (after.staying_replicas() < ShardPlace::kCopies) {
             NodeId next = newcomer(after, nodes, kept, false);
             if (next == NodeId{} && takes_back) next = newcomer(after, nodes, kept, true);
             if (next == NodeId{}) break;
@@ -108,7 +108,7 @@ std::vector<MetadataCommand> place_shards(
             changes.push_back({id, next, ShardPart::keeps});
         }
         // At least one replica must keep the messages.
-        if (after.keepers() == 0) continue;
+        if (after.staying_replicas() == 0) continue;
         out.insert(out.end(), changes.begin(), changes.end());
     }
     return out;

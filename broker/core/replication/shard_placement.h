@@ -14,10 +14,10 @@ struct CoreContext;
 
 /// Returns the node or shard for a new queue. All replicated queues that are declared at this node
 /// go to one shard, as long as that shard is available.
-cluster::NodeId home_for(CoreContext& core, const PutQueue& queue);
+cluster::NodeId placement_for(CoreContext& core, const PutQueue& queue);
 
 /// Returns for each node the number of shards that it is a replica of and is not leaving.
-std::map<cluster::NodeId, std::size_t> count_kept(
+std::map<cluster::NodeId, std::size_t> count_replicas(
     const std::map<cluster::NodeId, ShardPlace>& shards);
 
 /// Returns the commands that give every shard enough replicas, all among `nodes`. There are none if
@@ -28,7 +28,8 @@ std::map<cluster::NodeId, std::size_t> count_kept(
 /// through these commands, or earlier if the shard is in `bereaved`.
 std::vector<MetadataCommand> place_shards(
     const std::map<cluster::NodeId, ShardPlace>& shards, const std::vector<cluster::NodeId>& nodes,
-    const std::set<cluster::NodeId>& alone = {}, const std::set<cluster::NodeId>& bereaved = {});
+    const std::set<cluster::NodeId>& alone = {},
+    const std::set<cluster::NodeId>& understaffed = {});
 
 /// Founds a shard for each node that has none, so that each leads its share. A shard's members are
 /// consecutive in the ring of all nodes. Two nodes have shards of two until a third joins.

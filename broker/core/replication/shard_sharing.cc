@@ -53,14 +53,14 @@ std::vector<MetadataCommand> ShardSharing::next_move(
     if (nodes != nodes_ || now - stable_since_ < kCalm) return {};
     if (std::ranges::any_of(shards, [](const auto& one) { return is_changing(one.second); }))
         return {};
-    std::map<NodeId, std::size_t> kept = count_kept(shards);
+    std::map<NodeId, std::size_t> kept = count_replicas(shards);
     std::vector<MetadataCommand> move;
     // With a difference of one, a move would only swap the two.
     std::size_t widest = 1;
     for (const NodeId to : nodes_) {
         if (has_left_any(shards, to)) continue;
         for (const auto& [id, place] : shards) {
-            if (place.find(to) || place.keepers() < ShardPlace::kCopies) continue;
+            if (place.find(to) || place.staying_replicas() < ShardPlace::kCopies) continue;
             if (place.server == NodeId{}) continue;
             for (const ShardPlace::Member& from : place.members) {
                 // The leader stays, so that clients notice nothing.

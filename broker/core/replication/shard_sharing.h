@@ -26,7 +26,7 @@ public:
         Milliseconds now);
     /// Returns the shards that lack a replica because its node was removed from the cluster. Nodes
     /// that have left these shards may rejoin them (see place_shards()).
-    const std::set<cluster::NodeId>& bereaved() const { return understaffed_; }
+    const std::set<cluster::NodeId>& understaffed() const { return understaffed_; }
     /// Returns the commands that move one replica to another node. There are none if the shards are
     /// spread evenly, a move is under way, or the same nodes have not run for kCalm.
     std::vector<MetadataCommand> next_move(

@@ -374,7 +374,7 @@ void Shards::note_committed(const QueueLogEntry& change) {
     const auto* const messages = std::get_if<MessagesEntry>(&change);
     Queue* const queue = messages ? core_.topology.find_queue(messages->queue) : nullptr;
     if (!queue) return;
-    queue->agreed_end = std::max(queue->agreed_end, messages->run.end());
+    queue->raft_committed_end = std::max(queue->raft_committed_end, messages->run.end());
     core_.list_to_run(*queue);
 }
 
@@ -440,7 +440,7 @@ void Shards::note_lease(const Shard& shard) {
     const bool waits = shard.delivers_from > core_.now.monotonic;
     const Milliseconds until = monotonic_of(shard, waits ? 0 : shard.group.leads_surely_until_ms());
     if (core_.topology.note_surely_served(shard.id, until, core_.now.monotonic))
-        listener_.on_shard_sure(shard.id);
+        listener_.on_lease_regained(shard.id);
 }
 
 void Shards::lose(Shard& shard) {

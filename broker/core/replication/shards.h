@@ -32,7 +32,7 @@ public:
     /// Returns the delivered messages of each queue, for the shard's next leader.
     virtual std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) = 0;
     /// This node holds the lease again, so no other node can be leading the shard.
-    virtual void on_shard_sure(cluster::NodeId shard) = 0;
+    virtual void on_lease_regained(cluster::NodeId shard) = 0;
     /// A member that was due to leave has been removed from the shard's Raft group.
     virtual void on_member_left(cluster::NodeId shard, cluster::NodeId node) = 0;
 
@@ -70,7 +70,7 @@ public:
     /// Requires that this node is a member of the shard.
     cluster::Term term_of(cluster::NodeId shard) const { return shards_.at(shard)->group.term(); }
     /// Returns the term in which this node leads the shard, or nothing if it does not.
-    std::optional<cluster::Term> serves_in(cluster::NodeId shard) const {
+    std::optional<cluster::Term> leading_term(cluster::NodeId shard) const {
         const auto found = shards_.find(shard);
         return found == shards_.end() ? std::nullopt : found->second->leads_term;
     }

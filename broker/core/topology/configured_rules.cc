@@ -165,7 +165,7 @@ void add_vhost_defaults(
     commands = std::move(out);
 }
 
-Bytes fault_in_vhost_defaults(const VhostDefaults& defaults) {
+Bytes vhost_defaults_error(const VhostDefaults& defaults) {
     for (const auto& [name, limits] : defaults.limits)
         if (const auto regex = Regex::parse(limits.vhost_pattern); regex.has_error())
             return fmt::format("default_limits.vhosts.{}.pattern: {}", name, regex.error().message);

@@ -32,6 +32,6 @@ void add_vhost_defaults(
     const Topology& topology, const VhostDefaults& defaults, Random& random,
     std::vector<MetadataCommand>& commands);
 /// Returns the first invalid pattern or policy with its key, or an empty string.
-Bytes fault_in_vhost_defaults(const VhostDefaults& defaults);
+Bytes vhost_defaults_error(const VhostDefaults& defaults);
 
 }  // namespace lvt::broker

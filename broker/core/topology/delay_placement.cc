@@ -35,7 +35,7 @@ cluster::NodeId shard_for_delays(const Topology& topology, const QueueEntry* nei
             place.server != cluster::NodeId{},
             place.is_default_of(topology.node(), id),
             place.server == topology.node(),
-            place.keepers());
+            place.staying_replicas());
     };
     return std::ranges::max_element(topology.shards(), {}, rank)->first;
 }

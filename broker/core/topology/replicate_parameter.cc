@@ -32,7 +32,7 @@ bool makes_policy_decide(const MetadataCommand& command) {
            read_replicate(put->value) == Replicate::policy;
 }
 
-std::optional<Replicate> agreed_replicate(const Topology& topology) {
+std::optional<Replicate> committed_replicate(const Topology& topology) {
     const auto& parameters = topology.global_parameters();
     const auto found = parameters.find(kReplicateParameter);
     if (found == parameters.end()) return std::nullopt;
@@ -40,7 +40,7 @@ std::optional<Replicate> agreed_replicate(const Topology& topology) {
 }
 
 Replicate replicate_in_force(const Topology& topology, std::optional<Replicate> of_file) {
-    return agreed_replicate(topology).value_or(of_file.value_or(Replicate::none));
+    return committed_replicate(topology).value_or(of_file.value_or(Replicate::none));
 }
 
 }  // namespace lvt::broker

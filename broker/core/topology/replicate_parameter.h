@@ -21,7 +21,7 @@ bool makes_policy_decide(const MetadataCommand& command);
 
 /// Returns the cluster's committed value. A cluster that is still forming, or that an earlier
 /// version founded, may have none.
-std::optional<Replicate> agreed_replicate(const Topology& topology);
+std::optional<Replicate> committed_replicate(const Topology& topology);
 /// Returns the cluster's committed value, or else that of this node's configuration.
 Replicate replicate_in_force(const Topology& topology, std::optional<Replicate> of_file);
 

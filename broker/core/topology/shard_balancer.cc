@@ -34,7 +34,7 @@ cluster::NodeId ShardBalancer::choose(const Topology& topology, const IsAvailabl
         // A shard has a single member while queues migrate into it.
         return std::tuple(
             !is_available(id, place),
-            place.keepers() == 1,
+            place.staying_replicas() == 1,
             place.queues + planned_[id],
             place.server != topology.node());
     };

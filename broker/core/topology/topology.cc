@@ -164,7 +164,7 @@ void Topology::note_voters(cluster::NodeId shard, const std::vector<cluster::Nod
 
 bool Topology::note_surely_served(cluster::NodeId shard, Milliseconds until, Milliseconds now) {
     ShardPlace& place = shards_.at(shard);
-    return std::exchange(place.surely_until, until) <= now && until > now;
+    return std::exchange(place.leader_lease_until, until) <= now && until > now;
 }
 
 void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {
@@ -194,7 +194,7 @@ void Topology::move_in(QueueEntry& queue, cluster::NodeId home) {
     queue.home = home;
     attach_to_shard(queue);
     if (!queue.here) return;
-    queue.here->agreed_end = queue.here->order.next_seq();
+    queue.here->raft_committed_end = queue.here->order.next_seq();
     if (queue.server == node_) return;
     // After a restart: the shard has no leader yet.
     queue.replica = std::make_unique<QueueRecord>(std::move(queue.here->record));

@@ -46,7 +46,7 @@ AmqpError home_is_down(const QueueEntry& queue, ByteView home) {
             queue.vhost->name())};
 }
 
-AmqpError not_served(const QueueEntry& queue) {
+AmqpError no_leader_error(const QueueEntry& queue) {
     return {
         ReplyCode::not_found,
         fmt::format(

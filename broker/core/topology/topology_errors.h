@@ -16,7 +16,7 @@ amqp::AmqpError locked(const QueueEntry& queue);
 /// `home`: the node that has it.
 amqp::AmqpError home_is_down(const QueueEntry& queue, ByteView home);
 /// Of a replicated one: nobody has a majority.
-amqp::AmqpError not_served(const QueueEntry& queue);
+amqp::AmqpError no_leader_error(const QueueEntry& queue);
 
 /// Names the method in an error that has none yet.
 template <class M>

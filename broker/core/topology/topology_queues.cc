@@ -9,7 +9,7 @@ Queue* Topology::make_here(QueueEntry& entry) {
     QueueTotals& totals = delays ? entry.vhost->delayed_totals : entry.vhost->totals;
     entry.here = std::make_unique<Queue>(entry, resident_bytes_, totals);
     if (delays) {
-        entry.here->needs_upkeep = true;
+        entry.here->needs_limit_checks = true;
         entry.here->delayed = std::make_unique<DelayedMessages>(*entry.delays_for, resident_bytes_);
     }
     return entry.here.get();

@@ -27,7 +27,8 @@ public:
 private:
     // No allocation needs more than the default alignment of new.
     void* do_allocate(std::size_t bytes, std::size_t /*alignment*/) override {
-        if (!share_->add(bytes + kPieceOverhead)) throw NoRoom(own_bytes_ + bytes + kPieceOverhead);
+        if (!share_->add(bytes + kPieceOverhead))
+            throw JsonBudgetExceeded(own_bytes_ + bytes + kPieceOverhead);
         own_bytes_ += bytes + kPieceOverhead;
         return ::operator new(bytes);
     }
@@ -83,7 +84,7 @@ Result<ReadDefinitions> read_definitions_within(
     try {
         return read_definitions(
             text, vhost, random, passwords, ImportScope::broker, counted_storage(memory));
-    } catch (const NoRoom&) {
+    } catch (const JsonBudgetExceeded&) {
         return Error{
             ErrorKind::invalid,
             fmt::format(
@@ -108,7 +109,7 @@ RequestJson read_request_json(std::string_view text, std::shared_ptr<http::Memor
         json::value value = parser.release();
         if (!value.is_object()) return {.fault = "not_json"};
         return {.object = std::move(value.get_object())};
-    } catch (const NoRoom& none) {
+    } catch (const JsonBudgetExceeded& none) {
         return {.missing_bytes = none.bytes};
     }
 }

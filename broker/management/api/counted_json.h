@@ -17,8 +17,8 @@ namespace lvt::broker {
 
 /// counted_storage() throws this if the budget is exhausted. `bytes` includes what the value has
 /// allocated so far, which is freed.
-struct NoRoom : std::bad_alloc {
-    explicit NoRoom(std::uint64_t wanted_bytes) : bytes(wanted_bytes) {}
+struct JsonBudgetExceeded : std::bad_alloc {
+    explicit JsonBudgetExceeded(std::uint64_t wanted_bytes) : bytes(wanted_bytes) {}
     const char* what() const noexcept override { return "no room for JSON"; }
 
     std::uint64_t bytes;

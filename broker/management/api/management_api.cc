@@ -71,7 +71,7 @@ http::MakeResponse read_definitions_of(Call& call, ImportScope scope) {
             call.api.options.passwords,
             scope,
             counted_storage(memory));
-    } catch (const NoRoom& none) {
+    } catch (const JsonBudgetExceeded& none) {
         return refusal_for_memory(call.request, none.bytes);
     }
     // What was read from it takes about as much again.

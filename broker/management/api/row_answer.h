@@ -39,7 +39,7 @@ public:
         sink_.next_slice();
         if (!sink_.keeps_all() && sink_.text_bytes() >= (begun() ? kPartBytes : first_bytes_))
             return give(sink_.take_text());
-        go_on_later();
+        resume_later();
     }
 
 private:

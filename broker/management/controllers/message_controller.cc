@@ -100,7 +100,7 @@ void respond_with_previews(
             response.body += more;
             if (more.empty()) return response;
         }
-        response.more = [text](const http::GivePart& give) { give(text->next_part()); };
+        response.more = [text](const http::SendPart& give) { give(text->next_part()); };
         return response;
     });
 }

@@ -124,7 +124,7 @@ void get_messages(const CallPtr& call) {
             std::string second = text->next_part();
             if (second.empty()) return response;
             response.body += second;
-            response.more = [call, text](const http::GivePart& give) { give(text->next_part()); };
+            response.more = [call, text](const http::SendPart& give) { give(text->next_part()); };
             return response;
         });
     });

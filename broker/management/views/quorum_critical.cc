@@ -56,7 +56,7 @@ boost::json::array replica_summary(const Topology& topology) {
             if (member.online || member.id == topology.node()) ++online;
         }
         const bool has_leader = place.server != cluster::NodeId{};
-        counts[{has_leader, online, std::max(online, place.keepers())}] += place.queues;
+        counts[{has_leader, online, std::max(online, place.staying_replicas())}] += place.queues;
     }
     boost::json::array out;
     for (const auto& [state, queues] : counts)

@@ -36,7 +36,7 @@ struct Numeric {
 
 }  // namespace
 
-void watch_over_peer(int fd) {
+void enable_peer_keepalive(int fd) {
     const int on = 1;
     const int idle_s = 5;
     const int interval_s = 2;
@@ -56,7 +56,7 @@ int dial_peer(const std::string& host, std::uint16_t port) {
     const int fd =
         ::socket(target.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_TCP);
     if (fd < 0) return -1;
-    watch_over_peer(fd);
+    enable_peer_keepalive(fd);
     const int status =
         ::connect(fd, reinterpret_cast<const sockaddr*>(&target.storage), target.size);
     if (status == 0 || errno == EINPROGRESS) return fd;

@@ -14,6 +14,6 @@ namespace lvt::broker {
 [[nodiscard]] int dial_peer(const std::string& host, std::uint16_t port);
 
 /// Enables keepalive and timeouts, so that a dead peer is detected even on an idle link.
-void watch_over_peer(int fd);
+void enable_peer_keepalive(int fd);
 
 }  // namespace lvt::broker

@@ -176,7 +176,7 @@ void PeerTransport::adopt(int fd) {
         ::close(fd);
         return;
     }
-    watch_over_peer(fd);
+    enable_peer_keepalive(fd);
     auto connection = std::make_shared<Connection>(
         *this,
         next_link_++,
@@ -195,7 +195,7 @@ void PeerTransport::adopt(int fd) {
 
 /// Who has not proved to be a peer keeps none of them out.
 void PeerTransport::make_room(Milliseconds now) {
-    const std::optional<std::uint64_t> one = unauthenticated_.one_too_many();
+    const std::optional<std::uint64_t> one = unauthenticated_.link_to_evict();
     if (!one) return;
     const std::string peer = links_.at(*one)->peer;
     drop(*one, "there are too many");

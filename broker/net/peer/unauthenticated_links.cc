@@ -8,7 +8,7 @@ void UnauthenticatedLinks::add(std::uint64_t link, const std::string& address) {
     sources_.emplace(link, source_of(address));
 }
 
-std::optional<std::uint64_t> UnauthenticatedLinks::one_too_many() const {
+std::optional<std::uint64_t> UnauthenticatedLinks::link_to_evict() const {
     if (sources_.size() <= count_max_) return std::nullopt;
     struct Crowd {
         std::size_t count = 0;

@@ -22,7 +22,7 @@ public:
 
     /// Returns the link to close, which is the oldest of the source with the most. Returns nothing
     /// if the limit is not exceeded.
-    [[nodiscard]] std::optional<std::uint64_t> one_too_many() const;
+    [[nodiscard]] std::optional<std::uint64_t> link_to_evict() const;
 
 private:
     const std::size_t count_max_;

@@ -26,7 +26,7 @@ std::string written(Response response, const AnswerForm& form) {
 
 Response parted(std::string first) {
     Response response{200, {}, "text/plain", std::move(first)};
-    response.more = [](const GivePart&) {};
+    response.more = [](const SendPart&) {};
     return response;
 }
 

@@ -30,7 +30,7 @@ public:
             const auto left = std::make_shared<std::size_t>(request.target.size());
             return respond([this, left] {
                 return Response{
-                    200, {}, "text/plain", "first ", [this, left](const GivePart& give) {
+                    200, {}, "text/plain", "first ", [this, left](const SendPart& give) {
                         std::string part = --*left > 0 ? std::string(kPart, 'x') : "";
                         given_bytes += part.size();
                         give(std::move(part));
@@ -216,7 +216,7 @@ TEST_F(HttpServer, BodiesInChunksAreCountedAsTheyCome) {
 
 TEST_F(HttpServer, WhoHoldsMemoryAndDoesNothingGoesWhereOthersNeedIt) {
     options.memory = std::make_shared<MemoryBudget>(1000, "");
-    options.look_interval = std::chrono::milliseconds(1);
+    options.stall_check_interval = std::chrono::milliseconds(1);
     const OwnedFd idle = client();
     send(idle, "PUT / HTTP/1.1\r\nContent-Length: 600\r\n\r\nab");
     std::string answer;

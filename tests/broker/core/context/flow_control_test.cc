@@ -22,7 +22,7 @@ protected:
         flow_control.set(session, ThrottleReason::turn, waits);
     }
     Result<void> take(RemoteNode&, PeerItem&) override { return {}; }
-    void on_batch_taken(RemoteNode&) override {}
+    void on_batch_handled(RemoteNode&) override {}
     void on_stream_ended(RemoteNode&) override {}
     bool is_paused() {
         flow_control.end_turn();

@@ -13,7 +13,7 @@ protected:
         taken.push_back(std::get<PeerPublished>(item).up_to);
         return {};
     }
-    void on_batch_taken(RemoteNode&) override {}
+    void on_batch_handled(RemoteNode&) override {}
     void on_stream_ended(RemoteNode&) override { ++ended; }
     template <class... Items>
     Result<void> receive(std::uint64_t number, const Items&... items) {
@@ -24,7 +24,7 @@ protected:
     }
     void learn_definitions(std::uint64_t index) {
         ASSERT_TRUE(core.topology.apply(NoteApplied{index, kOther, 1, 1, {}}).has_value());
-        peers.go_on_with_held();
+        peers.resume_held_batches();
     }
 
     NullLogSink log;

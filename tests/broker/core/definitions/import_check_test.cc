@@ -16,7 +16,7 @@ protected:
         ChangeDefinitions request;
         request.commands = std::move(commands);
         Import import(topology_, {}, std::move(request));
-        while (import.look_on(1)) {
+        while (import.check_more(1)) {
         }
         left_ = std::move(import.request().commands);
         return std::move(import.reply());

@@ -385,7 +385,7 @@ private:
             SimBroker& leader = nodes_.node(shard.second.server.value() - 1);
             const ShardPlace& place = leader.core().topology().shards().at(shard.first);
             return place.server == shard.second.server &&
-                   place.surely_until > leader.clock().now().monotonic;
+                   place.leader_lease_until > leader.clock().now().monotonic;
         };
         for (int tries = 0; tries < 100; ++tries) {
             nodes_.advance(Milliseconds{100});

@@ -254,7 +254,7 @@ private:
             std::next(shards.begin(), static_cast<std::ptrdiff_t>(pick(shards.size())));
         const ShardPlace::Member& member = shard->second.members[pick(kFounders)];
         const bool leaves = member.part == ShardPart::keeps;
-        if (leaves && shard->second.keepers() < kFounders) return;
+        if (leaves && shard->second.staying_replicas() < kFounders) return;
         taken_away_ = true;
         change(by, {shard->first, member.id, leaves ? ShardPart::leaves : ShardPart::keeps});
     }
@@ -295,7 +295,7 @@ private:
             for (std::size_t node = 0; node < count_; ++node) {
                 const QueueEntry& one = entry(node, queue);
                 if (!one.here ||
-                    one.shard->surely_until <= nodes_.node(node).clock().now().monotonic)
+                    one.shard->leader_lease_until <= nodes_.node(node).clock().now().monotonic)
                     continue;
                 ++leaders;
                 const auto active =

@@ -84,7 +84,7 @@ TEST_P(ReplicatePolicyTest, ALaterPolicyMigratesAQueueThatIsInUse) {
     EXPECT_EQ(bodies(deliveries(away)), numbers(0, 120));
     for (std::size_t node = 0; node < 3; ++node) {
         ASSERT_TRUE(entry(node, "q").replicated);
-        EXPECT_EQ(entry(node, "q").shard->keepers(), 3u);
+        EXPECT_EQ(entry(node, "q").shard->staying_replicas(), 3u);
         ASSERT_TRUE(entry(node, "q").record()) << node;
         EXPECT_EQ(entry(node, "q").record()->count(), 160u) << node;
         EXPECT_FALSE(entry(node, "plain").replicated);
@@ -116,7 +116,7 @@ TEST_P(ReplicatePolicyTest, NoQueueMigratesIntoAShardThatHasGrown) {
 
 TEST_P(ReplicatePolicyTest, TheValueIsRejectedWhileANodeDoesNotSupportIt) {
     know_policy(false);
-    const auto agreed = [&] { return agreed_replicate(nodes.node(2).core().topology()); };
+    const auto agreed = [&] { return committed_replicate(nodes.node(2).core().topology()); };
     const auto before = agreed();
     ChangeDefinitions early;
     early.commands.emplace_back(replicate_parameter(Replicate::policy));
@@ -140,7 +140,7 @@ TEST_P(ReplicatePolicyTest, TheValueIsRejectedWhileANodeDoesNotSupportIt) {
 
 /// A node of an earlier version would reject the seed from this parameter on.
 TEST_P(ReplicatePolicyTest, TheSeedSetsTheValueOnlyIfAllSupportIt) {
-    EXPECT_EQ(agreed_replicate(nodes.node(0).core().topology()), std::nullopt);
+    EXPECT_EQ(committed_replicate(nodes.node(0).core().topology()), std::nullopt);
     EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/"));
 }
 

@@ -32,7 +32,7 @@ protected:
             if (place.members.front().id == cluster::NodeId{founder}) return place;
         throw std::out_of_range("no such shard");
     }
-    std::vector<std::uint64_t> keepers(std::uint64_t founder) {
+    std::vector<std::uint64_t> staying_replicas(std::uint64_t founder) {
         std::vector<std::uint64_t> out;
         for (const ShardPlace::Member& member : shard_of(founder).members)
             if (member.part == ShardPart::keeps) out.push_back(member.id.value());
@@ -52,21 +52,21 @@ TEST_F(ShardPlacement, OneNodeHasNone) {
 
 TEST_F(ShardPlacement, TwoNodesHaveShardsOfTwoUntilAThirdOneComes) {
     found(nodes({1, 2}));
-    EXPECT_EQ(keepers(1), (Ids{1, 2}));
-    EXPECT_EQ(keepers(2), (Ids{2, 1}));
+    EXPECT_EQ(staying_replicas(1), (Ids{1, 2}));
+    EXPECT_EQ(staying_replicas(2), (Ids{2, 1}));
     place(nodes({1, 2, 3}));
-    EXPECT_EQ(keepers(1), (Ids{1, 2, 3}));
-    EXPECT_EQ(keepers(2), (Ids{2, 1, 3}));
+    EXPECT_EQ(staying_replicas(1), (Ids{1, 2, 3}));
+    EXPECT_EQ(staying_replicas(2), (Ids{2, 1, 3}));
 }
 
 TEST_F(ShardPlacement, EachNodeFoundsOneOnce) {
     found(nodes({1, 2, 3}));
     found(nodes({1, 2, 3}));
     EXPECT_EQ(topology.shards().size(), 3u);
-    EXPECT_EQ(keepers(2), (Ids{2, 3, 1}));
+    EXPECT_EQ(staying_replicas(2), (Ids{2, 3, 1}));
     found(nodes({1, 2, 3, 4}));
     EXPECT_EQ(topology.shards().size(), 4u);
-    EXPECT_EQ(keepers(4), (Ids{4, 1, 2}));
+    EXPECT_EQ(staying_replicas(4), (Ids{4, 1, 2}));
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3, 4})).empty());
 }
 
@@ -89,7 +89,7 @@ TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForLaterMigrations) {
     EXPECT_FALSE(further(true));
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3}), alone).empty());
     place(nodes({1, 2, 3}));
-    EXPECT_EQ(small->second.keepers(), 3u);
+    EXPECT_EQ(small->second.staying_replicas(), 3u);
     EXPECT_TRUE(further(true));
     // A snapshot restores both shards of the node, in whichever order it has them.
     Topology copy;
@@ -103,7 +103,7 @@ TEST_F(ShardPlacement, TheNodeWithTheFewestShardsReplacesOneThatLeaves) {
     found(nodes({1, 2, 3, 4, 5}));
     // Node 5 is a replica of its own shard and that of node 4.
     place(nodes({1, 2, 4, 5}));
-    EXPECT_EQ(keepers(1), (Ids{1, 2, 4}));
+    EXPECT_EQ(staying_replicas(1), (Ids{1, 2, 4}));
     EXPECT_EQ(shard_of(1).find(cluster::NodeId{3})->part, ShardPart::leaves);
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 4, 5})).empty());
 }
@@ -111,9 +111,9 @@ TEST_F(ShardPlacement, TheNodeWithTheFewestShardsReplacesOneThatLeaves) {
 TEST_F(ShardPlacement, TheLastOneThatHasTheMessagesStays) {
     found(nodes({1, 2, 3}));
     place(nodes({3}));
-    EXPECT_EQ(keepers(1), Ids{3});
+    EXPECT_EQ(staying_replicas(1), Ids{3});
     place({});
-    EXPECT_EQ(keepers(1), Ids{3});
+    EXPECT_EQ(staying_replicas(1), Ids{3});
 }
 
 TEST_F(ShardPlacement, ASnapshotRestoresThePlacement) {
@@ -169,13 +169,13 @@ protected:
         watch(ShardSharing::kCalm);
         while (move()) finish_moves();
     }
-    void place_with_bereaved() {
+    void place_with_understaffed() {
         watch(Milliseconds(0));
-        apply(place_shards(topology.shards(), members, {}, sharing.bereaved()));
+        apply(place_shards(topology.shards(), members, {}, sharing.understaffed()));
     }
     Ids kept() {
         Ids out;
-        for (const auto& [node, count] : count_kept(topology.shards())) out.push_back(count);
+        for (const auto& [node, count] : count_replicas(topology.shards())) out.push_back(count);
         return out;
     }
 
@@ -193,7 +193,7 @@ TEST_F(SharedShards, NodesThatJoinGetTheirShareAndLeadersStay) {
     share();
     EXPECT_EQ(kept(), Ids(7, 3));
     for (const auto& [id, place] : topology.shards()) {
-        EXPECT_EQ(place.keepers(), 3u);
+        EXPECT_EQ(place.staying_replicas(), 3u);
         EXPECT_TRUE(place.has(place.server));
     }
 }
@@ -215,16 +215,16 @@ TEST_F(SharedShards, ANodeThatAnOperatorEmptiesGetsNothing) {
     for (const auto& [id, place] : topology.shards())
         if (place.has(cluster::NodeId{3}))
             apply({ChangeShard{id, cluster::NodeId{3}, ShardPart::left}});
-    place_with_bereaved();
+    place_with_understaffed();
     share();
-    EXPECT_FALSE(count_kept(topology.shards()).contains(cluster::NodeId{3}));
+    EXPECT_FALSE(count_replicas(topology.shards()).contains(cluster::NodeId{3}));
 }
 
 TEST_F(SharedShards, ANodeRejoinsForOneThatLeavesTheCluster) {
     join({1, 2, 3, 4});
     share();
     members = nodes({2, 3, 4});
-    place_with_bereaved();
+    place_with_understaffed();
     EXPECT_EQ(kept(), (Ids{4, 4, 4}));
 }
 
@@ -233,13 +233,13 @@ TEST_F(SharedShards, ANodeThatWasStillLeavingRejoinsForARemovedOne) {
     watch(ShardSharing::kCalm);
     ASSERT_TRUE(move());
     members = nodes({1, 2, 3});
-    place_with_bereaved();
+    place_with_understaffed();
     EXPECT_NE(kept(), (Ids{4, 4, 4}));
     finish_moves();
-    place_with_bereaved();
+    place_with_understaffed();
     EXPECT_EQ(kept(), (Ids{4, 4, 4}));
     watch(Milliseconds(0));
-    EXPECT_TRUE(sharing.bereaved().empty());
+    EXPECT_TRUE(sharing.understaffed().empty());
 }
 
 }  // namespace

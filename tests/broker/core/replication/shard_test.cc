@@ -447,7 +447,7 @@ TEST_P(ShardTest, ExistingQueuesMigrateWhileInUse) {
     EXPECT_EQ(bodies(deliveries(away)), numbers(0, 120));
     for (std::size_t node = 0; node < 3; ++node) {
         ASSERT_TRUE(entry(node, "q").replicated);
-        EXPECT_EQ(entry(node, "q").shard->keepers(), 3u);
+        EXPECT_EQ(entry(node, "q").shard->staying_replicas(), 3u);
         ASSERT_TRUE(entry(node, "q").record()) << node;
         EXPECT_EQ(entry(node, "q").record()->count(), 155u) << node;
     }

@@ -13,7 +13,7 @@ struct ShardMember final : ShardListener, WaiterListener {
     void on_shard_lost(cluster::NodeId) override { leads = false; }
     std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId) override { return {}; }
     void on_handover() override {}
-    void on_shard_sure(cluster::NodeId) override {}
+    void on_lease_regained(cluster::NodeId) override {}
     void on_member_left(cluster::NodeId, cluster::NodeId) override {}
     void on_due(Waiter& waiter) override {
         shards.open(kOnlyShard, std::get<Waiter::ShardOpened>(waiter.action).term);
@@ -29,7 +29,8 @@ struct ShardMember final : ShardListener, WaiterListener {
         core.waiters.run_due(core.commits, *this);
     }
     bool delivers() const {
-        return leads && core.topology.shards().at(kOnlyShard).surely_until > core.now.monotonic;
+        return leads &&
+               core.topology.shards().at(kOnlyShard).leader_lease_until > core.now.monotonic;
     }
 
     NullLogSink log;

@@ -36,7 +36,7 @@ inline bool is_at_rest(SimCluster& nodes, std::size_t count) {
                        member.votes != (member.part == ShardPart::keeps);
             };
             if (std::ranges::any_of(place.members, changes) ||
-                place.surely_until <= nodes.node(node).clock().now().monotonic)
+                place.leader_lease_until <= nodes.node(node).clock().now().monotonic)
                 return false;
         }
     }

@@ -56,7 +56,7 @@ TEST(Gzip, LeavesShortBodiesAndPartsAlone) {
     pack(brief);
     EXPECT_EQ(brief.body, "{}");
     http::Response parted{200, {}, "application/json", std::string(5000, 'x')};
-    parted.more = [](const http::GivePart& give) { give({}); };
+    parted.more = [](const http::SendPart& give) { give({}); };
     pack(parted);
     EXPECT_EQ(parted.body.size(), 5000u);
     EXPECT_TRUE(parted.headers.empty());

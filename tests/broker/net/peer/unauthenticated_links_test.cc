@@ -9,11 +9,11 @@ TEST(UnauthenticatedLinks, AreThereUntilTheyAreTooMany) {
     UnauthenticatedLinks strangers(2);
     strangers.add(1, "192.0.2.1");
     strangers.add(2, "192.0.2.1");
-    EXPECT_EQ(strangers.one_too_many(), std::nullopt);
+    EXPECT_EQ(strangers.link_to_evict(), std::nullopt);
     strangers.add(3, "192.0.2.1");
-    EXPECT_EQ(strangers.one_too_many(), 1u);
+    EXPECT_EQ(strangers.link_to_evict(), 1u);
     strangers.remove(2);
-    EXPECT_EQ(strangers.one_too_many(), std::nullopt);
+    EXPECT_EQ(strangers.link_to_evict(), std::nullopt);
 }
 
 TEST(UnauthenticatedLinks, TheSourceWithTheMostMakesRoom) {
@@ -23,7 +23,7 @@ TEST(UnauthenticatedLinks, TheSourceWithTheMostMakesRoom) {
     strangers.add(2, "2001:db8::1");
     strangers.add(3, "2001:db8::2");
     strangers.add(4, "192.0.2.2");
-    EXPECT_EQ(strangers.one_too_many(), 2u);
+    EXPECT_EQ(strangers.link_to_evict(), 2u);
 }
 
 }  // namespace
