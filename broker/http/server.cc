@@ -32,7 +32,7 @@ void Server::adopt(OwnedFd socket, Peer peer, std::unique_ptr<broker::TlsStream>
     // Without this limit the kernel buffers megabytes for a client that does not read.
     ::setsockopt(
         socket.get(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentBytesMax, sizeof kUnsentBytesMax);
-    connections_->make_room();
+    connections_->evict_if_full();
     std::make_shared<Connection>(connections_, std::move(socket), std::move(peer), std::move(tls))
         ->start();
 }

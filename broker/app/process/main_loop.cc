@@ -62,9 +62,9 @@ MainLoop::MainLoop(int input, std::function<void()> on_hangup)
           stop_requested_ = true;
       }) {
     mask_handled_signals(SIG_BLOCK);
-    ::signal(SIGPIPE, SIG_IGN);
+    (void)::signal(SIGPIPE, SIG_IGN);
     // A write beyond `ulimit -f` then fails like one to a full volume.
-    ::signal(SIGXFSZ, SIG_IGN);
+    (void)::signal(SIGXFSZ, SIG_IGN);
 }
 
 void MainLoop::request_stop() {
