@@ -10,11 +10,11 @@ namespace lvt::broker {
 namespace {
 
 using Require = ChangeDefinitions::Require;
-using Checked = std::optional<AdminReply>;  // nothing: go on
+using Checked = std::optional<AdminReply>;  // An empty value means that the check passed.
 
 AdminReply refusal(AdminOutcome outcome, Bytes text) { return {outcome, std::move(text), 0}; }
 
-/// Are the things there that the command speaks of, and is it sound?
+/// Checks that a command is valid, and that the objects which it names exist.
 class Check {
 public:
     Check(const Topology& topology, Require require) : topology_(topology), require_(require) {}
@@ -54,7 +54,7 @@ public:
     Checked operator()(const DeleteTopicPermissions& c) const { return user_and_vhost(c); }
     Checked operator()(const PutPolicy& c) const {
         if (Checked checked = vhost(c.vhost)) return checked;
-        return sound(fault_in_policy(c));
+        return invalid_if(fault_in_policy(c));
     }
     Checked operator()(const DeletePolicy& c) const {
         if (Checked checked = vhost(c.vhost)) return checked;
@@ -64,7 +64,7 @@ public:
     }
     Checked operator()(const PutLimits& c) const {
         if (Checked checked = c.of_user ? user(c.name) : vhost(c.name)) return checked;
-        if (Checked checked = sound(fault_in_limits(c))) return checked;
+        if (Checked checked = invalid_if(fault_in_limits(c))) return checked;
         if (require_ == Require::nothing || c.of_user) return {};
         if (!topology_.definitions(c.name).limits.empty()) return {};
         return refusal(AdminOutcome::not_found, c.name);
@@ -131,7 +131,7 @@ private:
         if (Checked checked = user(c.user)) return checked;
         return vhost(c.vhost);
     }
-    static Checked sound(Bytes fault) {
+    static Checked invalid_if(Bytes fault) {
         if (fault.empty()) return {};
         return refusal(AdminOutcome::invalid, std::move(fault));
     }

@@ -11,16 +11,16 @@ using cluster::NodeId;
 
 namespace {
 
-/// A change of definitions has a limit.
+/// The most queues per batch, because a change of definitions has a size limit.
 constexpr std::size_t kQueuesAtOnce = 1000;
 
-/// Exclusive, transient and auto-delete queues are not for several nodes.
+/// Exclusive, transient and auto-delete queues are never replicated.
 template <class Queue>
-bool is_lasting(const Queue& queue) {
+bool is_replicable(const Queue& queue) {
     return queue.durable && !queue.exclusive && !queue.auto_delete;
 }
 
-/// Shards that one node founded alone and serves, by that node.
+/// Maps each node to the shard that it leads as the only member.
 std::map<NodeId, NodeId> open_shards(const Topology& topology) {
     std::map<NodeId, NodeId> out;
     for (const auto& [id, place] : topology.shards()) {
@@ -33,14 +33,14 @@ std::map<NodeId, NodeId> open_shards(const Topology& topology) {
 }  // namespace
 
 bool is_to_move(Replicate which, const QueueEntry& queue) {
-    if (queue.replicated || queue.home == NodeId{} || !is_lasting(queue)) return false;
+    if (queue.replicated || queue.home == NodeId{} || !is_replicable(queue)) return false;
     if (which == Replicate::durable) return true;
     return queue.settings.type == QueueType::quorum ||
            (which == Replicate::policy && asks_for_copies(queue.policy));
 }
 
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue) {
-    if (which == Replicate::none || !is_lasting(queue)) return false;
+    if (which == Replicate::none || !is_replicable(queue)) return false;
     if (which == Replicate::durable || declared_type(queue.arguments) == QueueType::quorum)
         return true;
     if (which != Replicate::policy) return false;
@@ -52,7 +52,7 @@ bool is_replicated(const Topology& topology, Replicate which, const PutQueue& qu
     return policy && asks_for_copies(policy->second.definition);
 }
 
-QueueMigration move_in(const Topology& topology, Replicate which) {
+QueueMigration plan_migration(const Topology& topology, Replicate which) {
     QueueMigration out;
     if (which == Replicate::none) return out;
     const std::map<NodeId, NodeId> open = open_shards(topology);
@@ -80,7 +80,7 @@ bool comes_too_late(const Topology& topology, const MetadataCommand& command) {
 
 const QueueMigration& MigrationWatch::look(const Topology& topology, Replicate which) {
     const std::pair now{topology.placement_epoch(), which};
-    if (seen_ != now) found_ = move_in(topology, which);
+    if (seen_ != now) found_ = plan_migration(topology, which);
     seen_ = now;
     return found_;
 }

@@ -11,20 +11,21 @@ using cluster::Role;
 
 namespace {
 
-bool others_there(const ShardPlace& place, cluster::NodeId self) {
+bool has_online_peer(const ShardPlace& place, cluster::NodeId self) {
     return std::ranges::any_of(place.members, [&](const ShardPlace::Member& member) {
         return member.id != self && member.part == ShardPart::keeps && member.online;
     });
 }
 
-/// True: somebody is on the way into the group. What is refused is tried again.
-bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
-    bool comes = false;
+/// Adds and promotes new members. Returns true while one is joining. A step that the group rejects
+/// is retried by the next call.
+bool add_members(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
+    bool is_joining = false;
     for (const ShardPlace::Member& member : place.members) {
         if (member.part != ShardPart::keeps) continue;
         const std::optional<Role> role = group.configuration().role_of(member.id);
         if (role == Role::voter) continue;
-        comes = true;
+        is_joining = true;
         if (!role) {
             (void)group.add(now_ms, member.id);
             continue;
@@ -35,10 +36,10 @@ bool let_in(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
         else if (state != CatchUp::running)
             (void)group.catch_up(now_ms, member.id);
         else if (group.commit_index() == group.log().last())
-            // It answers to entries, and there may be none.
+            // The new member reports progress only in reply to entries, and there may be none.
             (void)group.submit_barrier(now_ms);
     }
-    return comes;
+    return is_joining;
 }
 
 }  // namespace
@@ -55,21 +56,22 @@ void log_rolled_back(LogSink& log, cluster::NodeId shard, const cluster::GroupOu
 
 ShardStep step_towards(
     const ShardPlace& place, cluster::NodeId self, RaftGroup& group, std::uint64_t now_ms) {
-    // Who is gone first: it can only be missed. Who is there helps until the next one has everything.
+    // Unreachable members are removed first, because they only weaken the majority. Reachable ones
+    // stay until their successor has caught up.
     for (const ShardPlace::Member& member : place.members) {
-        // It was to come back, and somebody still told of its leaving.
+        // The member was about to rejoin when a late report marked it as having left.
         if (member.part == ShardPart::left && group.configuration().role_of(member.id))
             (void)group.remove(now_ms, member.id);
         if (member.part != ShardPart::leaves) continue;
-        const Configuration agreed = group.log().configuration_at(group.commit_index()).second;
-        if (!agreed.role_of(member.id) && !group.configuration().role_of(member.id))
+        const Configuration committed = group.log().configuration_at(group.commit_index()).second;
+        if (!committed.role_of(member.id) && !group.configuration().role_of(member.id))
             return {member.id};
         if (!member.online) (void)group.remove(now_ms, member.id);
     }
-    if (let_in(place, group, now_ms)) return {};
+    if (add_members(place, group, now_ms)) return {};
     for (const ShardPlace::Member& member : place.members) {
         if (member.part != ShardPart::leaves) continue;
-        if (member.id == self) return {{}, others_there(place, self)};
+        if (member.id == self) return {{}, has_online_peer(place, self)};
         (void)group.remove(now_ms, member.id);
     }
     return {};

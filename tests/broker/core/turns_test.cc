@@ -1,4 +1,5 @@
-// One client's work does not keep the others waiting: what takes long takes turns, in order, and nothing of it is lost.
+// One client's work must not delay the others. Long work is spread over turns, stays in order, and
+// loses nothing.
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/sim_broker.h"
 
@@ -50,7 +51,7 @@ protected:
 
 TEST_P(Turns, NeighbourIsServedBeforeAFloodOfCopiesIsThrough) {
     flood();
-    // The flood is on its way in when the neighbour comes.
+    // The flood is being enqueued when the other client publishes.
     for (int step = 0; step < 10'000 && broker.queue("q0").messages_ready == 0; ++step)
         broker.run(1);
     neighbour->publish(1, "", "small", "mine", false);
@@ -69,7 +70,7 @@ TEST_P(Turns, NeighbourIsServedBeforeAFloodOfCopiesIsThrough) {
     EXPECT_EQ(broker.queue("q999").messages_ready, static_cast<std::uint64_t>(kTurnPublishes));
 }
 
-TEST_P(Turns, WhatWaitsForItsTurnKeepsItsOrderAndComesBeforeTheAnswerBehindIt) {
+TEST_P(Turns, YieldedPublishesKeepTheirOrderAndPrecedeLaterReplies) {
     flooder->call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
     flood();
     amqp::QueueDeclare passive;
@@ -147,7 +148,7 @@ protected:
         for (int i = 0; i < kMessages; ++i) client.publish(1, "", "q", fmt::format("{}", i));
         broker.run();
     }
-    /// The commit has begun, and takes more turns.
+    /// Starts the commit, and returns while it needs more turns.
     void begin_commit() {
         client.send(1, amqp::TxCommit{});
         for (int step = 0; step < 1'000 && broker.queue("q").messages_ready == 0; ++step)
@@ -195,12 +196,12 @@ TEST_F(LargeTransaction, LetsOthersCommitAfterIt) {
     EXPECT_EQ(broker.queue("q").messages_ready, 2u * kMessages);
 }
 
-/// A consumer has so many in hand that they go back in several turns.
-class InHand : public testing::TestWithParam<std::size_t> {
+/// A consumer has so many unacknowledged messages that requeuing them takes several turns.
+class LargeUnackedBacklog : public testing::TestWithParam<std::size_t> {
 protected:
     static constexpr int kMessages = 50'000;
 
-    InHand() : broker(options()), holder(broker.connect()), other(broker.connect()) {
+    LargeUnackedBacklog() : broker(options()), holder(broker.connect()), other(broker.connect()) {
         holder.open_channel(1);
         other.open_channel(1);
         holder.declare_queue(1, "q", false);
@@ -234,17 +235,17 @@ protected:
     SimClient& other;
 };
 
-TEST_P(InHand, GoesBackWhenTheConnectionGoes) {
+TEST_P(LargeUnackedBacklog, IsRequeuedWhenTheConnectionDrops) {
     holder.drop();
     expect_all_in_order();
 }
 
-TEST_P(InHand, GoesBackWhenTheChannelCloses) {
+TEST_P(LargeUnackedBacklog, IsRequeuedWhenTheChannelCloses) {
     holder.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{200, "bye", 0, 0});
     expect_all_in_order();
 }
 
-TEST_P(InHand, ComesAgainAfterARecover) {
+TEST_P(LargeUnackedBacklog, ComesAgainAfterARecover) {
     holder.send(1, amqp::BasicRecover{true});
     const std::vector<Bytes> bodies = holder.take_bodies();
     ASSERT_EQ(bodies.size(), static_cast<std::size_t>(kMessages));
@@ -252,7 +253,7 @@ TEST_P(InHand, ComesAgainAfterARecover) {
         ASSERT_EQ(bodies[static_cast<std::size_t>(i)], fmt::format("{}", i));
 }
 
-TEST_P(InHand, IsGoneWithOneAck) {
+TEST_P(LargeUnackedBacklog, IsGoneWithOneAck) {
     holder.ack(1, kMessages, true);
     broker.run();
     holder.drop();
@@ -260,7 +261,7 @@ TEST_P(InHand, IsGoneWithOneAck) {
     EXPECT_EQ(broker.queue("q").messages_ready, 0u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Lanes, InHand, testing::Values(0, 3));
+INSTANTIATE_TEST_SUITE_P(Lanes, LargeUnackedBacklog, testing::Values(0, 3));
 INSTANTIATE_TEST_SUITE_P(Lanes, Turns, testing::Values(0, 3));
 
 constexpr std::uint64_t kLimit = 1'000'000;
@@ -286,7 +287,7 @@ TEST(MemoryLimits, TheLargestTransactionGoesAndTheOthersStay) {
     EXPECT_EQ(broker.queue("q").messages_ready, 1u);
 }
 
-TEST(MemoryLimits, ATransactionThatIsOverLeavesItsRoom) {
+TEST(MemoryLimits, AFinishedTransactionFreesItsMemory) {
     SimOptions options;
     options.core.transaction_bytes_max = kLimit;
     SimBroker broker(options);
@@ -304,7 +305,7 @@ TEST(MemoryLimits, ATransactionThatIsOverLeavesItsRoom) {
     EXPECT_EQ(broker.queue("q").messages_ready, 20u);
 }
 
-TEST(MemoryLimits, DeclaresEndWhereTheirMemoryDoesAndGoOnWhenThereIsRoom) {
+TEST(MemoryLimits, DeclaresFailAtTheLimitAndSucceedAfterADelete) {
     SimOptions options;
     options.core.definition_bytes_max = kLimit;
     SimBroker broker(options);
@@ -327,14 +328,14 @@ TEST(MemoryLimits, DeclaresEndWhereTheirMemoryDoesAndGoOnWhenThereIsRoom) {
     EXPECT_NE(closed.reply_text.find("vm_memory_high_watermark"), Bytes::npos);
     client.send(1, amqp::ChannelCloseOk{});
     client.open_channel(1);
-    client.declare_queue(1, "q3", false);  // it is there: nothing is added
+    client.declare_queue(1, "q3", false);  // The queue exists, so this needs no memory.
     amqp::QueueDelete remove;
     remove.queue = "q3";
     client.call<amqp::QueueDeleteOk>(1, remove);
     client.call<amqp::QueueDeclareOk>(1, declare);
 }
 
-TEST(MemoryLimits, WhoGetsAndNeverAcksIsRefusedAtTheLimit) {
+TEST(MemoryLimits, GetsWithoutAcksFailAtTheLimit) {
     SimOptions options;
     options.core.unacked_bytes_max = kLimit / 2;
     SimBroker broker(options);
@@ -354,8 +355,8 @@ TEST(MemoryLimits, WhoGetsAndNeverAcksIsRefusedAtTheLimit) {
     EXPECT_TRUE(other.get(1, "q", false));
 }
 
-/// As much comes out as goes in.
-TEST(MemoryLimits, AnAlarmSparesWhoTakesOutWhatItPutsIn) {
+/// The fair client consumes as much as it publishes.
+TEST(MemoryLimits, AnAlarmSparesAClientThatConsumesWhatItPublishes) {
     SimBroker broker;
     SimClient& fair = broker.connect();
     SimClient& greedy = broker.connect();

@@ -1,4 +1,5 @@
-// A large commit tells the store whose messages it holds, so that retirement reads it only where one of them lives.
+// A large commit lists its messages for the store, so that retirement reads it only if one of them
+// is still unsettled.
 #include "tests/broker/core/support/sim_broker.h"
 
 #include <gtest/gtest.h>
@@ -41,10 +42,10 @@ protected:
         is_short_lived = append.record.is_short_lived;
         for (const storage::TargetRun& target : *append.record.only_for) {
             for (storage::Seq seq = target.run.first; seq < target.run.end(); ++seq)
-                told[append.lsn].emplace(target.queue.value(), seq);
+                listed[append.lsn].emplace(target.queue.value(), seq);
         }
     }
-    /// To both queues in turn, while a commit is under way.
+    /// Publishes to both queues while a commit is being written.
     void publish(int count) {
         broker.set_auto_sync(false);
         for (int i = 0; i < count; ++i) client.publish(1, "", i % 3 ? "a" : "b", Bytes(200, 'x'));
@@ -53,7 +54,7 @@ protected:
         broker.run();
     }
 
-    std::map<storage::Lsn, Messages> told;
+    std::map<storage::Lsn, Messages> listed;
     std::map<storage::Lsn, Messages> written;
     bool is_short_lived = false;
     SimBroker broker;
@@ -62,8 +63,8 @@ protected:
 
 TEST_F(CommitMessages, AreThoseOfItsRecord) {
     publish(3000);
-    ASSERT_FALSE(told.empty());
-    for (const auto& [lsn, messages] : told) EXPECT_EQ(messages, written[lsn]);
+    ASSERT_FALSE(listed.empty());
+    for (const auto& [lsn, messages] : listed) EXPECT_EQ(messages, written[lsn]);
 }
 
 TEST_F(CommitMessages, OfABacklogAreExpectedToBeRead) {

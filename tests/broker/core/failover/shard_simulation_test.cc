@@ -1,15 +1,16 @@
-// Nodes that keep each other's queues, with clients at all of them, while nodes crash, lose sight of each other and are replaced. Each run is its seed's.
+// Simulates a cluster with replicated queues and clients at all nodes, while nodes crash, are
+// partitioned and are replaced. A seed determines each run. It checks these invariants:
 //
-//   1  what a confirm or close-ok covers is acknowledged or there at the end   ShardLedger
-//   2  a message comes again only flagged, and never after an answered ack     ShardLedger
-//   3  a channel's publishes come once and in order                            ShardLedger
-//   4  one node hands out a queue, to one active consumer                      expect_one_server
-//   5  all is answered, and channels work after an outage                      expect_channels_work
-//   6  records at one index are the same; no count exceeds the hand-outs       expect_same_at_same_index
-//   7  log and journal stay short beside a message that is never acknowledged  expect_short_logs
-//   8  a start comes to the same records                                       expect_same_at_same_index
-//   9  after the faults, a majority serves every queue                         expect_majority_serves
-//  10  memory stays bounded while one link is cut                              expect_short_logs
+//   1  what a confirm or close-ok covers is acked or still queued      ShardLedger
+//   2  redeliveries are flagged, and never follow an answered ack      ShardLedger
+//   3  a channel's publishes arrive once and in order                  ShardLedger
+//   4  one node delivers a queue, to one active consumer               expect_one_leader
+//   5  all is answered, and channels work after an outage              expect_channels_work
+//   6  records at one index are equal; no count exceeds the deliveries expect_same_at_same_index
+//   7  log and journal stay short despite a never acked message        expect_short_logs
+//   8  recovery arrives at the same records                            expect_same_at_same_index
+//   9  after the faults, a majority elects a leader for every queue    expect_majority_elects
+//  10  memory stays bounded while one link is cut                      expect_short_logs
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/shard_clients.h"
 #include "tests/broker/core/support/shard_states.h"
@@ -23,10 +24,10 @@
 namespace lvt::broker {
 namespace {
 
-/// Of the nodes that keep queues at first.
+/// The number of nodes that have replicas at the start.
 constexpr std::size_t kFounders = 3;
 constexpr std::size_t kQueues = 3;
-/// Leads to all of them.
+/// This exchange routes to all queues.
 constexpr const char* kAll = "all";
 
 SimClusterOptions options_of(std::uint64_t seed) {
@@ -39,9 +40,9 @@ SimClusterOptions options_of(std::uint64_t seed) {
     options.core.replicate = Replicate::durable;
     options.drift = seed % 7 < 3;
     options.exact_timers = true;
-    // Messages keep their places, so that their order can be told.
+    // Requeued messages keep their positions, so that the order can be checked.
     options.core.poison_returns_max = 0;
-    // Most are behind after a while, and copy.
+    // With a short log, most members fall behind at some time and must copy the queues.
     if (seed % 2 == 0) options.core.shard_log_bytes_max = 2000;
     if (seed % 4 < 2) options.journal_bytes_max = 20'000;
     return options;
@@ -62,13 +63,13 @@ public:
             declare.queue = queue_name(i);
             declare.durable = true;
             if (i == 0) declare.arguments.add_bool("x-single-active-consumer", true);
-            // Its deliveries are counted on disk.
+            // A quorum queue stores its delivery counts.
             if (i == 1) declare.arguments.add_string("x-queue-type", "quorum");
             nodes_.client(i).call<amqp::QueueDeclareOk>(1, declare);
         }
         for (std::size_t node = 0; node < count_; ++node)
             nodes_.node(node).on_turn = [this](const TurnOutput& output) {
-                ledger_.count_hand_outs(output);
+                ledger_.count_deliveries(output);
             };
         SimClient& first = nodes_.client(0);
         amqp::ExchangeDeclare all;
@@ -91,7 +92,7 @@ public:
         while (steps-- > 0) act();
     }
     void finish() {
-        if (count_ == kFounders && !taken_away_) expect_majority_serves(pick(count_));
+        if (count_ == kFounders && !taken_away_) expect_majority_elects(pick(count_));
         heal();
         await_rest();
         if (taken_away_) bring_back();
@@ -123,7 +124,7 @@ private:
             disturb(node, (node + 1 + pick(count_ - 1)) % count_);
         else
             use(node);
-        expect_one_server();
+        expect_one_leader();
         expect_same_at_same_index();
     }
 
@@ -136,7 +137,7 @@ private:
             case 11:
                 return stop(node);
             case 2:
-                // Now and then with a wrong suspicion.
+                // Sometimes the nodes wrongly suspect each other of having ended.
                 if (nodes_.joined(node, other)) nodes_.cut(node, other, pick(2) == 0);
                 return;
             case 12:
@@ -169,7 +170,7 @@ private:
     }
 
     void use(std::size_t node) {
-        look(node);
+        poll(node);
         if (!clients_[node]) {
             const auto mode = static_cast<ShardClient::Mode>(pick(3));
             clients_[node].emplace(nodes_.client(node), ledger_, random_, mode);
@@ -187,10 +188,10 @@ private:
             publish(client, pick(kQueues + 1));
         if (what > 0 && pick(2) == 0) client.commit();
         nodes_.run(pick(120));
-        look(node);
+        poll(node);
     }
 
-    /// kQueues: all.
+    /// The index kQueues publishes to all queues.
     void publish(ShardClient& client, std::size_t queue) {
         for (std::size_t count = 1 + pick(5); count > 0; --count) {
             if (queue == kQueues)
@@ -200,19 +201,19 @@ private:
         }
     }
 
-    void look(std::size_t node) {
-        if (clients_[node] && !clients_[node]->look()) end_client(node);
+    void poll(std::size_t node) {
+        if (clients_[node] && !clients_[node]->poll()) end_client(node);
     }
     void end_client(std::size_t node) {
         if (clients_[node]) clients_[node]->drop();
         clients_[node].reset();
     }
 
-    /// Now and then for longer than clients wait.
+    /// Advances the time, occasionally beyond the timeouts of clients.
     void pass_time() {
         for (std::size_t left = pick(150) == 0 ? 550 : pick(35); left > 0; --left) {
             nodes_.advance(Milliseconds{20});
-            expect_one_server();
+            expect_one_leader();
         }
     }
 
@@ -246,7 +247,7 @@ private:
         nodes_.place_shards(rest);
     }
 
-    /// An operator of that node takes one of the three away from a shard, or has it come back.
+    /// An operator at node `by` removes one of a shard's three members, or adds it again.
     void change_member(std::size_t by) {
         const auto& shards = nodes_.node(by).core().topology().shards();
         const auto shard =
@@ -271,13 +272,13 @@ private:
     }
 
     void crash(std::size_t node) {
-        look(node);
+        poll(node);
         clients_[node].reset();
         nodes_.wake(node);
         nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
     }
     void stop(std::size_t node) {
-        look(node);
+        poll(node);
         clients_[node].reset();
         nodes_.stop(node);
     }
@@ -288,27 +289,27 @@ private:
         if (!nodes_.joined(one, other)) nodes_.join(one, other);
     }
 
-    void expect_one_server() {
+    void expect_one_leader() {
         for (std::size_t queue = 0; queue < kQueues; ++queue) {
-            std::size_t servers = 0;
+            std::size_t leaders = 0;
             for (std::size_t node = 0; node < count_; ++node) {
                 const QueueEntry& one = entry(node, queue);
                 if (!one.here ||
                     one.shard->surely_until <= nodes_.node(node).clock().now().monotonic)
                     continue;
-                ++servers;
+                ++leaders;
                 const auto active =
                     std::ranges::count_if(one.here->consumers.all(), [](const Consumer* consumer) {
                         return consumer->state != ConsumerState::waiting;
                     });
                 EXPECT_TRUE(active <= 1 || !one.settings.single_active_consumer);
             }
-            EXPECT_LE(servers, 1u) << queue_name(queue);
+            EXPECT_LE(leaders, 1u) << queue_name(queue);
         }
     }
 
     /// Node `lost` is cut off in whatever state it has, and all other faults end.
-    void expect_majority_serves(std::size_t lost) {
+    void expect_majority_elects(std::size_t lost) {
         const std::size_t one = (lost + 1) % count_;
         const std::size_t other = (lost + 2) % count_;
         nodes_.unmute_all();
@@ -321,21 +322,21 @@ private:
                 if (first.shard == second.shard && !have_all_messages(first, second)) return;
         }
         join(one, other);
-        const auto is_served = [&](const auto& shard) {
+        const auto has_leader = [&](const auto& shard) {
             const cluster::NodeId leader = shard.second.server;
             return leader != cluster::NodeId{} &&
                    leader == topology(other).shards().at(shard.first).server;
         };
         for (int checks = 0; checks < 40; ++checks) {
             nodes_.advance(Milliseconds{250});
-            if (std::ranges::all_of(topology(one).shards(), is_served)) return;
+            if (std::ranges::all_of(topology(one).shards(), has_leader)) return;
         }
         ADD_FAILURE() << "no leader without node " << lost + 1 << "\n" << nodes_.describe_shards();
     }
 
     void expect_channels_work() {
         for (std::size_t node = 0; node < count_; ++node) {
-            look(node);
+            poll(node);
             if (!clients_[node]) continue;
             ShardClient& client = *clients_[node];
             ASSERT_TRUE(client.has_all_answers()) << "node " << node;
@@ -343,7 +344,7 @@ private:
             publish(client, kQueues);
             client.commit();
             nodes_.advance(Milliseconds{200});
-            EXPECT_TRUE(client.look() && client.has_all_answers()) << "node " << node;
+            EXPECT_TRUE(client.poll() && client.has_all_answers()) << "node " << node;
             EXPECT_EQ(client.nacks(), nacks) << "node " << node;
         }
     }
@@ -379,7 +380,7 @@ private:
         await_rest();
     }
 
-    /// Of any node and time, before and after its starts.
+    /// Compares the records of all nodes at all times, also across restarts.
     void expect_same_at_same_index() {
         for (std::size_t node = 0; node < count_; ++node) {
             for (const ShardStatus& shard : nodes_.node(node).core().shard_status())
@@ -426,7 +427,8 @@ private:
         }
     }
 
-    /// Nothing: the queue is empty. A group's first entry after a change of its leader waits for a heartbeat.
+    /// Returns nothing if the queue is empty. It polls, because a group's first entry after a
+    /// change of leader waits for a heartbeat.
     std::optional<Received> next(SimClient& client, const Bytes& queue) {
         amqp::BasicGet get;
         get.queue = queue;
@@ -454,17 +456,17 @@ private:
 
     std::mt19937_64 random_;
     SimClusterOptions options_;
-    /// Of all nodes.
+    /// The number of nodes.
     std::size_t count_;
-    /// A node was removed, and the newcomer has its share.
+    /// A node was removed, and the new one has taken over its replicas.
     bool replaced_ = false;
     bool taken_away_ = false;
     SimCluster nodes_;
     ShardLedger ledger_{queue_name(0)};
     std::vector<std::optional<ShardClient>> clients_;
-    /// By queue and index of its shard's log.
+    /// The first state that was seen, by queue and index in the shard's log.
     std::map<std::pair<std::size_t, cluster::LogIndex>, storage::QueueState> states_;
-    /// Of the logs of each shard.
+    /// The highest log index that was seen in each shard.
     std::map<cluster::NodeId, cluster::LogIndex> longest_;
 };
 
