@@ -14,7 +14,7 @@ namespace lvt::broker {
 /// has left again.
 enum class ShardPart : std::uint8_t { keeps, leaves, left };
 
-/// Clients wait this long for a shard leader. A shard that takes longer has lost its majority.
+/// Clients wait this long for a shard leader. After that, the shard is treated as down.
 inline constexpr Milliseconds kLeaderTimeout{10'000};
 
 /// A node founds one shard. Once that has grown, it founds further shards for queues that migrate

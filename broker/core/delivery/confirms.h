@@ -21,7 +21,7 @@ inline void send_confirms(
         batch.push_back(Confirm{session.id, channel.id, is_nack, run.first, run.last});
 }
 
-/// Confirms a publish at once, or when the next commit is durable if the message is `stored`.
+/// Confirms a publish at once, or when the next journal commit is durable if the message is `stored`.
 inline void confirm_publish(
     CoreContext& core, ChannelState& channel, std::uint64_t seqno, bool stored) {
     if (!stored) return send_confirms(core, channel, {seqno, seqno}, false);

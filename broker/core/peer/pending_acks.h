@@ -24,7 +24,7 @@ struct PendingAcks {
         std::vector<storage::TargetRun> acked;
         /// The client has rejected these messages without requeue.
         std::vector<storage::TargetRun> discarded;
-        /// The channel has acknowledged or published since the last question.
+        /// The channel has acknowledged or published since the last ack barrier.
         bool changed = false;
         std::uint64_t last_question = 0;
 

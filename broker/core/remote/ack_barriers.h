@@ -44,8 +44,8 @@ public:
     void resend_barriers(cluster::NodeId shard);
     /// Records an acknowledgement to a durable queue that is not replicated.
     void note_ack(const RemoteChannel::Place& place);
-    /// Denies the client's next close-ok if `peer` may have lost acknowledgements of the session
-    /// stub.
+    /// If `peer` may have lost acknowledgements of the session stub, the client's next close gets
+    /// error 320 instead of close-ok.
     void on_stub_lost(const RemoteNode& peer, const Shadow& stub);
     void handle(RemoteNode& peer, const PeerAckBarrierDone& item);
     void on_timer();

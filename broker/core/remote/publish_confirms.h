@@ -36,7 +36,7 @@ public:
     void finish_publish(AwaitedPublish& done, bool lost);
     /// Stops expecting the node's answer to a publish. Returns what waits for that answer.
     static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
-    /// Nacks the publishes that a node whose stream has ended did not answer.
+    /// Nacks the unanswered publishes to the unreplicated queues of a node whose stream has ended.
     void lose_publishes(RemoteNode& peer);
 
 private:

@@ -1,6 +1,7 @@
 // RemoteQueues: forwards consume, get, ack and queue methods of this node's clients to the node
 // that has the queue. There, ForwardedSessions runs them in a stub of the client's session. Slots,
-// delivery indexes and consumer tags are the client's own, and are forwarded unchanged.
+// delivery indexes and consumer tags are the client's own; only a basic.get or a failover
+// renumbers indexes.
 #pragma once
 
 #include "broker/core/context/core_context.h"
