@@ -71,8 +71,10 @@ ShardStep step_towards(
     if (add_members(place, group, now_ms)) return {};
     for (const ShardPlace::Member& member : place.members) {
         if (member.part != ShardPart::leaves) continue;
-        if (member.id == self) return {{}, has_online_peer(place, self)};
-        (void)group.remove(now_ms, member.id);
+        if (member.id != self)
+            (void)group.remove(now_ms, member.id);
+        else if (place.staying_replicas() > 0)
+            return {{}, has_online_peer(place, self)};
     }
     return {};
 }

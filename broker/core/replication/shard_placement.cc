@@ -98,7 +98,9 @@ std::vector<MetadataCommand> place_shards(
             if (!stays && after.change(member.id, ShardPart::leaves))
                 changes.push_back({id, member.id, ShardPart::leaves});
         }
-        const bool takes_back = !changes.empty() || understaffed.contains(id);
+        // Removals that were requested at different nodes can together name every replica.
+        const bool takes_back =
+            !changes.empty() || understaffed.contains(id) || place.staying_replicas() == 0;
         while (after.staying_replicas() < ShardPlace::kCopies) {
             NodeId next = newcomer(after, nodes, kept, false);
             if (next == NodeId{} && takes_back) next = newcomer(after, nodes, kept, true);

@@ -24,8 +24,8 @@ std::map<cluster::NodeId, std::size_t> count_replicas(
 /// that holds already or is under way.
 ///
 /// Shards that a node in `alone` founded do not grow yet. A node that has left a shard rejoins only
-/// if there is no other candidate, and only in place of a node that leaves the cluster: either
-/// through these commands, or earlier if the shard is in `bereaved`.
+/// if there is no other candidate, and only in place of a node that leaves the cluster (through
+/// these commands, or earlier if the shard is in `understaffed`) or if all replicas are leaving.
 std::vector<MetadataCommand> place_shards(
     const std::map<cluster::NodeId, ShardPlace>& shards, const std::vector<cluster::NodeId>& nodes,
     const std::set<cluster::NodeId>& alone = {},

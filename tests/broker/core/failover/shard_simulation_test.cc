@@ -221,6 +221,8 @@ private:
         for (int looks = 0; looks < 100; ++looks) {
             nodes_.advance(Milliseconds{250});
             if (is_at_rest(nodes_, count_)) return;
+            // The metadata leader repairs a shard whose replicas were all removed.
+            if (taken_away_) nodes_.place_shards({0, 1, 2});
         }
         ADD_FAILURE() << "the shards do not come to rest\n" << nodes_.describe_shards();
     }

@@ -116,6 +116,17 @@ TEST_F(ShardPlacement, TheLastOneThatHasTheMessagesStays) {
     EXPECT_EQ(staying_replicas(1), Ids{3});
 }
 
+TEST_F(ShardPlacement, ANodeReturnsIfAllReplicasWereRemovedAtOnce) {
+    found(nodes({1, 2, 3}));
+    const cluster::NodeId shard = topology.shards().begin()->first;
+    for (const cluster::NodeId node : nodes({1, 2, 3})) {
+        const ShardPart part = node.value() == 3 ? ShardPart::left : ShardPart::leaves;
+        ASSERT_TRUE(topology.apply(ChangeShard{shard, node, part}).has_value());
+    }
+    place(nodes({1, 2, 3}));
+    EXPECT_EQ(topology.shards().at(shard).find(cluster::NodeId{3})->part, ShardPart::keeps);
+}
+
 TEST_F(ShardPlacement, ASnapshotRestoresThePlacement) {
     found(nodes({1, 2, 3, 4}));
     place(nodes({1, 2, 4}));
