@@ -93,16 +93,17 @@ run_selected_tests() {
 run_other_tests() {
     install_for_tests client service browser lint
     build_release
-    begin_compile asan sanitized_tests
+    begin_compile asan-fast sanitized_tests
     say "the other tests of the release build"
     run_ctest rest release --label-exclude '^quick$' "$@"
 
     sanitizer_options
     say "the unit tests under ASan and UBSan"
-    finish_compile asan sanitized_tests
+    finish_compile asan-fast sanitized_tests
     begin_compile tsan concurrent_tests
     # The simulations of Raft and formation are the slowest, and play only their sample here.
-    run_ctest asan asan --label-regex '^unit$' --exclude-regex '^seeds[.](Raft|Formation)' "$@"
+    run_ctest asan asan-fast --label-regex '^unit$' \
+        --exclude-regex '^seeds[.](Raft|Formation)' "$@"
 
     say "the tests labelled concurrent under TSan"
     finish_compile tsan concurrent_tests
