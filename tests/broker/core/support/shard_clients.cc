@@ -168,7 +168,8 @@ bool ShardClient::poll() {
         } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&one.method)) {
             on_confirm(nack->delivery_tag, nack->multiple, false);
         } else if (const auto* const got = std::get_if<amqp::BasicGetOk>(&one.method)) {
-            on_message(gets_.front(), one.body, got->delivery_tag, got->redelivered);
+            // A client discards replies after its close, and the broker may skip some of them.
+            if (!closing_) on_message(gets_.front(), one.body, got->delivery_tag, got->redelivered);
             gets_.pop_front();
         } else if (const auto* const deliver = std::get_if<amqp::BasicDeliver>(&one.method)) {
             on_message(
