@@ -157,7 +157,7 @@ class Floor(OwnBroker):
         self.binary = binary
 
     def takes(self, options):
-        return not {"--queues", "--exchange", "--keep", "queues"} & set(options)
+        return not {"--queues", "--exchange", "--keep", "--stream", "queues"} & set(options)
 
     def command(self):
         return [self.binary, str(self.port), str(self.folder / "synced")], {}

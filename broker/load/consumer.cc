@@ -2,6 +2,8 @@
 
 #include "protocol/amqp/method_frame.h"
 
+#include <charconv>
+
 namespace lvt::broker::load {
 namespace {
 
@@ -12,6 +14,15 @@ std::uint64_t load_own_order(const char* from) {
     std::uint64_t value;
     std::memcpy(&value, from, sizeof value);
     return value;
+}
+
+amqp::Table start_at(ByteView offset) {
+    std::int64_t number = 0;
+    const char* const end = offset.data() + offset.size();
+    const auto [stop, error] = std::from_chars(offset.data(), end, number);
+    if (error == std::errc{} && stop == end)
+        return amqp::Table().add_long("x-stream-offset", number);
+    return amqp::Table().add_string("x-stream-offset", offset);
 }
 
 Error malformed() { return Error{ErrorKind::io, "the server sent a malformed delivery"}; }
@@ -59,6 +70,7 @@ Result<void> Consumer::subscribe() {
         amqp::BasicConsume consume;
         consume.queue = intakes_[i].source.name;
         consume.no_ack = options_.ack_every == 0;
+        if (options_.streams) consume.arguments = start_at(options_.offset);
         LVT_TRY(connection_.send(channel, consume));
     }
     return {};

@@ -16,6 +16,9 @@ constexpr const char* kAbout =
     "and memory.\n"
     "Exit code: 0 all well, 1 something was lost, reordered or duplicated, 2 the run failed.";
 
+/// The consumer of a stream must have a prefetch count, and must acknowledge.
+constexpr std::uint16_t kStreamPrefetch = 1000;
+
 void add_topology(CLI::App& app, LoadOptions& options, std::string& declare) {
     app.add_option("--producers", options.producers, "connections that publish")
         ->capture_default_str();
@@ -27,6 +30,11 @@ void add_topology(CLI::App& app, LoadOptions& options, std::string& declare) {
         ->capture_default_str();
     app.add_option("--declare", declare, "the queues; default: durable with --persistent")
         ->check(CLI::IsMember({"durable", "transient", "none"}));
+    auto* const streams = app.add_flag(
+        "--stream", options.streams, "the queues are streams; implies --prefetch 1000 --ack 100");
+    app.add_option("--offset", options.offset, "first, last, next, a number or an age such as 1h")
+        ->needs(streams)
+        ->capture_default_str();
     app.add_flag("--keep", options.keep, "leave the queues behind");
     app.add_option("--exchange", options.exchange, "publish here; default: the default exchange");
     app.add_option("--exchange-type", options.exchange_type, "declare it as this")
@@ -62,6 +70,10 @@ std::optional<ByteView> contradiction(const LoadOptions& options) {
     }
     if (options.prefetch > 0 && options.ack_every > options.prefetch) {
         return "--ack above --prefetch would wait for ever";
+    }
+    if (options.streams && options.declare == Declare::transient) return "a stream is durable";
+    if (options.streams && options.consumers > options.readers() * options.queues) {
+        return "--stream needs the same number of consumers for each queue";
     }
     if (options.bindings > 0 && (options.exchange.empty() || options.exchange_type != "topic")) {
         return "--bindings needs --exchange and --exchange-type topic";
@@ -105,7 +117,10 @@ std::variant<LoadOptions, int> parse_load_options(int argc, const char* const* a
     Result<AmqpUrl> parsed = parse_amqp_url(url);
     if (parsed.has_error()) return refuse(parsed.error().message);
     options.url = std::move(*parsed);
-    const bool durable = declare.empty() ? options.persistent : declare == "durable";
+    const bool durable =
+        declare.empty() ? options.persistent || options.streams : declare == "durable";
+    if (options.streams && options.prefetch == 0) options.prefetch = kStreamPrefetch;
+    if (options.streams && options.ack_every == 0) options.ack_every = (options.prefetch + 9U) / 10;
     options.declare = declare == "none" ? Declare::none
                       : durable         ? Declare::durable
                                         : Declare::transient;

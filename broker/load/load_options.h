@@ -19,6 +19,10 @@ struct LoadOptions {
     std::uint32_t queues = 1;
     Bytes queue_prefix = "leveret-bench";
     Declare declare = Declare::transient;
+    /// The queues are streams, so each consumer of a queue reads all its messages.
+    bool streams = false;
+    /// Consumers of streams send this as x-stream-offset, and as an integer if it is one.
+    Bytes offset = "first";
     /// Leave queues and exchange behind.
     bool keep = false;
 
@@ -56,6 +60,8 @@ struct LoadOptions {
     bool broadcast() const {
         return !exchange.empty() && (exchange_type == "fanout" || !routing_key.empty());
     }
+    /// Returns how many consumers receive each message of a queue.
+    std::uint32_t readers() const { return streams && consumers > queues ? consumers / queues : 1; }
     bool stamped() const { return body_bytes >= 8; }
     bool checked() const { return body_bytes >= 16; }
 };

@@ -92,6 +92,7 @@ Result<void> LoadPlan::declare(ClientConnection& connection) const {
         amqp::QueueDeclare queue;
         queue.queue = queue_name(q);
         queue.durable = durable;
+        if (options_.streams) queue.arguments.add_string("x-queue-type", "stream");
         LVT_TRY(call(connection, queue));
     }
     if (options_.exchange.empty()) return {};

@@ -166,7 +166,7 @@ bool LoadRun::time_for_consumers_is_over(std::uint64_t now_ns) const {
             options_.seconds > 0 && seconds_between(baseline_.ns, now_ns) >= options_.seconds;
         return enough || late;
     }
-    return !options_.drain || consumed() >= published() * plan_.copies();
+    return !options_.drain || consumed() >= published() * plan_.copies() * options_.readers();
 }
 
 void LoadRun::watch_memory() {
@@ -253,10 +253,12 @@ void LoadRun::sum_up_consumers() {
 }
 
 void LoadRun::sum_up_checks() {
-    std::map<std::uint32_t, SequenceCheck> by_queue;
-    for (const auto& consumer : consumers_) {
-        consumer->for_each_check(
-            [&](std::uint32_t queue, const SequenceCheck& check) { by_queue[queue].merge(check); });
+    // The consumers of a queue share one check. Each consumer of a stream has its own.
+    std::map<std::pair<std::uint32_t, std::size_t>, SequenceCheck> by_queue;
+    for (std::size_t c = 0; c < consumers_.size(); ++c) {
+        consumers_[c]->for_each_check([&](std::uint32_t queue, const SequenceCheck& check) {
+            by_queue[{queue, options_.streams ? c : 0}].merge(check);
+        });
     }
     for (const auto& [queue, check] : by_queue) {
         report_.reordered += check.reordered();
@@ -268,13 +270,14 @@ void LoadRun::sum_up_checks() {
         const Stream& stream = plan_.streams()[s];
         const auto& published = producers_[stream.producer]->published();
         for (const auto& [queue, check] : by_queue) {
-            if (plan_.copies() == 1 && queue != stream.queue) continue;
+            if (plan_.copies() == 1 && queue.first != stream.queue) continue;
             const std::uint64_t wanted = s < published.size() ? published[s] : 0;
             const std::uint64_t came = check.distinct(static_cast<std::uint16_t>(s));
             missing += wanted - std::min(wanted, came);
         }
     }
-    report_.lost = missing - std::min(missing, report_.nacked * plan_.copies());
+    report_.lost =
+        missing - std::min(missing, report_.nacked * plan_.copies() * options_.readers());
 }
 
 void LoadRun::sum_up_cost() {

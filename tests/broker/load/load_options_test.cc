@@ -57,6 +57,18 @@ TEST(LoadOptions, ReadsTheTraffic) {
     EXPECT_EQ(options.url, (AmqpUrl{"u", "p", "h", 1, "v"}));
 }
 
+TEST(LoadOptions, GivesStreamsWhatTheyRequire) {
+    const LoadOptions options = parsed_options({"--stream", "--queues", "2", "--consumers", "6"});
+    EXPECT_EQ(options.declare, Declare::durable);
+    EXPECT_EQ(options.prefetch, 1000);
+    EXPECT_EQ(options.ack_every, 100u);
+    EXPECT_EQ(options.readers(), 3u);
+    EXPECT_EQ(parsed_options({"--stream", "--prefetch", "1"}).ack_every, 1u);
+    EXPECT_EQ(std::get<int>(parse({"--stream", "--queues", "2", "--consumers", "3"})), 2);
+    EXPECT_EQ(std::get<int>(parse({"--stream", "--declare", "transient"})), 2);
+    EXPECT_EQ(std::get<int>(parse({"--offset", "5"})), 2);
+}
+
 TEST(LoadOptions, RefusesWhatCannotRun) {
     const std::vector<std::vector<const char*>> wrong = {
         {"--size"},
