@@ -34,6 +34,11 @@ class CaseInfo:
         self._differs = differs
         self.alone = alone
 
+    def is_for(self, reference):
+        """Whether the case is compared with this RabbitMQ. A topic's file may name the versions."""
+        named = getattr(sys.modules[self.script.__module__], "COMPATIBILITIES", None)
+        return named is None or reference.compatibility in named
+
     def differs(self, reference):
         """Why Leveret's transcript differs from this RabbitMQ's on purpose, or None."""
         if isinstance(self._differs, dict):

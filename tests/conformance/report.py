@@ -33,6 +33,8 @@ def compare(reference, transcripts, read_recording, pending):
     """Returns how many cases match this RabbitMQ, and a table row for each case."""
     table, same = {}, 0
     for info in sorted(cases.CASES.values(), key=lambda info: (info.topic, info.name)):
+        if not info.is_for(reference):
+            continue
         expected = read_recording(reference.recording_path(info.topic)).get(info.name, [])
         got = transcripts.get(info.name, [])
         verdict, theirs, ours = "same", "", ""
@@ -53,15 +55,15 @@ def write(transcripts, read_recording, pending):
     head = ["| topic | case | rows | RabbitMQ | Leveret | same, or why not |", "|---|---|---|---|---|---|"]
     results = {one: compare(one, got, read_recording, pending) for one, got in transcripts.items()}
     covered = {row for info in cases.CASES.values() for row in info.rows}
-    total = len(cases.CASES)
     lines = [
         "# Conformance report", "",
         "Written by `./dev conformance`. Scripts of raw clients run against Leveret; their transcripts are compared",
         "with those recorded of RabbitMQ. Where they are not the same, the first line that differs is shown.",
         "The comparison with 3.10.8 leaves out the `x-last-death-*` headers, which Leveret always adds.", "",
         "| `rabbitmq_compatibility` | RabbitMQ | cases that are the same |", "|---|---|---|",
-        *(f"| {one.compatibility} | {one.version} | **{same} of {total}: {100 * same / total:.1f} %** |"
-          for one, (same, _) in results.items()), "",
+        *(f"| {one.compatibility} | {one.version} | "
+          f"**{same} of {len(table)}: {100 * same / len(table):.1f} %** |"
+          for one, (same, table) in results.items()), "",
         f"{sum(1 for row in rows.ROWS if row in covered)} of {len(rows.ROWS)} rows have a case.", "",
         f"## RabbitMQ {references.NEW.version}: the cases that differ", "", *head,
         *(row for row in results[references.NEW][1].values() if not row.endswith("| same |")), "",

@@ -62,6 +62,7 @@ ROWS = {
     "1.2/priority": ("common", "priority queues"),
     "1.2/lazy": ("common", "lazy mode accepted"),
     "1.2/quorum": ("must", "quorum queues accepted"),
+    "1.2/stream": ("common", "streams"),
     "1.2/delivery-limit": ("common", "delivery limit"),
     "1.2/sac": ("common", "single active consumer"),
     "1.3/publish-errors": ("must", "basic.publish errors"),

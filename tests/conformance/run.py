@@ -138,10 +138,14 @@ def select(options):
     return topics
 
 
+def topics_for(reference, topics):
+    return {topic: chosen for topic, chosen in topics.items() if chosen[0].is_for(reference)}
+
+
 def against_leveret(topics, options, reference):
     failures, total, transcripts = 0, 0, {}
     pending = pending_names()
-    for topic, chosen in topics.items():
+    for topic, chosen in topics_for(reference, topics).items():
         broker = brokers.Leveret(reference.settings, is_durable(topic)).start()
         try:
             got = run_topic(chosen, broker, reference)
@@ -183,7 +187,7 @@ def against_rabbitmq(topics, options):
     if not options.url and not (options.reference.scripts / "rabbitmq-server").exists():
         print(f"skipped: RabbitMQ {options.reference.version} is not in {options.reference.scripts}")
         return 0
-    for settings, group in by_rabbitmq_settings(topics).items():
+    for settings, group in by_rabbitmq_settings(topics_for(options.reference, topics)).items():
         broker = (brokers.Foreign(options.url, options.ctl) if options.url
                   else brokers.RabbitMq(options.reference.scripts, *settings).start())
         try:
