@@ -1,10 +1,12 @@
 // Verbs about runtime parameters, feature flags, the log, upgrades, and a report of everything.
 #include "broker/auth/password_hash.h"
+#include "broker/client/uri_secrets.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/random.h"
 
 #include <boost/json/array.hpp>
+#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
@@ -29,6 +31,16 @@ boost::system::result<json::value, ControlFailure> ask_as_given(VerbContext& con
         context.timeout(kDefaultTimeout));
 }
 
+/// Returns a parameter's JSON as it was typed, unless it has a password. JSON may escape any
+/// character, so the passwords are searched in its canonical form.
+std::string shown_value(const std::string& typed) {
+    boost::system::error_code error;
+    const json::value value = json::parse(typed, error);
+    const std::string canonical = error ? typed : json::serialize(value);
+    const std::string hidden = hide_passwords(canonical);
+    return hidden == canonical ? typed : hidden;
+}
+
 std::string parameter_banner(const CtlOptions& options) {
     const std::string& verb = options.verb;
     const std::vector<std::string>& args = options.args;
@@ -43,7 +55,7 @@ std::string parameter_banner(const CtlOptions& options) {
             "Setting runtime parameter \"{}\" for component \"{}\" to \"{}\" in vhost \"{}\" ...",
             args[1],
             args[0],
-            args[2],
+            shown_value(args[2]),
             options.vhost);
     return fmt::format(
         "Clearing runtime parameter \"{}\" for component \"{}\" on vhost \"{}\" ...",

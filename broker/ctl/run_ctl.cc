@@ -1,5 +1,6 @@
 #include "broker/ctl/run_ctl.h"
 
+#include "broker/client/uri_secrets.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/plugin_verbs.h"
 #include "broker/ctl/target_node.h"
@@ -45,7 +46,7 @@ void print_usage_of(std::ostream& out, const std::string& program, const Verb& v
 int usage_error(
     std::ostream& err, const CtlOptions& options, const Verb& verb, const ArgumentFault& fault) {
     err << "Error (argument validation): " << fault.text << "\nArguments given:\n\t"
-        << options.command_line << '\n';
+        << hide_passwords(options.command_line) << '\n';
     print_usage_of(err, options.program, verb);
     return fault.exit_code;
 }
@@ -129,7 +130,7 @@ int app_is(std::string_view state, std::ostream& err, const CtlOptions& options,
         running ? "stopped" : "running",
         running ? "Stop" : "Start",
         running ? "stop" : "start",
-        options.command_line);
+        hide_passwords(options.command_line));
     print_usage_of(err, options.program, verb);
     return kExitUsage;
 }

@@ -62,6 +62,8 @@ HiddenArguments::HiddenArguments(int argc, char** argv) : ArgumentWords({argv, a
         if (std::find(std::begin(kSecretFollows), std::end(kSecretFollows), word) !=
             std::end(kSecretFollows))
             hide_operands(argc, argv, i, 1);
+        // The third operand is JSON, which may have several URIs with passwords.
+        if (word == "set_parameter") hide_operands(argc, argv, i, -1);
     }
 }
 

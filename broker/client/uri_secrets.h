@@ -1,0 +1,22 @@
+// Hides the passwords of URIs in text that is shown to users, and puts them back.
+//
+// A URI starts at "://" and ends at the next unescaped double quote, or with the text. So the
+// functions work on a single URI, on JSON text, and on error messages that quote a URI.
+#pragma once
+
+#include "protocol/base/bytes.h"
+
+#include <optional>
+
+namespace lvt::broker {
+
+inline constexpr ByteView kHiddenPassword = "******";
+
+/// Replaces the user's password and the value of the query key `password` with kHiddenPassword.
+[[nodiscard]] Bytes hide_passwords(ByteView text);
+
+/// Replaces each URI with a hidden password by the URI of `stored` that is shown in the same way.
+/// Returns nothing if `stored` has no such URI. A password therefore never goes to another host.
+[[nodiscard]] std::optional<Bytes> restore_passwords(ByteView text, ByteView stored);
+
+}  // namespace lvt::broker
