@@ -107,6 +107,12 @@ AmqpResult<void> check_exchange_arguments(const amqp::ExchangeDeclare& declare) 
         return precondition_failed(
             "Invalid argument, 'x-delayed-type' must be an existing exchange type");
     }
+    if (declare.type == exchange_type_name(ExchangeType::federation_upstream)) {
+        const auto hops = declare.arguments.find("x-max-hops");
+        if (!hops) return precondition_failed("Argument x-max-hops missing");
+        if (!hops->integer())
+            return precondition_failed("Argument x-max-hops must be of type long");
+    }
     if (declare.type != exchange_type_name(ExchangeType::consistent_hash)) return {};
     const auto header = declare.arguments.find("hash-header");
     const auto property = declare.arguments.find("hash-property");

@@ -42,6 +42,22 @@ bool applies_to(const Policy& policy, PolicySubject subject, const Compatibility
     return true;
 }
 
+/// Checks what the table of keys cannot express. Requires that each value has the right type.
+Bytes fault_in_federation(const amqp::Table& definition) {
+    int keys = 0;
+    for (const auto& entry : definition.view()) keys += entry.first.starts_with("federation-");
+    if (keys > 1) {
+        return "cannot specify federation-upstream, federation-upstream-set or "
+               "federation-upstream-pattern together";
+    }
+    const auto pattern = definition.find("federation-upstream-pattern");
+    if (!pattern) return {};
+    const auto regex = PermissionPattern::parse_new(pattern->string().value_or(""));
+    if (regex.has_value()) return {};
+    return fmt::format(
+        "{} is not a valid federation upstream pattern: {}", term(*pattern), regex.error().message);
+}
+
 }  // namespace
 
 const Policies::value_type* find_policy(
@@ -137,7 +153,8 @@ Bytes fault_in_policy(const PutPolicy& command) {
         if (fault.empty() && !rule.value.allows(entry.second))
             fault = fmt::format("{} is not a valid {}", term(entry.second), rule.what);
     }
-    if (!fault.empty() || unknown.empty()) return fault;
+    if (!fault.empty()) return fault;
+    if (unknown.empty()) return fault_in_federation(command.definition);
     return unknown_entries(unknown) + " are not recognised policy settings";
 }
 

@@ -226,6 +226,16 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "alternate-exchange",
      .policy = {.value = kText, .what = "alternate exchange name"},
      .effect = &Exchange::alternate},
+    // The core ignores these three keys. broker/transfer starts federation links for them.
+    {.name = "federation-upstream",
+     .policy = {.value = kText, .what = "federation upstream name", .is_new = true},
+     .effect = kNoEffect},
+    {.name = "federation-upstream-set",
+     .policy = {.value = kText, .what = "federation upstream set name", .is_new = true},
+     .effect = kNoEffect},
+    {.name = "federation-upstream-pattern",
+     .policy = {.value = kText, .what = "federation upstream pattern", .is_new = true},
+     .effect = kNoEffect},
     {.name = "ha-mode",
      .policy =
          {.value = one_of({"all", "exactly", "nodes"}),
