@@ -17,7 +17,7 @@ constexpr std::string_view kCategory = "only connections have a level of their o
 constexpr std::string_view kPasswords = "passwords are kept as salted SHA-256";
 constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are served without what this is about";
 constexpr std::string_view kAmqp10 = "listeners speak AMQP 0-9-1 alone";
-constexpr std::string_view kLinks = "there are no shovels and federation links here";
+constexpr std::string_view kLinks = "shovels and federation links are set up by their parameters";
 constexpr std::string_view kCompression = "the HTTP API compresses if the client accepts gzip";
 constexpr std::string_view kReplicas = "a queue has three replicas, and lost ones are replaced";
 constexpr std::string_view kPartitions =
@@ -39,7 +39,7 @@ constexpr IdleKey kIdle[] = {
     {"distribution.*", "there is no Erlang distribution here"},
     {"reverse_dns_lookups", "names of peers are not looked up"},
     {"password_hashing_module", kPasswords},
-    {"runtime_parameters.limits.*", kLinks},
+    {"runtime_parameters.limits.*", "the number of shovels and upstreams has no limit"},
     {"session_max_per_connection", kAmqp10},
     {"link_max_per_session", kAmqp10},
     {"ssl_options", "set the options one by one"},

@@ -24,6 +24,11 @@ constexpr BuiltInPlugin kBuiltIn[] = {
     {"rabbitmq_consistent_hash_exchange"},
     {"rabbitmq_delayed_message_exchange"},
     {"rabbitmq_event_exchange"},
+    {"rabbitmq_exchange_federation", "rabbitmq_federation_common"},
+    {"rabbitmq_federation"},
+    {"rabbitmq_federation_common"},
+    {"rabbitmq_federation_management", "rabbitmq_federation"},
+    {"rabbitmq_federation_prometheus", "rabbitmq_federation"},
     {"rabbitmq_management", "rabbitmq_management_agent"},
     {"rabbitmq_management_agent", "rabbitmq_web_dispatch"},
     {"rabbitmq_peer_discovery_aws", kDiscoveryCommon},
@@ -32,7 +37,11 @@ constexpr BuiltInPlugin kBuiltIn[] = {
     {"rabbitmq_peer_discovery_etcd", kDiscoveryCommon},
     {"rabbitmq_peer_discovery_k8s", kDiscoveryCommon},
     {"rabbitmq_prometheus", "rabbitmq_management_agent"},
+    {"rabbitmq_queue_federation", "rabbitmq_federation_common"},
     {"rabbitmq_random_exchange"},
+    {"rabbitmq_shovel"},
+    {"rabbitmq_shovel_management", "rabbitmq_shovel"},
+    {"rabbitmq_shovel_prometheus", "rabbitmq_shovel"},
     {"rabbitmq_web_dispatch"},
 };
 
@@ -44,8 +53,6 @@ struct MissingPlugin {
 constexpr std::string_view kOnlyAmqp = "clients speak AMQP 0-9-1 alone";
 constexpr MissingPlugin kMissingPlugins[] = {
     {"management", "the HTTP API has no pages and modules of others"},
-    {"shovel", "no messages are moved to or from other brokers"},
-    {"federation", "exchanges and queues are not linked to other brokers"},
     {"mqtt", kOnlyAmqp},
     {"stomp", kOnlyAmqp},
     {"stream", kOnlyAmqp},

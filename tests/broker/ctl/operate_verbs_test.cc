@@ -301,13 +301,10 @@ TEST_F(OperateVerbs, ThereIsNoErlang) {
 
 TEST_F(OperateVerbs, PluginsThatAreNotHereAreSaid) {
     EXPECT_EQ(
-        run({"enable", "rabbitmq_management", "rabbitmq_shovel", "rabbitmq_peer_discovery_k8s"},
+        run({"enable", "rabbitmq_management", "rabbitmq_sharding", "rabbitmq_peer_discovery_k8s"},
             "rabbitmq-plugins"),
         0);
-    EXPECT_EQ(
-        err(),
-        "Warning: rabbitmq_shovel is not in this broker: no messages are moved to or from other "
-        "brokers\n");
+    EXPECT_EQ(err(), "Warning: rabbitmq_sharding is not in this broker: queues are not sharded\n");
     EXPECT_EQ(run({"set", "rabbitmq_web_mqtt"}, "rabbitmq-plugins"), 0);
     EXPECT_EQ(
         err(),

@@ -17,6 +17,7 @@ protected:
 
 TEST_F(ToolVerbs, BuiltInPluginsAreEnabledAtFirst) {
     EXPECT_EQ(plugins({"is_enabled", "rabbitmq_management", "rabbitmq_prometheus"}), 0);
+    EXPECT_EQ(plugins({"is_enabled", "rabbitmq_shovel", "rabbitmq_federation"}), 0);
     EXPECT_EQ(plugins({"-q", "list", "-E", "-m", "hash"}), 0);
     EXPECT_EQ(out(), "rabbitmq_consistent_hash_exchange\n");
     EXPECT_EQ(plugins({"enable", "--offline", "rabbitmq_management"}), 0);
@@ -24,12 +25,12 @@ TEST_F(ToolVerbs, BuiltInPluginsAreEnabledAtFirst) {
 }
 
 TEST_F(ToolVerbs, TheListOfPluginsFollowsWhatToolsAskFor) {
-    EXPECT_EQ(plugins({"set", "rabbitmq_management", "rabbitmq_shovel"}), 0);
+    EXPECT_EQ(plugins({"set", "rabbitmq_management", "rabbitmq_sharding"}), 0);
     EXPECT_EQ(plugins({"-q", "list", "-E", "-m"}), 0);
     EXPECT_EQ(out(), "rabbitmq_management\n");
     EXPECT_EQ(plugins({"-q", "list", "-e", "-m"}), 0);
     EXPECT_EQ(out(), "rabbitmq_management\nrabbitmq_management_agent\nrabbitmq_web_dispatch\n");
-    EXPECT_EQ(plugins({"is_enabled", "rabbitmq_shovel"}), 69);
+    EXPECT_EQ(plugins({"is_enabled", "rabbitmq_sharding"}), 69);
     EXPECT_EQ(plugins({"--dry-run", "disable", "rabbitmq_management"}), 0);
     EXPECT_EQ(plugins({"is_enabled", "rabbitmq_management"}), 0);
     EXPECT_EQ(plugins({"disable", "--online", "rabbitmq_web_dispatch"}), 0);
