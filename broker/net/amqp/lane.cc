@@ -44,6 +44,10 @@ Lane::Lane(
           options_.on_read,
           [this](Time now) { end_of_turn(now); }},
       timer_(std::make_unique<LoopTimer>(context_.loop, [this] { on_timer(); })) {
+    encode_greetings();
+}
+
+void Lane::encode_greetings() {
     SessionOptions& session = options_.session;
     session.plain_start = connection_start(session, false, false);
     session.tls_start = connection_start(session, false, true);
@@ -73,6 +77,17 @@ void Lane::stop_when_drained() {
 
 void Lane::join() {
     if (thread_.joinable()) thread_.join();
+}
+
+void Lane::advertise(const Bytes& cluster_name) {
+    if (cluster_name == advertised_) return;
+    advertised_ = cluster_name;
+    const auto rename = [this, cluster_name] {
+        options_.session.cluster_name = cluster_name;
+        encode_greetings();
+    };
+    if (is_inline()) return rename();
+    context_.loop.post(rename);
 }
 
 void Lane::adopt(Arrival&& arrival) {

@@ -57,6 +57,8 @@ public:
     /// Any thread: open sockets and sessions that are not done yet.
     std::size_t connection_count() const { return connections_.load(std::memory_order_relaxed); }
 
+    /// Sets the cluster name that later connections are told. Only the core's thread may call it.
+    void advertise(const Bytes& cluster_name);
     /// Core's thread: the connection is its own from here on.
     void adopt(Arrival&& arrival);
     /// Core's thread: what a turn produced for this lane; the batch is empty afterwards.
@@ -82,6 +84,7 @@ public:
     void end_of_turn(Time now) override;
 
 private:
+    void encode_greetings();
     void touch_all();
     void notify_if_empty();
 
@@ -107,6 +110,8 @@ private:
     ConnectionDriver* find(SessionId session);
 
     LaneOptions options_;
+    /// This copy of the session options' cluster name belongs to the core's thread.
+    Bytes advertised_ = options_.session.cluster_name;
     CoreThread& core_;
     const Clock& clock_;
     LogSink& log_;
