@@ -104,16 +104,28 @@ function ofQueue(queue) {
 }
 
 /**
- * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
- * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
- *          replicas?: Api.ReplicaGroup[]}} facts
+ * Describes a shovel or federation link that moves no messages.
+ * @param {import('./link_rows.js').Link} link
  * @returns {Sentence[]}
  */
-export function sentencesOf({nodes, queues, consumers, replicas = []}) {
+function ofLink({key, kind, name, state, broken, error}) {
+  if (!broken && state !== 'stopped') return [];
+  const text = broken ? `fails: ${error}` : 'is stopped until an operator starts it.';
+  return [{key, bad: broken, subject: name, text: `: this ${kind} ${text}`, href: '#/links'}];
+}
+
+/**
+ * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
+ * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
+ *          replicas?: Api.ReplicaGroup[], links?: import('./link_rows.js').Link[]}} facts
+ * @returns {Sentence[]}
+ */
+export function sentencesOf({nodes, queues, consumers, replicas = [], links = []}) {
   const ready = new Map(queues.map(one => [path(one.vhost, one.name), one.messages_ready]));
   const all = [
     ...nodes.flatMap(ofNode),
     ...replicas.flatMap(ofReplicas),
+    ...links.flatMap(ofLink),
     ...consumers.flatMap(one => ofConsumer(one, ready.get(path(one.queue.vhost, one.queue.name)))),
     ...queues.flatMap(ofQueue),
   ];

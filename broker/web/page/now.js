@@ -5,6 +5,7 @@ import {ask, may, usePolled} from './api.js';
 import {change} from './address.js';
 import {Chart, samplesOf} from './chart.js';
 import {number} from './format.js';
+import {loadLinks} from './link_rows.js';
 import {COLUMNS, QueueTable, RECENT} from './queue_table.js';
 import {Trouble} from './parts.js';
 import {sentencesOf} from './attention.js';
@@ -37,15 +38,20 @@ async function load(user, {age, step}, signal) {
    * @param {string} by
    */
   const first = (count, by) => `page=1&page_size=${count}&sort=${by}&sort_reverse=true`;
-  /** @type {[Api.Overview, Api.Page<Api.Queue>, Api.Page<Api.Consumer>, Api.ClusterNode[]]} */
-  const [overview, queues, consumers, nodes] = await Promise.all([
+  /**
+   * @type {[Api.Overview, Api.Page<Api.Queue>, Api.Page<Api.Consumer>, Api.ClusterNode[],
+   *         import('./link_rows.js').Link[]]}
+   */
+  const [overview, queues, consumers, nodes, links] = await Promise.all([
     ask(`/overview?${samples.join('&')}&columns=${OVERVIEW}`, {signal}),
     ask(`/queues?${first(QUEUES, 'messages')}&${RECENT}&columns=${COLUMNS}`, {signal}),
     ask(`/consumers?${first(CONSUMERS, 'unacknowledged_ms')}`, {signal}),
     may(user, 'monitoring') ? ask('/nodes', {signal}) : [],
+    may(user, 'monitoring') ? loadLinks(signal) : [],
   ]);
   const sentences = sentencesOf({
     nodes, queues: queues.items, consumers: consumers.items, replicas: overview.replicated_queues,
+    links,
   });
   return {overview, queues, sentences};
 }

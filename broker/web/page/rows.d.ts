@@ -106,6 +106,24 @@ export type Policy = {
   definition: Table,
 };
 
+/** Shovels and federation links share these fields. A stopped link has no `node`. */
+export type LinkCounters = {
+  vhost: string, node?: string, forwarded?: number, forwarded_details?: Details,
+  last_error?: string, last_error_at?: number,
+};
+
+export type Shovel = {
+  name: string, state: string, reason?: string,
+  src_uri?: string, src_queue?: string, src_exchange?: string,
+  dest_uri?: string, dest_queue?: string, dest_exchange?: string,
+} & LinkCounters;
+
+export type FederationLink = {
+  id: string, type: 'exchange' | 'queue', upstream: string, status: string, error?: string,
+  uri?: string, exchange?: string, upstream_exchange?: string,
+  queue?: string, upstream_queue?: string,
+} & LinkCounters;
+
 export type Account = {
   name: string, tags: string[], limits: Record<string, number>,
   password_hash: string, hashing_algorithm: string,
