@@ -37,6 +37,7 @@ add_library(leveret_app STATIC
     http/http_service.cc
     control/diagnostic_control.cc
     control/list_control.cc
+    node/node_memory.cc
     node/node_reset.cc
     http/management_server.cc
     control/operate_control.cc

@@ -13,7 +13,6 @@
 #include "broker/app/http/sqs_server.h"
 #include "broker/app/node/cluster_recovery.h"
 #include "broker/app/node/data_directory.h"
-#include "broker/app/node/durable_storage.h"
 #include "broker/app/node/node_reset.h"
 #include "broker/app/node/storage_watch.h"
 #include "broker/config/host/descriptor_shares.h"
@@ -21,8 +20,6 @@
 #include "broker/core/topology/configured_rules.h"
 #include "broker/management/json/global_parameters.h"
 #include "protocol/base/assert.h"
-#include "storage/posix_fs.h"
-#include "storage/store_copy.h"
 
 #include <fcntl.h>
 
@@ -35,9 +32,10 @@ namespace lvt::broker {
 namespace {
 
 CoreOptions core_options(
-    const Config& config, const Budgets& budgets, const PasswordRule& passwords) {
+    const ApplicationOptions& node, const Budgets& budgets, const PasswordRule& passwords) {
+    const Config& config = node.config;
     CoreOptions options;
-    options.durable = !config.data_dir.empty();
+    options.durable = !config.data_dir.empty() || node.memory != nullptr;
     options.default_user = config.default_user.name;
     // Without one it cannot log in.
     if (passwords.fault_of(config.default_user.password).empty())
@@ -45,7 +43,8 @@ CoreOptions core_options(
     else
         options.default_pass.clear();
     // Definitions bring their own.
-    if (config.load_definitions.empty() || config.definitions_are_unnamed)
+    if (config.load_definitions.empty() || config.definitions_are_unnamed ||
+        config.keeps_default_user)
         options.default_vhost = config.default_user.vhost;
     else
         options.default_vhost.clear();
@@ -174,7 +173,7 @@ Result<void> Application::build() {
     LVT_TRY(finish_cluster_recovery(config.data_dir, budgets_.store, random_, log_));
     try {
         core_ = std::make_unique<Core>(
-            core_options(config, budgets_, passwords_), lanes, random_, log_);
+            core_options(options_, budgets_, passwords_), lanes, random_, log_);
         core_thread_ = std::make_unique<CoreThread>(
             *core_, clock_, [this](Error error) { fail(std::move(error)); });
         LVT_TRY(make_entrance());
@@ -207,28 +206,6 @@ Result<void> Application::build() {
     } catch (const std::exception& failure) {
         return Error{ErrorKind::io, fmt::format("cannot start: {}", failure.what())};
     }
-    return {};
-}
-
-Result<void> Application::open_store() {
-    storage::Lsn last;
-    if (!options_.config.data_dir.empty()) {
-        budgets_.store.is_replica = cluster_ != nullptr;
-        store_ = make_durable_store(budgets_.store, log_);
-        core_thread_->set_store(*store_);
-        if (cluster_) core_->set_node(cluster_->node());
-        storage::PosixFs fs;
-        const auto copied = storage::StoreCopy::copied_up_to(fs, options_.config.data_dir);
-        if (copied.has_error()) return copied.error();
-        const storage::Lsn foreign = copied->value_or(storage::Lsn{});
-        const Result<storage::Lsn> found = store_->recover(core_->recovery(foreign));
-        if (found.has_error()) return found.error();
-        last = *found;
-    }
-    LVT_TRY(core_->finish_recovery(last, clock_.now()));
-    LVT_TRY(check_definitions());
-    if (cluster_) LVT_TRY(cluster_->restore(core_->take_group_log()));
-    if (store_) LVT_TRY(start_store(last));
     return {};
 }
 

@@ -48,6 +48,7 @@ class ShardFounding;
 class SqsServer;
 class StorageWatch;
 struct NodeFacts;
+struct NodeMemory;
 struct PeerFacts;
 struct ToldFacts;
 
@@ -73,6 +74,8 @@ struct ApplicationOptions {
     std::function<void()> rotate_logs;
     /// Nobody is served, and no cluster sought, until `leveret ctl start_app`.
     bool app_stopped = false;
+    /// A test broker's node keeps its durable data here. It must outlive the application.
+    NodeMemory* memory = nullptr;
 };
 
 class Application {
@@ -87,6 +90,14 @@ public:
 
     /// Ends all connections, leaves the store cleanly, ends the threads. Blocks; a second call does nothing.
     void stop();
+    /// Works like stop(), but as if the process were killed: clients and peers get no notice, and
+    /// what the core has not given to the store is lost.
+    void crash();
+    /// Cuts or restores the links to other nodes. Any thread may call it.
+    void set_isolated(bool isolated);
+    /// Serves the HTTP API on a socket whose client needs no login. Any thread may call it.
+    void adopt_http_owner(OwnedFd socket);
+    CoreThread& core_thread() { return *core_thread_; }
 
     const Config& config() const { return options_.config; }
     /// Those without TLS first, in the order of the configuration, with their real ports.

@@ -118,7 +118,7 @@ Result<void> Application::reopen_listeners() {
 Result<void> Application::open_cluster() {
     Config& config = options_.config;
     if (!wants_cluster(config)) return {};
-    auto cluster = ClusterServer::open(config, clock_, log_);
+    auto cluster = ClusterServer::open(config, clock_, log_, options_.memory);
     if (cluster.has_error()) {
         // Several brokers with a cookie may share a machine, and only one of them gets the port.
         const bool optional = config.cluster_listener_is_implied &&
@@ -151,6 +151,8 @@ std::string Application::cluster_listener() const {
 }
 
 std::vector<std::string> Application::http_listeners() const { return management_->urls(); }
+
+void Application::adopt_http_owner(OwnedFd socket) { management_->adopt_owner(std::move(socket)); }
 
 /// Returns the certificates of AMQP, SQS and the metrics.
 std::vector<TlsCertificate> Application::certificates() const {

@@ -105,6 +105,20 @@ void Application::stop() {
         fail(closed.error());
 }
 
+void Application::crash() {
+    {
+        const std::lock_guard lock(mutex_);
+        failed_ = true;
+    }
+    core_thread_->loop().stop();
+    set_isolated(true);
+    stop();
+}
+
+void Application::set_isolated(bool isolated) {
+    if (cluster_) cluster_->set_isolated(isolated);
+}
+
 void Application::stop_gracefully() {
     core_thread_->loop().post([this] {
         accepting_ = false;

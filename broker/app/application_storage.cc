@@ -1,13 +1,17 @@
-// Handles a disk that hangs, damaged data, and clocks that differ between members.
+// Opens the store, and handles a disk that hangs, damaged data, and clocks that differ between members.
 #include "broker/app/application.h"
 #include "broker/app/cluster/cluster_clock.h"
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/cluster/member_replacement.h"
 #include "broker/app/cluster/replica_guard.h"
+#include "broker/app/node/durable_storage.h"
+#include "broker/app/node/node_memory.h"
 #include "broker/app/node/set_aside.h"
 #include "broker/app/node/storage_watch.h"
 #include "broker/core/context/message_clock.h"
 #include "broker/core/topology/topology.h"
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
 
 #include <algorithm>
 #include <chrono>
@@ -24,6 +28,33 @@ bool keeps_replicated_queue(const Topology& topology) {
 }
 
 }  // namespace
+
+Result<void> Application::open_store() {
+    storage::Lsn foreign;
+    if (options_.memory) {
+        store_ = options_.memory->store;
+    } else if (!options_.config.data_dir.empty()) {
+        budgets_.store.is_replica = cluster_ != nullptr;
+        store_ = make_durable_store(budgets_.store, log_);
+        storage::PosixFs fs;
+        const auto copied = storage::StoreCopy::copied_up_to(fs, options_.config.data_dir);
+        if (copied.has_error()) return copied.error();
+        foreign = copied->value_or(storage::Lsn{});
+    }
+    storage::Lsn last;
+    if (store_) {
+        core_thread_->set_store(*store_);
+        if (cluster_) core_->set_node(cluster_->node());
+        const Result<storage::Lsn> found = store_->recover(core_->recovery(foreign));
+        if (found.has_error()) return found.error();
+        last = *found;
+    }
+    LVT_TRY(core_->finish_recovery(last, clock_.now()));
+    LVT_TRY(check_definitions());
+    if (cluster_) LVT_TRY(cluster_->restore(core_->take_group_log()));
+    if (store_) LVT_TRY(start_store(last));
+    return {};
+}
 
 Result<void> Application::start_store(storage::Lsn recovered) {
     storage_watch_ = std::make_unique<StorageWatch>(*core_, *store_, log_);

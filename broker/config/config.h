@@ -206,6 +206,9 @@ struct Config {
     /// The image found the file, and no setting names it. The default user is then created as
     /// usual, and a failed import is only a warning.
     bool definitions_are_unnamed = false;
+    /// The default user is created in spite of load_definitions, and keeps its password. A test
+    /// broker sets this, because its URLs name that user.
+    bool keeps_default_user = false;
     bool definitions_skip_if_unchanged = false;
     /// `rabbitmq-plugins` keeps its list there (plugins.h).
     std::filesystem::path plugins_file;

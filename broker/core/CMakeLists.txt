@@ -90,6 +90,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/peek_job.cc
         admin/queue_jobs.cc
         admin/queue_operations.cc
+        admin/queue_reset.cc
         admin/stats_reading.cc
         admin/stats_sampler.cc
         api/message_stats.cc

@@ -122,6 +122,8 @@ void CoreState::administer(AdminId id, AdminRequest& request, Time now) {
                 administration_.administer(id, one);
             else if constexpr (requires { operations_.administer(id, one); })
                 operations_.administer(id, one);
+            else if constexpr (requires { reset_.administer(id, one); })
+                reset_.administer(id, one);
         },
         request);
 }
@@ -198,6 +200,7 @@ void CoreState::on_timer(Time now) {
     for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
     }
+    requeue_.close_overdue_channels(sessions_);
     flow_control_.nack_overdue();
     changes_.fail_overdue_proposals();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();

@@ -10,6 +10,7 @@
 #include "broker/core/admin/administration.h"
 #include "broker/core/admin/event_exchange.h"
 #include "broker/core/admin/queue_operations.h"
+#include "broker/core/admin/queue_reset.h"
 #include "broker/core/admin/stats_reading.h"
 #include "broker/core/admin/stats_sampler.h"
 #include "broker/core/api/cluster_entry.h"
@@ -333,6 +334,7 @@ private:
     Administration administration_{core_, sessions_, dispatcher_, shards_, definitions_, changes_};
     QueueOperations operations_{
         core_, paging_, dead_letters_, queue_limits_, dispatcher_, definitions_, administration_};
+    QueueReset reset_{core_, sessions_, paging_, dispatcher_, settlement_, administration_};
     EventExchange event_exchange_{core_, dead_letters_};
     StatsSampler sampler_;
     /// The sessions are destroyed first, because their channels count in the other components.

@@ -1,5 +1,6 @@
 #include "broker/app/cluster/cluster_node.h"
 
+#include "broker/app/node/node_memory.h"
 #include "broker/app/node/set_aside.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/values.h"
@@ -46,10 +47,12 @@ std::string cluster_name_of(const Config& config) {
 
 }  // namespace
 
-ClusterServer::Node::Node(const Config& config, const Clock& clock, LogSink& log)
+ClusterServer::Node::Node(
+    const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory)
     : config_(config),
       clock_(clock),
       log_(log),
+      memory_(memory),
       secret_(value_of(config, "cluster.secret")),
       cluster_name_(cluster_name_of(config)),
       state_file_(fs_, config.data_dir / "cluster"),
@@ -61,15 +64,36 @@ std::uint64_t ClusterServer::Node::now_ms() const {
     return static_cast<std::uint64_t>(clock_.now().monotonic.count());
 }
 
+Result<std::optional<cluster::NodeState>> ClusterServer::Node::load_state() {
+    if (!memory_) return state_file_.load();
+    if (memory_->cluster_state.empty()) return std::optional<cluster::NodeState>();
+    Result<cluster::NodeState> state = cluster::NodeState::decode(memory_->cluster_state);
+    if (state.has_error()) return std::move(state).error();
+    return std::optional(std::move(*state));
+}
+
+Result<void> ClusterServer::Node::store_state(ByteView encoded) {
+    if (!memory_) return state_file_.store(encoded, hooks_.make_room);
+    memory_->cluster_state = encoded;
+    return {};
+}
+
+void ClusterServer::Node::set_isolated(bool isolated) {
+    transport_->set_isolated(isolated);
+    if (isolated) return;
+    formation_->greet_soon(now_ms());
+    serve();
+}
+
 Result<void> ClusterServer::Node::open() {
-    if (config_.data_dir.empty())
+    if (config_.data_dir.empty() && !memory_)
         return Error{ErrorKind::invalid, "cluster.listener: a broker in memory cannot vote"};
     if (secret_.empty())
         return Error{
             ErrorKind::invalid,
             "cluster.secret: must be set where nodes form a cluster (or RABBITMQ_ERLANG_COOKIE)"};
     LVT_TRY(set_aside_if_due(config_.data_dir, log_));
-    Result<std::optional<cluster::NodeState>> found = state_file_.load();
+    Result<std::optional<cluster::NodeState>> found = load_state();
     if (found.has_error()) return std::move(found).error();
     cluster::NodeState state = found->value_or(cluster::NodeState{});
     while (state.id.value() == 0) state.id = cluster::NodeId{random_.next()};
@@ -84,6 +108,7 @@ Result<void> ClusterServer::Node::open() {
     LVT_TRY(bind(wanted.empty() ? std::to_string(kPeerPort) : wanted));
     LVT_TRY(make_formation(std::move(state)));
     make_queue_links();
+    if (memory_) transport_->set_isolated(memory_->starts_isolated);
     return {};
 }
 
@@ -166,7 +191,8 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
     options.self = identity(state);
     options.first_facts = VersionGate::level_notice();
     LVT_TRY(recall_predecessor(state, options));
-    const discovery::StringMap environment = process_environment();
+    // A test broker must not find a real cluster through the environment.
+    const auto environment = memory_ ? discovery::StringMap() : process_environment();
     Result<discovery::Settings> settings = discovery::Settings::resolve(
         kPrefix, discovery::formation_settings(), config_.cluster_formation, environment);
     if (settings.has_error()) return std::move(settings).error();
@@ -349,7 +375,7 @@ bool ClusterServer::Node::serve_formation() {
         return false;
     }
     if (!out.record.empty()) {
-        const Result<void> stored = state_file_.store(out.record, hooks_.make_room);
+        const Result<void> stored = store_state(out.record);
         if (stored.has_error()) {
             fail(stored.error());
             return false;

@@ -29,7 +29,7 @@ namespace lvt::broker {
 
 class ClusterServer::Node {
 public:
-    Node(const Config& config, const Clock& clock, LogSink& log);
+    Node(const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory);
     ~Node();
 
     Result<void> open();
@@ -66,8 +66,11 @@ public:
     void set_facts(const std::string& facts, bool at_once);
     void require_level(FeatureLevel level) { versions_.require(level); }  // any thread
     void hand_leadership_to(cluster::NodeId heir);
+    void set_isolated(bool isolated);
 
 private:
+    Result<std::optional<cluster::NodeState>> load_state();
+    Result<void> store_state(ByteView encoded);
     Result<void> bind(const std::string& wanted);
     Result<void> make_formation(cluster::NodeState state);
     cluster::Peer identity(const cluster::NodeState& state) const;
@@ -126,6 +129,8 @@ private:
     const Config& config_;
     const Clock& clock_;
     LogSink& log_;
+    /// It is null unless the node belongs to a test broker.
+    NodeMemory* const memory_;
     SystemRandom random_;
     SystemRandom discovery_random_;
     storage::PosixFs fs_;

@@ -94,7 +94,7 @@ bool ClusterServer::Node::stop_if_superseded(const cluster::FormationMessage& me
     state.starts = known->starts;
     for (cluster::Peer& member : state.book)
         if (member.id == self.id) member = *known;
-    const Result<void> stored = state_file_.store(state.encode());
+    const Result<void> stored = store_state(state.encode());
     const Error superseded{
         ErrorKind::io,
         fmt::format(

@@ -7,8 +7,8 @@ namespace lvt::broker {
 bool ClusterServer::is_wanted(const Config& config) { return wants_cluster(config); }
 
 Result<std::unique_ptr<ClusterServer>> ClusterServer::open(
-    const Config& config, const Clock& clock, LogSink& log) {
-    auto node = std::make_unique<Node>(config, clock, log);
+    const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory) {
+    auto node = std::make_unique<Node>(config, clock, log, memory);
     LVT_TRY(node->open());
     return std::unique_ptr<ClusterServer>(new ClusterServer(std::move(node)));
 }
@@ -90,6 +90,9 @@ void ClusterServer::set_facts(std::string facts, bool at_once) {
 void ClusterServer::require_level(FeatureLevel level) { node_->require_level(level); }
 void ClusterServer::hand_over(cluster::NodeId heir) {
     node_->post([node = node_.get(), heir] { node->hand_leadership_to(heir); });
+}
+void ClusterServer::set_isolated(bool isolated) {
+    node_->post([node = node_.get(), isolated] { node->set_isolated(isolated); });
 }
 
 }  // namespace lvt::broker

@@ -15,6 +15,8 @@
 
 namespace lvt::broker {
 
+struct NodeMemory;
+
 /// As it was at one moment; for listings.
 struct ClusterStatus {
     struct Node {
@@ -129,9 +131,9 @@ public:
     /// Whether the configuration wants a cluster: `cluster.listener` or a mechanism of discovery is set.
     [[nodiscard]] static bool is_wanted(const Config& config);
     /// Binds the listener and loads the node's state. An `invalid` error is the configuration's
-    /// fault. The arguments must outlive the server.
+    /// fault. The arguments must outlive the server. `memory` replaces the data directory.
     [[nodiscard]] static Result<std::unique_ptr<ClusterServer>> open(
-        const Config& config, const Clock& clock, LogSink& log);
+        const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory = nullptr);
     /// As stop().
     ~ClusterServer();
     ClusterServer(const ClusterServer&) = delete;
@@ -199,6 +201,8 @@ public:
     void require_level(FeatureLevel level);
     /// Asks `heir` to lead the metadata group, if this node leads it and `heir` is a voter.
     void hand_over(cluster::NodeId heir);
+    /// See PeerTransport::set_isolated().
+    void set_isolated(bool isolated);
 
 private:
     class Node;

@@ -31,6 +31,8 @@ std::filesystem::path set_aside_directory(
 
 /// Returns nothing if the directory does not belong to a member of a cluster.
 Result<std::optional<cluster::NodeState>> load_member(const std::filesystem::path& directory) {
+    // The node is in memory, and the working directory is not its own.
+    if (directory.empty()) return std::optional<cluster::NodeState>();
     storage::PosixFs files;
     cluster::StateFile file(files, directory / kIdentityDirectory);
     auto state = file.load();

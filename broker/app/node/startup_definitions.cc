@@ -42,7 +42,7 @@ void keep_default_user(const Config& config, Random& random, ReadDefinitions& de
     const bool named = std::ranges::any_of(config.settings, [](const Setting& one) {
         return (one.key == "default_user" || one.key == "default_pass") && one.source != "default";
     });
-    if (!config.definitions_are_unnamed || !named) return;
+    if (!config.keeps_default_user && (!config.definitions_are_unnamed || !named)) return;
     const DefaultUser& user = config.default_user;
     for (MetadataCommand& command : definitions.commands) {
         auto* const put = std::get_if<PutUser>(&command);

@@ -125,11 +125,15 @@ struct RestoreMessages {
     Bytes payload;
 };
 
+/// Drops all messages of this node's queues, including delayed and unacknowledged ones. `left`
+/// counts the queues that wait for the store, and need the request again.
+struct EmptyQueues {};
+
 /// One alternative for each kind of request; CoreState::administer has an overload for each.
 using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
     MoveMessages, PauseQueue, TailQueue, HandOverShard, DiscardDamaged, RestoreMessages,
-    ShortenShardLog>;
+    ShortenShardLog, EmptyQueues>;
 
 struct MessagePreviews;
 

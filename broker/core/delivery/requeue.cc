@@ -1,6 +1,7 @@
 #include "broker/core/delivery/requeue.h"
 
 #include "broker/core/context/message_counts.h"
+#include "broker/core/context/sessions.h"
 
 #include <algorithm>
 #include <map>
@@ -187,6 +188,9 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
             });
             ++count;
         }
+        if (count > 0 && core_.options.features.timeout_closes_channel &&
+            !times_its_own_messages(core_, *consumer->channel->session))
+            overdue_channels_.emplace_back(key_of(*consumer->channel), timeout);
         consumers_.release(consumer->prefetch, count);
         consumers_.release(consumer->channel->credit, count);
     }
@@ -194,6 +198,21 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
     give_back(queue, std::move(overdue), ReturnedBy::loss);
     consumers_.release(core_.all_unacked, 0);
     return next;
+}
+
+void Requeue::close_overdue_channels(Sessions& sessions) {
+    for (const auto& [key, timeout] : std::exchange(overdue_channels_, {})) {
+        ChannelState* const channel = sessions.find_channel(key);
+        if (!channel || channel->session->closing) continue;
+        sessions.fail(
+            *channel,
+            {amqp::ReplyCode::precondition_failed,
+             fmt::format(
+                 "delivery acknowledgement on channel {} timed out. Timeout value used: {} ms. "
+                 "This timeout value can be configured, see consumers doc guide to learn more",
+                 channel->id.value(),
+                 timeout.count())});
+    }
 }
 
 std::vector<DeliveryRange> outside_transaction(

@@ -10,6 +10,8 @@
 
 namespace lvt::broker {
 
+class Sessions;
+
 /// Describes the deliveries [first, end) of a consumer slot.
 struct DeliveryRange {
     DeliveryIndex first = 0;
@@ -50,6 +52,8 @@ public:
     /// Requeues each message whose ack is overdue, and leaves its channel open. Returns the time
     /// when the next one is due.
     std::optional<Milliseconds> requeue_overdue(Queue& queue, Milliseconds timeout);
+    /// Closes the channels that requeue_overdue() has noted for timeout_closes_channel.
+    void close_overdue_channels(Sessions& sessions);
 
 private:
     /// Holds the message back if its queue has delayed retry, and returns whether it did.
@@ -60,6 +64,7 @@ private:
     CoreContext& core_;
     Consumers& consumers_;
     DeadLetters& dead_letters_;
+    std::vector<std::pair<ChannelKey, Milliseconds>> overdue_channels_;
 };
 
 }  // namespace lvt::broker

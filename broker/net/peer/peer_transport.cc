@@ -165,6 +165,12 @@ void PeerTransport::close() {
     routes_.clear();
 }
 
+void PeerTransport::set_isolated(bool isolated) {
+    isolated_ = isolated;
+    while (isolated && !links_.empty()) drop(links_.begin()->first, "this node is isolated");
+    for (auto& [address, route] : routes_) route.not_before = route.wait = Milliseconds{0};
+}
+
 bool PeerTransport::is_new(std::uint64_t link) const {
     const Connection& connection = *links_.at(link);
     return !connection.dialer && connection.frames == 1;
@@ -172,7 +178,7 @@ bool PeerTransport::is_new(std::uint64_t link) const {
 
 void PeerTransport::adopt(int fd) {
     const SocketEnd remote = remote_end(fd);
-    if (closed_) {
+    if (closed_ || isolated_) {
         ::close(fd);
         return;
     }
@@ -284,6 +290,10 @@ void PeerTransport::open_to(const Address& address, std::uint64_t number, const 
 
 std::shared_ptr<PeerTransport::Connection> PeerTransport::begin(
     const Address& address, const std::string& host, std::uint64_t number, bool encrypted) {
+    if (isolated_) {
+        errno = ENETUNREACH;
+        return nullptr;
+    }
     const int fd = dial_peer(host, address.second);
     if (fd < 0) return nullptr;
     auto connection = std::make_shared<Connection>(

@@ -71,6 +71,9 @@ public:
     bool is_backed_up(std::uint64_t link) const override;
     void drop(std::uint64_t link, const std::string& reason) override;
     void close();
+    /// While it is isolated, the node has no links, as behind a cut cable. A call with `false`
+    /// also ends the waits between dials.
+    void set_isolated(bool isolated);
 
     /// Within on_frame(): whether another node dialled the link and this is its first frame.
     bool is_new(std::uint64_t link) const;
@@ -115,6 +118,7 @@ private:
     /// By peer (of those who dial the host alone) and fault: when it was last told.
     std::map<std::pair<std::string, cluster::LinkFault>, Milliseconds> complaints_;
     bool closed_ = false;
+    bool isolated_ = false;
 };
 
 }  // namespace lvt::broker
