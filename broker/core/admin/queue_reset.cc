@@ -38,7 +38,7 @@ void QueueReset::drop_unacknowledged() {
         };
         drop(0, channel.gets);
         for (const auto& consumer : channel.consumers)
-            if (consumer && consumer->queue) drop(consumer->slot, consumer->unacked);
+            if (consumer) drop(consumer->slot, consumer->unacked);
         if (holds && keeps_copies) holding_copies.push_back(&channel);
     });
     // The SQS endpoint forgets its messages in flight with their channel, which requeues them.
