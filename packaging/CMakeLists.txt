@@ -4,6 +4,7 @@
 # themselves, too. `cmake --install` takes the entry out.
 target_link_options(leveret PRIVATE LINKER:--disable-new-dtags)
 set_target_properties(leveret PROPERTIES BUILD_RPATH "$ORIGIN/leveret.libs")
+target_sources(leveret PRIVATE arc4random.cc)
 
 install(FILES share/leveret.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT runtime)
 install(FILES share/leveret.bash RENAME leveret

@@ -1,24 +1,26 @@
-"""The binary with its libraries beside it, as wheels and npm packages have it.
+"""The binary with its libraries beside it, as wheel, npm package and jar have it.
 
     bin/leveret
     bin/leveret.libs/librocksdb.so.7.8 ...
     licenses/librocksdb7.8 ...
 
-The binary looks into leveret.libs first: its build says so. glibc alone is the
-machine's, and may be newer than the one here, never older.
+The binary looks into leveret.libs first: its build says so. Only glibc, 2.34 or
+newer, and libgcc_s are the machine's.
 """
 
 from __future__ import annotations
 
 import re
 import shutil
+import struct
 import subprocess
 from pathlib import Path
 
 from installed import ROOT
 
-# Of glibc, and the kernel's.
-SYSTEM = re.compile(r"(linux-vdso|ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.")
+# These libraries come from the machine. Debian's libgcc_s would need glibc 2.35,
+# and every system that the manylinux standard covers has its own.
+SYSTEM = re.compile(r"(linux-vdso|ld-linux.*|lib(c|m|dl|rt|pthread|resolv|gcc_s))\.")
 COMMON = Path("/usr/share/common-licenses")
 
 
@@ -62,6 +64,33 @@ def _copy_licenses(libraries: list[Path], target: Path) -> None:
             shutil.copy(COMMON / name, target / name)
 
 
+def _version_hash(name: bytes) -> bytes:
+    """Returns the first fields of ELF's record of a needed version: its hash, and no flags."""
+    value = 0
+    for byte in name:
+        value = (value << 4) + byte
+        value = (value ^ (value >> 24 & 0xF0)) & 0x0FFFFFFF
+    return struct.pack("=IH", value, 0)
+
+
+def _allow_older_glibc(runtime: Path, binary: Path) -> None:
+    """Makes the C++ runtime ask for glibc 2.34 instead of 2.36.
+
+    It needs only arc4random() from 2.36, and the binary defines that function.
+    """
+    needed = re.findall(r"GLIBC_2\.36\)?\s+(\w+)", _said("objdump", "-T", runtime))
+    defined = _said("nm", "--dynamic", "--defined-only", binary).split()
+    if needed != ["arc4random"] or "arc4random" not in defined:
+        return
+    data = runtime.read_bytes()
+    new, old = b"GLIBC_2.36", b"GLIBC_2.34"
+    for before, after in ((new, old), (_version_hash(new), _version_hash(old))):
+        if data.count(before) != 1:
+            raise RuntimeError(f"{runtime} does not contain {before!r} exactly once")
+        data = data.replace(before, after)
+    runtime.write_bytes(data)
+
+
 def make_bundle(build: Path, target: Path) -> None:
     """Fills target/ from build/bin/leveret."""
     binary = target / "bin/leveret"
@@ -72,6 +101,7 @@ def make_bundle(build: Path, target: Path) -> None:
     libraries = _libraries(built)
     for name, path in libraries.items():
         shutil.copy(path.resolve(), shared / name)
+    _allow_older_glibc(shared / "libstdc++.so.6", binary)
     _copy_licenses(list(libraries.values()), target / "licenses")
     elsewhere = [name for name, path in _libraries(binary).items()
                  if path.parent.resolve() != shared.resolve()]
@@ -80,7 +110,7 @@ def make_bundle(build: Path, target: Path) -> None:
 
 
 def needed_glibc(target: Path) -> tuple[int, int]:
-    """The version of glibc that a bundle needs, (2, 36)."""
+    """The version of glibc that a bundle needs, such as (2, 34)."""
     files = [target / "bin/leveret",
              *(target / "bin/leveret.libs").iterdir()]
     symbols = _said("objdump", "-T", *files)

@@ -47,8 +47,9 @@ def make_package(output: Path) -> Path:
     with tempfile.TemporaryDirectory() as scratch:
         target = Path(scratch, "package")
         target.mkdir()
-        for name in ("index.js", "index.d.ts", "README.md"):
-            shutil.copy(SOURCES / name, target)
+        for source in SOURCES.iterdir():
+            if source.is_file():
+                shutil.copy(source, target)
         fill(target)
         (target / "package.json").write_text(description())
         with tarfile.open(package, "w:gz") as packed:

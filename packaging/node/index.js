@@ -7,11 +7,10 @@
 
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');
-const path = require('node:path');
 const readline = require('node:readline');
 
-/** The path of the program `leveret` that this package brings. */
-const binary = path.join(__dirname, 'bin', 'leveret');
+const { KitError, test } = require('./kit.js');
+const { binary, hold } = require('./child.js');
 
 /** Of the log, in characters; what came last is kept. */
 const LOG_LENGTH_MAX = 1 << 20;
@@ -49,7 +48,7 @@ class Broker {
             }
             if (line.startsWith('Server startup complete')) {
                 this._process.stdout.resume();
-                this._hold(false);
+                hold(this._process, false);
                 return;
             }
         }
@@ -71,22 +70,9 @@ class Broker {
         return `amqp://${login}@${address}/${encodeURIComponent(vhost)}`;
     }
 
-    /**
-     * Whether this process waits for the broker before it ends by itself.
-     * @param {boolean} held
-     */
-    _hold(held) {
-        const { stdin, stdout, stderr } = this._process;
-        for (const one of [this._process, stdin, stdout, stderr]) {
-            const handle = /** @type {import('node:net').Socket} */ (/** @type {unknown} */ (one));
-            if (held) handle.ref();
-            else handle.unref();
-        }
-    }
-
     /** Resolves when the broker is gone. A second call does nothing. */
     async stop() {
-        if (this._process.exitCode === null) this._hold(true);
+        if (this._process.exitCode === null) hold(this._process, true);
         // Closing the pipe is not enough: another process may hold a copy.
         this._process.kill('SIGTERM');
         await this._gone;
@@ -111,4 +97,4 @@ async function start({ settings = {}, dataDir } = {}) {
     return broker;
 }
 
-module.exports = { binary, start };
+module.exports = { KitError, binary, start, test };

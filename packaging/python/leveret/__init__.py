@@ -4,8 +4,18 @@
     connect_to(broker.url)
 
 It is gone when the program ends, or with broker.stop().
+
+    with leveret.test() as mq:          # also has a record, a clock and faults
+        place_order(mq.url)
+        mq.expect("publish", exchange="orders")
 """
 
 from .broker import Broker, binary, start
+from .events import Event, Message
+from .kit import Fault, Node, TestBroker
+from .kit_process import KitError
 
-__all__ = ["Broker", "binary", "start"]
+test = TestBroker
+
+__all__ = ["Broker", "Event", "Fault", "KitError", "Message", "Node", "TestBroker", "binary",
+           "start", "test"]

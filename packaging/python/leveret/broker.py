@@ -23,7 +23,7 @@ def binary() -> str:
     return str(Path(__file__).with_name("bin") / "leveret")
 
 
-def _setting_text(value: object) -> str:
+def setting_text(value: object) -> str:
     """Returns the value as leveret.conf spells it."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
@@ -41,7 +41,7 @@ class Broker:
         given = {"listeners.tcp.default": "127.0.0.1:0",
                  "management.tcp.ip": "127.0.0.1", "management.tcp.port": 0,
                  **(settings or {})}
-        self._settings = {key: _setting_text(value)
+        self._settings = {key: setting_text(value)
                           for key, value in given.items()}
         command = [binary(), "serve", "--isolated", "--ephemeral",
                    "--until-stdin-ends"]

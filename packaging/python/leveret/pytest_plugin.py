@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Iterator, Mapping
+import os
+from typing import Any, Generator, Iterator, Mapping
 
 import pytest
 
 from .broker import Broker
+from .kit import TestBroker
 
 
 @pytest.fixture(scope="session")
@@ -27,3 +29,61 @@ def amqp_url(leveret: Broker) -> Iterator[str]:
     """The URL of a virtual host that only this test uses."""
     with leveret.virtual_host() as url:
         yield url
+
+
+@pytest.fixture
+def mq(request: pytest.FixtureRequest) -> Iterator[TestBroker]:
+    """A test broker for this test alone. The marker `leveret` passes options to it."""
+    broker = TestBroker(**_marked_options(request.node))
+    # The hooks below look there, and request.getfixturevalue() alone would leave no entry.
+    request.node.funcargs.setdefault("mq", broker)
+    yield broker
+    broker.close()
+
+
+def _marked_options(item: pytest.Item) -> dict[str, Any]:
+    """Merges the markers of module, class and test. The closest one wins."""
+    options: dict[str, Any] = {}
+    for node in item.listchain():
+        for marker in node.own_markers:
+            if marker.name != "leveret":
+                continue
+            if marker.args:
+                raise TypeError("the marker leveret takes only keyword arguments")
+            settings = {**options.get("settings", {}), **marker.kwargs.get("settings", {})}
+            options.update(marker.kwargs, settings=settings)
+    definitions = options.get("definitions")
+    if isinstance(definitions, (str, os.PathLike)):
+        beside_test = os.path.join(os.path.dirname(item.reportinfo()[0]), definitions)
+        in_root = os.path.join(item.config.rootpath, definitions)
+        options["definitions"] = next(filter(os.path.exists, (beside_test, in_root)), definitions)
+    return options
+
+
+def _brokers_of(item: pytest.Item) -> set[TestBroker]:
+    """Returns the open test brokers among the test's fixtures, the user's own included."""
+    fixtures = getattr(item, "funcargs", None) or {}
+    return {one for one in fixtures.values() if issubclass(type(one), TestBroker)
+            and not one.closed}
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line(
+        "markers", "leveret(definitions, nodes, like, settings, record_bytes, log): "
+        "options of the test broker in the fixture mq")
+
+
+@pytest.hookimpl(trylast=True)  # type: ignore[misc]  # Debian's pluggy has no types.
+def pytest_runtest_call(item: pytest.Item) -> None:
+    """Runs after a test that has passed, and fails it if a fault rule never fired."""
+    __tracebackhide__ = True
+    for broker in _brokers_of(item):
+        broker.verify()
+
+
+@pytest.hookimpl(hookwrapper=True)  # type: ignore[misc]
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+    """Adds the last events and the queues to the output of a failed test."""
+    report = (yield).get_result()
+    if report.failed:
+        report.sections += [("Leveret", broker.report()) for broker in _brokers_of(item)]

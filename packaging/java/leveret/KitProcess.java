@@ -1,0 +1,101 @@
+package leveret;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.io.OutputStream;
+import java.net.HttpURLConnection;
+import java.net.Proxy;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/** The process {@code leveret test}, and calls of its JSON protocol. It ends with the JVM. */
+final class KitProcess {
+    private final Process process;
+    final Map<String, Object> description;
+
+    KitProcess(List<String> options) throws IOException {
+        List<String> command = new ArrayList<>(List.of(Binary.path().toString(), "test"));
+        command.addAll(options);
+        ProcessBuilder builder = new ProcessBuilder(command);
+        if (options.contains("--log")) {
+            builder.redirectError(ProcessBuilder.Redirect.INHERIT);
+        } else {
+            builder.redirectErrorStream(true);
+        }
+        process = builder.start();
+        try {
+            description = readDescription();
+        } catch (IOException | RuntimeException error) {
+            close();
+            throw error;
+        }
+    }
+
+    /** Returns the parsed reply, or null if it is empty. A null body is not sent. */
+    Object call(String method, String path, Object body) {
+        byte[] data = body == null ? new byte[0] : Json.write(body).getBytes(UTF_8);
+        try {
+            HttpURLConnection connection = send(method, path, data);
+            int status = connection.getResponseCode();
+            String text;
+            try (InputStream content =
+                     status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
+                text = content == null ? "" : new String(content.readAllBytes(), UTF_8);
+            }
+            Object reply = text.isEmpty() ? null : Json.parse(text);
+            if (status < 400) {
+                return reply;
+            }
+            Map<String, Object> failure = Json.object(reply);
+            throw new KitError(
+                (String) failure.getOrDefault("reason", method + " " + path + ": status " + status),
+                (String) failure.getOrDefault("error", ""));
+        } catch (IOException error) {
+            throw new KitError("the test broker does not reply: " + error, "unavailable");
+        }
+    }
+
+    /** Returns when the process has ended. */
+    void close() {
+        process.destroy();
+        process.onExit().join();
+    }
+
+    private HttpURLConnection send(String method, String path, byte[] data) throws IOException {
+        HttpURLConnection connection = (HttpURLConnection)
+            URI.create(description.get("http_url") + path).toURL().openConnection(Proxy.NO_PROXY);
+        connection.setRequestMethod(method);
+        connection.setRequestProperty("Authorization", "Bearer " + description.get("token"));
+        connection.setRequestProperty("Content-Type", "application/json");
+        connection.setRequestProperty("Accept", "application/json");
+        connection.setRequestProperty("Connection", "close");
+        if (method.equals("POST") || method.equals("PUT")) {
+            connection.setDoOutput(true);
+            // In this mode the JDK never repeats a request by itself.
+            connection.setFixedLengthStreamingMode(data.length);
+            try (OutputStream output = connection.getOutputStream()) {
+                output.write(data);
+            }
+        }
+        return connection;
+    }
+
+    private Map<String, Object> readDescription() throws IOException {
+        BufferedReader lines =
+            new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
+        StringBuilder output = new StringBuilder();
+        for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+            if (line.startsWith("{")) {
+                return Json.object(Json.parse(line));
+            }
+            output.append('\n').append(line);
+        }
+        throw new IllegalStateException("the test broker did not start" + output);
+    }
+}

@@ -1,0 +1,54 @@
+package leveret;
+
+import java.util.Map;
+
+/** One node of a test broker. It keeps its ports and its store while it is down. */
+public final class Node {
+    private final TestBroker broker;
+    private final Map<String, Object> fields;
+
+    Node(TestBroker broker, Map<String, Object> fields) {
+        this.broker = broker;
+        this.fields = fields;
+    }
+
+    public int index() {
+        return ((Long) fields.get("index")).intValue();
+    }
+
+    /** Returns the AMQP URL, with the default user and virtual host. */
+    public String url() {
+        return (String) fields.get("amqp_url");
+    }
+
+    public String sqsUrl() {
+        return (String) fields.get("sqs_url");
+    }
+
+    public String managementUrl() {
+        return (String) fields.get("management_url");
+    }
+
+    /** Closes the node's connections with code 320, and keeps everything durable. */
+    public void stop() {
+        perform("stop");
+    }
+
+    /** Drops the node's connections, and loses what it has not committed. */
+    public void crash() {
+        perform("crash");
+    }
+
+    public void start() {
+        perform("start");
+    }
+
+    /** Cuts the links to the other nodes until the broker heals them. Clients stay connected. */
+    public void isolate() {
+        perform("isolate");
+    }
+
+    private void perform(String action) {
+        broker.call("POST", "/test/nodes/" + index(), Map.of("do", action));
+    }
+}

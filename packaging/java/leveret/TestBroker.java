@@ -1,0 +1,265 @@
+package leveret;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.stream.Collectors.joining;
+import static java.util.stream.Collectors.toList;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.URI;
+import java.net.URLEncoder;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * A broker in memory with a record, a clock and faults that the test controls. It starts at its
+ * first use, and runs until {@link #close()} or until the JVM ends. This class needs no JUnit;
+ * {@link Leveret} adds the extension. A call that fails throws {@link KitError}.
+ */
+public class TestBroker implements AutoCloseable {
+    private final Options options;
+    private KitProcess process;
+
+    public TestBroker() {
+        this(new Options());
+    }
+
+    public TestBroker(Options options) {
+        this.options = options;
+    }
+
+    /** Returns the AMQP URL of the first node, with the default user and virtual host. */
+    public String url() {
+        return describe("amqp_url");
+    }
+
+    public String httpUrl() {
+        return describe("http_url");
+    }
+
+    public String sqsUrl() {
+        return describe("sqs_url");
+    }
+
+    public String token() {
+        return describe("token");
+    }
+
+    /** Returns the properties that point Spring Boot's AMQP client at this broker. */
+    public Map<String, String> springProperties() {
+        URI first = URI.create(url());
+        String addresses = nodes().stream().map(node -> URI.create(node.url()))
+            .map(uri -> uri.getHost() + ":" + uri.getPort()).collect(joining(","));
+        return Map.of(
+            "spring.rabbitmq.host", first.getHost(),
+            "spring.rabbitmq.port", Integer.toString(first.getPort()),
+            "spring.rabbitmq.addresses", addresses,
+            "spring.rabbitmq.username", describe("user"),
+            "spring.rabbitmq.password", describe("password"),
+            "spring.rabbitmq.virtual-host", describe("vhost"));
+    }
+
+    /**
+     * Calls a route of the kit or of the HTTP API. The body and the reply are null or consist of
+     * maps, lists, strings, numbers and booleans.
+     */
+    public Object call(String method, String path, Object body) {
+        return process().call(method, path, body);
+    }
+
+    /** Imports the content of a definitions file. */
+    public void define(String json) {
+        post("/api/definitions", Json.parse(json));
+    }
+
+    /** Publishes a persistent message, and returns whether it has reached a queue. */
+    public boolean publish(String exchange, String routingKey, String body) {
+        return publish(exchange, routingKey, body.getBytes(UTF_8), Map.of());
+    }
+
+    /** The properties have the HTTP API's names, such as "headers" and "message_id". */
+    public boolean publish(
+            String exchange, String routingKey, byte[] body, Map<String, ?> properties) {
+        Map<String, Object> all = new HashMap<>(properties);
+        all.putIfAbsent("delivery_mode", 2);
+        String path = pathOf("exchanges", exchange.isEmpty() ? "amq.default" : exchange);
+        return (Boolean) post(path + "/publish", Map.of(
+            "routing_key", routingKey, "properties", all,
+            "payload", Base64.getEncoder().encodeToString(body), "payload_encoding", "base64"))
+            .get("routed");
+    }
+
+    /** Returns the queue's first 1,000 ready messages. They are requeued as redelivered. */
+    public List<Message> messages(String queue) {
+        Object reply = call("POST", pathOf("queues", queue) + "/get",
+            Map.of("count", 1000, "ackmode", "ack_requeue_true", "encoding", "base64"));
+        return Json.objects(reply).stream().map(one -> new Message(one, "payload"))
+            .collect(toList());
+    }
+
+    /** Returns the recorded events that match, oldest first. */
+    public List<Event> events(Filter filter) {
+        return Json.objects(post("/test/events", filter.fields).get("events")).stream()
+            .map(Event::new).collect(toList());
+    }
+
+    /** Waits until an event matches, or the filter's count of them. Past events count too. */
+    public List<Event> expect(Filter filter) {
+        return events(filter.fields.containsKey("count") ? filter : filter.count(1));
+    }
+
+    /** The name is an exchange, or a queue that is addressed through the default exchange. */
+    public List<Message> published(String name) {
+        return events(Filter.kind("publish")).stream().map(Event::message)
+            .filter(message -> name.equals(message.exchange())
+                || message.exchange().isEmpty() && name.equals(message.routingKey()))
+            .collect(toList());
+    }
+
+    /** Waits up to five seconds until consumers have acknowledged all that they can receive. */
+    public void settle() {
+        post("/test/settle", Map.of());
+    }
+
+    /** The queues named by {@code empty} must be empty even if they have no consumer. */
+    public void settle(Duration timeout, String... empty) {
+        post("/test/settle", Map.of("timeout_ms", timeout.toMillis(), "empty", List.of(empty)));
+    }
+
+    /** Moves the clock of TTLs, delays and other timeouts of messages and queues. */
+    public void advance(Duration duration) {
+        post("/test/clock", Map.of("advance_ms", duration.toMillis()));
+    }
+
+    /** Moves the clock, and settles before the first deadline on the way and after each one. */
+    public void advanceAndSettle(Duration duration) {
+        post("/test/clock", Map.of("advance_ms", duration.toMillis(), "settle", true));
+    }
+
+    /** Stops the clock, so that only {@link #advance} moves it. */
+    public void freeze() {
+        freeze(true);
+    }
+
+    public void freeze(boolean frozen) {
+        post("/test/clock", Map.of("freeze", frozen));
+    }
+
+    public Fault fault(Rule rule) {
+        return new Fault(this, (Long) post("/test/faults", rule.fields).get("id"));
+    }
+
+    /** Blocks publishers, as a resource alarm does, until the fault is released. */
+    public Fault block() {
+        return fault(Rule.of("block"));
+    }
+
+    public List<Node> nodes() {
+        return Json.objects(process().description.get("nodes")).stream()
+            .map(fields -> new Node(this, fields)).collect(toList());
+    }
+
+    public Node node(int index) {
+        return nodes().get(index);
+    }
+
+    /** Waits up to five seconds until a reachable node leads or owns the queue. */
+    public Node leaderOf(String queue) {
+        return leaderOf(queue, Duration.ofSeconds(5));
+    }
+
+    public Node leaderOf(String queue, Duration timeout) {
+        Map<String, Object> query = Map.of("queue", queue, "timeout_ms", timeout.toMillis());
+        return node(((Long) post("/test/leader", query).get("node")).intValue());
+    }
+
+    public void isolate(int index) {
+        node(index).isolate();
+    }
+
+    /** Restores all links between the nodes. */
+    public void heal() {
+        post("/test/heal", Map.of());
+    }
+
+    /** Stops every node, as an operator would. */
+    public void stop() {
+        nodes().forEach(Node::stop);
+    }
+
+    /** Crashes every node. */
+    public void crash() {
+        nodes().forEach(Node::crash);
+    }
+
+    /** Starts the nodes that are down, on their old ports. */
+    public void start() {
+        nodes().forEach(Node::start);
+    }
+
+    /** Empties the queues, the record and the rules. Definitions and connections stay. */
+    public void reset() {
+        post("/test/reset", Map.of());
+    }
+
+    /** Returns the last events and the queues as text, or the reason why it cannot. */
+    public String report() {
+        try {
+            return (String) Json.object(call("GET", "/test/report", null)).get("text");
+        } catch (KitError error) {
+            return error.getMessage();
+        }
+    }
+
+    /** Throws KitError if a fault rule has never fired. */
+    public void verify() {
+        List<Map<String, Object>> unfired =
+            Json.objects(Json.object(call("GET", "/test/report", null)).get("unfired"));
+        if (!unfired.isEmpty()) {
+            String rules = unfired.stream().map(rule -> (String) rule.get("description"))
+                .collect(joining("; "));
+            throw new KitError("a fault rule never fired: " + rules, "unfired");
+        }
+    }
+
+    /** Ends the broker. The next use of this object starts a new one. */
+    @Override
+    public synchronized void close() {
+        if (process != null) {
+            process.close();
+            process = null;
+        }
+    }
+
+    synchronized boolean isRunning() {
+        return process != null;
+    }
+
+    private synchronized KitProcess process() {
+        if (process == null) {
+            try {
+                process = new KitProcess(options.words);
+            } catch (IOException error) {
+                throw new UncheckedIOException("the test broker did not start", error);
+            }
+        }
+        return process;
+    }
+
+    private String describe(String key) {
+        return (String) process().description.get(key);
+    }
+
+    private Map<String, Object> post(String path, Object body) {
+        return Json.object(call("POST", path, body));
+    }
+
+    private String pathOf(String collection, String name) {
+        String path = String.join("/", "/api", collection,
+            URLEncoder.encode(describe("vhost"), UTF_8), URLEncoder.encode(name, UTF_8));
+        return path.replace("+", "%20");
+    }
+}
