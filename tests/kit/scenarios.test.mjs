@@ -1,0 +1,135 @@
+// Tests the installed npm package's kit. The variable SCENARIOS has the path of scenarios.json.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+
+import leveret, { KitError } from 'leveret';
+
+const dispose = Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
+const mapKeys = (fields, rename) =>
+    Object.fromEntries(Object.entries(fields).map(([key, value]) => [rename(key), value]));
+const toCamel = fields => mapKeys(fields, key => key === 'timeout_ms' ?
+    'timeout' : key.replace(/_(.)/g, (_, letter) => letter.toUpperCase()));
+const toSnake = fields =>
+    mapKeys(fields, key => key.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`));
+const bodyText = ({ body, text }) =>
+    Buffer.from(text).equals(body) ? text : body.toString('base64');
+
+/** Returns the parts of the value that the pattern names. */
+function project(value, pattern) {
+    if (!value || typeof pattern !== 'object') return value;
+    if (Array.isArray(value)) return value.map((item, index) => project(item, pattern[index]));
+    return Object.fromEntries(
+        Object.keys(pattern).map(key => [key, project(value[key], pattern[key])]));
+}
+
+function eventFields(event) {
+    const { message } = event;
+    return toSnake({
+        ...event, body: message && bodyText(message),
+        properties: message && toSnake({ ...message.properties, headers: message.headers }),
+    });
+}
+
+async function callMethod(mq, faults, step) {
+    const [method, path] = step.call.split(' ');
+    const [, , route, id, name] = path.split('/').map(decodeURIComponent);
+    const body = toCamel(step.body ?? {});
+    if (method === 'GET') return mq.call(method, path);
+    if (method === 'DELETE') return faults[id][dispose]();
+    switch (route) {
+    case 'definitions':
+        return mq.define(step.body);
+    case 'exchanges': {
+        const binary = body.payloadEncoding === 'base64';
+        const data = binary ? Buffer.from(body.payload, 'base64') : body.payload;
+        const exchange = name.replace('amq.default', '');
+        const properties = toCamel(body.properties);
+        return { routed: await mq.publish(exchange, body.routingKey, data, properties) };
+    }
+    case 'queues':
+        return (await mq.messages(name)).map(message => ({ payload: bodyText(message) }));
+    case 'events':
+        return { events: (await mq[body.count ? 'expect' : 'events'](body)).map(eventFields) };
+    case 'clock':
+        if ('freeze' in body) return mq.freeze(body.freeze);
+        return mq.advance({ seconds: body.advanceMs / 1000, settle: body.settle });
+    case 'faults': {
+        const fault = await mq.fault(body);
+        faults[fault.id] = fault;
+        return { id: fault.id, fired: await fault.fired() };
+    }
+    case 'nodes':
+        return mq[body.do]();
+    case 'leader':
+        return { node: (await mq.leaderOf(body.queue)).index };
+    default:
+        return mq[route](body);
+    }
+}
+
+for (const { name, steps } of JSON.parse(readFileSync(process.env.SCENARIOS))) {
+    test(name, () => leveret.test({}, async mq => {
+        const faults = {};
+        for (const step of steps) {
+            const call = callMethod(mq, faults, step);
+            if (step.error) {
+                await assert.rejects(call, error => error instanceof KitError &&
+                    `${error.code} ${error.message.split('\n\n')[0]}`.includes(step.error));
+            } else {
+                const reply = await call;
+                if (step.reply) assert.deepEqual(project(reply, step.reply), step.reply);
+            }
+        }
+    }));
+}
+
+test('options reach the broker, and objects are sent as JSON', async context => {
+    const mq = await leveret.test({
+        context, like: '4.2', recordBytes: 1 << 20, settings: { default_vhost: 'a/b' },
+        definitions: { queues: [{ vhost: 'a/b', name: 'jobs', durable: true }] },
+    });
+    assert.ok(await mq.publish('', 'jobs', { id: 1 }));
+    const [message] = await mq.published('jobs');
+    assert.deepEqual(message.json, { id: 1 });
+    assert.equal(message.properties.contentType, 'application/json');
+    assert.deepEqual(await mq.published('other'), []);
+    await assert.rejects(mq.advance({ minute: 5 }), /not a duration: 5 minute/);
+    await assert.rejects(leveret.test({ settings: { heartbaet: 1 } }), /heartbaet/);
+});
+
+test('disposal fails if a rule never fired, and still ends the broker', async () => {
+    const mq = await leveret.test();
+    await mq.fault({ do: 'nack' });
+    await assert.rejects(mq[dispose](), /a fault rule never fired: .*nack/);
+    await assert.rejects(mq.settle(), /closed/);
+    await mq[dispose]();
+});
+
+for (const [name, code] of Object.entries({
+    'a timeout': `const mq = await leveret.test();
+        await mq.publish('', 'craeted');
+        await mq.expect('ack', { timeout: 1 });`,
+    'a callback that throws': `await leveret.test({}, async mq => {
+        await mq.publish('', 'craeted');
+        throw new Error('no');
+    });`,
+    'a failed test with a context': `(await import('node:test')).test('fails', async context => {
+        await (await leveret.test({ context })).publish('', 'craeted');
+        throw new Error('no');
+    });`,
+})) {
+    test(`${name} prints the last events`, context => {
+        if (code.includes('context') && !('passed' in context)) {
+            context.skip('this version of Node.js does not say whether a test has passed');
+            return;
+        }
+        const program = `import leveret from 'leveret';\n${code}`;
+        const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+        const { status, stdout, stderr } = spawnSync(
+            process.execPath, ['--input-type=module'], { input: program, env });
+        assert.equal(status, 1);
+        assert.match(`${stdout}${stderr}`, /publish .*craeted/);
+    });
+}
