@@ -1,0 +1,142 @@
+"""The pytest plugin, the Python binding without pytest, and the examples of the manual."""
+
+import ast
+import contextlib
+import io
+import os
+import re
+import select
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from staged_package import EXAMPLE, ROOT, stage
+
+stage()
+import leveret  # noqa: E402
+
+# Debian's kombu uses a deprecated interface when it is imported.
+STRICT = ["-W", "error", "-W", "ignore::DeprecationWarning:kombu.utils.compat"]
+FAILING = """
+import pytest
+
+def test_mistyped(mq):
+    mq.define({"queues": [{"vhost": "/", "name": "backlog", "durable": True}]})
+    assert mq.publish("amq.direct", "craeted")
+
+def test_unfired(request):
+    request.getfixturevalue("mq").fault("lose_confirm")
+
+def test_skipped(mq):
+    mq.fault("nack")
+    pytest.skip()
+
+def test_timeout(mq):
+    mq.expect("ack", timeout=0.01)
+"""
+MARKED = """
+import multiprocessing, pytest
+from leveret import TestBroker, test
+
+pytestmark = pytest.mark.leveret(settings={"default_user": "shop", "default_vhost": "outer"})
+
+@pytest.mark.leveret(settings={"default_vhost": "a/b", "close_barrier.enabled": False})
+@pytest.mark.parametrize("number", range(4))
+def test_each_has_its_own_broker(mq, number):
+    assert mq.url.startswith("amqp://shop:") and mq.url.endswith("/a%2Fb")
+    mq.publish("amq.topic", "key", json=number)
+    assert [message.json for message in mq.published("amq.topic")] == [number]
+
+def test_a_child_uses_the_broker_but_cannot_end_it(mq):
+    child = multiprocessing.Process(target=lambda: (mq.publish("", "jobs"), mq.close()))
+    child.start()
+    child.join()
+    assert child.exitcode == 0 and len(mq.published("jobs")) == 1
+"""
+KILLED = """
+import os, sys, leveret
+print(leveret.test()._process._process.pid, flush=True)
+sys.stdin.read()
+os.kill(os.getpid(), 9)
+"""
+
+
+def shown(language):
+    text = (ROOT / "docs/testing.md").read_text()
+    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.M | re.S)
+
+
+class Plugin(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.directory / "tests").mkdir()
+
+    def pytest(self, code, *options):
+        (self.directory / "tests/test_it.py").write_text(code)
+        return subprocess.run(
+            [sys.executable, "-m", "pytest", "-q", "--strict-markers", *STRICT, *options],
+            cwd=self.directory, text=True, check=False,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+
+    def test_the_manual(self):
+        shutil.copy(EXAMPLE / "shop.py", self.directory)
+        (self.directory / "tests/topology.json").write_text(*shown("json"))
+        self.assertRegex(self.pytest("\n".join(shown("python"))), r"\n4 passed")
+
+    def test_failures_explain_themselves(self):
+        output = self.pytest(FAILING)
+        self.assertRegex(output, r"\n3 failed, 1 skipped in")
+        mistyped, unfired, timeout = re.split(r"_+ test_\w+ _+", output)[1:]
+        self.assertRegex(mistyped, r"(?s)- Leveret -.*publish .*craeted.*backlog")
+        self.assertRegex(unfired, "a fault rule never fired: .*lose_confirm")
+        self.assertIn("- Leveret -", timeout)
+        self.assertNotIn("kit_process.py", timeout)
+
+    def test_markers_and_forks_in_parallel_workers(self):
+        self.assertRegex(self.pytest(MARKED, "-n", "2"), r"\n5 passed")
+
+    def test_the_examples_are_short_and_never_sleep(self):
+        code = (EXAMPLE / "test_shop.py").read_text()
+        lengths = [node.end_lineno - node.lineno + 1 for node in ast.parse(code).body
+                   if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")]
+        self.assertEqual(8, len(lengths))
+        self.assertLess(max(lengths), 15)
+        self.assertNotIn("sleep(", code)
+
+
+class WithoutPytest(unittest.TestCase):
+    def test_a_block_reports_an_exception_or_an_unfired_rule(self):
+        for action, failure in ((lambda mq: 1 / 0, ZeroDivisionError),
+                                (lambda mq: mq.fault("nack"), leveret.KitError)):
+            with contextlib.redirect_stderr(io.StringIO()) as printed, self.assertRaises(failure):
+                with leveret.test() as mq:
+                    mq.publish("amq.direct", "craeted")
+                    action(mq)
+            self.assertIn("craeted", printed.getvalue())
+            self.assertRaisesRegex(leveret.KitError, "closed", mq.settle)
+
+    def test_a_failed_start_names_the_cause(self):
+        with self.assertRaisesRegex(RuntimeError, "heartbaet"):
+            leveret.test(settings={"heartbaet": 1})
+        with self.assertRaisesRegex(RuntimeError, "missing.json"):
+            leveret.test(definitions=Path("missing.json"))
+
+    def test_threads_share_a_broker_that_outlives_its_own_thread(self):
+        with ThreadPoolExecutor() as pool:
+            mq = pool.submit(leveret.test).result()
+        with mq, ThreadPoolExecutor() as pool:
+            waiting = pool.submit(mq.expect, "publish", timeout=60)
+            mq.publish("", "jobs", b"\xff", headers={"key": 1})
+            message = waiting.result()[0].message
+            self.assertEqual((b"\xff", {"key": 1}), (message.body, message.headers))
+
+    def test_the_broker_ends_with_a_killed_program(self):
+        with subprocess.Popen([sys.executable, "-c", KILLED], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as program:
+            broker = os.pidfd_open(int(program.stdout.readline()))
+        with os.fdopen(broker) as gone:
+            self.assertTrue(select.select([gone], [], [], 60)[0])
