@@ -4,12 +4,11 @@
 
 #include <cstdint>
 #include <cstdlib>
-
-#include "protocol/base/assert.h"
+#include <exception>
 
 extern "C" [[gnu::visibility("default"), gnu::used]] std::uint32_t arc4random() noexcept {
     std::uint32_t value = 0;
-    const int status = getentropy(&value, sizeof value);
-    ASSERT(status == 0);
+    // The function cannot report an error, and glibc's version ends the process too.
+    if (getentropy(&value, sizeof value) != 0) std::terminate();
     return value;
 }

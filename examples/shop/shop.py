@@ -16,7 +16,7 @@ from typing import Any, Callable
 from kombu import Connection, Exchange, Message, Queue
 
 
-def quorum_queue(name: str, arguments: dict[str, object], **binding: object) -> Queue:
+def quorum_queue(name: str, arguments: dict[str, Any], **binding: object) -> Queue:
     return Queue(name, queue_arguments={"x-queue-type": "quorum", **arguments}, **binding)
 
 

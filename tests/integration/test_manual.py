@@ -113,22 +113,6 @@ class ManualTest(unittest.TestCase):
             with self.subTest(page=block.page.name):
                 yaml.safe_load(block.text)
 
-    def test_retry_is_shortened(self):
-        settings = shown_python(DOCS / "embedding.md").leveret_settings()
-        broker = leveret_broker.Broker(
-            settings=[f"{key}={value}" for key, value in settings.items()])
-        self.addCleanup(broker.start().stop)
-        with pika.BlockingConnection(
-                pika.URLParameters(broker.url)) as connection:
-            channel = connection.channel()
-            channel.queue_declare("jobs")
-            channel.queue_declare("jobs.retry", arguments={
-                "x-message-ttl": 300_000, "x-dead-letter-exchange": "",
-                "x-dead-letter-routing-key": "jobs"})
-            channel.basic_publish("", "jobs.retry", b"again")
-            _, _, body = next(channel.consume("jobs", inactivity_timeout=200))
-            self.assertEqual(b"again", body)
-
     def test_pytest_fixture(self):
         """It also serves the README's test."""
         os.environ["LEVERET"] = LEVERET

@@ -21,6 +21,7 @@ if(LEVERET_SHARED)
 endif()
 packaging_test(wheel python_wheel)
 packaging_test(npm npm_package)
+packaging_test(jar java_package)
 
 # What every package has of packaging/share.
 foreach(name completion man_page)

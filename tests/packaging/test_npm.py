@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import select
 import shutil
@@ -10,7 +11,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from install_page import blocks
+from install_page import ROOT, blocks
 from source_repository import leave_out_compiler, make_repository
 
 PACKAGES = Path(os.environ["PACKAGES"])
@@ -105,6 +106,12 @@ class NpmPackageTest(unittest.TestCase):
         (self.directory / "a.test.js").write_text(PASSES_A_MESSAGE)
         self.run_command("node", "--test", "a.test.js")
 
+    def test_the_kit(self) -> None:
+        self.install()
+        shutil.copy(ROOT / "tests/kit/scenarios.test.mjs", self.directory)
+        self.run_command("node", "--test", "scenarios.test.mjs",
+                         SCENARIOS=str(ROOT / "tests/kit/scenarios.json"))
+
     def test_a_forgotten_broker_holds_nothing_up(self) -> None:
         self.install()
         said = self.run_command("node", "-e", FORGETS_TO_STOP)
@@ -117,17 +124,22 @@ class NpmPackageTest(unittest.TestCase):
             self.assertTrue(select.select([gone], [], [], 60)[0])
 
     @unittest.skipUnless(HAS_NPM, "npm is not installed")
-    def test_the_example_of_the_page(self) -> None:
-        """With amqplib, the one thing here that comes from npm."""
+    def test_the_examples_of_the_manual(self) -> None:
+        """TypeScript checks the package's types, and translates `await using`."""
         self.install()
+        versions = json.loads((ROOT / "tests/lint/package.json").read_text())["devDependencies"]
+        tools = [f"{name}@{versions[name]}" for name in ("typescript", "@types/node")]
         try:
-            self.run_command("npm", "install", "--no-offline",
-                             "--fetch-retries=0", "amqplib")
+            self.run_command("npm", "install", "--no-offline", "--fetch-retries=0", "amqplib", *tools)
         except AssertionError as failure:
-            self.skipTest(f"npm gives no amqplib: {failure}")
+            self.skipTest(f"npm cannot install amqplib and TypeScript: {failure}")
+        (self.directory / "kit.test.mts").write_text(*blocks("Node.js", "js", "testing.md"))
+        self.run_command("node_modules/.bin/tsc", "--strict", "--noImplicitAny", "false",
+                         "--module", "node16", "--target", "es2022", "--types", "node",
+                         "--lib", "es2022,esnext.disposable", "kit.test.mts")
         example, = blocks("Node.js", "js")
         (self.directory / "page.test.js").write_text(example)
-        self.run_command("node", "--test", "page.test.js")
+        self.run_command("node", "--test", "page.test.js", "kit.test.mjs")
 
     @unittest.skipUnless(HAS_NPM, "npm is not installed")
     def test_from_source(self) -> None:

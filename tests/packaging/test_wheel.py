@@ -16,7 +16,7 @@ from unittest import mock
 
 import kombu  # type: ignore[import]
 
-from install_page import blocks
+from install_page import ROOT, blocks
 from source_repository import leave_out_compiler, make_repository
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "packaging"))
@@ -140,6 +140,16 @@ class WheelTest(unittest.TestCase):
             "        assert connection.SimpleQueue('orders').qsize() == 0\n")
         said = self.run_command("env/bin/python -m pytest -q test_page.py")
         self.assertIn("3 passed", said)
+
+    def test_the_example_project(self) -> None:
+        shutil.copytree(ROOT / "examples/shop", self.directory / "shop")
+        said = self.run_command("env/bin/python -m pytest -q shop")
+        self.assertIn("8 passed", said)
+
+    def test_glibc_2_34_is_enough(self) -> None:
+        """The tag comes from the symbols that the bundled files need."""
+        wheel, = PACKAGES.glob("leveret-*.whl")
+        self.assertIn("-manylinux_2_34_", wheel.name)
 
     def test_pytest_with_forks_settings_and_warnings_as_errors(self) -> None:
         (self.directory / "test_strict.py").write_text(STRICT_TESTS)

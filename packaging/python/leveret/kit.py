@@ -143,7 +143,7 @@ class TestBroker:
         self.call("POST", "/api/definitions", dict(definitions))
 
     def publish(self, exchange: str, routing_key: str, body: str | bytes = b"", *,
-                json: object = _NO_JSON, **properties: object) -> bool:
+                json: object = _NO_JSON, **properties: Any) -> bool:
         """Publishes a message, and returns whether it has reached a queue.
 
         `properties` are AMQP's, such as `headers` and `message_id`. The message is persistent
