@@ -91,7 +91,8 @@ function ofQueue(queue) {
     return say('down', true, ' is unavailable: its node is down, or its replicas have no leader.');
   const wait = waiting === 1 ? '1 message waits' : `${number(waiting)} messages wait`;
   if (queue.paused) return say('paused', false, `: its deliveries are paused. ${wait}.`);
-  if (!waiting) return [];
+  // A stream keeps the messages that its consumers have read.
+  if (!waiting || queue.type === 'stream') return [];
   if (!queue.consumers) {
     return say('alone', false, `: ${wait} and nobody consumes.`);
   }
@@ -126,7 +127,8 @@ export function sentencesOf({nodes, queues, consumers, replicas = [], links = []
     ...nodes.flatMap(ofNode),
     ...replicas.flatMap(ofReplicas),
     ...links.flatMap(ofLink),
-    ...consumers.flatMap(one => ofConsumer(one, ready.get(path(one.queue.vhost, one.queue.name)))),
+    ...consumers.flatMap(one =>
+      ofConsumer(one, one.offset_lag ?? ready.get(path(one.queue.vhost, one.queue.name)))),
     ...queues.flatMap(ofQueue),
   ];
   return [...all.filter(one => one.bad), ...all.filter(one => !one.bad)];

@@ -14,11 +14,9 @@ const PAGE = 20;
 
 /**
  * What was found up to `next`, which is null at the end of the queue.
- * @typedef {{messages: Api.Message[], next: number | null, scanned: number}} Found
+ * In a stream, the first request may start at `time`, in milliseconds since 1970.
+ * @typedef {{messages: Api.Message[], next: number | null, scanned: number, time?: number}} Found
  */
-
-/** @type {Found} */
-const NOTHING = {messages: [], next: 0, scanned: 0};
 
 /**
  * Looks on until there are `count` more or the queue ends: an answer may have none of them.
@@ -34,6 +32,7 @@ async function lookOn(at, search, found, count, signal, tell) {
   while (found.next !== null && found.messages.length < wanted) {
     const body = {
       count: wanted - found.messages.length, from: found.next, search, truncate: SHOWN_BYTES,
+      from_time: found.time || undefined,
     };
     const got = await ask(`${at}/peek`, {method: 'POST', body, signal});
     found = {
@@ -48,8 +47,12 @@ async function lookOn(at, search, found, count, signal, tell) {
 /**
  * @param {string} at
  * @param {string} search
+ * @param {number} offset
+ * @param {number} time
  */
-function useFound(at, search) {
+function useFound(at, search, offset, time) {
+  /** @type {Found} */
+  const nothing = {messages: [], next: offset, scanned: 0, time};
   const [found, setFound] = useState(/** @type {Found | undefined} */ (undefined));
   const [refusal, setRefusal] = useState(/** @type {Refusal | undefined} */ (undefined));
   const [isBusy, setBusy] = useState(false);
@@ -79,13 +82,13 @@ function useFound(at, search) {
     if (!signal.aborted) setBusy(false);
   };
   useEffect(() => {
-    look(NOTHING, PAGE);
+    look(nothing, PAGE);
     return () => ending.current.abort();
-  }, [at, search]);
+  }, [at, search, offset, time]);
   return {
     found, refusal, isBusy, stop,
-    goOn: () => look(found ?? NOTHING, PAGE),
-    anew: () => look(NOTHING, Math.max(PAGE, found?.messages.length ?? 0)),
+    goOn: () => look(found ?? nothing, PAGE),
+    anew: () => look(nothing, Math.max(PAGE, found?.messages.length ?? 0)),
   };
 }
 
@@ -94,11 +97,16 @@ function useFound(at, search) {
  * @param {Found} found
  * @param {string} search
  * @param {number} total
+ * @param {boolean} isStream
  */
-function progressOf({messages, next, scanned}, search, total) {
+function progressOf({messages, next, scanned}, search, total, isStream) {
   const all = number(Math.max(total, scanned));
   if (search) return `${number(messages.length)} found in ${number(scanned)} of ${all} messages.`;
-  if (!messages.length) return 'No message is ready.';
+  if (!messages.length) return isStream ? 'No message from here on.' : 'No message is ready.';
+  if (isStream) {
+    const [first, last] = [messages[0], messages[messages.length - 1]];
+    return `Offsets ${number(first.position)} to ${number(last.position)}.`;
+  }
   return next === null ? `${counted(messages.length, 'message')}.`
     : `The first ${number(messages.length)} of ${all}.`;
 }
@@ -106,10 +114,12 @@ function progressOf({messages, next, scanned}, search, total) {
 /**
  * `children`: the field of the text to search for.
  * @param {{at: string, vhost: string, name: string, search: string, total: number,
+ *          isStream: boolean, offset: number, time: number,
  *          onMoved: () => void, children: unknown}} props
  */
-export function Browse({at, vhost, name, search, total, onMoved, children}) {
-  const {found, refusal, isBusy, stop, goOn, anew} = useFound(at, search);
+export function Browse({at, vhost, name, search, total, isStream, offset, time, onMoved,
+  children}) {
+  const {found, refusal, isBusy, stop, goOn, anew} = useFound(at, search, offset, time);
   const [marked, setMarked] = useState(/** @type {Set<number>} */ (new Set()));
   const messages = found?.messages ?? [];
   const chosen = messages.filter(one => marked.has(one.position));
@@ -132,20 +142,23 @@ export function Browse({at, vhost, name, search, total, onMoved, children}) {
     if (await move(at, {positions: [message.position]}, {where_it_died: true})) done();
   };
   return html`<${Trouble} refusal=${refusal}/>
-    <div class="bar"><label class="check"><input type="checkbox" disabled=${!messages.length}
+    <div class="bar">${!isStream && html`<label class="check">
+      <input type="checkbox" disabled=${!messages.length}
         checked=${messages.length > 0 && chosen.length === messages.length}
         onChange=${(/** @type {OnInput} */ event) => mark(messages, event.currentTarget.checked)}/>
-        <span class="unseen">Choose all that are shown</span></label>${children}
-      <span class="dim grow" role="status">${found && progressOf(found, search, total)}</span>
+        <span class="unseen">Choose all that are shown</span></label>`}${children}
+      <span class="dim grow" role="status">
+        ${found && progressOf(found, search, total, isStream)}</span>
       ${isBusy && search ? html`<button onClick=${stop}>Stop</button>`
         : html`<button onClick=${anew}>Look again</button>`}</div>
-    ${found && html`<${MessageActions} at=${at} vhost=${vhost} name=${name} total=${total}
-      chosen=${chosen} canGoBack=${messages.some(one => deathsOf(one).length)}
+    ${found && !isStream && html`<${MessageActions} at=${at} vhost=${vhost} name=${name}
+      total=${total} chosen=${chosen} canGoBack=${messages.some(one => deathsOf(one).length)}
       onDone=${done}/>`}
     <ol class="messages">${messages.map(one => html`<${Message} key=${one.position} at=${at}
-      message=${one} chosen=${marked.has(one.position)}
-      onChoose=${(/** @type {boolean} */ is) => mark([one], is)}>
-      ${deathsOf(one).length > 0 && html`<button onClick=${() => sendBack(one)}>
+      message=${one} chosen=${marked.has(one.position)} exact=${isStream}
+      offset=${isStream ? one.position : undefined}
+      onChoose=${!isStream && ((/** @type {boolean} */ is) => mark([one], is))}>
+      ${!isStream && deathsOf(one).length > 0 && html`<button onClick=${() => sendBack(one)}>
         Send back where it died</button>`}<//>`)}</ol>
     ${!isBusy && found && found.next !== null && html`<nav class="pages">
       <button onClick=${goOn}>${search ? 'Look further' : 'More'}</button></nav>`}`;

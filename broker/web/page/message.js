@@ -91,11 +91,11 @@ function Details({at, message, onLonger}) {
 
 /**
  * With `onChoose` it has a check box; `children` stand below its body. `exact`: when it came, not
- * how long ago.
- * @param {{at: string, message: Api.Message, exact?: boolean, chosen?: boolean,
+ * how long ago. A message of a stream shows its `offset`.
+ * @param {{at: string, message: Api.Message, exact?: boolean, chosen?: boolean, offset?: number,
  *          onChoose?: (is: boolean) => void, children?: unknown}} props
  */
-export function Message({at, message, exact = false, chosen, onChoose, children}) {
+export function Message({at, message, exact = false, chosen, offset, onChoose, children}) {
   const [isOpen, setOpen] = useState(false);
   const [longer, setLonger] = useState(/** @type {Api.Message | null} */ (null));
   const [death] = deathsOf(message);
@@ -107,6 +107,7 @@ export function Message({at, message, exact = false, chosen, onChoose, children}
       onChange=${(/** @type {OnInput} */ event) => onChoose(event.currentTarget.checked)}/>`}
     <details onToggle=${(/** @type {OnDetails} */ event) =>
       setOpen(event.currentTarget.open)}><summary>
+      ${offset !== undefined && html`<span class="dim">${offset}</span>`}
       <code class="clip">${line}</code>
       ${death && html`<span class="tag wide">died in ${death.queue}</span>`}
       ${message.redelivered && html`<span class="tag wide">redelivered</span>`}

@@ -4,7 +4,7 @@ import {html, useEffect, useRef, useState} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {change, link, path} from './address.js';
 import {Chart, samplesOf} from './chart.js';
-import {counted, duration, number} from './format.js';
+import {bytes, counted, duration, number} from './format.js';
 import {Facts, Trouble, act, confirmed, lack} from './parts.js';
 import {Publish} from './publish.js';
 import {RECENT, isReplicated} from './queue_table.js';
@@ -40,6 +40,8 @@ function Consumer({consumer}) {
     <th scope="row"><a href=${link('connections', channel.connection_name)}>
         ${channel.user_provided_name ?? channel.connection_name}</a>
       ${consumer.activity_status === 'waiting' && html`<span class="tag">next in line</span>`}</th>
+    ${consumer.offset_lag !== undefined && html`<td>${number(consumer.offset ?? 0)}</td>
+      <td>${number(consumer.offset_lag)}</td>`}
     <td>${consumer.ack_required ? number(consumer.messages_unacknowledged) : 'acks nothing'}</td>
     <td>${consumer.messages_unacknowledged > 0 && duration(consumer.unacknowledged_ms / 1000)}</td>
     <td class="wide">${consumer.prefetch_count ? number(consumer.prefetch_count) : 'no limit'}</td>
@@ -50,12 +52,47 @@ function Consumer({consumer}) {
 /** @param {{consumers: Api.Consumer[]}} props */
 const Consumers = ({consumers}) => html`<section class="card"><h2>Consumers</h2>
   ${consumers.length === 0 ? html`<p class="dim">Nobody consumes this queue.</p>` : html`<table>
-    <thead><tr><th scope="col">Client</th><th scope="col">Unacked</th><th scope="col">For</th>
+    <thead><tr><th scope="col">Client</th>
+      ${consumers[0].offset_lag !== undefined && html`<th scope="col">Next offset</th>
+        <th scope="col">Lag</th>`}
+      <th scope="col">Unacked</th><th scope="col">For</th>
       <th scope="col" class="wide">Prefetch</th><th scope="col" class="wide">User</th>
       <th scope="col" class="wide">Consumer tag</th></tr></thead>
     <tbody>${consumers.map(one => html`
       <${Consumer} key=${`${one.channel_details.name} ${one.consumer_tag}`} consumer=${one}/>`)}
     </tbody></table>`}</section>`;
+
+/**
+ * Shows a stream's range of offsets, and those that it remembers for consumers.
+ * @param {{at: string, queue: Api.Queue, refresh: () => void}} props
+ */
+function Offsets({at, queue, refresh}) {
+  const {first_offset: first = 0, next_offset: next = 0, stored_offsets: stored = []} = queue;
+  const why = lack(queue.rights, 'read');
+  /** @param {string} name */
+  const forget = async name => {
+    const text = 'The next consumer of this name starts at the offset that it asks for.';
+    if (!await confirmed({title: `Forget the offset of ${name}?`, text, action: 'Forget'})) return;
+    await act(() => ask(`${at}/offsets${path(name)}`, {method: 'DELETE'})
+      .then(() => `The offset of ${name} is forgotten.`));
+    refresh();
+  };
+  const facts = {
+    'First offset': next > first ? number(first) : 'none: the stream is empty',
+    'Last offset': next > first ? number(next - 1) : '',
+    'Next offset': number(next),
+    'Size of the bodies': bytes(queue.message_bytes ?? 0),
+  };
+  return html`<section class="card"><h2>Offsets</h2><${Facts} facts=${facts}/>
+    ${stored.length > 0 && html`<table>
+      <thead><tr><th scope="col">Remembered for</th><th scope="col">Next offset</th>
+        <th scope="col">Lag</th><th scope="col"><span class="unseen">Action</span></th></tr></thead>
+      <tbody>${stored.map(one => html`<tr key=${one.name}><th scope="row">${one.name}</th>
+        <td>${number(one.offset)}</td><td>${number(one.offset_lag)}</td>
+        <td><button class="quiet" disabled=${why} title=${why}
+          onClick=${() => forget(one.name)}>Forget …</button></td></tr>`)}</tbody></table>`}
+    </section>`;
+}
 
 /** @param {{bindings?: Api.Binding[]}} props */
 function Bindings({bindings}) {
@@ -151,8 +188,8 @@ function Actions({at, name, queue, refresh, onPause}) {
   return html`
     ${!queue?.paused && html`<button onClick=${onPause} disabled=${!queue || noChange}
       title=${noChange}>Pause deliveries</button>`}
-    <button onClick=${purge} disabled=${!queue?.messages_ready || noRead}
-      title=${noRead}>Purge</button>
+    ${queue?.type !== 'stream' && html`<button onClick=${purge}
+      disabled=${!queue?.messages_ready || noRead} title=${noRead}>Purge</button>`}
     <button class="danger" onClick=${remove} disabled=${!queue || noChange}
       title=${noChange}>Delete</button>`;
 }
@@ -194,6 +231,8 @@ export function Queue({names: [vhost, name], query}) {
     ({label, colour, samples: remembered(seen, from, key, unmoved)});
   const stats = queue?.message_stats;
   const since = overview?.started_at;
+  const isStream = queue?.type === 'stream';
+  const kept = line(isStream ? 'kept' : 'ready', 'amber', queue, 'messages_ready');
   return html`
     <${Trouble} refusal=${refusal}/>
     <header class="title"><p class="path"><a href="#/queues">Queues</a>
@@ -204,19 +243,21 @@ export function Queue({names: [vhost, name], query}) {
     ${queue?.paused && html`<${Paused} why=${lack(queue.rights, 'configure')}
       onResume=${() => pause(false)}/>`}
     <div class="pair">
-      <${Chart} title="Messages" since=${since} lines=${[
-        line('ready', 'amber', queue, 'messages_ready'),
+      <${Chart} title="Messages" since=${since} lines=${isStream ? [kept] : [
+        kept,
         line('unacked', 'blue', queue, 'messages_unacknowledged'),
       ]}>${queue?.oldest_message_age != null && html`<span class="dim">
-        the oldest has waited ${duration(queue.oldest_message_age)}</span>`}<//>
+        the oldest ${isStream ? 'has the age of' : 'has waited'}
+        ${' '}${duration(queue.oldest_message_age)}</span>`}<//>
       <${Chart} title="Messages a second" perSecond=${true} since=${since} lines=${[
         line('published', 'green', stats, 'publish'),
         line('delivered', 'blue', stats, 'deliver_get'),
         line('acked', 'violet', stats, 'ack'),
       ]}/>
     </div>
+    ${queue && isStream && html`<${Offsets} at=${at} queue=${queue} refresh=${refresh}/>`}
     ${queue && html`<${Consumers} consumers=${queue.consumer_details}/>`}
-    <${Messages} at=${at} vhost=${vhost} name=${name} query=${query}
+    <${Messages} at=${at} vhost=${vhost} name=${name} query=${query} isStream=${isStream}
       total=${queue?.messages_ready ?? 0} rights=${queue?.rights} onMoved=${refresh}/>
     <${Publish} vhost=${vhost} queue=${name} onSent=${refresh}/>
     <${Bindings} bindings=${bindings}/>

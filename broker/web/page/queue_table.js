@@ -23,7 +23,7 @@ export const RECENT = 'lengths_age=60&lengths_incr=5&msg_rates_age=60&msg_rates_
  * @param {Api.Queue} queue
  */
 function clearsIn(queue) {
-  if (!queue.messages) return '';
+  if (!queue.messages || queue.type === 'stream') return '';
   const change = queue.messages_details?.avg_rate ?? 0;
   if (change > 0.05) return 'grows';
   return change < -0.05 ? duration(queue.messages / -change) : 'stands still';

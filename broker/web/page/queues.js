@@ -8,7 +8,7 @@ import {COLUMNS, QueueTable, RECENT, keyOf} from './queue_table.js';
 import {Pages, Search, Trouble, act, confirmed, lack, orderBy} from './parts.js';
 
 /** @import {Polled} from './api.js' */
-/** @import {OnForm} from './events.js' */
+/** @import {OnForm, OnInput} from './events.js' */
 /** @import * as Api from './rows.js' */
 
 const PAGE = 50;
@@ -37,12 +37,18 @@ async function deleteEach(queues, below, done) {
 
 /** @param {{vhosts: string[]}} props */
 function NewQueue({vhosts}) {
+  const [type, setType] = useState('classic');
   /** @param {OnForm} event */
   const submit = async event => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    const [name, vhost, type] = ['name', 'vhost', 'type'].map(field => String(form.get(field)));
-    const body = {durable: true, arguments: type === 'quorum' ? {'x-queue-type': type} : {}};
+    const [name, vhost, age, size] =
+      ['name', 'vhost', 'age', 'size'].map(field => String(form.get(field) ?? ''));
+    const body = {durable: true, arguments: {
+      ...type !== 'classic' && {'x-queue-type': type},
+      ...age && {'x-max-age': age},
+      ...size && {'x-max-length-bytes': Math.round(Number(size) * 1e6)},
+    }};
     const made = await act(async () => {
       await ask(`/queues${path(vhost, name)}`, {method: 'PUT', body});
       return `${name} is ready for messages.`;
@@ -54,8 +60,13 @@ function NewQueue({vhosts}) {
       <label>Name <input name="name" required/></label>
       <label>Virtual host <select name="vhost">
         ${vhosts.map(one => html`<option key=${one}>${one}</option>`)}</select></label>
-      <label>Type <select name="type">
-        <option>classic</option><option>quorum</option></select></label>
+      <label>Type <select name="type"
+        onChange=${(/** @type {OnInput} */ event) => setType(event.currentTarget.value)}>
+        <option>classic</option><option>quorum</option><option>stream</option></select></label>
+      ${type === 'stream' && html`
+        <label>Maximum age <input name="age" placeholder="7D" pattern="[1-9][0-9]*[YMDhms]"
+          title="A number and one of Y, M, D, h, m and s"/></label>
+        <label>Maximum size in MB <input name="size" type="number" min="1" step="any"/></label>`}
       <button class="main">Create</button></form></details>`;
 }
 

@@ -65,6 +65,7 @@ export type Consumer = {
     {name: string, connection_name: string, user: string, user_provided_name?: string},
   ack_required: boolean, activity_status: string, prefetch_count: number,
   messages_unacknowledged: number, unacknowledged_ms: number,
+  offset?: number, offset_lag?: number,
 };
 
 export type Queue = {
@@ -76,7 +77,12 @@ export type Queue = {
   leader?: string, members?: string[], online?: string[],
   messages: number, messages_ready: number, messages_unacknowledged: number,
   oldest_message_age?: number | null, message_stats?: Counters,
+  first_offset?: number, next_offset?: number, message_bytes?: number,
+  stored_offsets?: StoredOffset[],
 } & Counters;
+
+/** A stream remembers under this name where the next consumer starts. */
+export type StoredOffset = {name: string, offset: number, offset_lag: number};
 
 export type Message = {
   position: number, exchange: string, routing_key: string,

@@ -15,7 +15,7 @@ const PAGE = 50;
 const COLUMNS = 'name,description,tags,default_queue_type,tracing,messages';
 /** @type {[string, string][]} */
 const LIMITS = [['max-connections', 'Connections'], ['max-queues', 'Queues']];
-const TYPES = ['classic', 'quorum'];
+const TYPES = ['classic', 'quorum', 'stream'];
 
 /** @param {{about?: Partial<Api.Vhost>}} props */
 const Fields = ({about = {}}) => html`
