@@ -34,6 +34,7 @@ set(quick
     test_scale.Scale.test_failed_message_comes_back
     test_sqs.BesideAmqp.test_from_boto3_to_pika
     test_sqs.Boto3.test_messages
+    test_streams.Clients.test_offsets_and_filters_are_exact_after_a_burst
     test_tls.Tls.test_messages_of_all_sizes_go_both_ways)
 
 # These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.
@@ -41,7 +42,7 @@ set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_mess
 
 # A case belongs to each area whose pattern matches the name of its file, or else to `other`.
 set(areas amqp cluster config ctl docs management metrics net sqs storage web)
-set(amqp_files "amqp|celery|kombu|overrun|pika|scale")
+set(amqp_files "amqp|celery|kombu|overrun|pika|scale|streams")
 set(cluster_files
     "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|process_limits|start|stop")

@@ -113,6 +113,14 @@ class ManualTest(unittest.TestCase):
             with self.subTest(page=block.page.name):
                 yaml.safe_load(block.text)
 
+    def test_stream_is_replayed(self):
+        broker = leveret_broker.Broker(self.directory / "data").start()
+        self.addCleanup(broker.kill)
+        with mock.patch("builtins.print", side_effect=StopIteration) as shown, \
+                self.assertRaises(StopIteration):
+            shown_python(DOCS / "streams.md").replay(broker.url)
+        shown.assert_called_once_with(0, b"order 17 is paid")
+
     def test_pytest_fixture(self):
         """It also serves the README's test."""
         os.environ["LEVERET"] = LEVERET

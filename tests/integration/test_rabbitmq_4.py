@@ -43,7 +43,7 @@ class Definitions(Case):
         export = json.loads(EXPORT.read_text())
         warnings = self.done(200, "POST", "/definitions", export).json["warnings"]
         for line in warnings:
-            self.assertRegex(line, "federat|shovel|stream")
+            self.assertRegex(line, "federat|shovel")
         self.restart()
         again = self.get("/definitions")
         for kind in ("exchanges", "queues", "bindings", "policies", "parameters",

@@ -254,6 +254,21 @@ class BesideAmqp(SqsCase):
             ),
         )
 
+    def test_streams_are_invisible(self):
+        self.broker.stop()
+        self.broker.data_dir = self.directory / "data"
+        self.broker.settings.append("default_queue_type=stream")
+        self.broker.start()
+        sqs = self.boto()
+        channel = self.channel()
+        channel.queue_declare("log", durable=True)
+        url = sqs.create_queue(QueueName="orders")["QueueUrl"]
+        self.assertEqual([url], sqs.list_queues()["QueueUrls"])
+        for call in (sqs.get_queue_url, sqs.create_queue):
+            self.assertRaises(botocore.exceptions.ClientError, call, QueueName="log")
+        sqs.send_message(QueueUrl=url, MessageBody="hello")
+        self.assertEqual(b"hello", channel.basic_get("orders")[2])
+
     def test_from_pika_to_boto3(self):
         channel = self.channel()
         channel.queue_declare("orders", durable=True)

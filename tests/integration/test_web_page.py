@@ -8,6 +8,7 @@ import leveret_broker
 from browser import Browser
 from cluster_nodes import OperateCase, connect
 from management_api import ManagementCase, quoted
+from stream_clients import TRACKED, Reader, append
 
 # What a page must never take for its own.
 HOSTILE = "<img src=x onerror=alert(1)> é/?#%"
@@ -314,6 +315,40 @@ class Queue(PageCase):
         self.assertEqual(
             (False, 'You need the permission "configure" for tasks.'),
             states()["Delete"])
+        self.has_no_errors()
+
+
+class Stream(PageCase):
+    durable = True
+
+    def test_is_declared_shows_lag_and_is_browsed(self):
+        page = self.browser
+        self.open("#/queues")
+        page.click("New queue")
+        page.first("details [name=name]").send_keys("s")
+        page.first("[name=type]").send_keys("stream")
+        page.fill("age", "7D")
+        page.click("Create")
+        page.reads("the stream is empty")
+        self.assertEqual({"x-queue-type": "stream", "x-max-age": "7D"},
+                         self.get("/queues/%2F/s")["arguments"])
+
+        append(self.connection, range(50))
+        Reader(self.connection, 10, TRACKED, tag="billing", prefetch=3).next(ack=False)
+        page.reads("shop 13 37 3")
+        page.reads("billing 10 40")
+        page.click("Browse")
+        page.reads("Offsets 0 to 19.")
+        page.fill("offset", "45")
+        page.reads("Offsets 45 to 49.")
+        page.reads_no("Drop")
+        address = f"{self.home}/#/queues/%2F/s?messages=browse&time="
+        page.driver.get(address + "2999-01-01T00:00")
+        page.reads("No message from here on.")
+        page.driver.get(address + "2001-01-01T00:00")
+        page.reads("Offsets 0 to 19.")
+        page.driver.get(f"{self.home}/#/")
+        page.reads("Nothing. Where messages wait")
         self.has_no_errors()
 
 
