@@ -42,13 +42,12 @@ std::string find_unreplicated(const Topology& topology, cluster::NodeId node) {
     return found;
 }
 
-/// Unless they are replicated, delayed messages wait on the node that received them.
-bool has_delayed_exchange(const Topology& topology) {
+std::vector<DelayingExchange> durable_delaying_exchanges(const Topology& topology) {
+    std::vector<DelayingExchange> found;
     for (const auto& [vhost_name, vhost] : topology.vhosts())
         for (const auto& [name, exchange] : vhost->exchanges())
-            if (exchange->delays && exchange->durable && !exchange->replicates_delays())
-                return true;
-    return false;
+            if (exchange->delays && exchange->durable) found.push_back({vhost_name, name});
+    return found;
 }
 
 }  // namespace
@@ -131,17 +130,35 @@ void MemberReplacement::check_member(OldMember& old) {
         return release_replicas(old);
     }
     // After the warning the operator may have deleted the queues in order to restore them.
-    if (!old.disposable && !old.warned && !has_delayed_exchange(core_.topology())) {
-        old.disposable = true;
-        // Without the mark, a restart only keeps the directory.
-        threads_.push_back(named_thread("set-aside", [directory = old.data.directory] {
-            (void)put_mark(directory, SetAsideMark::disposable);
-        }));
-    }
+    if (!old.disposable && !old.warned && !std::exchange(old.searched, true)) return search(old);
     old.busy = true;
     cluster_.forget(id, [this, &old](const ClusterOutcome&) {
         thread_.loop().post([&old] { old.busy = false; });
     });
+}
+
+void MemberReplacement::search(OldMember& old) {
+    old.busy = true;
+    const auto exchanges = durable_delaying_exchanges(core_.topology());
+    threads_.push_back(named_thread("set-aside", [this, &old, exchanges] {
+        const std::filesystem::path& directory = old.data.directory;
+        const auto found = find_private_delays(directory, exchanges, log_);
+        if (found)
+            log_.log(
+                LogLevel::error,
+                "cluster: delayed messages of exchange '{}' in vhost '{}' may be only in {}",
+                found->name,
+                found->vhost,
+                directory.string());
+        // Without the mark, a restart only keeps the directory.
+        if (!found) (void)put_mark(directory, SetAsideMark::disposable);
+        if (stopping_) return;
+        thread_.loop().post([this, &old, disposable = !found] {
+            old.disposable = disposable;
+            old.busy = false;
+            check();
+        });
+    }));
 }
 
 void MemberReplacement::rescue(OldMember& old, const std::vector<const QueueEntry*>& queues) {

@@ -47,6 +47,8 @@ private:
         bool rescued = false;
         /// The rescue has failed, so the queues are left to the operator or the next start.
         bool unreadable = false;
+        /// The directory has been searched for messages that the cluster does not know of.
+        bool searched = false;
         bool releasing = false;
         bool warned = false;
         bool finished = false;
@@ -59,6 +61,8 @@ private:
     /// Blocks until the payload is durable. Returns false if the node stops.
     bool store_rescued(Bytes payload);
     void on_rescued(OldMember& old, const Result<void>& result);
+    /// Marks the directory as disposable unless delayed messages may wait only there.
+    void search(OldMember& old);
     /// Makes this node the owner of the queues.
     void take_over(OldMember& old, const std::vector<const QueueEntry*>& queues);
     /// Moves the replicas of a member that has to stay in the cluster to other nodes.

@@ -98,12 +98,13 @@ Result<void> permit_all_loss(const std::filesystem::path& directory) {
 }
 
 /// Each permission covers one hole, so a journal with several holes needs several attempts.
-Result<void> open_with_loss(OldStore& old, const std::filesystem::path& directory) {
+Result<void> open_with_loss(
+    OldStore& old, const std::filesystem::path& directory, bool marks_loss) {
     (void)storage::PosixFs().remove(directory / "FORMAT");
     Result<void> opened = old.open();
     for (std::string before; opened.has_error() && opened.error().kind == ErrorKind::corrupt;) {
         if (std::exchange(before, opened.error().message) == opened.error().message) break;
-        LVT_TRY(put_mark(directory, SetAsideMark::incomplete));
+        if (marks_loss) LVT_TRY(put_mark(directory, SetAsideMark::incomplete));
         LVT_TRY(permit_all_loss(directory));
         opened = old.open();
     }
@@ -162,13 +163,22 @@ Result<void> rescue_queue(const QueueRescue& rescue, OldStore& old, storage::Tar
     return copied.has_error() ? old.open() : Result<void>();
 }
 
+bool has_only_replicated_delays(const Topology& topology, const DelayingExchange& named) {
+    const VirtualHost* const vhost = topology.find_vhost(named.vhost);
+    const Exchange* const exchange = vhost ? vhost->find_exchange(named.name) : nullptr;
+    if (!exchange || !exchange->replicates_delays()) return false;
+    return std::ranges::all_of(exchange->delay_queues, [](const auto& queue) {
+        return queue->replicated || !queue->record() || queue->record()->count() == 0;
+    });
+}
+
 }  // namespace
 
 Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log) {
     Result<void> result;
     try {
         OldStore old(rescue.directory, log);
-        result = open_with_loss(old, rescue.directory);
+        result = open_with_loss(old, rescue.directory, true);
         for (const storage::Target& queue : rescue.queues)
             if (result.has_value()) result = rescue_queue(rescue, old, queue);
     } catch (const std::exception& failure) {
@@ -177,6 +187,21 @@ Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log) {
     if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
     log.log(LogLevel::error, "cluster: {}", result.error().message);
     return put_mark(rescue.directory, SetAsideMark::incomplete);
+}
+
+std::optional<DelayingExchange> find_private_delays(
+    const std::filesystem::path& directory, const std::vector<DelayingExchange>& exchanges,
+    LogSink& log) {
+    if (exchanges.empty()) return std::nullopt;
+    try {
+        OldStore old(directory, log);
+        if (open_with_loss(old, directory, false).has_error()) return exchanges.front();
+        for (const DelayingExchange& exchange : exchanges)
+            if (!has_only_replicated_delays(old.topology(), exchange)) return exchange;
+    } catch (const std::exception&) {
+        return exchanges.front();
+    }
+    return std::nullopt;
 }
 
 }  // namespace lvt::broker

@@ -1,5 +1,5 @@
-// Reads the messages of unreplicated queues from data that has been set aside, in the form in
-// which the node's new store takes them (RestoreMessages).
+// Reads data that has been set aside: the messages of unreplicated queues, in the form in which the
+// node's new store takes them (RestoreMessages), and whether delayed messages wait there.
 #pragma once
 
 #include "protocol/base/bytes.h"
@@ -9,6 +9,7 @@
 
 #include <filesystem>
 #include <functional>
+#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -25,5 +26,17 @@ struct QueueRescue {
 /// Blocks until all readable messages are stored. If some may be lost, it first records that in the
 /// directory (SetAsideMark::incomplete) and then repairs the directory as far as it can.
 [[nodiscard]] Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log);
+
+struct DelayingExchange {
+    Bytes vhost;
+    Bytes name;
+};
+
+/// Each node has a private queue for an x-delayed-message exchange, which only its own data knows.
+/// Returns the first of the `exchanges` for which the directory does not prove that this queue was
+/// empty and out of use. Blocks while it reads the directory.
+[[nodiscard]] std::optional<DelayingExchange> find_private_delays(
+    const std::filesystem::path& directory, const std::vector<DelayingExchange>& exchanges,
+    LogSink& log);
 
 }  // namespace lvt::broker
