@@ -14,6 +14,7 @@ target_precompile_headers(leveret_core_headers PRIVATE
 leveret_library(leveret_core CORE_HEADERS
     MESSAGE_PATH_SOURCES
         commit/commit_builder.cc
+        commit/commit_deduplication.cc
         commit/waiters.cc
         context/message_counts.cc
         core_dispatch.cc

@@ -145,19 +145,6 @@ void CommitBuilder::add_lease(
         queue.changes.note_counts(part);
 }
 
-void CommitBuilder::add_deduplication_id(
-    Queue& queue, const DeduplicationId& id, Milliseconds deadline) {
-    for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(id))
-        queue.changes.note_counts(part);
-    add_dirty(queue, deadline);
-}
-
-void CommitBuilder::forget_deduplication_ids(
-    Queue& queue, std::uint64_t through, Milliseconds deadline) {
-    queue.changes.note_counts(DeduplicationRecord::forget_through(through));
-    add_dirty(queue, deadline);
-}
-
 void CommitBuilder::add_dirty(Queue& queue, Milliseconds deadline) {
     if (queue.changes.set_listed(true)) return;
     make_at(deadline);
@@ -397,6 +384,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     for (Pending& pending : pending_) {
         const std::uint64_t written = next++;
         if (!find_live_targets(pending, queues)) continue;
+        if (!attached_ids_.empty()) write_attached_ids(log, written, nullptr);
         for (;;) {
             const auto first = std::ranges::find_if(live_targets_, [&](const Target& target) {
                 return shard_of(target) != cluster::NodeId{};
@@ -407,13 +395,16 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
                 live_targets_.begin(), live_targets_.end(), [&](const Target& target) {
                     return shard_of(target) != shard;
                 });
-            write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
+            storage::RecordWriter& record =
+                write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
+            if (!attached_ids_.empty()) write_attached_ids(log, next, &record);
             ++replicated;
             live_targets_.erase(of_shard, live_targets_.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
         pending.target_count = static_cast<std::uint32_t>(live_targets_.size());
     }
+    write_attached_ids(log, messages_added_, nullptr);
     if (!pending_.empty()) feeds_shards_ = 2 * replicated > pending_.size();
     std::erase_if(dirty_.queues, [&](Queue* queue) {
         if (!queue->entry.replicated) return false;
@@ -424,7 +415,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     });
 }
 
-void CommitBuilder::write_to_shard(
+storage::RecordWriter& CommitBuilder::write_to_shard(
     ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
     std::span<const Target> targets) {
     const Message& message = *pending.message;
@@ -432,7 +423,8 @@ void CommitBuilder::write_to_shard(
     const std::uint32_t parts = body_id ? storage::pieces_of(content_bytes(message)) : 0;
     if (parts <= kPiecesOfEntry) {
         storage::RecordWriter& record = log.writer(shard, written);
-        return write_whole(record, message, targets, header_of(pending), body_id);
+        write_whole(record, message, targets, header_of(pending), body_id);
+        return record;
     }
     const auto kept = std::make_shared<const std::vector<Target>>(targets.begin(), targets.end());
     for (std::uint32_t first = 0; first < parts; first += kPiecesOfEntry) {
@@ -444,7 +436,9 @@ void CommitBuilder::write_to_shard(
                     write_piece(record, *held, *kept, body_id, part);
             });
     }
-    write_message(log.writer(shard, written), message, targets, header_of(pending), body_id);
+    storage::RecordWriter& record = log.writer(shard, written);
+    write_message(record, message, targets, header_of(pending), body_id);
+    return record;
 }
 
 void CommitBuilder::add_agreed(ByteView payload, std::vector<QueueLogEntry> said) {

@@ -69,11 +69,18 @@ public:
     /// A client holds it until a time; with its counts.
     void add_lease(
         Queue& queue, const QueuedMessage& entry, const MessageLease& lease, Milliseconds deadline);
-    void add_deduplication_id(Queue& queue, const DeduplicationId& id, Milliseconds deadline);
+    /// `message` is messages_added() from before the ID's message was added. A commit can take
+    /// several entries of a shard's log, and the ID then shares the entry of that message.
+    void add_deduplication_id(
+        Queue& queue, const DeduplicationId& id, std::optional<std::uint64_t> message,
+        Milliseconds deadline);
     /// Forgets the IDs up to this sequence number.
     void forget_deduplication_ids(Queue& queue, std::uint64_t through, Milliseconds deadline);
     /// It is about to be destroyed.
-    void forget(const Queue& queue) { std::erase(dirty_.queues, &queue); }
+    void forget(const Queue& queue) {
+        std::erase(dirty_.queues, &queue);
+        std::erase_if(attached_ids_, [&](const AttachedId& one) { return one.queue == &queue; });
+    }
 
     // Replicated queues: what becomes of them is agreed on first, and stands in a commit then.
 
@@ -137,6 +144,11 @@ private:
         std::uint32_t return_count = 0;
         std::uint64_t body_id = 0;
     };
+    struct AttachedId {
+        std::uint64_t message = 0;
+        const Queue* queue = nullptr;
+        DeduplicationId id;
+    };
     struct InFlight {
         Ticket ticket;
         storage::Lsn last;
@@ -156,9 +168,12 @@ private:
     static void write_changes(
         storage::RecordWriter& record, Queue& queue, std::vector<QueueLogEntry>* said);
     static storage::MessageHeader header_of(const Pending& pending);
-    static void write_to_shard(
+    /// Returns the writer of the log entry that has the message.
+    static storage::RecordWriter& write_to_shard(
         ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
         std::span<const storage::Target> targets);
+    /// Writes the IDs of the messages before `end`: to `record`, or else to their shards' logs.
+    void write_attached_ids(ShardLog& log, std::uint64_t end, storage::RecordWriter* record);
     /// Those of its targets that are not settled, in live_targets_.
     bool find_live_targets(const Pending& pending, Queues& queues);
     /// Leaves those of pending_ and targets_ that the commit `lsn` is to have.
@@ -190,6 +205,7 @@ private:
     std::vector<std::pair<Ticket, Ticket>> given_up_;
     std::vector<Pending> pending_;
     std::uint64_t messages_added_ = 0;
+    std::deque<AttachedId> attached_ids_;
     std::vector<storage::Target> targets_;
     std::vector<storage::Target> live_targets_;  // reused
     /// What the commit that grows says of queues.

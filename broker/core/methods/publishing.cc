@@ -12,6 +12,7 @@
 #include "broker/core/methods/transaction_buffer.h"
 #include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/remote_publishes.h"
+#include "broker/core/topology/delay_placement.h"
 #include "protocol/amqp/properties.h"
 
 namespace lvt::broker {
@@ -99,8 +100,12 @@ bool Publishing::publish_to(
 [[gnu::noinline]] void Publishing::publish_once(
     ChannelState& channel, Queue& queue, PublishOnce& command) {
     DeduplicatedSend& send = *command.send;
+    const std::uint64_t messages_before = core_.commits.messages_added();
     if (send.message) {
-        const Route route{{&queue}, {}, nullptr, false};
+        const ByteView exchange = send.message->exchange();
+        Queue* const target = exchange.empty() ? &queue : delay_queue_beside(queue.entry, exchange);
+        if (!target) return nack_publish(core_, channel, command.publish_seqno);
+        const Route route{{target}, {}, nullptr, false};
         Publish publish{command.session, command.channel, false, 0, std::move(send.message), {}};
         publish.message.mutable_get()->set_published_at_ms(core_.wall_ms());
         count_published(core_.stats, route, channel, publish);
@@ -116,7 +121,9 @@ bool Publishing::publish_to(
     const bool stores = core_.commits.keeps(queue);
     if (stores) {
         const Milliseconds now = core_.now.monotonic;
-        if (send.id) core_.commits.add_deduplication_id(queue, *send.id, now);
+        std::optional<std::uint64_t> message;
+        if (core_.commits.messages_added() > messages_before) message = messages_before;
+        if (send.id) core_.commits.add_deduplication_id(queue, *send.id, message, now);
         if (send.forget_through > 0)
             core_.commits.forget_deduplication_ids(queue, send.forget_through, now);
         channel.last_ticket = core_.commits.ticket();

@@ -67,4 +67,10 @@ std::vector<MetadataCommand> place_missing_delay_queues(const Topology& topology
     return out;
 }
 
+Queue* delay_queue_beside(const QueueEntry& queue, ByteView exchange) {
+    const Exchange* const found = queue.vhost->find_exchange(exchange);
+    const QueueEntry* const delays = found ? found->delay_queue() : nullptr;
+    return delays && delays->shard == queue.shard ? delays->here.get() : nullptr;
+}
+
 }  // namespace lvt::broker

@@ -20,4 +20,8 @@ std::optional<PutDelayQueue> place_delay_queue(
 /// Returns such commands for existing exchanges that have no replicated delay queue yet.
 std::vector<MetadataCommand> place_missing_delay_queues(const Topology& topology, Replicate which);
 
+/// Returns the delay queue of `exchange`, if it is on this node and one commit or log entry can
+/// change both it and `queue`. Otherwise it returns null.
+Queue* delay_queue_beside(const QueueEntry& queue, ByteView exchange);
+
 }  // namespace lvt::broker

@@ -6,6 +6,9 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
+#include <functional>
+
 namespace lvt::broker {
 namespace {
 
@@ -61,6 +64,7 @@ protected:
 
     Milliseconds now{0};
     cluster::Term term{1};
+    MessagePool pool;
     Topology topology;
     CommitBuilder commits{true};
     CommittedEntries entries;
@@ -76,6 +80,47 @@ private:
 };
 
 using Counts = std::pair<std::uint64_t, std::uint64_t>;
+
+/// Begins a new log entry wherever a full one would be ended.
+struct SplittingLog final : ShardLog {
+    storage::RecordWriter& writer(cluster::NodeId, std::uint64_t) override {
+        return entries.emplace_back();
+    }
+    void add_pieces(
+        cluster::NodeId, std::uint64_t, std::function<void(storage::RecordWriter&)>) override {}
+    std::uint64_t new_body_id() override { return 1; }
+
+    std::deque<storage::RecordWriter> entries;
+};
+
+TEST_F(CommittedEntriesTest, EveryPrefixOfTheLogHasTheDeduplicationIdsOfItsMessages) {
+    const cluster::NodeId node{1};
+    const cluster::NodeId shard{2};
+    topology.set_node(node);
+    for (const MetadataCommand& command : std::vector<MetadataCommand>{
+             PutVhost{"/"},
+             FoundShards{{{shard, {node}}}},
+             PutQueue{"/", "q", kReplicatedQueue, true, false, false, {}, shard}})
+        ASSERT_TRUE(topology.apply(command).has_value());
+    topology.set_server(shard, node);
+    Queue& queue = *topology.find_queue(kReplicatedQueue);
+    const MessageParts parts{"", "q", ByteView("\0\0", 2), 1, 0, true};
+    for (storage::Seq seq = 1; seq <= 3; ++seq) {
+        Placement placement(commits);
+        placement.add({kReplicatedQueue, seq});
+        commits.add_message(MessageBuilder::build(pool, parts, "m"), placement, now);
+        commits.add_deduplication_id(queue, {{seq, seq}, seq, 1}, seq - 1, now);
+    }
+    SplittingLog log;
+    commits.take_replicated(topology, log);
+    QueueRecord replica;
+    for (storage::RecordWriter& entry : log.entries) {
+        const auto changes = QueueLogReader().read_all(entry.take());
+        for (const QueueLogEntry& change : changes.value()) replica.apply(storage::Lsn(1), change);
+        EXPECT_EQ(replica.deduplication().ids().size(), replica.count());
+    }
+    EXPECT_EQ(replica.count(), 3u);
+}
 
 TEST_F(CommittedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
     publish({1, 3});

@@ -1,0 +1,33 @@
+// These parts of CommitBuilder store the deduplication IDs of SQS's FIFO queues.
+#include "broker/core/commit/commit_builder.h"
+
+namespace lvt::broker {
+
+void CommitBuilder::add_deduplication_id(
+    Queue& queue, const DeduplicationId& id, std::optional<std::uint64_t> message,
+    Milliseconds deadline) {
+    add_dirty(queue, deadline);
+    if (message && queue.entry.replicated) return attached_ids_.push_back({*message, &queue, id});
+    for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(id))
+        queue.changes.note_counts(part);
+}
+
+void CommitBuilder::forget_deduplication_ids(
+    Queue& queue, std::uint64_t through, Milliseconds deadline) {
+    queue.changes.note_counts(DeduplicationRecord::forget_through(through));
+    add_dirty(queue, deadline);
+}
+
+void CommitBuilder::write_attached_ids(
+    ShardLog& log, std::uint64_t end, storage::RecordWriter* record) {
+    for (; !attached_ids_.empty() && attached_ids_.front().message < end;
+         attached_ids_.pop_front()) {
+        const AttachedId& attached = attached_ids_.front();
+        const QueueEntry& queue = attached.queue->entry;
+        storage::RecordWriter& out = record ? *record : log.writer(queue.home, end);
+        for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(attached.id))
+            out.counts(queue.uid, part.seq, part.delivery_count, part.return_count);
+    }
+}
+
+}  // namespace lvt::broker
