@@ -204,6 +204,43 @@ class DamagedMemberTest(ReplicaCase):
 
 
 @needs_own_broker
+class DelayedMessagesTest(ReplicaCase):
+    def setUp(self):
+        OperateCase.setUp(self)
+        self.group = self.cluster(replicate="none")
+        self.nodes = self.group.nodes
+
+    def delayed(self, node):
+        rows = self.ctl(node, "-q", "list_exchanges", "messages_delayed", "--formatter", "json")
+        return sum(row["messages_delayed"] or 0 for row in json.loads(rows))
+
+    def damage_identity(self, node):
+        node.stop()
+        file_faults.flip_bit(node.data / "cluster" / "node", 20)
+
+    def test_old_data_is_deleted_only_if_no_delayed_message_is_only_there(self):
+        first, second, node = self.nodes
+        channel = self.channel(node)
+        channel.exchange_declare("later", "x-delayed-message", durable=True,
+                                 arguments={"x-delayed-type": "fanout"})
+        channel.basic_publish("later", "", b"m", pika.BasicProperties(headers={"x-delay": 10**7}))
+        self.damage_identity(node)
+        self.ctl(first, "set_global_parameter", "cluster_replicate", '"durable"')
+        self.restart(node)
+        node.await_log("delayed messages of exchange 'later' in vhost '/' may be only in")
+        node.await_log("is kept")
+        self.assertEqual(1, self.delayed(self.open_alone(set_aside(node)[0])))
+
+        self.channel(first).queue_declare("q", durable=True)
+        await_true(lambda: self.states() == ["follower", "follower", "leader"], self.logs)
+        self.ctl(second, "await_online_quorum_plus_one")
+        self.damage_identity(second)
+        self.restart(second)
+        second.await_log("the replicas are complete again")
+        self.assertEqual([], set_aside(second))
+
+
+@needs_own_broker
 class DamageWhileRunningTest(ReplicaCase):
     settings = ("journal.size=4MB", "store.verify_interval=500")
 
