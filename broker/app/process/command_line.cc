@@ -27,26 +27,28 @@ struct Options {
 
 void add_config_options(CLI::App& command, Options& options) {
     command.add_option("--config", options.file, "configuration file in rabbitmq.conf's syntax");
-    command.add_option("--data-dir", options.data_dir, "where everything durable is kept");
+    command.add_option("--data-dir", options.data_dir, "the directory for durable data");
     command.add_option("--set", options.set, "KEY=VALUE as in the configuration file; repeatable")
         ->allow_extra_args(false);
+    command.add_flag(
+        "--isolated",
+        options.isolated,
+        "ignore the machine's configuration files and all environment variables");
 }
 
 void add_serve_options(CLI::App& serve, Options& options) {
     serve.add_flag(
         "--ephemeral",
         options.ephemeral,
-        "in memory, on loopback and a free port; standard output says which");
+        "run in memory on a free loopback port, and print that port");
     serve.add_flag(
-        "--isolated",
-        options.isolated,
-        "ignore the machine's configuration files and all environment variables");
-    serve.add_flag(
-        "--detached", options.detached, "go on in the background as soon as the broker is there");
+        "--detached",
+        options.detached,
+        "run in the background, and return once the broker has started");
     serve.add_flag(
         "--until-stdin-ends",
         options.until_input_ends,
-        "stop when standard input ends: the broker does not outlive the program that started it");
+        "stop when standard input ends, so that the broker does not outlive its parent");
 }
 
 /// Returns nothing if a --set is not KEY=VALUE.
@@ -89,11 +91,10 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     add_config_options(*config, options);
     config->add_option("--formatter", options.formatter, "table or json")
         ->check(CLI::IsMember({"table", "json"}));
-    CLI::App* const doctor =
-        app.add_subcommand("doctor", "say what would keep a broker from starting here");
+    CLI::App* const doctor = app.add_subcommand("doctor", "check whether a broker can start here");
     add_config_options(*doctor, options);
-    app.add_subcommand("ctl", "ask or command a running broker; see leveret ctl --help");
-    app.add_subcommand("bench", "load an AMQP broker and measure; see leveret bench --help");
+    app.add_subcommand("ctl", "inspect or control a running broker; see leveret ctl --help");
+    app.add_subcommand("bench", "benchmark an AMQP broker; see leveret bench --help");
     try {
         app.parse(argc, argv);
     } catch (const CLI::ParseError& error) {

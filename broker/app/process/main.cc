@@ -13,6 +13,7 @@
 #include <malloc.h>
 
 #include <cstdio>
+#include <cstdlib>
 #include <string_view>
 #include <variant>
 
@@ -53,6 +54,8 @@ int run(int argc, char** argv) {
     const auto parsed = lvt::broker::parse_command_line(argc, argv);
     if (const int* const exit_code = std::get_if<int>(&parsed)) return *exit_code;
     const auto& line = std::get<lvt::broker::CommandLine>(parsed);
+    // Peer discovery and the notification of systemd read the environment themselves.
+    if (line.arguments.isolated) ::clearenv();
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
     // Large blocks of memory (bodies, pages, buffers of a burst) go back to the system when they are freed, however many there were before.

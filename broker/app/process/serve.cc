@@ -140,8 +140,6 @@ Result<Config> load_process_config(const ConfigArguments& arguments) {
 int run_serve(const ConfigArguments& arguments) {
     if (arguments.until_input_ends && ::fcntl(STDIN_FILENO, F_GETFD) < 0)
         return complain({ErrorKind::invalid, "--until-stdin-ends: standard input is not open"});
-    // Peer discovery and the notification of systemd read the environment themselves.
-    if (arguments.isolated) ::clearenv();
     Background background;
     if (arguments.detached)
         if (const std::optional<int> code = background.begin()) return *code;
