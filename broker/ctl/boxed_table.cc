@@ -6,10 +6,6 @@ namespace lvt::broker {
 
 namespace {
 
-/// Between these two sequences a terminal shows letters as line characters.
-constexpr const char* kLines = "\033(0";
-constexpr const char* kLetters = "\033(B";
-
 /// Returns the number of UTF-8 characters.
 std::size_t shown_width(const std::string& text) {
     return static_cast<std::size_t>(
@@ -17,30 +13,25 @@ std::size_t shown_width(const std::string& text) {
 }
 
 struct Edge {
-    char left;
-    char between;
-    char right;
+    const char* left;
+    const char* between;
+    const char* right;
 };
 
 void print_edge(std::ostream& out, Edge edge, const std::vector<std::size_t>& widths) {
-    out << kLines << edge.left;
     for (std::size_t i = 0; i < widths.size(); ++i) {
-        if (i > 0) out << edge.between;
-        out << std::string(widths[i] + 2, 'q');
+        out << (i == 0 ? edge.left : edge.between);
+        for (std::size_t column = 0; column < widths[i] + 2; ++column) out << "─";
     }
-    out << edge.right << kLetters << '\n';
+    out << edge.right << '\n';
 }
 
 void print_cells(
     std::ostream& out, const std::vector<std::string>& cells,
-    const std::vector<std::size_t>& widths, bool bold) {
-    const std::string side = std::string(kLines) + 'x' + kLetters;
-    out << side;
-    for (std::size_t i = 0; i < cells.size(); ++i) {
-        const std::string gap(widths[i] - shown_width(cells[i]) + 1, ' ');
-        out << ' ' << (bold ? "\033[1m" : "") << cells[i] << (bold ? "\033[0m" : "") << gap << side;
-    }
-    out << '\n';
+    const std::vector<std::size_t>& widths) {
+    for (std::size_t i = 0; i < cells.size(); ++i)
+        out << "│ " << cells[i] << std::string(widths[i] - shown_width(cells[i]) + 1, ' ');
+    out << "│\n";
 }
 
 }  // namespace
@@ -54,13 +45,13 @@ void print_boxed(
         widths.push_back(shown_width(titles[i]));
         for (const auto& row : rows) widths[i] = std::max(widths[i], shown_width(row[i]));
     }
-    print_edge(out, {'l', 'w', 'k'}, widths);
-    print_cells(out, titles, widths, true);
+    print_edge(out, {"┌", "┬", "┐"}, widths);
+    print_cells(out, titles, widths);
     for (const auto& row : rows) {
-        print_edge(out, {'t', 'n', 'u'}, widths);
-        print_cells(out, row, widths, false);
+        print_edge(out, {"├", "┼", "┤"}, widths);
+        print_cells(out, row, widths);
     }
-    print_edge(out, {'m', 'v', 'j'}, widths);
+    print_edge(out, {"└", "┴", "┘"}, widths);
 }
 
 }  // namespace lvt::broker

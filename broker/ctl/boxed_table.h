@@ -1,4 +1,4 @@
-// Prints a table as rabbitmq-queues does: with a box around each cell, in VT100 line characters.
+// Prints a table as rabbitmq-queues does: with a box around each cell, in Unicode line characters.
 #pragma once
 
 #include <ostream>

@@ -60,18 +60,14 @@ TEST_F(QuorumVerbs, TablesHaveBoxes) {
     start();
     EXPECT_EQ(ask({"rebalance", "quorum", "--queue-pattern", "^q"}), 0);
     EXPECT_EQ(asked(), R"({"type":"quorum","queue_pattern":"^q"})");
-    const std::string side = "\033(0x\033(B";
-    const auto edge = [](char left, char between, char right) {
-        return std::string("\033(0") + left + std::string(11, 'q') + between +
-               std::string(25, 'q') + between + std::string(37, 'q') + right + "\033(B\n";
-    };
     EXPECT_EQ(
         out(),
-        "Re-balancing leaders of quorum queues...\n" + edge('l', 'w', 'k') + side +
-            " \033[1mNode name\033[0m " + side + " \033[1mNumber of quorum queues\033[0m " + side +
-            " \033[1mNumber of replicated classic queues\033[0m " + side + "\n" +
-            edge('t', 'n', 'u') + side + " rq3@h     " + side + " 6                       " + side +
-            " 0                                   " + side + "\n" + edge('m', 'v', 'j'));
+        "Re-balancing leaders of quorum queues...\n"
+        "┌───────────┬─────────────────────────┬─────────────────────────────────────┐\n"
+        "│ Node name │ Number of quorum queues │ Number of replicated classic queues │\n"
+        "├───────────┼─────────────────────────┼─────────────────────────────────────┤\n"
+        "│ rq3@h     │ 6                       │ 0                                   │\n"
+        "└───────────┴─────────────────────────┴─────────────────────────────────────┘\n");
     EXPECT_EQ(ask({"rebalance", "all", "--formatter", "json"}), 0);
     EXPECT_EQ(
         out(),
