@@ -49,8 +49,9 @@ bool is_alive(int pid) { return ::kill(pid, 0) == 0 || errno == EPERM; }
 /// Parses the positive number at the start of the text.
 std::optional<int> pid_of(const std::string& text) {
     int pid = 0;
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), pid);
-    if (parsed.ec != std::errc() || pid <= 0) return std::nullopt;
+    const char* const end = text.data() + (text.find_last_not_of(" \t\r") + 1);
+    const auto parsed = std::from_chars(text.data(), end, pid);
+    if (parsed.ec != std::errc() || parsed.ptr != end || pid <= 0) return std::nullopt;
     return pid;
 }
 

@@ -133,6 +133,7 @@ TEST_F(NodeVerbs, WaitNeedsNoBrokerToComplain) {
     EXPECT_EQ(run({"wait"}), 64);
     EXPECT_TRUE(err().starts_with("Error (argument validation): \"No pid or pidfile specified\""));
     EXPECT_EQ(run({"wait", "--pid", "1", file}), 64);
+    EXPECT_EQ(run({"wait", "--pid", "12abc"}), 64);
     // Above what Linux gives.
     EXPECT_EQ(run({"wait", "--pid", "4194305"}), 69);
     EXPECT_EQ(err(), "Error:\nprocess_not_running\n");
