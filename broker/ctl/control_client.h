@@ -10,11 +10,17 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <utility>
 
 namespace lvt::broker {
 
 /// What went wrong, with the exit code that rabbitmqctl has for it.
 struct ControlFailure {
+    /// With a constructor, a result can tell a failure from a value that is a string.
+    ControlFailure(std::string message, int exit_code)
+        : message(std::move(message)), exit_code(exit_code) {}
+    ControlFailure() = default;
+
     std::string message;
     int exit_code = 70;
 };

@@ -15,40 +15,7 @@ namespace lvt::broker {
 namespace {
 
 namespace json = boost::json;
-/// A result needs an error type that cannot be constructed from its value, as an aggregate can.
-struct EvalFailure : ControlFailure {
-    EvalFailure() = default;
-    EvalFailure(const ControlFailure& failure) : ControlFailure(failure) {}
-};
-using EvalResult = boost::system::result<std::string, EvalFailure>;
-
-bool is_name_character(char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == ':';
-}
-
-/// Rewrites each call `m:f(A, B)` as the tuple `{'m:f', [A, B]}`, which the term parser can read.
-std::string calls_as_tuples(std::string_view text) {
-    std::string out;
-    char quote = '\0';
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const char c = text[i];
-        if (quote != '\0') {
-            out += c;
-            if (c == '\\' && i + 1 < text.size()) out += text[++i];
-            if (c == quote) quote = '\0';
-        } else if (c == '(') {
-            const auto start = std::find_if_not(out.rbegin(), out.rend(), is_name_character);
-            out.insert(static_cast<std::size_t>(out.rend() - start), "{'");
-            out += "',[";
-        } else if (c == ')') {
-            out += "]}";
-        } else {
-            out += c;
-            if (c == '"' || c == '\'') quote = c;
-        }
-    }
-    return out;
-}
+using EvalResult = boost::system::result<std::string, ControlFailure>;
 
 bool is_call(const ErlangTerm& term) {
     return term.is_pair() && term.items[1].kind == ErlangTerm::Kind::list;
@@ -73,7 +40,7 @@ std::string call_signature(const ErlangTerm& term) {
 
 std::string node_atom(const std::string& name) {
     const bool plain = std::ranges::all_of(
-        name, [](char c) { return c == '@' || (c != ':' && is_name_character(c)); });
+        name, [](unsigned char c) { return c == '@' || c == '_' || std::isalnum(c) != 0; });
     return plain ? name : fmt::format("'{}'", name);
 }
 
@@ -144,7 +111,7 @@ int run_eval(VerbContext& context) {
     const std::vector<std::string>& args = context.options.args;
     const std::string expression =
         args.empty() ? std::string(std::istreambuf_iterator<char>(std::cin), {}) : args.front();
-    const Result<ErlangTerm> term = parse_erlang_term(calls_as_tuples(expression));
+    const Result<ErlangTerm> term = parse_erlang_calls(expression);
     const std::optional<EvalResult> value =
         term.has_value() && is_call(*term) ? evaluate_call(context, *term) : std::nullopt;
     if (!value)

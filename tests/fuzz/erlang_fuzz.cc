@@ -21,11 +21,13 @@ void check_lines(const ErlangTerm& term, unsigned line) {
 }
 
 void check(std::string_view text) {
-    const Result<ErlangTerm> term = parse_erlang_term(text);
-    if (term.has_value())
-        check_lines(*term, 1);
-    else
-        ASSERT(term.error().kind == ErrorKind::invalid && !term.error().message.empty());
+    for (const auto parse : {parse_erlang_term, parse_erlang_calls}) {
+        const Result<ErlangTerm> term = parse(text);
+        if (term.has_value())
+            check_lines(*term, 1);
+        else
+            ASSERT(term.error().kind == ErrorKind::invalid && !term.error().message.empty());
+    }
     ConfigSources sources{
         .ephemeral = true, .machine = {.cpus = 4, .memory_bytes = 1 << 30, .host_name = "h"}};
     const auto take = [&sources](const ErlangSettings& settings) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 #include <cstdint>
 #include <cstdlib>
@@ -311,8 +312,38 @@ private:
     std::string expected_;
 };
 
+bool is_in_call_name(unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == ':'; }
+
+/// Rewrites each call `m:f(A, B)` as the tuple `{'m:f', [A, B]}`, which the term parser can read.
+std::string calls_as_tuples(std::string_view text) {
+    std::string out;
+    char quote = '\0';
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        const char c = text[i];
+        if (quote != '\0') {
+            out += c;
+            if (c == '\\' && i + 1 < text.size()) out += text[++i];
+            if (c == quote) quote = '\0';
+        } else if (c == '(') {
+            const auto start = std::find_if_not(out.rbegin(), out.rend(), is_in_call_name);
+            out.insert(static_cast<std::size_t>(out.rend() - start), "{'");
+            out += "',[";
+        } else if (c == ')') {
+            out += "]}";
+        } else {
+            out += c;
+            if (c == '"' || c == '\'') quote = c;
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<ErlangTerm> parse_erlang_term(std::string_view text) { return Parser{text}.parse_all(); }
+
+Result<ErlangTerm> parse_erlang_calls(std::string_view text) {
+    return parse_erlang_term(calls_as_tuples(text));
+}
 
 }  // namespace lvt::broker

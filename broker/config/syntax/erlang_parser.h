@@ -44,4 +44,7 @@ inline constexpr unsigned kErlangDepthMax = 64;
 /// expected". It never quotes the text, which may be a password.
 [[nodiscard]] Result<ErlangTerm> parse_erlang_term(std::string_view text);
 
+/// Works like parse_erlang_term(), and also reads each call `m:f(A, B)` as `{'m:f', [A, B]}`.
+[[nodiscard]] Result<ErlangTerm> parse_erlang_calls(std::string_view text);
+
 }  // namespace lvt::broker
