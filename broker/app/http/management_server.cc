@@ -98,7 +98,7 @@ Result<std::unique_ptr<ManagementServer>> ManagementServer::bind(Parts parts) {
     return server;
 }
 
-ManagementServer::~ManagementServer() { stop(); }
+ManagementServer::~ManagementServer() = default;
 
 void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
     watch_ = &watch;

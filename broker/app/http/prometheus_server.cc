@@ -187,7 +187,7 @@ private:
 
 PrometheusServer::PrometheusServer() = default;
 
-PrometheusServer::~PrometheusServer() { stop(); }
+PrometheusServer::~PrometheusServer() = default;
 
 Result<std::unique_ptr<PrometheusServer>> PrometheusServer::bind(
     const Config& config, const Clock& clock, LogSink& log) {
