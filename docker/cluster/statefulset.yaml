@@ -123,9 +123,10 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 15
             failureThreshold: 4
-          # A member whose ports are open.
+          # A member that reaches a majority. Formation does not wait for readiness: the pods start
+          # in parallel, and mq-nodes publishes the addresses of those that are not ready.
           readinessProbe:
-            exec: {command: [rabbitmq-diagnostics, -q, check_port_connectivity]}
+            exec: {command: [rabbitmq-diagnostics, -q, check_virtual_hosts]}
             periodSeconds: 10
             timeoutSeconds: 10
       volumes:
