@@ -2,7 +2,8 @@
 // taken back or dropped is a hole in it. No page is ever synced. What a process leaves of the file the next one removes, in the background.
 //
 // A page stays in memory until it is written; on a full disk it stays there and is tried again.
-// Its checksum stays in memory. A page that comes back changed is a fatal error.
+// Its checksum stays in memory. A page that cannot be read back unchanged is logged, and comes back
+// empty.
 #pragma once
 
 #include "protocol/base/log_sink.h"

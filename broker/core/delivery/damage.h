@@ -18,4 +18,7 @@ std::vector<storage::Seq> find_unreadable(
 void note_damage(
     CoreContext& core, const QueueEntry& queue, const LoadedBatch& batch, storage::Seq seq);
 
+/// Stops the queue in front of a page of the scratch file that cannot be read, and reports that.
+void note_damaged_page(CoreContext& core, Queue& queue);
+
 }  // namespace lvt::broker
