@@ -14,6 +14,7 @@ target_precompile_headers(leveret_core_headers PRIVATE
 leveret_library(leveret_core CORE_HEADERS
     MESSAGE_PATH_SOURCES
         commit/commit_builder.cc
+        commit/commit_deduplication.cc
         commit/waiters.cc
         context/message_counts.cc
         core_dispatch.cc
@@ -90,6 +91,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/peek_job.cc
         admin/queue_jobs.cc
         admin/queue_operations.cc
+        admin/queue_reset.cc
         admin/stats_reading.cc
         admin/stats_sampler.cc
         api/message_stats.cc
