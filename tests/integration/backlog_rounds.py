@@ -106,6 +106,10 @@ def main():
             cluster.start()
             cluster.await_ready()
             play(cluster, arguments)
+        except AssertionError:
+            for node in cluster.nodes:
+                print(node.log(), file=sys.stderr)
+            raise
         finally:
             cluster.close()
             for node in cluster.nodes:
