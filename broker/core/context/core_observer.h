@@ -1,0 +1,32 @@
+// CoreObserver: what the test kit learns from inside a turn. A broker without the kit has none.
+#pragma once
+
+#include "broker/core/api/message_stats.h"
+
+namespace lvt::broker {
+
+class Message;
+struct ChannelState;
+struct QueueEntry;
+struct Route;
+
+/// The functions must not call the core.
+class CoreObserver {
+public:
+    /// A client of this node has published. Other nodes and replicas do not report it again.
+    virtual void on_published(
+        const ChannelState& channel, const Message& message, const Route& route) = 0;
+    /// The queue gives the message up. If it has a dead-letter exchange, on_forwarded() follows.
+    virtual void on_discarded(
+        const QueueEntry& queue, const Message& message, DeathReason reason) = 0;
+    /// A dead letter, or a delayed message that is due, has been routed.
+    virtual void on_forwarded(
+        const QueueEntry& from, const Message& message, const Route& route) = 0;
+    /// The queue is about to be deleted for its x-expires.
+    virtual void on_unused(const QueueEntry& queue) = 0;
+
+protected:
+    ~CoreObserver() = default;
+};
+
+}  // namespace lvt::broker
