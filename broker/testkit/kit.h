@@ -4,7 +4,7 @@
 // ApplicationOptions::kit points here. docs/internals/test-kit.md describes requests and answers.
 #pragma once
 
-#include "protocol/base/clock.h"
+#include "broker/testkit/answer.h"
 
 #include <boost/json/object.hpp>
 
@@ -15,14 +15,6 @@
 namespace lvt::testkit {
 
 struct KitState;
-
-/// The status is that of HTTP. Unless it is 200, the body has `error`, which is one of `invalid`
-/// (400), `not_found` (404), `timeout` (408), `dropped`, `auto_ack` (409) and `closed` (503), and a
-/// `reason` for people.
-struct Answer {
-    int status = 200;
-    boost::json::object body;
-};
 
 struct KitOptions {
     /// The record drops its oldest events when it takes more memory than this.
