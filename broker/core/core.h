@@ -26,11 +26,13 @@
 
 namespace lvt::broker {
 
+class CoreObserver;
 class CoreState;
 class Topology;
 struct BrokerStats;
 struct LoadedBatch;
 struct LoadedPage;
+struct PendingWork;
 
 class Core {
 public:
@@ -70,6 +72,19 @@ public:
     /// Suspends the queues that depend on that clock until set_message_time() is called.
     void hold_message_clock();
     void set_message_time(Milliseconds time, Time now);
+
+    /// Returns the clock that measures x-expires, ack timeouts and dead-letter retries.
+    Milliseconds elapsed(Time now) const;
+
+    // The test kit uses the following functions (core_observation.cc).
+
+    /// Also makes all times of messages and queues follow Time::wall, which the kit controls.
+    /// Requires that recovery has not begun.
+    void set_observer(CoreObserver& observer);
+    /// Makes every queue check its deadlines and arm its timer anew, and starts a commit of all
+    /// changes. The turn must end with the same `now`.
+    void catch_up(Time now);
+    PendingWork pending_work() const;
 
     // Topology that the nodes of a cluster share (core_cluster.cc). TurnOutput::proposals goes to the metadata group.
 

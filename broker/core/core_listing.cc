@@ -1,7 +1,10 @@
 // What the core shows of itself.
+#include "broker/core/core.h"
 #include "broker/core/core_state.h"
 
 namespace lvt::broker {
+
+Milliseconds Core::elapsed(Time now) const { return state_->context().clock.elapsed(now); }
 
 CoreStatus CoreState::status() const {
     CoreStatus status;

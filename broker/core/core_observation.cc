@@ -15,7 +15,6 @@ void Core::set_observer(CoreObserver& observer) {
     core.clock.follow_wall_clock();
 }
 
-Milliseconds Core::elapsed(Time now) const { return state_->context().clock.elapsed(now); }
 void Core::catch_up(Time now) { state_->catch_up(now); }
 PendingWork Core::pending_work() const { return state_->pending_work(); }
 

@@ -114,6 +114,7 @@ void Channel::fail(const AmqpError& error, bool core_knows) {
         return;
     }
     if (!core_knows) {
+        if (session_.options.on_error) session_.options.on_error(session_.id, number_, error);
         CloseChannel command{session_.id, id(), {}};
         append_progress(command.progress);
         session_.commands.emplace_back(std::move(command));

@@ -100,6 +100,8 @@ public:
 
     /// An error that the lane found, or the core (`core_knows`). Sends channel.close.
     void fail(const amqp::AmqpError& error, bool core_knows);
+    /// Cancels the consumer as its client would, but reports that with basic.cancel.
+    void cancel_by_broker(const Bytes& tag);
     /// The core's answer to CloseChannel.
     void on_closed_in_core();
     /// What was encoded of each slot.
@@ -126,6 +128,7 @@ private:
     struct PendingCancel {
         ConsumerSlot slot = 0;
         bool silent = false;
+        bool by_broker = false;
     };
 
     amqp::AmqpResult<void> on_method(amqp::Method&& method);
@@ -139,6 +142,7 @@ private:
     void cancel(amqp::BasicCancel&& method);
     /// The core has answered the oldest pending cancel. False where the client does not want to know.
     bool finish_cancel();
+    void send_cancel(const Bytes& tag);
     void recover(bool no_wait);
     /// False where the tag is unknown.
     bool settle(std::uint64_t delivery_tag, bool multiple, Outcome outcome, bool failed = false);

@@ -97,6 +97,17 @@ void Channel::cancel(amqp::BasicCancel&& method) {
     session_.commands.emplace_back(std::move(command));
 }
 
+void Channel::cancel_by_broker(const Bytes& tag) {
+    if (!slot_by_tag_.contains(tag)) return;
+    cancel({tag, true});
+    pending_cancels_.back().by_broker = true;
+}
+
+void Channel::send_cancel(const Bytes& tag) {
+    if (session_.capabilities.consumer_cancel_notify)
+        session_.send(number_, amqp::BasicCancel{tag, true});
+}
+
 bool Channel::finish_cancel() {
     ASSERT(!pending_cancels_.empty());
     const PendingCancel done = pending_cancels_.front();
@@ -107,6 +118,7 @@ bool Channel::finish_cancel() {
             if (wants(delivery)) encode(delivery);
         }
         consumer(done.slot)->state = LaneConsumer::State::cancelled;
+        if (done.by_broker) send_cancel(consumer(done.slot)->tag);
         release_if_done(done.slot);
     }
     return !done.silent;
@@ -124,12 +136,7 @@ void Channel::on_consumer_cancelled(ConsumerSlot slot) {
     cancelled->state = LaneConsumer::State::cancelled;
     session_.pending.drop_slot(id(), slot);
     slot_by_tag_.erase(cancelled->tag);
-    if (session_.capabilities.consumer_cancel_notify) {
-        amqp::BasicCancel notice;
-        notice.consumer_tag = cancelled->tag;
-        notice.no_wait = true;
-        session_.send(number_, notice);
-    }
+    send_cancel(cancelled->tag);
     release_if_done(slot);
 }
 

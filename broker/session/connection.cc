@@ -287,6 +287,7 @@ void Connection::fail(const AmqpError& error) {
 
 void Connection::close_by_broker(const AmqpError& error) {
     log(LogLevel::warning, "closed: " + error.reply_text());
+    if (session_.options.on_error) session_.options.on_error(session_.id, 0, error);
     flush_confirms();
     close_in_core();
     amqp::ConnectionClose close;

@@ -90,6 +90,15 @@ public:
     const ConnectionStats& stats() const { return *session_.stats; }
     bool running() const { return state_ == State::running; }
 
+    // The test kit uses the following functions.
+
+    /// Closes the channel with this error, or the connection if the number is 0.
+    void close_with(ChannelId channel, const amqp::AmqpError& error);
+    void cancel_consumer(ChannelId channel, const Bytes& tag);
+    bool is_closing_by_client() const { return state_ == State::closing_by_client; }
+    /// Returns true if only a part of a frame or of a message has arrived.
+    bool has_partial_input() const;
+
     /// Delivery tags are given to at most about this much that waits for the socket (a delivery without a tag can be taken back).
     static constexpr std::size_t kOutputAheadBytes = 256 * 1024;
     /// Of answers that the client does not read, before it is not read either.

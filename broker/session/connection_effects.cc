@@ -69,6 +69,22 @@ void Connection::encode_pending() {
     }
 }
 
+void Connection::close_with(ChannelId id, const amqp::AmqpError& error) {
+    if (id == ChannelId(0)) return fail(error);
+    if (Channel* const channel = channels_.find(id.value())) channel->fail(error, false);
+}
+
+void Connection::cancel_consumer(ChannelId id, const Bytes& tag) {
+    Channel* const channel = running() ? channels_.find(id.value()) : nullptr;
+    if (channel && channel->state() == Channel::State::open) channel->cancel_by_broker(tag);
+}
+
+bool Connection::has_partial_input() const {
+    bool partial = mid_frame_;
+    channels_.for_each([&](const Channel& channel) { partial = partial || channel.in_content(); });
+    return partial && running();
+}
+
 void Connection::apply(const GotMessage& got) {
     if (Channel* const channel = hearing_channel(got.channel)) channel->on_got_message(got);
 }

@@ -2,12 +2,14 @@
 #pragma once
 
 #include "broker/config/compatibility.h"
+#include "protocol/amqp/amqp_error.h"
 #include "protocol/amqp/frame.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -15,6 +17,7 @@
 namespace lvt::broker {
 
 class BodyBudget;
+struct SessionId;
 
 /// The same for all connections of a listener; must outlive them.
 struct SessionOptions {
@@ -49,6 +52,10 @@ struct SessionOptions {
     std::uint64_t max_message_size = 134'217'728;
     /// Shared by the connections of all lanes; null = no limit.
     BodyBudget* bodies = nullptr;
+
+    /// Tells the test kit why the lane closes a channel, or the connection if the number is 0. It is
+    /// empty without the kit.
+    std::function<void(const SessionId&, std::uint16_t channel, const amqp::AmqpError&)> on_error;
 
     /// From the connection's start to connection.open-ok; 0 = no limit.
     Milliseconds handshake_timeout{10'000};

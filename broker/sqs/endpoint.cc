@@ -157,7 +157,31 @@ void Endpoint::on_effects(broker::EffectBatch& batch) {
 }
 
 void Endpoint::on_timer() {
-    timetable_.run(parts_.clock.now().monotonic);
+    if (lease_timetable_.next()) lease_timetable_.run(message_clock_.now().monotonic);
+    if (timetable_.next()) timetable_.run(parts_.clock.now().monotonic);
+    session_.flush();
+}
+
+std::optional<Milliseconds> Endpoint::next_deadline() const {
+    std::optional<Milliseconds> lease = lease_timetable_.next();
+    if (!lease) return timetable_.next();
+    if (parts_.observer) *lease += parts_.clock.now().monotonic - message_clock_.now().monotonic;
+    return std::min(*lease, timetable_.next().value_or(*lease));
+}
+
+void Endpoint::forget_sends(const broker::QueueEntry& queue) {
+    if (!is_fifo(queue.name)) return;
+    sent_.remove_all_of(queue);
+    if (!queue.here) return;
+    publisher_.publish_once(
+        {.queue = queue.uid, .forget_through = sent_.next_sequence_number(queue)},
+        [](PublishEnd) {});
+}
+
+void Endpoint::forget_sends() {
+    parts_.core.topology().for_each_entry([&](const broker::QueueEntry& queue) {
+        if (find(queue.name) == &queue) forget_sends(queue);
+    });
     session_.flush();
 }
 
@@ -202,7 +226,7 @@ QueueNotes Endpoint::notes_of(ByteView queue) const {
 }
 
 std::int64_t Endpoint::wall_s() const {
-    return std::chrono::duration_cast<std::chrono::seconds>(parts_.clock.now().wall).count();
+    return std::chrono::duration_cast<std::chrono::seconds>(message_clock_.now().wall).count();
 }
 
 LeasedQueue& Endpoint::leased(const Bytes& queue) {
@@ -219,6 +243,9 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
         session_,
         timetable_,
         parts_.clock,
+        lease_timetable_,
+        message_clock_,
+        parts_.observer,
         parts_.random,
         in_flight_,
         lapsed_,

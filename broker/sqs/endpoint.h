@@ -41,6 +41,8 @@ struct EndpointParts {
     std::uint64_t forwarded_bytes_max = 0;
     /// Passes bytes to Core::relay(). It may be null on a node without a cluster.
     std::function<void(cluster::NodeId, Bytes)> relay = nullptr;
+    /// It is null without the test kit.
+    LeaseObserver* observer = nullptr;
 };
 
 class Endpoint {
@@ -58,7 +60,11 @@ public:
     /// Must be called at next_deadline(). Earlier calls do no harm.
     void on_timer();
     /// Returns a monotonic time.
-    std::optional<Milliseconds> next_deadline() const { return timetable_.next(); }
+    std::optional<Milliseconds> next_deadline() const;
+    /// Returns the next end of a lease or of a deduplication ID, on LeaseObserver::message_clock().
+    std::optional<Milliseconds> next_message_deadline() const { return lease_timetable_.next(); }
+    /// Forgets the deduplication IDs of all FIFO queues, for the test kit's reset.
+    void forget_sends();
 
 private:
     using Right = broker::Right;
@@ -115,6 +121,7 @@ private:
     void carry_out(const Caller& caller, UntagQueue& action, const Done& done);
     void carry_out(const Caller& caller, ListQueueTags& action, const Done& done);
     void carry_out(const Caller& caller, ListDeadLetterSourceQueues& action, const Done& done);
+    void forget_sends(const broker::QueueEntry& queue);
     void declare(const Caller& caller, const CreateQueue& action, const Done& done);
     Bytes made_attribute(
         const Caller& caller, const broker::QueueEntry& queue, ByteView name) const;
@@ -147,13 +154,16 @@ private:
     std::int64_t wall_s() const;
 
     const EndpointParts parts_;
+    const Clock& message_clock_ = parts_.observer ? parts_.observer->message_clock() : parts_.clock;
     Timetable timetable_;
+    /// Its times are those of message_clock_.
+    Timetable lease_timetable_;
     CoreSession session_;
     Publisher publisher_{session_};
     InFlightMemory in_flight_{parts_.in_flight_bytes_max, 0};
     LapsedLeases lapsed_;
     std::map<Bytes, std::unique_ptr<LeasedQueue>, std::less<>> leased_;
-    Deduplicator sent_{timetable_, parts_.clock, parts_.deduplication_bytes_max};
+    Deduplicator sent_{lease_timetable_, message_clock_, parts_.deduplication_bytes_max};
     MoveTasks moves_;
     QueueTurns changes_;
     Router router_;

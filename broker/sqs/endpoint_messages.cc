@@ -209,7 +209,7 @@ std::optional<ApiError> Endpoint::send_one(
                 "One or more parameters are invalid. Reason: Message must be shorter than {} "
                 "bytes.",
                 bytes_max)};
-    const Time now = parts_.clock.now();
+    const Time now = message_clock_.now();
     Envelope envelope;
     Sent sent;
     std::optional<broker::DeduplicationId> id;

@@ -39,9 +39,12 @@ bool Endpoint::dead_letter(
     const broker::QueueEntry* const queue = find(target);
     const bool has_leader = queue && (queue->here || queue->server.value() != 0);
     if (!has_leader || target == source || is_alarmed()) return false;
+    broker::MessagePtr copy =
+        dead_letter_of(session_.pool(), delivery, source, move_target(target));
+    if (parts_.observer)
+        parts_.observer->on_redrive(session_.id(), source, target, delivery.message, copy);
     publisher_.publish(
-        dead_letter_of(session_.pool(), delivery, source, move_target(target)),
-        [this, target, uid = queue->uid, ended = std::move(done)](PublishEnd end) {
+        std::move(copy), [this, target, uid = queue->uid, ended = std::move(done)](PublishEnd end) {
             // A publish to a queue that was deleted meanwhile is confirmed too.
             const broker::QueueEntry* const still = find(target);
             ended(end == PublishEnd::durable && still && still->uid == uid);

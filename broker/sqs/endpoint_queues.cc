@@ -295,11 +295,7 @@ void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& d
             answer(done, stops());
         });
     leases.remove_all();
-    if (is_fifo(action.queue)) sent_.remove_all_of(*entry);
-    if (is_fifo(action.queue) && entry->here)
-        publisher_.publish_once(
-            {.queue = entry->uid, .forget_through = sent_.next_sequence_number(*entry)},
-            [](PublishEnd) {});
+    forget_sends(*entry);
     amqp::QueuePurge queue;
     queue.queue = action.queue;
     // Deleting the exchange drops the delayed messages. The next delayed send declares it again.

@@ -18,12 +18,25 @@ namespace json = boost::json;
 namespace {
 
 constexpr std::string_view kEventKinds[] = {
-    "publish", "return",  "confirm", "nack",   "deliver", "ack",    "reject", "expire",
-    "dead_letter", "drop", "delay_end", "declare", "delete", "bind", "unbind", "purge",
-    "consume", "cancel",  "connect", "close",  "fault",   "node"};
+    "publish",     "return", "confirm",   "nack",    "deliver", "ack",  "reject", "expire",
+    "dead_letter", "drop",   "delay_end", "declare", "delete",  "bind", "unbind", "purge",
+    "consume",     "cancel", "connect",   "close",   "fault",   "node"};
 constexpr std::string_view kTextKeys[] = {
-    "kind", "connection", "protocol", "vhost", "exchange", "routing_key", "queue", "consumer_tag",
-    "reason", "scope", "by", "action", "body", "message_id", "correlation_id"};
+    "kind",
+    "connection",
+    "protocol",
+    "vhost",
+    "exchange",
+    "routing_key",
+    "queue",
+    "consumer_tag",
+    "reason",
+    "scope",
+    "by",
+    "action",
+    "body",
+    "message_id",
+    "correlation_id"};
 
 bool is_among(const json::array& values, const json::value& value) {
     return std::find(values.begin(), values.end(), value) != values.end();

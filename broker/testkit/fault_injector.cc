@@ -86,7 +86,8 @@ void FaultInjector::take(Victim& victim, LaneCommand& command, Time now) {
             std::erase_if(victim.confirms, [&](auto& one) { return one.first.first == channel; });
         if (victim.doomed_channels.contains(channel)) return;
         auto* const settle = std::get_if<broker::Settle>(&command);
-        if (settle && settle->count > 1 && (rules_.wants("basic.ack") || rules_.wants("basic.reject"))) {
+        if (settle && settle->count > 1 &&
+            (rules_.wants("basic.ack") || rules_.wants("basic.reject"))) {
             // Rules count messages, because the lane merges acks as the socket happens to be read.
             for (std::uint64_t left = std::exchange(settle->count, 1); left > 0; --left) {
                 LaneCommand one = *settle;
@@ -214,7 +215,8 @@ void FaultInjector::list_held(std::vector<Bytes>& out) {
         const Client* const client = recorder_.find(kSocketLane, victim.id);
         if (!client) continue;
         const auto add = [&](std::uint64_t rule, const char* what) {
-            out.push_back(fmt::format("fault rule {} {} connection '{}'", rule, what, client->name));
+            out.push_back(
+                fmt::format("fault rule {} {} connection '{}'", rule, what, client->name));
         };
         if (!victim.held_effects.empty())
             add(victim.held_effects.front().first, "holds back a delivery or an answer for");
@@ -239,7 +241,8 @@ void FaultInjector::on_output(broker::TurnOutput& output) {
             filter(*victim, effect, out);
         else
             out.push_back(std::move(effect));
-        for (std::size_t at = seen; at < out.size(); ++at) recorder_.on_effect(kSocketLane, out[at]);
+        for (std::size_t at = seen; at < out.size(); ++at)
+            recorder_.on_effect(kSocketLane, out[at]);
         Client* const opened = opens ? recorder_.find(kSocketLane, id) : nullptr;
         if (opened && opened->is_open) fire_now(*opened, {});
     }

@@ -73,7 +73,9 @@ private:
     Victim* find(broker::SessionId id);
     void take(Victim& victim, broker::LaneCommand& command, Time now);
     /// Carries the fault out, and returns false if its command must be dropped.
-    bool affect(Victim& victim, const Fault& fault, const Target& target, const broker::LaneCommand& command);
+    bool affect(
+        Victim& victim, const Fault& fault, const Target& target,
+        const broker::LaneCommand& command);
     void pass(broker::LaneIndex lane, broker::LaneCommand& command, Time now);
     void replay(Victim& victim, Time now);
     bool is_closed_by_client(const broker::LaneCommand& command);
@@ -84,16 +86,20 @@ private:
     void cut(Victim& victim);
     void update_throttle(Victim& victim);
     /// Frees the effects of the channels and rules for which `is_freed` returns true.
-    void free_effects(Victim& victim, const std::function<bool(broker::ChannelId, std::uint64_t)>& is_freed);
+    void free_effects(
+        Victim& victim, const std::function<bool(broker::ChannelId, std::uint64_t)>& is_freed);
     /// Runs `action` in a later turn, when the lane has sent what this one has produced.
     void later(broker::SessionId id, std::function<void(broker::ConnectionDriver&, Time)> action);
 
     // fault_injector_triggers.cc
     /// These two set `target` if a rule fires.
-    std::optional<Fault> fire(const broker::LaneCommand& command, broker::SessionId id, Target& target);
+    std::optional<Fault> fire(
+        const broker::LaneCommand& command, broker::SessionId id, Target& target);
     std::optional<Fault> fire(const broker::Deliver& deliver, Target& target);
     std::optional<Fault> fire(Trigger trigger, const Client* client, const Target& target);
-    void describe(const Client& client, const ClientChannel& channel, const broker::LaneCommand& command, Trigger& trigger, Target& target) const;
+    void describe(
+        const Client& client, const ClientChannel& channel, const broker::LaneCommand& command,
+        Trigger& trigger, Target& target) const;
     /// Applies the rule for `now` with that ID, or all that also concern a new connection for 0.
     void fire_now(Client& client, const Fault& fault);
 

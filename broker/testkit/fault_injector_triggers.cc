@@ -28,7 +28,8 @@ void add_consumed_queues(const ClientChannel& channel, std::vector<Bytes>& queue
 
 }  // namespace
 
-std::optional<Fault> FaultInjector::fire(Trigger trigger, const Client* client, const Target& target) {
+std::optional<Fault> FaultInjector::fire(
+    Trigger trigger, const Client* client, const Target& target) {
     trigger.node = recorder_.node();
     if (client) {
         trigger.connection = client->name;
@@ -126,7 +127,8 @@ void FaultInjector::fire_now(Client& client, const Fault& rule) {
         if (const auto fault = fire(std::move(trigger), &client, target))
             act(*victim, *fault, target);
     };
-    const bool closes_channels = rule.action == FaultAction::close && !rule.error.closes_connection();
+    const bool closes_channels =
+        rule.action == FaultAction::close && !rule.error.closes_connection();
     std::vector<Bytes> queues;
     for (const auto& [id, channel] : client.channels) {
         if (channel.is_closing) continue;

@@ -16,7 +16,15 @@ namespace {
 
 /// These are in the order of FaultAction.
 constexpr std::string_view kActionNames[] = {
-    "nack", "lose_confirm", "lose_ack", "close", "cut", "silence", "refuse", "hold", "block",
+    "nack",
+    "lose_confirm",
+    "lose_ack",
+    "close",
+    "cut",
+    "silence",
+    "refuse",
+    "hold",
+    "block",
     "cancel"};
 
 struct TriggerKind {
@@ -25,12 +33,29 @@ struct TriggerKind {
     std::string_view filters;
 };
 constexpr TriggerKind kTriggerKinds[] = {
-    {"now", "q"}, {"connect", ""}, {"connection.open", ""}, {"exchange.declare", "e"},
-    {"exchange.delete", "e"}, {"exchange.bind", "ek"}, {"exchange.unbind", "ek"},
-    {"queue.declare", "q"}, {"queue.bind", "ekq"}, {"queue.unbind", "ekq"}, {"queue.purge", "q"},
-    {"queue.delete", "q"}, {"basic.qos", ""}, {"basic.consume", "q"}, {"basic.cancel", "q"},
-    {"basic.publish", "ekq"}, {"basic.deliver", "ekq"}, {"basic.get", "q"}, {"basic.ack", "ekq"},
-    {"basic.reject", "ekq"}, {"confirm.select", ""}, {"tx.select", ""}, {"tx.commit", ""},
+    {"now", "q"},
+    {"connect", ""},
+    {"connection.open", ""},
+    {"exchange.declare", "e"},
+    {"exchange.delete", "e"},
+    {"exchange.bind", "ek"},
+    {"exchange.unbind", "ek"},
+    {"queue.declare", "q"},
+    {"queue.bind", "ekq"},
+    {"queue.unbind", "ekq"},
+    {"queue.purge", "q"},
+    {"queue.delete", "q"},
+    {"basic.qos", ""},
+    {"basic.consume", "q"},
+    {"basic.cancel", "q"},
+    {"basic.publish", "ekq"},
+    {"basic.deliver", "ekq"},
+    {"basic.get", "q"},
+    {"basic.ack", "ekq"},
+    {"basic.reject", "ekq"},
+    {"confirm.select", ""},
+    {"tx.select", ""},
+    {"tx.commit", ""},
     {"tx.rollback", ""}};
 
 /// Returns the default trigger of an action.
@@ -72,7 +97,8 @@ amqp::AmqpError read_close_error(Request& request) {
     const std::optional<Bytes> scope = request.text("scope");
     const std::uint64_t code = request.number("code", 999).value_or(scope == "channel" ? 406 : 320);
     amqp::AmqpError error{
-        static_cast<amqp::ReplyCode>(code), request.text("text").value_or("closed by a fault rule")};
+        static_cast<amqp::ReplyCode>(code),
+        request.text("text").value_or("closed by a fault rule")};
     error.hard = scope == "connection";
     if (std::ranges::find(codes, static_cast<int>(code)) == std::end(codes))
         request.reject(fmt::format("'code' must be one of {}", fmt::join(codes, ", ")));
@@ -110,9 +136,9 @@ bool FaultRules::Rule::matches(const Trigger& trigger) const {
     const auto allows = [](const auto& wanted, const auto& actual) {
         return !wanted || actual == *wanted;
     };
-    const bool needs_confirm =
-        fault.action == FaultAction::nack || fault.action == FaultAction::lose_confirm ||
-        (fault.action == FaultAction::hold && on == "basic.publish");
+    const bool needs_confirm = fault.action == FaultAction::nack ||
+                               fault.action == FaultAction::lose_confirm ||
+                               (fault.action == FaultAction::hold && on == "basic.publish");
     const bool is_meant = on != "now" || trigger.rule == fault.id ||
                           (trigger.rule == 0 && fault.action == FaultAction::block);
     return on == trigger.on && is_meant && (!needs_confirm || trigger.is_confirmed) &&

@@ -28,9 +28,8 @@ Bytes report_queues(const std::vector<NodeStatus>& nodes, json::array& out) {
         for (const NodeStatus::Queue& queue : node.queues)
             if (queue.is_here) queues.emplace_back(&queue, node.node);
     }
-    std::ranges::sort(queues, {}, [](const auto& one) {
-        return std::tie(one.first->vhost, one.first->name);
-    });
+    std::ranges::sort(
+        queues, {}, [](const auto& one) { return std::tie(one.first->vhost, one.first->name); });
     Bytes text;
     for (const auto& [queue, node] : queues) {
         const Bytes place = (queue->vhost == "/" ? "" : fmt::format(" in '{}'", queue->vhost)) +

@@ -12,9 +12,9 @@ namespace lvt::testkit {
 
 NodeProbe::NodeProbe(
     unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules)
-    : core_(core), rules_(rules), recorder_(node, core, clock, record, [this] {
-          thread_->call([](broker::Core&, Time) {});
-      }) {
+    : core_(core),
+      rules_(rules),
+      recorder_(node, core, clock, record, [this] { thread_->call([](broker::Core&, Time) {}); }) {
     core.set_observer(recorder_);
 }
 
@@ -73,7 +73,8 @@ NodeStatus NodeProbe::inspect() {
     if (emptying_ > 0) out.work.tasks.emplace_back("empties its queues");
     if (out.work.next_timer) out.next_deadline_in = *out.work.next_timer - now.monotonic;
     if (const auto end = sqs_ ? sqs_->next_message_deadline() : std::nullopt)
-        out.next_deadline_in = std::min(out.next_deadline_in.value_or(Milliseconds::max()), *end - now.wall);
+        out.next_deadline_in =
+            std::min(out.next_deadline_in.value_or(Milliseconds::max()), *end - now.wall);
     list_queues(out);
     list_clients(out);
     list_connections(out);
@@ -117,7 +118,8 @@ void NodeProbe::list_clients(NodeStatus& out) {
                 out.held.push_back(fmt::format("{} waits for a confirm", client.describe({})));
             for (const auto& [slot, consumer] : channel.consumers) {
                 if (!consumer.is_active) continue;
-                out.consumers.push_back({client.vhost, consumer.queue, client.describe(consumer.tag)});
+                out.consumers.push_back(
+                    {client.vhost, consumer.queue, client.describe(consumer.tag)});
             }
         }
     }

@@ -54,7 +54,8 @@ struct NodeStatus {
 class NodeProbe {
 public:
     /// Makes itself the observer of `core`. All must outlive its last use.
-    NodeProbe(unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules);
+    NodeProbe(
+        unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules);
 
     /// The SQS endpoint and the lane's sessions report to the recorder.
     Recorder& recorder() { return recorder_; }

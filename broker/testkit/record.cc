@@ -53,7 +53,8 @@ Answer Record::find(
                 "dropped",
                 fmt::format(
                     "the record has dropped the events up to number {}, because it may take only "
-                    "{} bytes; ask for later ones with 'after', reset the broker, or raise the limit",
+                    "{} bytes; ask for later ones with 'after', reset the broker, or raise the "
+                    "limit",
                     dropped_,
                     bytes_max_));
         }

@@ -27,7 +27,10 @@ public:
     Recorder(
         unsigned node, const broker::Core& core, const Clock& clock, Record& record,
         std::function<void()> request_turn)
-        : node_(node), core_(core), clock_(clock), record_(record),
+        : node_(node),
+          core_(core),
+          clock_(clock),
+          record_(record),
           request_turn_(std::move(request_turn)) {}
 
     /// Must be called before the core applies the command. `by_client` is true for the client's

@@ -55,14 +55,15 @@ void Recorder::add_client(broker::LaneIndex lane, const broker::Login& login) {
     client.id = login.session;
     client.user = request.user;
     client.name = request.peer.empty() ? "HTTP API" : request.peer;
-    client.protocol = lane == kSocketLane    ? "amqp"
+    client.protocol = lane == kSocketLane     ? "amqp"
                       : request.peer == "SQS" ? "sqs"
                       : request.peer.empty()  ? "http"
                                               : "internal";
     if (client.is_sqs()) sqs_lane_ = lane;
 }
 
-void Recorder::on_error(broker::SessionId id, broker::ChannelId number, const amqp::AmqpError& error) {
+void Recorder::on_error(
+    broker::SessionId id, broker::ChannelId number, const amqp::AmqpError& error) {
     if (Client* const client = find(kSocketLane, id)) client->errors[number] = error;
 }
 

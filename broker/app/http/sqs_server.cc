@@ -64,7 +64,8 @@ void SqsServer::open(
             thread.call([peer, bytes = std::move(bytes)](Core& core, Time) mutable {
                 core.relay(peer, std::move(bytes));
             });
-        }});
+        },
+        parts_.observer});
     thread.set_on_relayed([this](const Relayed& relayed) {
         endpoint_->on_relayed(relayed);
         arm();

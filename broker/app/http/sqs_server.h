@@ -24,6 +24,7 @@ namespace lvt::sqs {
 
 class Endpoint;
 class Handler;
+class LeaseObserver;
 
 }  // namespace lvt::sqs
 
@@ -38,6 +39,8 @@ public:
         CoreThread& thread;
         const Clock& clock;
         LogSink& log;
+        /// It is null without the test kit.
+        sqs::LeaseObserver* observer = nullptr;
     };
 
     /// Binds the configured ports. The error's text names the key.
@@ -57,6 +60,10 @@ public:
     void close_listeners();
     /// Requires that the core's thread has ended.
     void stop();
+    /// Requires open(). Only the core's thread may use the result.
+    sqs::Endpoint& endpoint() { return *endpoint_; }
+    /// Sets the timer for the endpoint's next deadline, on the core's thread.
+    void arm();
     /// Returns URLs such as "sqs://127.0.0.1:9324" and "sqss://[::]:9325".
     std::vector<std::string> urls() const;
     std::vector<TlsCertificate> certificates() const { return service_->certificates(); }
@@ -67,7 +74,6 @@ private:
     /// Runs on the server's thread. Any thread may call the result to check whether the client has
     /// disconnected.
     std::function<bool()> watch(const std::string& peer) const;
-    void arm();
 
     const Parts parts_;
     EventLoop loop_;

@@ -8,6 +8,7 @@
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
 #include "broker/core/commit/waiters.h"
+#include "broker/core/context/core_observer.h"
 #include "broker/core/context/event_log.h"
 #include "broker/core/context/message_clock.h"
 #include "broker/core/context/turn_work.h"
@@ -43,6 +44,9 @@ struct CoreContext {
     }
     /// Returns the wall clock without its steps (see MessageClock), in milliseconds since 1970.
     std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(clock.at(now).count()); }
+    std::uint64_t monotonic_ms() const { return static_cast<std::uint64_t>(now.monotonic.count()); }
+    /// See MessageClock::elapsed().
+    Milliseconds elapsed() const { return clock.elapsed(now); }
     EffectBatch& effects(LaneIndex lane) { return output.effects[lane]; }
     void wait(Waiter waiter) { waiters.add(std::move(waiter)); }
     /// Schedules the queue to run at the end of the turn, to deliver or drop messages.
@@ -103,7 +107,9 @@ struct CoreContext {
     MessagePool pool;
     /// This combines the alarms of all nodes of the cluster.
     AlarmState alarm;
-    /// At least one virtual host is traced.
+    /// It is null without the test kit.
+    CoreObserver* observer = nullptr;
+    /// At least one virtual host is traced, or there is an observer.
     bool any_traced = false;
     /// Every node of the cluster supports Replicate::policy, and more than one shard per founder.
     bool all_replicate_by_policy = false;

@@ -22,17 +22,25 @@ public:
     static constexpr Milliseconds kTolerance{1000};
 
     /// Sets the clock to the wall clock.
-    void set(Time now) { origin_ = wall_origin_ = now.wall - now.monotonic; }
+    void set(Time now) {
+        if (!follows_) origin_ = wall_origin_ = now.wall - now.monotonic;
+    }
+    /// Makes the clock read Time::wall for good, with all its steps and halts. This is for the test
+    /// kit, whose nodes share that time. set(), hold() and steer() then have no effect.
+    void follow_wall_clock() { follows_ = true; }
     /// Keeps queues with TTLs or delays from running until steer() is called.
-    void hold() { held_ = steered_ = true; }
+    void hold() { held_ = steered_ = !follows_; }
     bool is_held() const { return held_; }
     /// Makes the clock read `time` at `now`.
     void steer(Milliseconds time, Time now) {
-        origin_ = time - now.monotonic;
+        if (!follows_) origin_ = time - now.monotonic;
         held_ = false;
     }
     /// Returns milliseconds since 1970. Before set(), this is the wall clock.
     Milliseconds at(Time now) const { return origin_ ? *origin_ + now.monotonic : now.wall; }
+    /// Returns the time for durations that no step or steering may change, such as x-expires. It
+    /// is the monotonic time, except under the test kit.
+    Milliseconds elapsed(Time now) const { return follows_ ? now.wall : now.monotonic; }
     /// Returns true if the wall clock has stepped away from this clock.
     /// A clock that is steered only needs to report new steps.
     bool differs(Time now) const {
@@ -52,6 +60,7 @@ private:
     Milliseconds next_check_{0};
     bool held_ = false;
     bool steered_ = false;
+    bool follows_ = false;
 };
 
 /// Returns true if a queue or replica may have a message with a TTL or delay.

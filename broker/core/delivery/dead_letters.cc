@@ -45,6 +45,7 @@ void split_off_other_logs(Route& route, const QueueEntry& from) {
 
 void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason) {
     count_death(core_.stats, queue, reason);
+    if (core_.observer) core_.observer->on_discarded(queue.entry, *entry.message, reason);
     dead_letter_or_drop(queue, {std::move(entry), reason});
 }
 
@@ -87,7 +88,7 @@ void DeadLetters::hold(Queue& queue, PendingDeadLetter death) {
     // QueueLimits arms the timer for the retry in the queue's next run.
     queue.needs_limit_checks = true;
     if (queue.pending_dead_letters->is_full()) return give_back(queue, std::move(death.entry));
-    queue.pending_dead_letters->hold(std::move(death), core_.now.monotonic);
+    queue.pending_dead_letters->hold(std::move(death), core_.elapsed());
     core_.list_to_run(queue);
 }
 
@@ -101,7 +102,7 @@ void DeadLetters::give_back(Queue& queue, QueuedMessage entry) {
 void DeadLetters::try_again(Queue& queue) {
     while (!core_.work.is_over()) {
         std::optional<PendingDeadLetter> death =
-            queue.pending_dead_letters->take_due(core_.now.monotonic);
+            queue.pending_dead_letters->take_due(core_.elapsed());
         if (!death) return;
         dead_letter_or_drop(queue, std::move(*death));
     }
@@ -159,6 +160,7 @@ RemoteMoves DeadLetters::forward(
     std::erase_if(route.elsewhere, [&](const QueueEntry* target) {
         return forms_cycle(*target) || has_it(target->uid);
     });
+    if (core_.observer) core_.observer->on_forwarded(from.entry, *message, route);
     // A queue makes space for its own dead letter by dropping the original.
     return put(route, message, &from, arrivals);
 }
@@ -213,6 +215,8 @@ void DeadLetters::add_rejected(const Enqueued& enqueued) {
             !queue->entry.settings.dead_letter_exchange)
             continue;
         count_death(core_.stats, *queue, DeathReason::maxlen);
+        if (core_.observer)
+            core_.observer->on_discarded(queue->entry, *enqueued.rejected, DeathReason::maxlen);
         (void)mover_.move(
             dead_letter(*queue, *enqueued.rejected, DeathReason::maxlen, nullptr), *queue, 0, {});
     }

@@ -135,7 +135,7 @@ void Dispatcher::open(Queue& queue) {
         if (was_delivered) [[unlikely]]
             log_redelivery(queue, entry);
         index = consumer.unacked.push(
-            {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
+            {std::move(entry), queue.uid, 0, ordinal, core_.elapsed(), was_delivered});
     }
     core_.effects(session.lane)
         .emplace_back(Deliver{

@@ -24,8 +24,7 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
         core.commits.add_lease(*queue, entry, *one.lease, core.now.monotonic);
         // The consumer's ack timeout starts when the lease ends.
         const Milliseconds end(static_cast<std::int64_t>(one.lease->until_ms));
-        unacked->handed_out_at =
-            core.now.monotonic + std::max(end - core.now.wall, Milliseconds(0));
+        unacked->handed_out_at = core.elapsed() + std::max(end - core.now.wall, Milliseconds(0));
         any = true;
     }
     if (any) channel.last_ticket = core.commits.ticket();
@@ -68,12 +67,7 @@ void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, Queued
     MessagePtr shown = as_seen(core.pool, entry.message);
     const bool was_delivered = std::exchange(entry.delivered, true);
     const DeliveryIndex index = holder.unacked.push(
-        {std::move(entry),
-         queue.uid,
-         0,
-         channel.next_ordinal++,
-         core.now.monotonic,
-         was_delivered});
+        {std::move(entry), queue.uid, 0, channel.next_ordinal++, core.elapsed(), was_delivered});
     core.effects(channel.session->lane)
         .push_back(Deliver{
             channel.session->id,

@@ -90,16 +90,15 @@ void QueueLimits::restore(Queue& queue) {
     paging_.request_page_in(queue, true);
 }
 
-std::optional<Milliseconds> QueueLimits::release_held(
-    Queue& queue, std::unique_ptr<ReservedMessages>& held) {
-    std::vector<QueuedMessage> due = held->take_due(core_.wall_ms());
+void QueueLimits::release_held(
+    Queue& queue, std::unique_ptr<ReservedMessages>& held, std::uint64_t now_ms) {
+    std::vector<QueuedMessage> due = held->take_due(now_ms);
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
     if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::broker);
     if (const auto end = held->next_end())
-        return core_.now.monotonic +
-               Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
-    held.reset();
-    return std::nullopt;
+        arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*end - now_ms)));
+    else
+        held.reset();
 }
 
 std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
@@ -111,7 +110,7 @@ std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
 
 void QueueLimits::touch(Queue& queue) {
     if (!queue.entry.settings.expires_ms) return;
-    queue.last_used = core_.now.monotonic;
+    queue.last_used = core_.elapsed();
     arm(queue, core_.now.monotonic + Milliseconds(*queue.entry.settings.expires_ms));
 }
 
@@ -163,7 +162,7 @@ bool QueueLimits::end_turn(Queue& queue) {
         arm(queue, core_.now.monotonic + Milliseconds(wait));
     }
     if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
-        arm(queue, *queue.pending_dead_letters->next_try());
+        arm_elapsed(queue, *queue.pending_dead_letters->next_try());
     if (next && !keeps_too_many(queue)) {
         const std::uint64_t now = core_.wall_ms();
         arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*next - now)));
@@ -200,6 +199,15 @@ void QueueLimits::disarm(Queue& queue) {
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
 }
 
+void QueueLimits::make_timers_due() {
+    for (const auto& [when, uid] : std::exchange(timers_, {})) {
+        Queue* const queue = core_.topology.find_queue(uid);
+        if (!queue) continue;
+        queue->timer_at.reset();
+        arm(*queue, core_.now.monotonic);
+    }
+}
+
 std::vector<storage::QueueUid> QueueLimits::run_timers() {
     std::vector<storage::QueueUid> unused;
     while (!timers_.empty() && timers_.begin()->first <= core_.now.monotonic) {
@@ -210,11 +218,12 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
-            if (end <= core_.now.monotonic) {
+            if (end <= core_.elapsed()) {
+                if (core_.observer && !queue->entry.going) core_.observer->on_unused(queue->entry);
                 unused.push_back(queue->uid);
                 continue;
             }
-            arm(*queue, end);
+            arm_elapsed(*queue, end);
         }
         if (queue->pending_dead_letters) dead_letters_.try_again(*queue);
         expire_deduplication(*queue);
@@ -224,12 +233,11 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             else
                 arm(*queue, queue->tail->end());
         }
-        for (std::unique_ptr<ReservedMessages>* const held : {&queue->held, &queue->claimed}) {
-            const auto next = *held ? release_held(*queue, *held) : std::nullopt;
-            if (next) arm(*queue, *next);
-        }
+        if (queue->held) release_held(*queue, queue->held, core_.wall_ms());
+        if (queue->claimed) release_held(*queue, queue->claimed, core_.monotonic_ms());
         if (const auto timeout = ack_timeout(*queue)) {
-            if (const auto next = requeue_.requeue_overdue(*queue, *timeout)) arm(*queue, *next);
+            if (const auto next = requeue_.requeue_overdue(*queue, *timeout))
+                arm_elapsed(*queue, *next);
         }
         core_.list_to_run(*queue);
     }
@@ -244,7 +252,7 @@ bool QueueLimits::reserve(Queue& queue, const std::vector<ClaimedMessage>& messa
         arm(queue, core_.now.monotonic + kClaimTimeout);
     }
     const std::uint64_t until_ms =
-        core_.wall_ms() + static_cast<std::uint64_t>(kClaimTimeout.count());
+        core_.monotonic_ms() + static_cast<std::uint64_t>(kClaimTimeout.count());
     const ColdRange cold = queue.order.cold();
     for (const ClaimedMessage& one : messages) {
         const bool is_known =

@@ -58,14 +58,20 @@ public:
     std::optional<Milliseconds> next_timer() const {
         return timers_.empty() ? std::nullopt : std::optional(timers_.begin()->first);
     }
+    /// Makes the next run_timers() run all timers. One that runs early just arms itself again.
+    void make_timers_due();
     /// Runs the timers that are due. Returns the queues that x-expires requires to be deleted.
     std::vector<storage::QueueUid> run_timers();
 
 private:
     void expire_deduplication(Queue& queue);
     std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
-    /// Requeues the reserved messages whose time is up. Returns when the next ones are due.
-    std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held);
+    /// Works like arm(), for a time of CoreContext::elapsed().
+    void arm_elapsed(Queue& queue, Milliseconds when) {
+        arm(queue, core_.now.monotonic + when - core_.elapsed());
+    }
+    /// Requeues the reserved messages whose time is up, and arms the timer for the next ones.
+    void release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held, std::uint64_t now_ms);
 
     CoreContext& core_;
     Paging& paging_;

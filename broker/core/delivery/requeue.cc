@@ -177,7 +177,7 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
         std::uint64_t count = 0;
         while (const Unacked* const oldest = list.oldest()) {
             const Milliseconds due = oldest->handed_out_at + timeout;
-            if (due > core_.now.monotonic) {
+            if (due > core_.elapsed()) {
                 next = std::min(next.value_or(due), due);
                 break;
             }

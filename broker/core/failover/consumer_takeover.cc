@@ -72,8 +72,7 @@ void ConsumerTakeover::restore_unacked(
         // The previous leader may have requeued the message, and counted this delivery then.
         entry->delivery_count = std::max<std::uint32_t>(entry->delivery_count, 1);
         list.begin_at(one.index);
-        list.push(
-            {std::move(*entry), queue.uid, 0, channel.next_ordinal++, core_.now.monotonic, true});
+        list.push({std::move(*entry), queue.uid, 0, channel.next_ordinal++, core_.elapsed(), true});
     }
     list.begin_at(claims.next);
 }

@@ -365,7 +365,7 @@ void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_a
         ++entry.delivery_count;
         if (was_delivered) dispatcher_.log_redelivery(queue, entry);
         got.index = channel.gets.push(
-            {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
+            {std::move(entry), queue.uid, 0, ordinal, core_.elapsed(), was_delivered});
     }
     core_.effects(channel.session->lane).push_back(std::move(got));
 }

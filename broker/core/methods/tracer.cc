@@ -71,13 +71,14 @@ bool Tracer::set(ByteView vhost_name, bool on) {
     VirtualHost* const vhost = core_.topology.find_vhost(vhost_name);
     if (!vhost) return false;
     vhost->tracing = on;
-    core_.any_traced = false;
+    core_.any_traced = core_.observer != nullptr;
     for (const auto& [name, one] : core_.topology.vhosts())
         core_.any_traced = core_.any_traced || one->tracing;
     return true;
 }
 
 void Tracer::on_published(ChannelState& channel, const Message& message, const Route& route) {
+    if (core_.observer) core_.observer->on_published(channel, message, route);
     if (!channel.session->vhost->tracing || message.exchange() == kTraceExchange) return;
     amqp::Table headers = about(message, copy_keys(message));
     add_channel(headers, channel);

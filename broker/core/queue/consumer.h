@@ -34,7 +34,7 @@ struct Unacked {
     DeliveryIndex index = 0;
     /// Counts the hand-outs of the channel: tells what was later.
     std::uint64_t ordinal = 0;
-    /// Monotonic.
+    /// This is a time of CoreContext::elapsed().
     Milliseconds handed_out_at{0};
     /// `delivered` as it was before this hand-out, for taking it back.
     bool was_delivered = false;

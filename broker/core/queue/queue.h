@@ -138,6 +138,7 @@ struct Queue {
     /// Null: none. They count as unacked.
     std::unique_ptr<ReservedMessages> held;
     /// As these, of consumers that come from another node. Until this time nothing is handed out while some are to be read.
+    /// Their reservations end at monotonic times.
     std::unique_ptr<ReservedMessages> claimed;
     Milliseconds claims_until{0};
     /// A commit is to say that messages may be handed out: after a crash they are flagged redelivered.
@@ -158,7 +159,7 @@ struct Queue {
     Bytes maker;
     /// Its overflow is one of the reject-publish kinds.
     bool refuses_when_full = false;
-    /// Monotonic: the last declare, get or consumer; for x-expires.
+    /// This is CoreContext::elapsed() at the last declare, get or consumer, for x-expires.
     Milliseconds last_used{0};
     /// What is armed for it.
     std::optional<Milliseconds> timer_at;

@@ -109,7 +109,7 @@ bool DetachedDeliveries::hold(QueueUid uid, Seq seq) {
     // The timer resumes deliveries after a slow read, and then arms itself for the next expiry.
     queue_limits_.arm(queue, queue.claims_until);
     const std::uint64_t until_ms =
-        core_.wall_ms() + static_cast<std::uint64_t>(kDetachedTimeout.count());
+        core_.monotonic_ms() + static_cast<std::uint64_t>(kDetachedTimeout.count());
     if (entry) {
         queue.count_unacked(*entry->message);
         queue.claimed->hold(std::move(*entry), until_ms);

@@ -72,7 +72,7 @@ void hold_for_next_leader(CoreContext& core, UnackedList& list) {
             std::unique_ptr<ReservedMessages>& claimed =
                 core.topology.find_queue(one.queue)->claimed;
             if (!claimed) claimed = std::make_unique<ReservedMessages>();
-            claimed->hold(std::move(one.entry), core.wall_ms() + kHandoverHoldMs);
+            claimed->hold(std::move(one.entry), core.monotonic_ms() + kHandoverHoldMs);
         });
     }
 }

@@ -112,6 +112,11 @@ inline constexpr bool kOfEachNode<ConsumerRow> = true;
 
 inline constexpr std::string_view kRights = "rights";
 
+inline ColumnContext column_context(const Call& call) {
+    const Time now = call.api.clock.now();
+    return {call.api.pids, StatsView::of(call.query, now), call.api.core.elapsed(now)};
+}
+
 /// For ColumnContext::may, as long as the call lives.
 inline auto rights_of(const Call& call) {
     return [&call](const VirtualHost& vhost, Right right, ByteView name) {
@@ -234,7 +239,7 @@ private:
 /// One row as an object with all its fields.
 template <class Row>
 boost::json::object row_object(const Call& call, const Row& row) {
-    ColumnContext context{call.api.pids, StatsView::of(call.query, call.api.clock.now())};
+    ColumnContext context = column_context(call);
     context.alarm = call.api.core.alarm().any();
     const Shape shape(call.query);
     if (shape.needs("messages_unconfirmed")) context.unconfirmed = call.api.core.unconfirmed();

@@ -127,8 +127,9 @@ std::string utc_text(Milliseconds wall) {
 
 /// A queue that does something has none.
 void put_idle_since(json::object& out, const QueueEntry& q, const Context& c) {
-    const Milliseconds idle = c.stats.now.monotonic -
-                              std::max(contents_of(q).last_used, contents_of(q).sampled.changed_at);
+    const Milliseconds idle = std::min(
+        c.elapsed - contents_of(q).last_used,
+        c.stats.now.monotonic - contents_of(q).sampled.changed_at);
     if (idle >= 2 * kSampleInterval) out["idle_since"] = utc_text(c.stats.now.wall - idle);
 }
 

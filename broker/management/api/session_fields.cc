@@ -239,8 +239,7 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
     {"unacknowledged_ms",
      [](json::object& out, const ConsumerRow& r, const Context& c) {
          const Unacked* const oldest = r.consumer.unacked.oldest();
-         out["unacknowledged_ms"] =
-             oldest ? (c.stats.now.monotonic - oldest->handed_out_at).count() : 0;
+         out["unacknowledged_ms"] = oldest ? (c.elapsed - oldest->handed_out_at).count() : 0;
      }},
 };
 

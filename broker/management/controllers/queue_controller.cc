@@ -35,7 +35,7 @@ void get_queue(const CallPtr& call) {
         return get_from_home(call, queue->server);
     json::object out = row_object(*call, *queue);
     json::array consumers;
-    const ColumnContext context{call->api.pids, StatsView::of(call->query, call->api.clock.now())};
+    const ColumnContext context = column_context(*call);
     const FieldChoice<ConsumerRow> all{Shape(http::Query())};
     for (const Consumer* const consumer : contents_of(*queue).consumers.all())
         consumers.push_back(all.object(ConsumerRow{*queue, *consumer}, context));

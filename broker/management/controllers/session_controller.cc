@@ -124,7 +124,7 @@ void list_connection_channels(const CallPtr& call) {
 
 /// What a channel consumes here. It is counted whole, so there is nothing to tell of each exchange and queue.
 void put_channel_details(json::object& out, const Call& call, const ChannelState& channel) {
-    const ColumnContext context{call.api.pids, StatsView::of(call.query, call.api.clock.now())};
+    const ColumnContext context = column_context(call);
     const FieldChoice<ConsumerRow> all{Shape(http::Query())};
     json::array consumers;
     for (const auto& consumer : channel.consumers)

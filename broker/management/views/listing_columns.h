@@ -23,6 +23,8 @@ namespace lvt::broker {
 struct ColumnContext {
     const PidNames& pids;
     StatsView stats = {};
+    /// This is Core::elapsed() at the time of `stats`.
+    Milliseconds elapsed{0};
     /// By ChannelState::incarnation; filled where it is asked for.
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed = {};
     /// Publishers are held back.

@@ -5,6 +5,7 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -23,6 +24,9 @@ constexpr int kFlushRounds = 4;
 
 constexpr std::size_t kTlsRecordBytes = 16 * 1024;
 static_assert(kTlsRecordBytes <= LaneContext::kReadBytes);
+
+/// A silent driver reads this much, so that it notices when the client closes its socket.
+constexpr std::size_t kUnheardBytesMax = 4 * 1024 * 1024;
 
 /// Retransmissions or probes without an answer before silence counts as death.
 constexpr unsigned kUnansweredMin = 3;
@@ -49,11 +53,13 @@ void ConnectionDriver::on_readable() {
 void ConnectionDriver::read() {
     if (socket_.fd() < 0) return;
     touch();
-    if (gone_ || !session_->wants_read() || lane_.out_of_credit) return;
+    if (gone_ || !wants_read() || lane_.out_of_credit) return;
     const Time now = lane_.clock.now();
-    const BodySpace body = tls_ ? BodySpace{} : session_->body_space();
+    const BodySpace body = tls_ || unheard_ ? BodySpace{} : session_->body_space();
     const ssize_t size = receive(body);
-    if (size > 0) {
+    if (size > 0 && unheard_) [[unlikely]] {
+        unheard_->append(lane_.read_buffer.get(), static_cast<std::size_t>(size));
+    } else if (size > 0) {
         const auto all = static_cast<std::size_t>(size);
         const std::size_t in_place = std::min(all, body.octets.size());
         lane_.read_bytes += all;
@@ -88,7 +94,7 @@ void ConnectionDriver::on_writable() {
 
 bool ConnectionDriver::flush(Time now) {
     for (int round = 0; round < kFlushRounds; ++round) {
-        if (gone_ || waiting_writable_) {
+        if (gone_ || waiting_writable_ || unheard_) {
             // Without a socket that takes bytes only what the session owes the core is made.
             session_->end_of_turn(now);
             return false;
@@ -139,7 +145,7 @@ ssize_t ConnectionDriver::send_output() {
 }
 
 void ConnectionDriver::wait() {
-    if (gone_ || waiting_readable_ || !session_->wants_read() || lane_.out_of_credit) return;
+    if (gone_ || waiting_readable_ || !wants_read() || lane_.out_of_credit) return;
     waiting_readable_ = true;
     if (tls_ && tls_->holds_input())
         return lane_.loop.post([self = shared_from_this()] { self->on_readable(); });
@@ -154,8 +160,35 @@ void ConnectionDriver::drop(Time now) {
     touch();
 }
 
+bool ConnectionDriver::wants_read() {
+    return session_->wants_read() && (!unheard_ || unheard_->size() < kUnheardBytesMax);
+}
+
+void ConnectionDriver::cut(Time now) {
+    if (socket_.fd() >= 0) set_reset_on_close(socket_.fd(), true);
+    socket_.close();
+    drop(now);
+}
+
+void ConnectionDriver::set_silent(bool silent, Time now) {
+    if (gone_ || silent == (unheard_ != nullptr)) return;
+    const auto input = std::exchange(unheard_, silent ? std::make_unique<Bytes>() : nullptr);
+    if (input && !input->empty()) session_->on_bytes(*input, now);
+    touch();
+}
+
+bool ConnectionDriver::has_input() {
+    if (gone_ || unheard_ || !session_->wants_read()) return false;
+    // A client with Nagle's algorithm keeps small writes until the earlier ones are acknowledged.
+    const int on = 1;
+    ::setsockopt(socket_.fd(), IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+    pollfd socket{socket_.fd(), POLLIN, 0};
+    return (tls_ && tls_->holds_input()) || ::poll(&socket, 1, 0) > 0;
+}
+
 void ConnectionDriver::socket_gone(Time now) {
     gone_ = true;
+    unheard_.reset();
     check_peer_at_.reset();
     close_socket();
     session_->on_socket_closed(now);
@@ -185,6 +218,7 @@ bool ConnectionDriver::finished() const {
 }
 
 std::optional<Milliseconds> ConnectionDriver::next_deadline() const {
+    if (unheard_) return std::nullopt;
     const std::optional<Milliseconds> session = session_->next_deadline();
     if (!session || !check_peer_at_) return session ? session : check_peer_at_;
     return std::min(*session, *check_peer_at_);
@@ -192,6 +226,7 @@ std::optional<Milliseconds> ConnectionDriver::next_deadline() const {
 
 void ConnectionDriver::on_timer(Time now) {
     touch();
+    if (unheard_) return;
     if (check_peer_at_ && *check_peer_at_ <= now.monotonic) {
         int unsent = 0;
         const bool pending =

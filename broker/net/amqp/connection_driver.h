@@ -76,6 +76,16 @@ public:
     /// Closes the socket in an orderly way: what was sent arrives.
     void close_socket();
 
+    // The test kit uses the following functions.
+
+    /// Works like drop(), but the peer gets a reset.
+    void cut(Time now);
+    /// While it is silent, nothing is sent, no timer runs, and the session gets no input.
+    void set_silent(bool silent, Time now);
+    /// Returns true if the session will read input that the client has already sent.
+    bool has_input();
+    bool is_gone() const { return gone_; }
+
     /// The earliest thing to look after; monotonic.
     std::optional<Milliseconds> next_deadline() const;
     void on_timer(Time now);
@@ -91,6 +101,7 @@ private:
     ssize_t receive(const BodySpace& body);
     /// As send(2).
     ssize_t send_output();
+    bool wants_read();
     void socket_gone(Time now);
     bool peer_is_silent() const;
 
@@ -99,6 +110,8 @@ private:
     WatchedSocket socket_;
     std::unique_ptr<TlsStream> tls_;
     std::unique_ptr<Connection> session_;
+    /// This keeps the input while the driver is silent, and is null otherwise.
+    std::unique_ptr<Bytes> unheard_;
     bool waiting_readable_ = false;
     bool waiting_writable_ = false;
     bool gone_ = false;

@@ -54,11 +54,13 @@ void CoreThread::stop_and_join() {
 }
 
 void CoreThread::call(std::function<void(Core&, Time)> action) {
-    loop_.post([this, action = std::move(action)] {
-        const Time now = clock_.now();
-        action(core_, now);
-        end_of_turn(now);
-    });
+    loop_.post([this, action = std::move(action)] { run_turn(action); });
+}
+
+void CoreThread::run_turn(const std::function<void(Core&, Time)>& action) {
+    const Time now = clock_.now();
+    action(core_, now);
+    end_of_turn(now);
 }
 
 void CoreThread::submit_inner(std::size_t inner_lane, CommandBatch batch) {
@@ -68,7 +70,7 @@ void CoreThread::submit_inner(std::size_t inner_lane, CommandBatch batch) {
         const Time now = clock_.now();
         if (const std::uint64_t bytes = published_bytes(*shared); bytes > 0 && on_growth_)
             on_growth_(bytes);
-        core_.apply(index_of_inner(inner_lane), *shared, now);
+        apply(index_of_inner(inner_lane), *shared, now);
         end_of_turn(now);
     });
 }
@@ -128,7 +130,7 @@ void CoreThread::serve_lane(LaneIndex lane) {
 }
 
 void CoreThread::exchange(LaneIndex lane, CommandBatch& batch, Time now) {
-    core_.apply(lane, batch, now);
+    apply(lane, batch, now);
     batch.clear();
     carry_out(now);
 }
@@ -153,6 +155,7 @@ void CoreThread::end_of_turn(Time now) {
 
 void CoreThread::carry_out(Time now) {
     TurnOutput& output = core_.end_turn(now);
+    if (tap_) tap_->on_output(output);
     for (StoreRequest& request : output.store) {
         if (const auto* const append = std::get_if<AppendRequest>(&request))
             output.grown_bytes += append->record.size();

@@ -4,6 +4,7 @@
 
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
+#include "broker/net/amqp/turn_tap.h"
 #include "broker/net/io/event_loop.h"
 #include "storage/durable_store.h"
 
@@ -47,6 +48,9 @@ public:
     EventLoop& loop() { return loop_; }
     /// Before start(); a broker in memory has none.
     void set_store(storage::DurableStore& store) { store_ = &store; }
+    /// Must be called before start(), and only by the test kit.
+    void set_tap(TurnTap& tap) { tap_ = &tap; }
+    TurnTap* tap() const { return tap_; }
     /// In the order of their index, before start().
     void add_lane(LaneListener& lane);
     /// A lane behind all others, before start(): it has no sockets. `give` takes its effects on the core's thread, within a turn: it
@@ -89,6 +93,8 @@ public:
 
     /// Any thread. The call is a turn of its own.
     void call(std::function<void(Core&, Time)> action);
+    /// Does the same at once. Only the core's thread may call it, between two turns.
+    void run_turn(const std::function<void(Core&, Time)>& action);
 
     /// Any thread. `done` is called on the core's thread, after a turn; not at all where the loop ends before.
     void administer(AdminRequest request, std::function<void(AdminReply)> done);
@@ -124,6 +130,9 @@ private:
         bool scheduled = false;
     };
 
+    void apply(LaneIndex lane, CommandBatch& batch, Time now) {
+        tap_ ? tap_->apply(lane, batch, now) : core_.apply(lane, batch, now);
+    }
     void serve_lane(LaneIndex lane);
     void serve_store();
     void on_timer();
@@ -136,6 +145,7 @@ private:
 
     Core& core_;
     storage::DurableStore* store_ = nullptr;
+    TurnTap* tap_ = nullptr;
     const Clock& clock_;
     FatalHandler on_fatal_;
     EventLoop loop_;

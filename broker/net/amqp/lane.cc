@@ -128,6 +128,7 @@ void Lane::open_session(Arrival&& arrival) {
     drivers_[slot] = std::move(driver);
     connections_.fetch_add(1, std::memory_order_relaxed);
     drivers_[slot]->touch();
+    if (TurnTap* const tap = core_.tap()) tap->on_accepted(id);
     end_of_turn(now);
 }
 

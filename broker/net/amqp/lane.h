@@ -83,6 +83,10 @@ public:
     /// Lane's thread. Every event source ends here: commands to the core, effects to the sessions, output to the sockets.
     void end_of_turn(Time now) override;
 
+    /// Only the lane's thread may call these. A driver is null if its connection has ended.
+    ConnectionDriver* find(SessionId session);
+    const std::vector<std::shared_ptr<ConnectionDriver>>& drivers() const { return drivers_; }
+
 private:
     void encode_greetings();
     void touch_all();
@@ -107,7 +111,6 @@ private:
     void release(ConnectionDriver& driver);
     void schedule(ConnectionDriver& driver, Time now);
     void on_timer();
-    ConnectionDriver* find(SessionId session);
 
     LaneOptions options_;
     /// This copy of the session options' cluster name belongs to the core's thread.

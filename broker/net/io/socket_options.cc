@@ -19,12 +19,12 @@ void set_option(int fd, int level, int name, int value) {
     ::setsockopt(fd, level, name, &value, sizeof value);
 }
 
+}  // namespace
+
 void set_reset_on_close(int fd, bool on) {
     const ::linger value{on ? 1 : 0, 0};
     ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &value, sizeof value);
 }
-
-}  // namespace
 
 void set_options(int listening, const SocketOptions& options) {
     if (options.nodelay) set_option(listening, IPPROTO_TCP, TCP_NODELAY, 1);

@@ -21,6 +21,9 @@ struct SocketOptions {
 /// Applies the options to a listening socket. Accepted sockets inherit them.
 void set_options(int listening, const SocketOptions& options);
 
+/// Makes close() discard unsent data and reset the connection.
+void set_reset_on_close(int fd, bool on);
+
 /// Applies `linger_s` to a connection in case the process dies without closing it.
 void arm_linger(int fd, const SocketOptions& options);
 

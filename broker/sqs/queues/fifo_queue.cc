@@ -27,7 +27,7 @@ void FifoQueue::receive(Receive call) {
     const bool more = free_groups_.empty() && tools_.ready(name_) > 0;
     if (more || !is_complete()) wait = std::max(wait, kFetchWait);
     const auto added = calls_.insert(calls_.end(), {std::move(call), std::nullopt});
-    added->timer = tools_.timetable.add(now() + wait, [this, added] { end_wait(added); });
+    added->timer = tools_.timetable.add(wait_now() + wait, [this, added] { end_wait(added); });
     deliver_to_calls();
     if (consumer_ == 0) search();
     arm_search();
@@ -37,7 +37,7 @@ void FifoQueue::end_wait(Calls::iterator call) {
     call->timer.reset();
     if (!has_tasks() || std::exchange(call->overdue, true))
         return end_call(call, std::vector<ReceivedMessage>());
-    call->timer = tools_.timetable.add(now() + kFetchWait, [this, call] { end_wait(call); });
+    call->timer = tools_.timetable.add(wait_now() + kFetchWait, [this, call] { end_wait(call); });
 }
 
 void FifoQueue::on_progress() {
@@ -147,6 +147,7 @@ void FifoQueue::take_of_group(
             delivery.receive_count = lease.receives = ++entry.receives;
             delivery.receipt_handle =
                 add_lease(lease, call.in_memory ? std::nullopt : entry.known).text();
+            report(lease, LeaseEvent::received);
             out.push_back(std::move(delivery));
         }
         group.in_flight.insert(group.waiting.extract(group.waiting.begin()));

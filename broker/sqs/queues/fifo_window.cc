@@ -139,7 +139,7 @@ void FifoQueue::search() {
         if (is_exhausted) end_short_polls();
         if (calls_.empty()) return;
         // A step that has reached the end may have made no progress, so the next one waits.
-        const Milliseconds next = now() + (is_exhausted ? kSearchInterval : Milliseconds(0));
+        const Milliseconds next = wait_now() + (is_exhausted ? kSearchInterval : Milliseconds(0));
         if (search_timer_) tools_.timetable.remove(*search_timer_);
         search_timer_ = tools_.timetable.add(next, [this] { on_search_timer(); });
     });
@@ -156,7 +156,8 @@ void FifoQueue::on_search_timer() {
 void FifoQueue::arm_search() {
     const bool may_be_stalled = consumer_ == 0 || entries_.size() >= broker::kUnackedFree;
     if (search_timer_ || calls_.empty() || !may_be_stalled) return;
-    search_timer_ = tools_.timetable.add(now() + kSearchInterval, [this] { on_search_timer(); });
+    search_timer_ =
+        tools_.timetable.add(wait_now() + kSearchInterval, [this] { on_search_timer(); });
 }
 
 void FifoQueue::end_short_polls() {
@@ -188,7 +189,7 @@ void FifoQueue::remove_all() {
 
 void FifoQueue::rest_if_idle() {
     if (rest_timer_ || !calls_.empty() || leases_.size() > 0 || !is_open()) return;
-    rest_timer_ = tools_.timetable.add(now() + kRestAfter, [this] {
+    rest_timer_ = tools_.timetable.add(wait_now() + kRestAfter, [this] {
         rest_timer_.reset();
         requeue_window();
     });

@@ -25,7 +25,7 @@ ApiError invalid_handle(ByteView handle) {
 }  // namespace
 
 LeasedQueue::~LeasedQueue() {
-    if (timer_) tools_.timetable.remove(*timer_);
+    if (timer_) tools_.lease_timetable.remove(*timer_);
     if (channel_) tools_.session.close(*channel_);
 }
 
@@ -126,6 +126,7 @@ std::optional<ApiError> LeasedQueue::remove(ByteView receipt_handle) {
     if (!receipt) return invalid_handle(receipt_handle);
     const auto lease = leases_.take(*receipt);
     if (!lease) return settle_late(*receipt, std::nullopt);
+    report(*lease, LeaseEvent::deleted);
     on_removed(*lease);
     return std::nullopt;
 }
@@ -143,6 +144,7 @@ std::optional<ApiError> LeasedQueue::set_visibility(
         note(*receipt, *lease, 0);
         // The note must reach the core before the message is requeued.
         send_notes();
+        report(*lease, LeaseEvent::expired);
         on_expired(*lease);
         on_progress();
         return std::nullopt;
@@ -195,6 +197,7 @@ void LeasedQueue::insert(const Receipt& receipt, const Lease& lease) {
     // An existing lease is obsolete, because another node has led the queue meanwhile.
     if (const auto lost = leases_.take(receipt.lease)) on_removed(*lost);
     leases_.add(receipt, lease);
+    report(lease, LeaseEvent::resumed);
     arm();
 }
 
@@ -318,14 +321,17 @@ void LeasedQueue::forget_leases() { (void)leases_.take_all(); }
 void LeasedQueue::arm() {
     const auto end = leases_.next_end();
     if (!end || (timer_ && timer_->first <= *end)) return;
-    if (timer_) tools_.timetable.remove(*timer_);
-    timer_ = tools_.timetable.add(*end, [this] { expire(); });
+    if (timer_) tools_.lease_timetable.remove(*timer_);
+    timer_ = tools_.lease_timetable.add(*end, [this] { expire(); });
 }
 
 void LeasedQueue::expire() {
     timer_.reset();
     if (!check_leadership()) return;
-    while (const auto lease = leases_.take_expired(now())) on_expired(*lease);
+    while (const auto lease = leases_.take_expired(now())) {
+        report(*lease, LeaseEvent::expired);
+        on_expired(*lease);
+    }
     arm();
     on_progress();
 }

@@ -9,6 +9,7 @@
 #include "broker/sqs/queues/lapsed_leases.h"
 #include "broker/sqs/queues/leadership.h"
 #include "broker/sqs/queues/lease_book.h"
+#include "broker/sqs/queues/lease_observer.h"
 #include "broker/sqs/queues/timetable.h"
 #include "broker/sqs/wire/message_form.h"
 
@@ -49,8 +50,14 @@ struct InFlightMemory {
 /// The services that all queues share. They must outlive the queues.
 struct QueueTools {
     CoreSession& session;
+    /// These two time the waits of clients.
     Timetable& timetable;
+    const Clock& wait_clock;
+    /// These two time the leases. The clocks differ only under the test kit.
+    Timetable& lease_timetable;
     const Clock& clock;
+    /// It is null without the test kit.
+    LeaseObserver* observer;
     Random& random;
     InFlightMemory& in_flight;
     LapsedLeases& lapsed;
@@ -186,6 +193,12 @@ protected:
     static std::optional<ApiError> fault_of_total(Milliseconds hidden_for);
     std::uint64_t id_seed_of(const std::optional<ReservedMessage>& known) const;
     Milliseconds now() const { return tools_.clock.now().monotonic; }
+    /// Returns the time for QueueTools::timetable.
+    Milliseconds wait_now() const { return tools_.wait_clock.now().monotonic; }
+    void report(const Lease& lease, LeaseEvent event) {
+        if (tools_.observer)
+            tools_.observer->on_lease(tools_.session.id(), channel(), lease, event);
+    }
     ReceivedMessage received_from(const broker::MessagePtr& message) const;
     void forget_leases();
     /// Passes the messages to the client once their leases are durable.

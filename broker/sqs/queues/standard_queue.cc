@@ -58,7 +58,7 @@ void StandardQueue::receive(Receive call) {
     const ConsumerSlot number = free_slot();
     Slot& slot = slots_[number];
     slot.call = std::move(call);
-    slot.deadline = now() + slot.call.wait;
+    slot.deadline = wait_now() + slot.call.wait;
     if (prefer_quiet(number, slot)) return;
     consume(number, slot);
     cancel(number, std::nullopt);
@@ -133,7 +133,7 @@ void StandardQueue::on_cancel_ok(ConsumerSlot number) {
             free_if_over(number);
             return done(std::vector<ReceivedMessage>());
         }
-        slot.deadline = now() + kReadWait;
+        slot.deadline = wait_now() + kReadWait;
     }
     park(number, slot);
 }
@@ -177,7 +177,7 @@ void StandardQueue::complete_receive(ConsumerSlot number, Slot& slot) {
     if (declined || !any || !out.empty()) return answer(call, std::move(out));
     // All messages were dead letters, or were deleted or hidden by an expired handle.
     when_tasks_end(task_before, [this, deadline, again = std::move(call)]() mutable {
-        again.wait = std::max(deadline - now(), Milliseconds(0));
+        again.wait = std::max(deadline - wait_now(), Milliseconds(0));
         if (!is_open()) return again.done(error_of({amqp::ReplyCode::not_found, {}}));
         receive(std::move(again));
     });
@@ -217,6 +217,7 @@ std::vector<ReceivedMessage> StandardQueue::lease_out(
         last.received = received;
         last.receipt = add_lease(lease, call.in_memory ? std::nullopt : known);
         delivery.receipt_handle = last.receipt.text();
+        report(lease, LeaseEvent::received);
         out.push_back(std::move(delivery));
     }
     return out;
@@ -267,6 +268,7 @@ LastReceive StandardQueue::last_receive_of(
 /// Deletes or hides a delivery as its expired handle has asked. Returns false if it has not.
 bool StandardQueue::apply_late(ConsumerSlot number, Slot& slot, Lease lease, LastReceive last) {
     if (last.deleted) {
+        report(lease, LeaseEvent::deleted);
         tools_.session.settle(channel(), number, lease.index, broker::Outcome::ack);
         return true;
     }
