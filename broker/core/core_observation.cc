@@ -1,0 +1,58 @@
+// What the test kit needs from the core: an observer, timers that follow its clock, and a list of
+// unfinished work.
+#include "broker/core/api/pending_work.h"
+#include "broker/core/core.h"
+#include "broker/core/core_state.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+void Core::set_observer(CoreObserver& observer) {
+    CoreContext& core = state_->context();
+    core.observer = &observer;
+    core.any_traced = true;
+    core.clock.follow_wall_clock();
+}
+
+void Core::catch_up(Time now) { state_->catch_up(now); }
+PendingWork Core::pending_work() const { return state_->pending_work(); }
+
+void CoreState::catch_up(Time now) {
+    core_.now = now;
+    queue_limits_.make_timers_due();
+    on_timer(now);
+    if (!core_.commits.enabled() || !core_.commits.deadline()) return;
+    catch_up_ticket_ = core_.commits.ticket();
+    core_.commits.request();
+}
+
+PendingWork CoreState::pending_work() const {
+    PendingWork out;
+    out.node = core_.node.id;
+    out.next_timer = queue_limits_.next_timer();
+    if (has_work_left()) out.tasks.emplace_back("has work left for its next turn");
+    if (!core_.commits.durable(catch_up_ticket_) || core_.commits.unsynced_bytes() > 0)
+        out.tasks.emplace_back("waits for a commit");
+    core_.topology.for_each_queue([&](const Queue& queue) {
+        const Bytes& name = queue.entry.name;
+        if (queue.reading || queue.loading)
+            out.tasks.push_back(fmt::format("reads messages of queue '{}'", name));
+        if (queue.entry.going) out.tasks.push_back(fmt::format("deletes queue '{}'", name));
+        if (dispatcher_.is_held_back(queue))
+            out.tasks.push_back(fmt::format("takes over queue '{}'", name));
+    });
+    if (!core_.clustered()) return out;
+    if (changes_.next_deadline()) out.tasks.emplace_back("waits for a change of definitions");
+    out.awaits_leader = retries_.next_deadline() || consumer_failover_.next_deadline() ||
+                        !core_.awaiting_leader.empty();
+    for (const auto& [id, peer] : peers_.all()) {
+        if (!peer->up) continue;
+        out.streams[id] = {peer->batches_sent, peer->batches_received};
+        if (!peer->held.empty() || !peer->awaited.empty() || !peer->moves.empty())
+            out.tasks.push_back(fmt::format("exchanges messages with {}", peer->name));
+    }
+    return out;
+}
+
+}  // namespace lvt::broker

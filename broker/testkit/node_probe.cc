@@ -1,0 +1,156 @@
+#include "broker/testkit/node_probe.h"
+
+#include "broker/core/context/session_state.h"
+#include "broker/core/topology/exchange.h"
+#include "broker/core/topology/topology.h"
+#include "broker/sqs/endpoint.h"
+
+#include <algorithm>
+#include <map>
+
+namespace lvt::testkit {
+
+NodeProbe::NodeProbe(
+    unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules)
+    : core_(core),
+      rules_(rules),
+      recorder_(node, core, clock, record, [this] { thread_->call([](broker::Core&, Time) {}); }) {
+    core.set_observer(recorder_);
+}
+
+void NodeProbe::connect(
+    broker::CoreThread& thread, broker::Lane& lane, sqs::Endpoint* sqs,
+    std::function<void()> arm_sqs) {
+    thread_ = &thread;
+    lane_ = &lane;
+    sqs_ = sqs;
+    arm_sqs_ = std::move(arm_sqs);
+    thread.set_tap(injector_.emplace(core_, thread, lane, recorder_, rules_));
+}
+
+void NodeProbe::fire_now(const Fault& fault) {
+    thread_->run_turn([&](broker::Core&, Time) { injector_->fire_now(fault); });
+}
+
+void NodeProbe::release(std::uint64_t rule) {
+    thread_->run_turn([&](broker::Core&, Time now) { injector_->release(rule, now); });
+}
+
+void NodeProbe::empty_queues() {
+    if (sqs_) sqs_->forget_sends();
+    recorder_.forget_deliveries();
+    request_empty_queues();
+}
+
+void NodeProbe::request_empty_queues() {
+    ++emptying_;
+    thread_->administer(broker::EmptyQueues{}, [this](const broker::AdminReply& reply) {
+        --emptying_;
+        if (reply.left > 0) request_empty_queues();
+    });
+}
+
+bool NodeProbe::has_input() {
+    return std::ranges::any_of(
+        lane_->drivers(), [](const auto& driver) { return driver && driver->has_input(); });
+}
+
+NodeStatus NodeProbe::inspect() {
+    if (sqs_) {
+        sqs_->on_timer();
+        arm_sqs_();
+    }
+    Time now;
+    thread_->run_turn([&](broker::Core& core, Time time) {
+        now = time;
+        core.catch_up(time);
+    });
+    NodeStatus out;
+    out.node = node();
+    out.activity = recorder_.activity();
+    out.own_activity = recorder_.own_activity();
+    out.work = core_.pending_work();
+    if (emptying_ > 0) out.work.tasks.emplace_back("empties its queues");
+    if (out.work.next_timer) out.next_deadline_in = *out.work.next_timer - now.monotonic;
+    if (const auto end = sqs_ ? sqs_->next_message_deadline() : std::nullopt)
+        out.next_deadline_in =
+            std::min(out.next_deadline_in.value_or(Milliseconds::max()), *end - now.wall);
+    list_queues(out);
+    list_clients(out);
+    list_connections(out);
+    injector_->list_held(out.held);
+    return out;
+}
+
+void NodeProbe::list_queues(NodeStatus& out) const {
+    core_.topology().for_each_entry([&](const broker::QueueEntry& entry) {
+        NodeStatus::Queue& listed = out.queues.emplace_back();
+        listed.vhost = entry.vhost->name();
+        listed.is_delay_queue = entry.delays_for != nullptr;
+        listed.name = entry.delays_for ? entry.delays_for->name() : entry.name;
+        listed.is_replicated = entry.replicated;
+        listed.is_here = entry.here != nullptr;
+        if (!entry.here) return;
+        const broker::Queue& queue = *entry.here;
+        listed.ready = queue.order.ready() + (queue.delayed ? queue.delayed->size() : 0);
+        listed.unacked = queue.unacked;
+        listed.consumers = queue.consumers.size();
+        listed.has_deliveries = listed.ready > 0 && !queue.paused && !queue.delayed;
+    });
+}
+
+void NodeProbe::list_clients(NodeStatus& out) {
+    for (const auto& [key, client] : recorder_.clients()) {
+        for (const auto& [id, channel] : client.channels) {
+            if (channel.is_closing) continue;
+            std::map<std::pair<Bytes, Bytes>, std::size_t> counts;
+            for (const auto& [place, delivery] : channel.unacked)
+                if (delivery.is_held) ++counts[{client.describe(delivery.tag), delivery.queue}];
+            for (const auto& [holder, count] : counts) {
+                out.held.push_back(fmt::format(
+                    "{} holds {} unacknowledged message{} of queue '{}'",
+                    holder.first,
+                    count,
+                    count == 1 ? "" : "s",
+                    holder.second));
+            }
+            if (!channel.unconfirmed.empty())
+                out.held.push_back(fmt::format("{} waits for a confirm", client.describe({})));
+            for (const auto& [slot, consumer] : channel.consumers) {
+                if (!consumer.is_active) continue;
+                out.consumers.push_back(
+                    {client.vhost, consumer.queue, client.describe(consumer.tag)});
+            }
+        }
+    }
+}
+
+/// The sockets come last, so that input that was sent before the turn cannot be missed.
+void NodeProbe::list_connections(NodeStatus& out) {
+    const auto add = [&](broker::LaneIndex lane, broker::SessionId id, const char* what) {
+        const Client* const client = recorder_.find(lane, id);
+        out.held.push_back(
+            fmt::format("{} {}", client ? client->describe({}) : Bytes("a connection"), what));
+    };
+    for (const auto& sessions : core_.sessions()) {
+        for (const auto& session : sessions) {
+            if (!session) continue;
+            for (const auto& [id, channel] : session->channels) {
+                const broker::Transaction& transaction = channel->transaction;
+                if (!transaction.publishes.empty() || !transaction.settles.empty())
+                    add(session->lane, session->id, "has an open transaction");
+                if (channel->waiting) add(session->lane, session->id, "waits for the broker");
+            }
+            if (session->throttle_reasons != 0) add(session->lane, session->id, "is throttled");
+        }
+    }
+    for (const auto& driver : lane_->drivers()) {
+        if (!driver) continue;
+        if (driver->session().has_partial_input())
+            add(kSocketLane, driver->id(), "has sent only a part of a frame or message");
+        else if (driver->has_input())
+            add(kSocketLane, driver->id(), "has sent data that is not read yet");
+    }
+}
+
+}  // namespace lvt::testkit

@@ -1,0 +1,100 @@
+// NodeProbe: the kit's part of one running node.
+#pragma once
+
+#include "broker/core/api/pending_work.h"
+#include "broker/testkit/fault_injector.h"
+#include "broker/testkit/recorder.h"
+
+#include <functional>
+#include <optional>
+#include <vector>
+
+namespace lvt::sqs {
+class Endpoint;
+}  // namespace lvt::sqs
+
+namespace lvt::testkit {
+
+/// This is the state of a node at the end of one turn.
+struct NodeStatus {
+    struct Queue {
+        Bytes vhost;
+        /// A queue of delayed messages has the name of its exchange.
+        Bytes name;
+        bool is_delay_queue = false;
+        bool is_replicated = false;
+        /// This node has the messages. The fields below are set only then.
+        bool is_here = false;
+        std::uint64_t ready = 0;
+        std::uint64_t unacked = 0;
+        std::size_t consumers = 0;
+        /// It has ready messages that a consumer would get.
+        bool has_deliveries = false;
+    };
+    struct Consumer {
+        Bytes vhost;
+        Bytes queue;
+        Bytes description;
+    };
+
+    unsigned node = 0;
+    /// See Recorder::activity().
+    std::uint64_t activity = 0;
+    std::uint64_t own_activity = 0;
+    broker::PendingWork work;
+    /// The kit's clock may advance this far before a timer is due.
+    std::optional<Milliseconds> next_deadline_in;
+    /// Each sentence names something that a client of this node has not finished.
+    std::vector<Bytes> held;
+    std::vector<Consumer> consumers;
+    std::vector<Queue> queues;
+};
+
+/// Only the core's thread may use it once that runs, except for post().
+class NodeProbe {
+public:
+    /// Makes itself the observer of `core`. All must outlive its last use.
+    NodeProbe(
+        unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules);
+
+    /// The SQS endpoint and the lane's sessions report to the recorder.
+    Recorder& recorder() { return recorder_; }
+    /// Must be called before the thread starts. `sqs` may be null. `arm_sqs` must set the real
+    /// timer for the endpoint's next deadline.
+    void connect(
+        broker::CoreThread& thread, broker::Lane& lane, sqs::Endpoint* sqs,
+        std::function<void()> arm_sqs);
+
+    unsigned node() const { return recorder_.node(); }
+    void post(std::function<void()> action) { thread_->loop().post(std::move(action)); }
+
+    // The following functions must be called between two turns.
+
+    /// Runs the timers that are due by the kit's clock, and returns the state after that.
+    NodeStatus inspect();
+    /// Returns true if a socket has input that the node is going to read.
+    bool has_input();
+    void fire_now(const Fault& fault);
+    void release(std::uint64_t rule);
+    /// Starts to drop all messages. It counts as a task of the node until it is durable.
+    void empty_queues();
+
+private:
+    void request_empty_queues();
+    void list_queues(NodeStatus& out) const;
+    void list_clients(NodeStatus& out);
+    void list_connections(NodeStatus& out);
+
+    broker::Core& core_;
+    FaultRules& rules_;
+    Recorder recorder_;
+    broker::CoreThread* thread_ = nullptr;
+    broker::Lane* lane_ = nullptr;
+    sqs::Endpoint* sqs_ = nullptr;
+    std::function<void()> arm_sqs_;
+    std::optional<FaultInjector> injector_;
+    /// So many requests to empty the queues have no answer yet.
+    int emptying_ = 0;
+};
+
+}  // namespace lvt::testkit

@@ -1,0 +1,192 @@
+#include "broker/testkit/settle.h"
+
+#include "broker/management/json/json_values.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+
+namespace lvt::testkit {
+
+namespace {
+
+using Statuses = std::vector<NodeStatus>;
+
+void list_streams(const Statuses& nodes, std::vector<Bytes>& out) {
+    for (const NodeStatus& from : nodes) {
+        for (const auto& stream : from.work.streams) {
+            const auto to = std::ranges::find_if(
+                nodes, [&](const NodeStatus& one) { return one.work.node == stream.first; });
+            if (to == nodes.end() || !to->work.streams.contains(from.work.node))
+                out.push_back(fmt::format("node {} has not noticed a lost link", from.node));
+            else if (to->work.streams.at(from.work.node).received != stream.second.sent)
+                out.push_back(fmt::format("node {} sends to node {}", from.node, to->node));
+        }
+    }
+}
+
+/// A replicated queue has no timers until it has a leader, which a majority will soon elect.
+void list_elections(const Statuses& nodes, std::size_t cluster_size, std::vector<Bytes>& out) {
+    std::map<std::tuple<ByteView, ByteView, bool>, bool> is_led;
+    for (const NodeStatus& node : nodes) {
+        if (2 * (node.work.streams.size() + 1) <= cluster_size) continue;
+        for (const NodeStatus::Queue& queue : node.queues) {
+            if (queue.is_replicated)
+                is_led[{queue.vhost, queue.name, queue.is_delay_queue}] |= queue.is_here;
+        }
+    }
+    for (const auto& [queue, led] : is_led)
+        if (!led) out.push_back(fmt::format("'{}' has no leader", std::get<1>(queue)));
+}
+
+void list_backlogs(const Statuses& nodes, const SettleOptions& options, std::vector<Bytes>& out) {
+    std::map<std::pair<ByteView, ByteView>, ByteView> consumers;
+    for (const NodeStatus& node : nodes) {
+        for (const NodeStatus::Consumer& one : node.consumers)
+            consumers[{one.vhost, one.queue}] = one.description;
+    }
+    std::set<Bytes> missing(options.empty.begin(), options.empty.end());
+    for (const NodeStatus& node : nodes) {
+        for (const NodeStatus::Queue& queue : node.queues) {
+            if (!queue.is_here || queue.is_delay_queue) continue;
+            missing.erase(queue.name);
+            const auto consumer = consumers.find({queue.vhost, queue.name});
+            const std::uint64_t count = queue.ready + queue.unacked;
+            if (queue.has_deliveries && consumer != consumers.end()) {
+                out.push_back(fmt::format(
+                    "queue '{}' has {} ready for {}", queue.name, queue.ready, consumer->second));
+            } else if (count > 0 && std::ranges::count(options.empty, queue.name) > 0) {
+                out.push_back(fmt::format("queue '{}' is not empty: it has {}", queue.name, count));
+            }
+        }
+    }
+    for (const Bytes& name : missing) out.push_back(fmt::format("no node has a queue '{}'", name));
+}
+
+std::vector<Bytes> list_busy(KitState& kit, const Statuses& nodes, const SettleOptions& options) {
+    std::vector<Bytes> out;
+    for (const NodeStatus& node : nodes) {
+        if (!options.includes_clients) break;
+        out.insert(out.end(), node.held.begin(), node.held.end());
+        if (node.work.awaits_leader)
+            out.push_back(fmt::format("clients of node {} wait for a leader", node.node));
+    }
+    if (options.includes_clients) list_backlogs(nodes, options, out);
+    for (const NodeStatus& node : nodes) {
+        for (const Bytes& task : node.work.tasks)
+            out.push_back(fmt::format("node {} {}", node.node, task));
+    }
+    list_streams(nodes, out);
+    list_elections(nodes, kit.nodes.size(), out);
+    return out;
+}
+
+bool is_unchanged(const Statuses& before, const Statuses& after, const SettleOptions& options) {
+    return std::ranges::equal(before, after, [&](const NodeStatus& one, const NodeStatus& other) {
+        return one.node == other.node && one.own_activity == other.own_activity &&
+               one.work.streams == other.work.streams &&
+               (!options.includes_clients || one.activity == other.activity);
+    });
+}
+
+std::optional<Answer> refuse_auto_acks(const KitState& kit, const SettleOptions& options) {
+    if (!options.includes_clients || options.ignores_auto_ack) return std::nullopt;
+    const std::set<Bytes> consumers = kit.record.auto_acks();
+    if (consumers.empty()) return std::nullopt;
+    const Bytes reason = fmt::format(
+        "settle cannot see the work behind an automatic ack, which went to {}; wait for an event "
+        "with expect, use manual acks, or pass ignore_auto_ack",
+        fmt::join(consumers, " and to "));
+    return Answer::failure(409, "auto_ack", broker::json_text(reason));
+}
+
+Answer not_settled(std::vector<Bytes> busy, Milliseconds timeout) {
+    if (busy.empty()) busy.emplace_back("clients or timers keep causing new work");
+    Answer answer = Answer::timeout(broker::json_text(
+        fmt::format("not settled within {} ms: {}", timeout.count(), fmt::join(busy, "; "))));
+    answer.body["busy"] = broker::json_texts(busy);
+    return answer;
+}
+
+}  // namespace
+
+SettleOptions SettleOptions::read(Request& request) {
+    SettleOptions options;
+    options.timeout = request.timeout();
+    options.ignores_auto_ack = request.flag("ignore_auto_ack").value_or(false);
+    const auto names = request.list("empty", boost::json::kind::string);
+    for (const auto& name : names.value_or(boost::json::array()))
+        options.empty.emplace_back(name.get_string());
+    return options;
+}
+
+std::vector<NodeStatus> inspect_nodes(KitState& kit) {
+    Statuses out;
+    kit.nodes.for_each([&](NodeProbe& node) { out.push_back(node.inspect()); });
+    return out;
+}
+
+void read_input(KitState& kit) {
+    constexpr int rounds_max = 1000;
+    bool has_input = true;
+    for (int round = 0; has_input && round < rounds_max; ++round) {
+        has_input = false;
+        kit.nodes.for_each([&](NodeProbe& node) { has_input = node.has_input() || has_input; });
+    }
+}
+
+Answer wait_until_settled(
+    KitState& kit, const SettleOptions& options, std::optional<Milliseconds>* next_deadline_in) {
+    // The first rounds follow each other at once, and are made however slow the machine is.
+    constexpr int quick_rounds = 8;
+    const Milliseconds deadline = kit.clock.now().monotonic + options.timeout;
+    std::optional<Statuses> idle;
+    for (int round = 1;; ++round) {
+        if (kit.nodes.is_closed()) return Answer::closed();
+        Statuses nodes = inspect_nodes(kit);
+        if (auto refusal = refuse_auto_acks(kit, options)) return std::move(*refusal);
+        std::vector<Bytes> busy = list_busy(kit, nodes, options);
+        if (busy.empty() && idle && is_unchanged(*idle, nodes, options)) {
+            for (const NodeStatus& node : nodes) {
+                if (!next_deadline_in || !node.next_deadline_in) continue;
+                *next_deadline_in = std::min(
+                    next_deadline_in->value_or(Milliseconds::max()), *node.next_deadline_in);
+            }
+            return {};
+        }
+        const bool needs_second_round = busy.empty() && !idle;
+        idle = busy.empty() ? std::optional(std::move(nodes)) : std::nullopt;
+        if (round < quick_rounds || needs_second_round) continue;
+        if (kit.clock.now().monotonic >= deadline)
+            return not_settled(std::move(busy), options.timeout);
+        if (!idle) kit.nodes.pause(Milliseconds(std::min(round / quick_rounds, 5)));
+    }
+}
+
+Answer advance_clock(KitState& kit, Milliseconds duration, const SettleOptions& options) {
+    constexpr std::uint64_t steps_max = 100'000;
+    Milliseconds left = duration;
+    for (std::uint64_t steps = 0;; ++steps) {
+        std::optional<Milliseconds> next;
+        Answer answer = steps < steps_max
+                            ? wait_until_settled(kit, options, &next)
+                            : Answer::timeout(fmt::format(
+                                  "there were {} deadlines on the way, so messages probably expire "
+                                  "in a loop",
+                                  steps_max));
+        if (!answer.is_ok()) {
+            answer.body["reason"].get_string() += fmt::format(
+                " (the clock has advanced by {} of {} ms)",
+                (duration - left).count(),
+                duration.count());
+        }
+        answer.body["steps"] = steps;
+        if (!answer.is_ok() || left == Milliseconds(0)) return answer;
+        const Milliseconds step = std::clamp(next.value_or(left), Milliseconds(1), left);
+        kit.clock.advance(step);
+        left -= step;
+    }
+}
+
+}  // namespace lvt::testkit
