@@ -130,7 +130,8 @@ class NpmPackageTest(unittest.TestCase):
         versions = json.loads((ROOT / "tests/lint/package.json").read_text())["devDependencies"]
         tools = [f"{name}@{versions[name]}" for name in ("typescript", "@types/node")]
         try:
-            self.run_command("npm", "install", "--no-offline", "--fetch-retries=0", "amqplib", *tools)
+            self.run_command("npm", "install", "--no-offline", "--fetch-retries=0",
+                             "amqplib", *tools)
         except AssertionError as failure:
             self.skipTest(f"npm cannot install amqplib and TypeScript: {failure}")
         (self.directory / "kit.test.mts").write_text(*blocks("Node.js", "js", "testing.md"))
