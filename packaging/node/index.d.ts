@@ -121,6 +121,7 @@ export interface Event extends Readonly<EventFields> {
     readonly delayed?: boolean;
     readonly autoAck?: boolean;
     readonly user?: string;
+    readonly on?: string;
     readonly text?: string;
     readonly message?: Message;
 }
@@ -172,9 +173,10 @@ export interface Rule extends Scope {
     times?: number;
     /** Whether the queues get the message of a 'nack'. */
     store?: boolean;
-    /** The reply code and text of a 'close'. The code decides whether only the channel closes. */
+    /** The reply code, text and scope of a 'close'. By default the code decides the scope. */
     code?: number;
     text?: string;
+    scope?: 'channel' | 'connection';
 }
 
 export interface Fault {

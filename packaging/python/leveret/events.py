@@ -65,6 +65,7 @@ class Event:
     text: str = ""
     fault: int = 0
     action: str = ""
+    on: str = ""
     message: Message | None = None
 
     def __repr__(self) -> str:
