@@ -50,6 +50,8 @@ struct RabbitMqFeatures {
     std::set<DeprecatedFeature> denied;
     /// New queues are quorum queues unless the client or the virtual host names a type.
     bool quorum_by_default = false;
+    /// They are streams in the same case. At most one of the two is set.
+    bool stream_by_default = false;
     /// A client that declares an existing quorum queue as a classic one gets no error.
     bool relaxed_redeclaration = false;
     /// The virtual host that has amq.rabbitmq.event. If it is empty, no events are published.

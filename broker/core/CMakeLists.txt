@@ -25,6 +25,8 @@ leveret_library(leveret_core CORE_HEADERS
         queue/consumer_round.cc
         queue/priority_rings.cc
         queue/queue_order.cc
+        stream/stream_reader.cc
+        stream/streams.cc
         topology/route_cache.cc
     SOURCES
         commit/queue_log.cc
@@ -48,6 +50,7 @@ leveret_library(leveret_core CORE_HEADERS
         message/message_codec.cc
         message/message_copy.cc
         message/message_record.cc
+        message/stream_offset.cc
         methods/acks.cc
         methods/basic_methods.cc
         methods/session_methods.cc
@@ -64,6 +67,8 @@ leveret_library(leveret_core CORE_HEADERS
         queue/queue.cc
         queue/queue_record.cc
         queue/seq_set.cc
+        queue/stream_log.cc
+        queue/stream_record.cc
         queue/ttl_history.cc
         remote/consumer_failover.cc
         remote/forwarded_publishes.cc
@@ -78,6 +83,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/committed_entries.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
+        stream/retention.cc
         topology/configured_rules.cc
         topology/consistent_hash.cc
         topology/exchange.cc
@@ -93,6 +99,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/queue_reset.cc
         admin/stats_reading.cc
         admin/stats_sampler.cc
+        admin/stream_peek_job.cc
         api/message_stats.cc
         api/metadata_command.cc
         api/shard_place.cc
@@ -139,6 +146,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/shard_operations.cc
         replication/shard_placement.cc
         replication/shard_sharing.cc
+        stream/stream_arguments.cc
         topology/argument_check.cc
         topology/argument_rules.cc
         topology/argument_text.cc

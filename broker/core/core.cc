@@ -229,6 +229,7 @@ TurnOutput& CoreState::end_turn(Time now) {
             build_commit();
     } while (core_.waiters.run_due(core_.commits, *this) ||
              (!core_.to_run.empty() && dispatcher_.turn_has_room()));
+    streams_.close_overdue();
     if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
     dispatcher_.begin_turn();
     flow_control_.end_turn();

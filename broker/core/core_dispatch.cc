@@ -143,7 +143,7 @@ void CoreState::on_due(Waiter& waiter) {
         Queue* const queue = core_.topology.find_queue(opened->queue);
         if (!queue) return;
         core_.list_to_run(*queue);
-        if (!queue->entry.replicated || queue->record.delivering()) return;
+        if (!queue->entry.replicated || queue->record.delivering() || queue->stream) return;
         // The shard has committed the entry, but the queue's record does not have it yet.
         shards_.hurry_records(queue->entry.home);
         core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue->uid}});

@@ -39,6 +39,7 @@
 #include "broker/core/remote/remote_publishes.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/replication/late_acks.h"
+#include "broker/core/stream/streams.h"
 
 #include <algorithm>
 #include <limits>
@@ -200,6 +201,7 @@ private:
         tracer_.on_delivered(channel, queue, message, redelivered);
     }
     void on_empty(Queue& queue) override { definitions_.forget_ttls(queue); }
+    void on_stream_due(Queue& queue) override { streams_.run(queue); }
 
     // The components, lowest layer first. Constructors only store their references, so a component
     // may name a later one, as the implementation of a callback interface.
@@ -218,6 +220,9 @@ private:
     Dispatcher dispatcher_{core_, paging_, consumers_, dead_letters_, queue_limits_, *this};
     Settlement settlement_{core_, consumers_, dead_letters_, requeue_};
     DirectReplies replies_{core_, sessions_, peers_};
+
+    StreamReader stream_reader_{core_, paging_};
+    Streams streams_{core_, sessions_, consumers_, queue_limits_, stream_reader_, *this};
 
     Shards shards_{core_, recovery_.queue_log(), leaders_};
     ShardCatchUp catch_up_{core_, shards_, recovery_.queue_log()};
@@ -253,7 +258,7 @@ private:
     ClusterChanges changes_{core_, sessions_, peers_, proposals_, definitions_};
 
     Tracer tracer_{core_, peers_, flow_control_, enqueuer_, dead_letters_};
-    Acks acks_{core_, sessions_, settlement_, remote_};
+    Acks acks_{core_, sessions_, settlement_, streams_, remote_};
     TransactionBuffer transaction_buffer_{core_, sessions_};
     Publishing publishing_{
         core_,
@@ -286,7 +291,9 @@ private:
         changes_,
         tracer_,
         transactions_,
-        queue_methods_};
+        queue_methods_,
+        streams_,
+        forwarded_sessions_};
     MessagePicker picker_{core_, sessions_, paging_, dispatcher_};
     SessionMethods session_methods_{
         core_,
@@ -333,7 +340,15 @@ private:
 
     Administration administration_{core_, sessions_, dispatcher_, shards_, definitions_, changes_};
     QueueOperations operations_{
-        core_, paging_, dead_letters_, queue_limits_, dispatcher_, definitions_, administration_};
+        core_,
+        paging_,
+        dead_letters_,
+        queue_limits_,
+        dispatcher_,
+        definitions_,
+        administration_,
+        stream_reader_,
+        streams_};
     QueueReset reset_{core_, sessions_, paging_, dispatcher_, settlement_, administration_};
     EventExchange event_exchange_{core_, dead_letters_};
     StatsSampler sampler_;

@@ -17,8 +17,8 @@ from house_rules import files_below, without_comments_and_strings
 
 # The lowest layer comes first. "." stands for the files of the folder itself.
 LAYERS = {
-    "broker/core": "message api queue topology commit peer context delivery replication remote "
-                   "definitions methods failover admin .",
+    "broker/core": "message api queue topology commit peer context delivery stream replication "
+                   "remote definitions methods failover admin .",
     "broker/app": "node cluster http control . process",
     "broker/config": "host . syntax keys load",
     "broker/management": "json views api controllers",

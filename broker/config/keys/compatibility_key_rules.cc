@@ -30,12 +30,10 @@ Expected take_consumer_timeout(const std::string& value, Milliseconds& out) {
 
 Expected take_default_queue_type(const std::string& value, Config& config) {
     config.features.quorum_by_default = value == "quorum" || value == "rabbit_quorum_queue";
-    if (config.features.quorum_by_default || value == "classic" || value == "rabbit_classic_queue")
-        return {};
-    if (value != "stream" && value != "rabbit_stream_queue") return "classic or quorum";
-    config.warnings.emplace_back(
-        "default_queue_type: streams are not supported, so new queues are classic");
-    return {};
+    config.features.stream_by_default = value == "stream" || value == "rabbit_stream_queue";
+    if (config.features.quorum_by_default || config.features.stream_by_default) return {};
+    if (value == "classic" || value == "rabbit_classic_queue") return {};
+    return "classic, quorum or stream";
 }
 
 Expected take_permit(Draft& draft, const std::string& name, const std::string& value) {

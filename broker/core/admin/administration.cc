@@ -11,7 +11,9 @@
 #include "broker/core/replication/shards.h"
 #include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/replicate_parameter.h"
+#include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/vhost_parameter.h"
 
 namespace lvt::broker {
@@ -76,6 +78,8 @@ std::optional<AdminReply> refuse_proposal(
     if (Bytes missing = missing_support(topology, command); !missing.empty())
         return AdminReply{AdminOutcome::invalid, std::move(missing)};
     const auto* const policy = std::get_if<PutPolicy>(&command);
+    if (Bytes fault = policy ? fault_in_max_age(*policy) : ""; !fault.empty())
+        return AdminReply{AdminOutcome::invalid, std::move(fault)};
     if (policy && !topology.compatibility().accepts_mirroring_policies) {
         if (Bytes fault = fault_in_mirroring(*policy); !fault.empty())
             return AdminReply{AdminOutcome::invalid, std::move(fault)};
@@ -114,6 +118,7 @@ void Administration::place_queue(MetadataCommand& command) {
     put->uid = {};
     put->exclusive = false;
     if (put->wants_default_type) give_default_type(*put, core_.topology, core_.options.features);
+    put->is_stream = declared_type(put->arguments) == QueueType::stream;
     put->home = placement_for(core_, *put);
 }
 
@@ -206,6 +211,9 @@ Queue* Administration::queue_here(AdminId id, ByteView vhost, ByteView name) {
 void Administration::administer(AdminId id, PurgeQueue& request) {
     Queue* const queue = queue_here(id, request.vhost, request.queue);
     if (!queue) return;
+    if (queue->stream)
+        return answer(
+            id, {AdminOutcome::invalid, not_for_streams("queue.purge", queue->entry).text, 0});
     const bool persistent = queue->persistent;
     AdminReply reply{AdminOutcome::done, {}, dispatcher_.purge(*queue)};
     if (persistent) return answer_when_durable(id, std::move(reply));

@@ -17,22 +17,33 @@ bool holds(ByteView text, ByteView wanted) { return text.find(wanted) != ByteVie
 
 }  // namespace
 
-bool PeekJob::is_full() const {
-    return seen_.messages.size() >= request_.count || seen_.scanned >= kScannedMax ||
-           bytes_ >= kBytesMax || reads_ > kReadsMax;
+bool is_peek_full(const PeekMessages& request, const MessagePreviews& seen, std::uint64_t bytes) {
+    return seen.messages.size() >= request.count || seen.scanned >= kScannedMax ||
+           bytes >= kBytesMax;
 }
 
-bool PeekJob::is_wanted(const Message& message) const {
-    const ByteView wanted = request_.search;
+AdminReply peek_reply(MessagePreviews seen) {
+    AdminReply out;
+    out.count = seen.messages.size();
+    out.seen = std::make_shared<const MessagePreviews>(std::move(seen));
+    return out;
+}
+
+bool matches_search(const PeekMessages& request, const Message& message) {
+    const ByteView wanted = request.search;
     return wanted.empty() || holds(message.body(), wanted) ||
            holds(message.routing_key(), wanted) || holds(message.properties(), wanted);
+}
+
+bool PeekJob::is_full() const {
+    return is_peek_full(request_, seen_, bytes_) || reads_ > kReadsMax;
 }
 
 void PeekJob::examine(const QueuedMessage& entry) {
     at_ = entry.seq + 1;
     ++seen_.scanned;
     bytes_ += entry.message->charge();
-    if (!is_wanted(*entry.message)) return;
+    if (!matches_search(request_, *entry.message)) return;
     seen_.messages.push_back(
         {entry.seq,
          entry.message,
@@ -73,11 +84,6 @@ bool PeekJob::step(Queue& queue) {
     return true;
 }
 
-AdminReply PeekJob::reply() {
-    AdminReply out;
-    out.count = seen_.messages.size();
-    out.seen = std::make_shared<const MessagePreviews>(std::move(seen_));
-    return out;
-}
+AdminReply PeekJob::reply() { return peek_reply(std::move(seen_)); }
 
 }  // namespace lvt::broker

@@ -7,6 +7,11 @@
 
 namespace lvt::broker {
 
+/// Returns true if a request has found or examined enough. `bytes` is the size of what it examined.
+bool is_peek_full(const PeekMessages& request, const MessagePreviews& seen, std::uint64_t bytes);
+bool matches_search(const PeekMessages& request, const Message& message);
+AdminReply peek_reply(MessagePreviews seen);
+
 class PeekJob final : public QueueJob {
 public:
     PeekJob(AdminId id, storage::QueueUid queue, Paging& paging, PeekMessages request)
@@ -17,7 +22,6 @@ public:
 
 private:
     bool is_full() const;
-    bool is_wanted(const Message& message) const;
     void examine(const QueuedMessage& entry);
     void examine_read(const Queue& queue);
 

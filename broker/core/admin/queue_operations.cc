@@ -3,14 +3,19 @@
 #include "broker/core/admin/discard_job.h"
 #include "broker/core/admin/move_job.h"
 #include "broker/core/admin/peek_job.h"
+#include "broker/core/admin/stream_peek_job.h"
 #include "broker/core/commit/queue_log.h"
 #include "broker/core/context/permission_check.h"
+#include "broker/core/stream/streams.h"
 
 namespace lvt::broker {
 
 void QueueOperations::administer(AdminId id, PeekMessages& request) {
     const Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
     if (!queue) return;
+    if (queue->stream)
+        return jobs_.add(
+            std::make_unique<StreamPeekJob>(id, queue->uid, stream_reader_, std::move(request)));
     jobs_.add(std::make_unique<PeekJob>(id, queue->uid, paging_, std::move(request)));
 }
 
@@ -25,6 +30,8 @@ void QueueOperations::administer(AdminId id, MoveMessages& request) {
 
 std::optional<AdminReply> QueueOperations::refuse(
     const Queue& queue, const MoveMessages& request) const {
+    if (queue.stream)
+        return AdminReply{AdminOutcome::invalid, "messages cannot be removed from a stream", 0};
     if (request.to != MoveMessages::To::queue) return std::nullopt;
     const VirtualHost& vhost = *queue.entry.vhost;
     const QueueEntry* const target = vhost.find_queue(request.target);
@@ -76,6 +83,14 @@ void QueueOperations::administer(AdminId id, const RestoreMessages& request) {
         return administration_.answer(id, {AdminOutcome::invalid, changes.error().message, 0});
     core_.commits.add_agreed(request.payload, std::move(*changes));
     core_.commits.request();
+    administration_.answer_when_durable(id, {});
+}
+
+void QueueOperations::administer(AdminId id, const ForgetStreamOffset& request) {
+    Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    if (!queue) return;
+    if (!queue->stream || !streams_.forget_offset(*queue, request.name))
+        return administration_.answer(id, {AdminOutcome::not_found, request.name, 0});
     administration_.answer_when_durable(id, {});
 }
 

@@ -7,11 +7,15 @@
 
 namespace lvt::broker {
 
+class StreamReader;
+class Streams;
+
 class QueueOperations {
 public:
     QueueOperations(
         CoreContext& core, Paging& paging, DeadLetters& dead_letters, QueueLimits& queue_limits,
-        Dispatcher& dispatcher, Definitions& definitions, Administration& administration)
+        Dispatcher& dispatcher, Definitions& definitions, Administration& administration,
+        StreamReader& stream_reader, Streams& streams)
         : core_(core),
           paging_(paging),
           dead_letters_(dead_letters),
@@ -19,6 +23,8 @@ public:
           dispatcher_(dispatcher),
           definitions_(definitions),
           administration_(administration),
+          stream_reader_(stream_reader),
+          streams_(streams),
           jobs_(core.topology) {}
 
     void administer(AdminId id, PeekMessages& request);
@@ -27,6 +33,7 @@ public:
     void administer(AdminId id, const TailQueue& request);
     void administer(AdminId id, const DiscardDamaged& request);
     void administer(AdminId id, const RestoreMessages& request);
+    void administer(AdminId id, const ForgetStreamOffset& request);
 
     bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
     /// Advances the jobs. It is called once per turn.
@@ -46,6 +53,8 @@ private:
     Dispatcher& dispatcher_;
     Definitions& definitions_;
     Administration& administration_;
+    StreamReader& stream_reader_;
+    Streams& streams_;
     QueueJobs jobs_;
 };
 

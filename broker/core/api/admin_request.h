@@ -71,6 +71,9 @@ struct PeekMessages {
     storage::Seq from = 0;
     /// A part of their body, routing key or properties; empty: all match.
     Bytes search;
+    /// A stream skips what arrived before this time, in milliseconds since 1970. Its positions are
+    /// offsets.
+    std::uint64_t from_time_ms = 0;
 };
 
 /// Sends ready messages elsewhere: each is settled when it is on disk there. `count` went, `left` did not, for the reason in `text`.
@@ -100,6 +103,13 @@ struct TailQueue {
     Bytes vhost;
     Bytes queue;
     storage::Seq after = 0;
+};
+
+/// Makes a stream forget the offset that it remembers under a name. not_found.
+struct ForgetStreamOffset {
+    Bytes vhost;
+    Bytes queue;
+    Bytes name;
 };
 
 /// Another node is to serve the shard's queues. not_found: this one does not serve them, or the other one cannot.
@@ -133,7 +143,7 @@ struct EmptyQueues {};
 using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
     MoveMessages, PauseQueue, TailQueue, HandOverShard, DiscardDamaged, RestoreMessages,
-    ShortenShardLog, EmptyQueues>;
+    ShortenShardLog, ForgetStreamOffset, EmptyQueues>;
 
 struct MessagePreviews;
 

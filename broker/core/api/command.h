@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/api/message_stats.h"
+#include "broker/core/api/stream_place.h"
 #include "broker/core/message/deduplication_id.h"
 #include "broker/core/message/message.h"
 #include "broker/core/message/message_lease.h"
@@ -282,6 +283,8 @@ struct ClaimList {
     DeliveryIndex next = 0;
     /// Ascending.
     std::vector<ClaimedMessage> messages;
+    /// A stream's consumer continues here. Between nodes it is part of StreamAttach.
+    StreamPlace stream = {};
 };
 
 /// As Consume, of a client that has consumed at another node until this one came to serve the queue. There is no answer.

@@ -22,8 +22,9 @@ PublishStats& PublishStats::operator+=(const PublishStats& other) {
 }
 
 DeliveryStats VhostStats::all_deliveries() const {
-    DeliveryStats all = deliveries[0];
-    return all += deliveries[1];
+    DeliveryStats all;
+    for (const DeliveryStats& of_type : deliveries) all += of_type;
+    return all;
 }
 
 VhostStats& VhostStats::operator+=(const VhostStats& other) {

@@ -84,7 +84,7 @@ struct VhostStats {
     /// Queues that messages went to.
     std::uint64_t routed = 0;
     /// By QueueType.
-    std::array<DeliveryStats, 2> deliveries;
+    std::array<DeliveryStats, 3> deliveries;
     /// Of connections that are closed.
     std::uint64_t closed_recv_oct = 0;
     std::uint64_t closed_send_oct = 0;

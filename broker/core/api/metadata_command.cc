@@ -12,9 +12,10 @@ namespace lvt::broker {
 namespace {
 
 /// A command is written in the first version that knows all that it says.
-constexpr std::uint8_t kFormatVersionMax = 2;
+constexpr std::uint8_t kFormatVersionMax = 3;
 
 std::uint8_t version_of(const MetadataCommand& command) {
+    if (const auto* const put = std::get_if<PutQueue>(&command); put && put->is_stream) return 3;
     if (const auto* const put = std::get_if<PutQueue>(&command); put && put->home.value() != 0)
         return 2;
     if (const auto* const put = std::get_if<PutDelayQueue>(&command); put && put->home.value() != 0)
@@ -73,6 +74,7 @@ void fields(Command& c, Archive& archive) {
         archive(c.vhost), archive(c.name), archive(c.uid), archive(c.durable);
         archive(c.auto_delete), archive(c.exclusive), archive(c.arguments);
         if (archive.version >= 2) archive(c.home);
+        if (archive.version >= 3) archive(c.is_stream);
     } else if constexpr (std::is_same_v<T, DeleteQueue>) {
         archive(c.vhost), archive(c.name);
         if (archive.version >= 2) archive(c.uid);

@@ -69,6 +69,9 @@ struct PutQueue {
     cluster::NodeId home;
     /// An imported definition names no type, so the default applies. This flag is not encoded.
     bool wants_default_type = false;
+    /// Since version 3. Without it, x-queue-type "stream" names a classic queue that an earlier
+    /// version has made from a stream's definition.
+    bool is_stream = false;
 };
 struct DeleteQueue {
     Bytes vhost;

@@ -10,7 +10,12 @@
 
 namespace lvt::broker {
 
-enum class QueueType : std::uint8_t { classic, quorum };
+enum class QueueType : std::uint8_t { classic, quorum, stream };
+
+/// Returns the type as x-queue-type names it.
+constexpr const char* queue_type_name(QueueType type) {
+    return type == QueueType::classic ? "classic" : type == QueueType::quorum ? "quorum" : "stream";
+}
 
 /// What happens to a message that a full queue has no room for.
 enum class Overflow : std::uint8_t { drop_head, reject_publish, reject_publish_dlx };
@@ -24,8 +29,11 @@ struct QueueSettings {
     std::optional<std::uint64_t> expires_ms;
     /// Of ready messages.
     std::optional<std::uint64_t> max_length;
-    /// Of the bodies of ready messages.
+    /// A queue counts the bodies of ready messages. A stream also counts routes and properties.
     std::optional<std::uint64_t> max_length_bytes;
+    /// Only streams have these.
+    std::optional<std::uint64_t> max_age_ms;
+    std::optional<std::uint64_t> segment_bytes;
     Overflow overflow = Overflow::drop_head;
     std::optional<Bytes> dead_letter_exchange;
     std::optional<Bytes> dead_letter_routing_key;

@@ -380,7 +380,8 @@ void CommitBuilder::write_changes(
                  static_cast<std::uint32_t>(left >> 32),
                  static_cast<std::uint32_t>(left)});
     }
-    for (const QueueChanges::Counts& counts : queue.changes.take_counts()) {
+    const auto all = queue.stream ? queue.stream->take_changes() : queue.changes.take_counts();
+    for (const QueueChanges::Counts& counts : all) {
         if (!queue.is_settled(LeaseRecord::message_of(counts.seq)))
             count({queue.uid, counts.seq, counts.delivery_count, counts.return_count});
     }
@@ -486,8 +487,7 @@ void CommitBuilder::on_durable(Lsn lsn, const Topology& topology, std::vector<St
             else if (QueueRecord* const replica = topology.find_record(uid))
                 replica->apply(commit.last, entry);
             QueueEntry* const known = queue ? &queue->entry : topology.find_entry(uid);
-            if (!known || !known->unreclaimed) continue;
-            if (const auto floor = known->take_reclaimable())
+            if (const auto floor = known ? known->take_reclaimable() : std::nullopt)
                 out.emplace_back(ReclaimRequest{uid, *floor});
         }
         for (const NoteApplied& mark : commit.marks) recorded_[mark.origin] = mark.number;

@@ -62,7 +62,7 @@ public:
     void settle_page(Queue& queue, const QueuePage& page, Milliseconds deadline);
     /// All that is in the store only.
     void settle_cold(Queue& queue, Milliseconds deadline);
-    /// The store does not have these.
+    /// Settles messages without reading them, because they are lost or a stream has dropped them.
     void settle_lost(Queue& queue, storage::SeqRun run, Milliseconds deadline);
     /// How often it was handed out, and came back.
     void add_counts(Queue& queue, const QueuedMessage& entry, Milliseconds deadline);
@@ -72,6 +72,8 @@ public:
     void add_deduplication_id(Queue& queue, const DeduplicationId& id, Milliseconds deadline);
     /// Forgets the IDs up to this sequence number.
     void forget_deduplication_ids(Queue& queue, std::uint64_t through, Milliseconds deadline);
+    /// Has the next commit take the queue's changes.
+    void add_dirty(Queue& queue, Milliseconds deadline);
     /// It is about to be destroyed.
     void forget(const Queue& queue) { std::erase(dirty_.queues, &queue); }
 
@@ -163,7 +165,6 @@ private:
     bool find_live_targets(const Pending& pending, Queues& queues);
     /// Leaves those of pending_ and targets_ that the commit `lsn` is to have.
     void keep_live(Queues& queues, storage::Lsn lsn);
-    void add_dirty(Queue& queue, Milliseconds deadline);
     void say(Queue& queue, storage::Seq seq, const Message& message, storage::Lsn lsn);
     static void write_messages(
         storage::RecordWriter& record, const std::vector<Pending>& messages,

@@ -26,7 +26,7 @@ struct Waiter {
     };
     struct ChannelDone {};
     struct SessionDone {};
-    /// Messages of the queue may be handed out.
+    /// The queue may deliver, or a stream may deliver its new messages.
     struct QueueOpened {
         storage::QueueUid queue;
     };

@@ -10,6 +10,8 @@ constexpr Milliseconds kTimedMessageCheckInterval{1000};
 
 /// Replicas count too, because this node may become their leader.
 bool may_have_timed_messages(const QueueEntry& entry) {
+    if (entry.is_stream)
+        return entry.settings.max_age_ms && (!entry.here || entry.here->order.ready() > 0);
     if (!entry.here) {
         return entry.replica && entry.replica->count() > 0 &&
                (entry.delays_for != nullptr || entry.replica->expiring() ||

@@ -18,6 +18,8 @@ public:
     void add_message(std::size_t properties, std::size_t body, std::size_t queues) {
         done_ += kMessage + properties + body / kBodyBytesPerUnit + queues * kQueue;
     }
+    /// Counts a message that a stream's reader has examined, and of which it copied this many bytes.
+    void add_stream_message(std::size_t copied) { done_ += kDiscard + copied / kBodyBytesPerUnit; }
     /// Counts one delayed message that was sorted by its due time.
     void add_delayed() { done_ += kDiscard; }
 

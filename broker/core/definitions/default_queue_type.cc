@@ -8,11 +8,16 @@ namespace {
 
 constexpr ByteView kQueueTypeArgument = "x-queue-type";
 
+/// Returns the value of the key default_queue_type, or an empty string for classic queues.
+ByteView configured_queue_type(const RabbitMqFeatures& features) {
+    return features.quorum_by_default ? "quorum" : features.stream_by_default ? "stream" : "";
+}
+
 /// Returns an empty string if the declaration is to stay without the argument.
 ByteView default_type_of(
     const amqp::QueueDeclare& declare, ByteView vhost_default, const Topology& topology,
-    bool quorum_by_default) {
-    const ByteView type = vhost_default.empty() && quorum_by_default ? "quorum" : vhost_default;
+    ByteView configured) {
+    const ByteView type = vhost_default.empty() ? configured : vhost_default;
     const bool replicable = declare.durable && !declare.exclusive && !declare.auto_delete;
     if (type == "classic" || (replicable && !type.empty())) return type;
     return topology.compatibility().adds_queue_type ? "classic" : "";
@@ -34,12 +39,14 @@ void complete_queue_type(
         return;
     }
     if (named) return;
-    // A classic queue may be older than the key, and its clients must keep working.
+    // A queue may be older than the key, and its clients must keep working.
+    const ByteView configured = configured_queue_type(features);
+    const bool has_other_type = existing && configured != queue_type_name(existing->settings.type);
     const ByteView type = default_type_of(
         declare,
         topology.definitions(vhost.name()).default_queue_type,
         topology,
-        features.quorum_by_default && (!existing || is_quorum));
+        has_other_type ? "" : configured);
     if (!type.empty()) declare.arguments.add_string(kQueueTypeArgument, type);
 }
 
@@ -53,8 +60,8 @@ void give_default_type(
         declare,
         topology.definitions(queue.vhost).default_queue_type,
         topology,
-        features.quorum_by_default);
-    if (type.empty()) return;
+        configured_queue_type(features));
+    if (type.empty() || (type == "stream" && !topology.supports(FeatureLevel::v0_3))) return;
     declare.arguments.add_string(kQueueTypeArgument, type);
     if (check_queue_arguments(declare, queue.name, queue.vhost).has_value())
         queue.arguments = std::move(declare.arguments);

@@ -108,6 +108,7 @@ public:
 
 private:
     static ByteView type_name(QueueType type) {
+        if (type == QueueType::stream) return "rabbit_stream_queue";
         return type == QueueType::quorum ? "rabbit_quorum_queue" : "rabbit_classic_queue";
     }
     const Exchange* find_exchange(ByteView vhost, ByteView name) const {

@@ -4,6 +4,7 @@
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
 #include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/queue_arguments.h"
 
 #include <fmt/format.h>
 
@@ -33,7 +34,8 @@ Refusal refused_where(const amqp::AmqpResult<T>& result) {
 /// whatever their arguments are.
 bool has_known_type(const PutQueue& queue) {
     const auto type = queue.arguments.find("x-queue-type");
-    return !type || !type->string() || type->string() == "classic" || type->string() == "quorum";
+    return !type || !type->string() ||
+           type->string() == queue_type_name(declared_type(queue.arguments));
 }
 
 }  // namespace
@@ -76,6 +78,7 @@ public:
     }
     Refusal operator()(const PutPolicy& c) const {
         if (Refusal missing = vhost_missing(c.vhost)) return missing;
+        if (Refusal wrong = invalid_if(fault_in_max_age(c))) return wrong;
         return invalid_if(fault_in_policy(c));
     }
     Refusal operator()(const PutPermissions& c) const {
@@ -171,8 +174,17 @@ private:
         declare.auto_delete = c.auto_delete;
         declare.arguments = c.arguments;
         const QueueEntry& queue = *topology_.find_vhost(c.vhost)->find_queue(c.name);
-        if (const auto type = queue.arguments.find("x-queue-type"); type && c.wants_default_type)
-            declare.arguments.add_value("x-queue-type", *type);
+        if (c.wants_default_type)
+            declare.arguments.add_string("x-queue-type", queue_type_name(queue.settings.type));
+        if (declared_type(declare.arguments) == QueueType::stream &&
+            declared_type(queue.arguments) == QueueType::stream && !queue.is_stream) {
+            passed_over_.push_back(fmt::format(
+                "stream '{}' in vhost '{}': an earlier version made a classic queue of it, which "
+                "stays. Delete that queue and import again to get a stream",
+                c.name,
+                c.vhost));
+            return;
+        }
         const auto same = check_equivalent(queue, declare, c.vhost);
         if (same.has_error())
             passed_over_.push_back("a change to an existing queue: " + same.error().text);

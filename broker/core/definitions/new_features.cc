@@ -28,6 +28,9 @@ Bytes new_feature_of(const MetadataCommand& command) {
         if (type && *type > ExchangeType::random)
             return fmt::format(
                 "exchange '{}' of type {}", exchange->name, exchange_type_name(*type));
+    } else if (const auto* const queue = std::get_if<PutQueue>(&command)) {
+        if (declared_type(queue->arguments) == QueueType::stream)
+            return fmt::format("stream '{}' in vhost '{}'", queue->name, queue->vhost);
     } else if (const auto* const binding = std::get_if<PutBinding>(&command)) {
         if (binding->source == kEventExchange)
             return fmt::format("a binding to {}", kEventExchange);

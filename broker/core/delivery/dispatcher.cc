@@ -36,6 +36,7 @@ void Dispatcher::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
         queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
     if (!queue.needs_limit_checks) return deliver(queue);
+    if (queue.stream) return listener_.on_stream_due(queue);
     if (core_.clock.is_held()) return;
     ++runs_;
     if (queue.delayed) {

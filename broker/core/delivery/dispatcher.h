@@ -16,6 +16,8 @@ public:
         ChannelState& channel, const Queue& queue, const Message& message, bool redelivered) = 0;
     /// The queue has neither ready nor unacknowledged messages.
     virtual void on_empty(Queue& queue) = 0;
+    /// The queue has work and is a stream, which the dispatcher does not run itself.
+    virtual void on_stream_due(Queue& queue) = 0;
 
 protected:
     ~QueueListener() = default;

@@ -4,7 +4,8 @@ namespace lvt::broker {
 
 Enqueued Enqueuer::enqueue(
     std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
-    if (queues.size() != 1 || queues.front()->refuses_when_full) [[unlikely]]
+    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stream)
+        [[unlikely]]
         return enqueue_in_all(queues, std::move(message), origin, exempt);
     // Most messages go to one queue without a limit, which takes over the caller's reference.
     Queue& queue = *queues.front();
@@ -38,9 +39,10 @@ Enqueued Enqueuer::enqueue(
 }
 
 void Enqueuer::append(Queue& queue, MessagePtr&& message, Origin origin, Placement& placement) {
+    if (origin == Origin::publisher) ++queue.stats.publish;
+    if (queue.stream) return append_to_stream(queue, std::move(message), placement);
     const bool persistent = message->persistent();
     const bool on_disk = core_.commits.keeps(queue);
-    if (origin == Origin::publisher) ++queue.stats.publish;
     if (message->expires()) queue.needs_limit_checks = true;
     if (persistent && on_disk) queue.persistents.add(*message);
     if (queue.tail) [[unlikely]]
@@ -52,6 +54,22 @@ void Enqueuer::append(Queue& queue, MessagePtr&& message, Origin origin, Placeme
         placement.add({queue.uid, seq});
     else
         queue.changes.pass_over(seq);
+}
+
+/// A stream stores every message, whatever its delivery mode, so its offsets have no gaps.
+[[gnu::noinline]] void Enqueuer::append_to_stream(
+    Queue& queue, MessagePtr&& message, Placement& placement) {
+    StreamLog& log = *queue.stream;
+    if (queue.tail) queue.tail->add(log.end(), message);
+    const storage::Seq seq = log.append(std::move(message), queue.entry.settings);
+    queue.count_stream();
+    CommitBuilder& commits = core_.commits;
+    if (!commits.enabled()) return core_.list_to_run(queue);
+    placement.add({queue.uid, seq});
+    commits.add_dirty(queue, core_.now.monotonic + core_.options.publish_interval);
+    if (!queue.consumers.empty()) commits.request();
+    if (std::exchange(log.last_ticket, commits.ticket().value()) != commits.ticket().value())
+        core_.wait({commits.ticket(), {}, Waiter::QueueOpened{queue.uid}});
 }
 
 void Enqueuer::store(const MessagePtr& message, Origin origin, const Placement& placement) {

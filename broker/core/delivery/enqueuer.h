@@ -41,6 +41,7 @@ private:
     Enqueued enqueue_in_all(
         std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt);
     void append(Queue& queue, MessagePtr&& message, Origin origin, Placement& placement);
+    void append_to_stream(Queue& queue, MessagePtr&& message, Placement& placement);
     void store(const MessagePtr& message, Origin origin, const Placement& placement);
 
     CoreContext& core_;

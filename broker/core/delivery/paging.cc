@@ -59,6 +59,7 @@ void restore_counts(
 }  // namespace
 
 void Paging::request_page_in(Queue& queue, bool much) {
+    if (queue.stream) return core_.list_to_run(queue);
     if (queue.reading || queue.is_stopped()) return;
     queue.reading = true;
     const ColdRange& cold = queue.order.cold();
@@ -76,12 +77,15 @@ std::shared_ptr<const PagedPeek> Paging::look(Queue& queue, const QueuePage& pag
     return look;
 }
 
-std::shared_ptr<const PagedPeek> Paging::look(
-    Queue& queue, storage::Seq from, std::size_t bytes_max) {
+std::shared_ptr<PagedPeek> Paging::look(Queue& queue, storage::Seq from, std::size_t bytes_max) {
     queue.reading = true;
     auto look = std::make_shared<PagedPeek>();
     peeks_[queue.uid] = look;
-    core_.output.store.push_back(ReadRequest{queue.uid, from, queue.order.cold().to, bytes_max});
+    look->from = from;
+    // A stream leaves its messages to the journal as soon as they are durable.
+    if (queue.stream) core_.output.store.emplace_back(FollowJournalRequest{});
+    const storage::Seq to = queue.stream ? queue.record.next_seq() : queue.order.cold().to;
+    core_.output.store.push_back(ReadRequest{queue.uid, from, std::max(from, to), bytes_max});
     return look;
 }
 
@@ -96,6 +100,8 @@ Queue* Paging::on_read(LoadedBatch batch) {
     if (!queue) return nullptr;
     queue->reading = false;
     core_.stats.disk_reads += batch.messages.size();
+    // This batch was requested before the node lost the stream and became its leader again.
+    if (queue->stream && (!look || look.mapped()->from != batch.from)) return queue;
     std::vector<storage::Seq> unreadable = check_batch(*queue, batch);
     if (look) {
         PagedPeek& seen = *look.mapped();
@@ -103,6 +109,7 @@ Queue* Paging::on_read(LoadedBatch batch) {
         seen.damage = batch.damage;
         seen.entries = entries_of(*queue, batch);
         seen.covered = batch.covered;
+        seen.is_done = true;
         return queue;
     }
     if (!unreadable.empty()) {

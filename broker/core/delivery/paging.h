@@ -11,18 +11,6 @@
 
 namespace lvt::broker {
 
-/// Holds paged-out messages that were read only for inspection. They stay paged out in their queue.
-struct PagedPeek {
-    /// The entries ascend by seq, and none is settled.
-    std::vector<QueuedMessage> entries;
-    /// Everything below this seq has been read.
-    storage::Seq covered = 0;
-    /// These messages below `covered` exist and cannot be read.
-    std::vector<storage::Seq> unreadable;
-    /// If this is not empty, the read has met a damaged table and has covered nothing.
-    std::string damage;
-};
-
 class Paging {
 public:
     explicit Paging(CoreContext& core) : core_(core) {}
@@ -51,7 +39,7 @@ public:
     // complete when that is true again.
 
     /// Reads cold messages from `from` on, without paging them in.
-    std::shared_ptr<const PagedPeek> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
+    std::shared_ptr<PagedPeek> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
     std::shared_ptr<const PagedPeek> look(Queue& queue, const QueuePage& page);
     void load_page(Queue& queue, std::optional<storage::PageId> page);
     /// Pages in only these messages of a page. `positions` must ascend.

@@ -56,8 +56,10 @@ bool keeps_too_many(const Queue& queue) {
 }  // namespace
 
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
-    const bool is_like = like && like->arguments == entry.arguments && like->policy == entry.policy;
-    entry.settings = is_like ? like->settings : make_queue_settings(entry.arguments, entry.policy);
+    const bool is_like = like && like->arguments == entry.arguments &&
+                         like->policy == entry.policy && like->is_stream == entry.is_stream;
+    entry.settings = is_like ? like->settings
+                             : make_queue_settings(entry.arguments, entry.policy, entry.is_stream);
     QueueSettings& settings = entry.settings;
     const Compatibility& compatibility = core_.options.compatibility;
     const bool is_quorum = settings.type == QueueType::quorum;
@@ -68,6 +70,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
     if (!entry.here) return;
     Queue& queue = *entry.here;
+    if (queue.stream) queue.stream->is_in_memory = !core_.commits.enabled();
     if (is_quorum && compatibility.quorum_queues_have_priorities)
         queue.order.use_quorum_priorities();
     queue.consumers.set_active_by_priority(
@@ -81,7 +84,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
 }
 
 void QueueLimits::restore(Queue& queue) {
-    queue.restore();
+    queue.restore(core_.wall_ms());
     if (!queue.record.deduplication().ids().empty()) arm_deduplication(queue);
     queue.held = ReservedMessages::find(
         queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
@@ -228,7 +231,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             const auto next = *held ? release_held(*queue, *held) : std::nullopt;
             if (next) arm(*queue, *next);
         }
-        if (const auto timeout = ack_timeout(*queue)) {
+        if (const auto timeout = queue->stream ? std::nullopt : ack_timeout(*queue)) {
             if (const auto next = requeue_.requeue_overdue(*queue, *timeout)) arm(*queue, *next);
         }
         core_.list_to_run(*queue);
@@ -237,7 +240,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
 }
 
 bool QueueLimits::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
-    if (messages.empty()) return true;
+    if (messages.empty() || queue.stream) return true;
     if (!queue.claimed) {
         queue.claimed = std::make_unique<ReservedMessages>();
         queue.claims_until = core_.now.monotonic + kClaimReadTime;

@@ -50,6 +50,7 @@ public:
     // Makes the queue's timer fire no later than the monotonic time `when`.
 
     void arm(Queue& queue, Milliseconds when);
+    std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
     /// Starts the ack timeout of a queue that has unacknowledged messages.
     void arm_ack_timeout(Queue& queue);
     /// Starts the timer that frees the queue's deduplication IDs after its last send.
@@ -63,7 +64,6 @@ public:
 
 private:
     void expire_deduplication(Queue& queue);
-    std::optional<Milliseconds> ack_timeout(const Queue& queue) const;
     /// Requeues the reserved messages whose time is up. Returns when the next ones are due.
     std::optional<Milliseconds> release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held);
 

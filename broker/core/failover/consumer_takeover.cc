@@ -4,6 +4,7 @@
 #include "broker/core/methods/acks.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/remote/consumer_failover.h"
+#include "broker/core/stream/streams.h"
 #include "broker/core/topology/topology_errors.h"
 
 #include <algorithm>
@@ -15,6 +16,8 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     Consumer* const consumer = channel.consumer(command.slot);
     Queue* const queue = consumer ? consumer->queue : nullptr;
     if (!queue) return;
+    if (queue->stream)
+        return Streams::restore_unacked(*consumer, *command.claims, core_.now.monotonic);
     const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
     const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
     if (!all_read && waits) {
@@ -45,7 +48,7 @@ bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
         command.channel,
         command.slot,
         std::make_unique<amqp::BasicConsume>(std::move(*method))};
-    const Done done = basic_.consume(channel, consume);
+    const Done done = basic_.consume(channel, consume, &command.claims->stream);
     if (done.has_error()) {
         sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
         return false;

@@ -3,6 +3,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/settlement.h"
 #include "broker/core/remote/remote_queues.h"
+#include "broker/core/stream/streams.h"
 
 namespace lvt::broker {
 
@@ -34,7 +35,10 @@ void Acks::perform(ChannelState& channel, Settle& command) {
 }
 
 void Acks::settle(ChannelState& channel, const Settle& command) {
-    if (!channel.remote || !remote_.settle(channel, command)) settlement_.settle(channel, command);
+    if (channel.remote && remote_.settle(channel, command)) return;
+    Consumer* const consumer = channel.consumer(command.slot);
+    if (consumer && consumer->cursor) return streams_.settle(*consumer, command);
+    settlement_.settle(channel, command);
 }
 
 }  // namespace lvt::broker

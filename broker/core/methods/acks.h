@@ -11,11 +11,18 @@ namespace lvt::broker {
 class RemoteQueues;
 class Sessions;
 class Settlement;
+class Streams;
 
 class Acks {
 public:
-    Acks(CoreContext& core, Sessions& sessions, Settlement& settlement, RemoteQueues& remote)
-        : core_(core), sessions_(sessions), settlement_(settlement), remote_(remote) {}
+    Acks(
+        CoreContext& core, Sessions& sessions, Settlement& settlement, Streams& streams,
+        RemoteQueues& remote)
+        : core_(core),
+          sessions_(sessions),
+          settlement_(settlement),
+          streams_(streams),
+          remote_(remote) {}
 
     /// Buffers the command in a transaction, and spreads one for many messages over several turns.
     void perform(ChannelState& channel, Settle& command);
@@ -26,6 +33,7 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     Settlement& settlement_;
+    Streams& streams_;
     RemoteQueues& remote_;
 };
 

@@ -16,8 +16,11 @@
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/tracer.h"
 #include "broker/core/methods/transactions.h"
+#include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/remote_queues.h"
+#include "broker/core/stream/streams.h"
 #include "broker/core/topology/argument_rules.h"
+#include "broker/core/topology/topology_errors.h"
 
 namespace lvt::broker {
 
@@ -110,7 +113,7 @@ void BasicMethods::perform(ChannelState& channel, Consume& command) {
     if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
 }
 
-Done BasicMethods::consume(ChannelState& channel, Consume& command) {
+Done BasicMethods::consume(ChannelState& channel, Consume& command, const StreamPlace* resumed) {
     const amqp::BasicConsume& method = *command.method;
     if (channel.remote) RemoteQueues::consumes_here(channel, command.slot);
     if (method.queue == kReplyTo) return replies_.consume(channel, command);
@@ -129,6 +132,7 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command) {
     Done valid = check_consume_arguments(
         method.arguments, queue.entry, channel.session->vhost->name(), core_.options.compatibility);
     if (valid.has_error()) return valid;
+    if (queue.stream) return consume_stream(channel, queue, command, resumed);
     const bool shared = queue.entry.settings.single_active_consumer || !queue.consumers.empty();
     if (queue.has_exclusive_consumer || (method.exclusive && shared)) {
         return AmqpError{
@@ -138,6 +142,29 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command) {
                 queue.entry.name,
                 queue.entry.vhost->name())};
     }
+    add_consumer(channel, queue, command);
+    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
+    dispatcher_.open(queue);
+    core_.list_to_run(queue);
+    return {};
+}
+
+Done BasicMethods::consume_stream(
+    ChannelState& channel, Queue& queue, const Consume& command, const StreamPlace* resumed) {
+    const amqp::BasicConsume& method = *command.method;
+    auto cursor = streams_.open(channel, queue, method, resumed);
+    if (cursor.has_error()) return std::move(cursor).error();
+    Consumer& consumer = add_consumer(channel, queue, command);
+    consumer.cursor = std::move(*cursor);
+    consumer.slow_start = {};
+    if (!resumed && sessions_.is_guest(*channel.session)) forwarded_.send_stream_start(consumer);
+    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
+    core_.list_to_run(queue);
+    return {};
+}
+
+Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const Consume& command) {
+    const amqp::BasicConsume& method = *command.method;
     auto consumer = std::make_unique<Consumer>(core_.all_unacked);
     consumer->channel = &channel;
     consumer->queue = &queue;
@@ -161,10 +188,7 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command) {
     queue.had_consumer = true;
     queue.has_exclusive_consumer = method.exclusive;
     consumers_.add(added);
-    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
-    dispatcher_.open(queue);
-    core_.list_to_run(queue);
-    return {};
+    return added;
 }
 
 void BasicMethods::perform(ChannelState& channel, Cancel& command) {
@@ -204,6 +228,7 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
         unacked.entry.delivered = unacked.was_delivered;
         --unacked.entry.delivery_count;
         ++count;
+        if (consumer.cursor) return consumer.cursor->place.hold(unacked.entry.seq);
         if (!queue) return;
         queue->uncount_unacked(*unacked.entry.message);
         count_taken_back(*queue, channel, unacked.was_delivered);
@@ -249,6 +274,8 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
     };
     for (auto& consumer : channel.consumers) {
         if (!consumer) continue;
+        const Unacked* const oldest = consumer->unacked.oldest();
+        if (consumer->cursor && oldest) consumer->cursor->place.hold(oldest->entry.seq);
         const std::uint64_t count =
             return_up_to(consumer->slot, consumer->unacked, encoded(consumer->slot));
         consumers_.release(consumer->prefetch, count);
@@ -277,6 +304,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
+    if ((*found)->is_stream) return not_for_streams("basic.get", **found);
     if (!(*found)->here) return remote_.get(channel, **found, method);
     Queue& queue = *(*found)->here;
     if (queue.entry.settings.type == QueueType::quorum &&

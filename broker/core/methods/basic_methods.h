@@ -20,13 +20,16 @@ class Sessions;
 class Tracer;
 class Transactions;
 
+class ForwardedSessions;
+class Streams;
+
 class BasicMethods {
 public:
     BasicMethods(
         CoreContext& core, Sessions& sessions, Paging& paging, Consumers& consumers,
         Requeue& requeue, QueueLimits& queue_limits, Dispatcher& dispatcher, DirectReplies& replies,
         RemoteQueues& remote, ClusterChanges& changes, Tracer& tracer, Transactions& transactions,
-        QueueMethods& queue_methods)
+        QueueMethods& queue_methods, Streams& streams, ForwardedSessions& forwarded)
         : core_(core),
           sessions_(sessions),
           paging_(paging),
@@ -39,7 +42,9 @@ public:
           changes_(changes),
           tracer_(tracer),
           transactions_(transactions),
-          queue_methods_(queue_methods) {}
+          queue_methods_(queue_methods),
+          streams_(streams),
+          forwarded_(forwarded) {}
 
     // These functions require that the channel is not paused.
     void perform(ChannelState& channel, Consume& command);
@@ -56,7 +61,8 @@ public:
     Done run(ChannelState& channel, const amqp::TxRollback&);
     Done run(ChannelState& channel, const amqp::BasicQos& method);
     Done run(ChannelState& channel, const amqp::BasicGet& method);
-    Done consume(ChannelState& channel, Consume& command);
+    /// `resumed` is null unless the consumer comes from the previous leader.
+    Done consume(ChannelState& channel, Consume& command, const StreamPlace* resumed = nullptr);
 
     /// Deletes an auto-delete queue that has lost its last consumer.
     void queue_lost_consumer(Queue& queue);
@@ -64,6 +70,9 @@ public:
     void resume_gets(Queue& queue);
 
 private:
+    Done consume_stream(
+        ChannelState& channel, Queue& queue, const Consume& command, const StreamPlace* resumed);
+    Consumer& add_consumer(ChannelState& channel, Queue& queue, const Consume& command);
     Queue* cancel(ChannelState& channel, Consumer& consumer, const Cancel& command);
     /// Returns true if the queue is auto-delete and has lost its last consumer.
     static bool is_done_with(const Queue& queue);
@@ -82,6 +91,8 @@ private:
     Tracer& tracer_;
     Transactions& transactions_;
     QueueMethods& queue_methods_;
+    Streams& streams_;
+    ForwardedSessions& forwarded_;
 };
 
 }  // namespace lvt::broker

@@ -34,7 +34,7 @@ Seq add_resident(const QueueOrder& order, Seq from, Seq end, std::vector<QueuedM
 void MessagePicker::perform(ChannelState& channel, Pick& command) {
     MessageSearch& search = *command.search;
     Queue* const queue = core_.topology.find_queue(search.queue);
-    const bool delivers = queue && !queue->paused && !queue->is_damaged() &&
+    const bool delivers = queue && !queue->stream && !queue->paused && !queue->is_damaged() &&
                           dispatcher_.may_hand_out(*queue) && !dispatcher_.is_held_back(*queue);
     if (!delivers) {
         reads_.erase(search.queue);

@@ -264,7 +264,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
                 amqp::BasicPublish::kMethodId});
     }
     const QueueSettings& settings = queue->entry.settings;
-    const bool limited = settings.max_length || settings.max_length_bytes;
+    const bool limited = !queue->stream && (settings.max_length || settings.max_length_bytes);
     if (!channel.refuses_moves && limited)
         channel.refuses_moves = dispatcher_.refuses(*queue, *command.message);
     if (channel.refuses_moves) return nack_publish(core_, channel, command.publish_seqno);

@@ -4,6 +4,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/new_features.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/message/reply_to.h"
@@ -127,10 +128,12 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     complete_queue_type(declare, vhost, core_.topology, core_.options.features);
     if (declare.queue.empty()) {
-        if (declared_type(declare.arguments) == QueueType::quorum)
+        if (const QueueType type = declared_type(declare.arguments); type != QueueType::classic)
             return AmqpError{
                 ReplyCode::precondition_failed,
-                "Cannot declare a server-named queue for type rabbit_quorum_queue"};
+                fmt::format(
+                    "Cannot declare a server-named queue for type rabbit_{}_queue",
+                    queue_type_name(type))};
         declare.queue = "amq.gen-" + core_.random.name();
     }
     Done permission =
@@ -180,6 +183,9 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
         method.exclusive,
         method.arguments,
         {}};
+    put.is_stream = declared_type(put.arguments) == QueueType::stream;
+    if (Bytes missing = put.is_stream ? missing_support(core_.topology, put) : ""; !missing.empty())
+        return AmqpError{ReplyCode::precondition_failed, std::move(missing)};
     put.home = placement_for(core_, put);
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
@@ -214,6 +220,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
 Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     const auto found = find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
+    if ((*found)->is_stream) return not_for_streams("queue.purge", **found);
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     if (wait_for_consumers(sessions_, channel, **found, method, core_.now.monotonic)) return {};
     Queue& queue = *(*found)->here;
@@ -259,8 +266,10 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
             ReplyCode::precondition_failed,
             fmt::format("queue '{}' in vhost '{}' {}", entry->name, session.vhost->name(), why)};
     };
-    if (method.if_unused && !queue.consumers.empty()) return refuse("in use");
-    if (method.if_empty && queue.order.ready() > 0) return refuse("not empty");
+    // As in RabbitMQ, a stream ignores both conditions and reports no messages.
+    const std::uint64_t ready = queue.stream ? 0 : queue.order.ready();
+    if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
+    if (method.if_empty && ready > 0) return refuse("not empty");
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue.
     if (!core_.clustered() && !sessions_.is_draining() &&
@@ -270,7 +279,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
         return {};
     }
     // The reply must reach the channel before the cancels of its own consumers.
-    const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(queue.order.ready())};
+    const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(ready)};
     if (core_.clustered()) {
         Proposal::Client client;
         if (!method.no_wait && consumes_from(session, queue))

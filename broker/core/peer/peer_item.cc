@@ -39,6 +39,9 @@ public:
     void operator()(const storage::TargetRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
     }
+    void operator()(const StreamPlace& value) {
+        (*this)(value.next), (*this)(value.from_ms), (*this)(value.held);
+    }
     void operator()(const ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
     void operator()(const amqp::AmqpError& value) {
         (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
@@ -83,6 +86,9 @@ public:
     void operator()(storage::TargetRun& value) {
         (*this)(value.queue), (*this)(value.run.first), (*this)(value.run.count);
         require(value.run.end() > value.run.first);
+    }
+    void operator()(StreamPlace& value) {
+        (*this)(value.next), (*this)(value.from_ms), (*this)(value.held);
     }
     void operator()(ClaimList& value) { (*this)(value.next), (*this)(value.messages); }
     void operator()(amqp::AmqpError& value) {
@@ -151,7 +157,12 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.shard, item.action, item.messages);
     else if constexpr (std::is_same_v<T, PeerRelay>)
         all(item.bytes);
-    else if constexpr (std::is_same_v<T, ShardGot>) {
+    else if constexpr (std::is_same_v<T, StreamStart>)
+        all(item.session, item.channel, item.slot, item.place);
+    else if constexpr (std::is_same_v<T, StreamAttach>) {
+        item_fields(item.attach, archive);
+        all(item.attach.claims->stream);
+    } else if constexpr (std::is_same_v<T, ShardGot>) {
         all(item.seq);
         item_fields(item.got, archive);
     } else {
@@ -329,5 +340,7 @@ template void append_peer_item(Bytes&, const LentDeliver&);
 template void append_peer_item(Bytes&, const PeerTransaction&);
 template void append_peer_item(Bytes&, const PeerDetached&);
 template void append_peer_item(Bytes&, const PeerRelay&);
+template void append_peer_item(Bytes&, const StreamStart&);
+template void append_peer_item(Bytes&, const StreamAttach&);
 
 }  // namespace lvt::broker

@@ -195,6 +195,19 @@ struct PeerRelay {
     Bytes bytes;
 };
 
+/// Precedes the consume-ok of a stream's consumer, and says where that starts.
+struct StreamStart {
+    SessionId session;
+    ChannelId channel;
+    ConsumerSlot slot = 0;
+    StreamPlace place;
+};
+
+/// Is the Attach of a stream's consumer, and also encodes ClaimList::stream.
+struct StreamAttach {
+    Attach attach;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -210,7 +223,7 @@ using PeerItem = std::variant<
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
     PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached,
-    PeerRelay>;
+    PeerRelay, StreamStart, StreamAttach>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

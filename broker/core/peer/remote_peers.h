@@ -248,6 +248,8 @@ struct RemoteConsumer {
     DeliveryIndex first = 0;
     /// Null: nothing is known of it.
     std::unique_ptr<RemoteUnacked> hand;
+    /// It is empty unless the queue is a stream.
+    std::optional<StreamPlace> stream;
     /// Its lane may have given the slot to another consumer, and must not hear of this one again.
     bool cancelled = false;
     /// The cancel takes back the deliveries that are on their way, so the client never sees them.

@@ -8,12 +8,14 @@
 #include "storage/types.h"
 
 #include <limits>
+#include <memory>
 
 namespace lvt::broker {
 
 struct ChannelState;
 struct Queue;
 class QueueMachine;
+struct StreamCursor;
 
 /// A message in a queue, ready or in hand.
 struct QueuedMessage {
@@ -208,6 +210,8 @@ struct Consumer {
     /// Octets that all clients have in hand. Where they are too many, who has kUnackedFree messages or more gets nothing.
     Credit* all_unacked;
     UnackedList unacked;
+    /// It is null unless the queue is a stream, whose entries in `unacked` have only a seq.
+    std::shared_ptr<StreamCursor> cursor;
     ConsumerState state = ConsumerState::cancelled;
     /// It goes together with others: see QueueMachine::remove_leaving().
     bool leaving = false;

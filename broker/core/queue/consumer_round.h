@@ -41,6 +41,19 @@ public:
 
     /// Returns the consumer for a message that is ready, or null if none may have one.
     Consumer* next();
+    /// Calls visit(Consumer&) for each consumer that is not parked, until that returns false. The
+    /// next call continues after the last one. Streams use this in place of next().
+    template <class Visit>
+    void visit_active(Visit&& visit) {
+        for (std::size_t left = round_.size(); left > 0; --left) {
+            Consumer* const consumer = round_.pop_front();
+            const bool continues = visit(*consumer);
+            if (consumer->state == ConsumerState::active) round_.push_back(consumer);
+            if (!continues) return;
+        }
+    }
+    /// Returns false, and parks the visited consumer, if it may not have another message.
+    bool has_credit(Consumer& consumer) { return eligible(consumer); }
     /// Takes the credit for one delivery to the consumer.
     static void charge(Consumer& consumer, const Message& message) {
         if (!consumer.no_ack) {

@@ -8,12 +8,28 @@
 #include "broker/core/queue/consumer.h"
 #include "storage/durable_store.h"
 
+#include <string>
 #include <vector>
 
 namespace lvt::broker {
 
 /// Where they are large, it holds the messages until it is written.
 storage::Draft page_of(std::vector<QueuedMessage> entries);
+
+/// Holds paged-out messages that were read only for inspection. They stay paged out in their queue.
+struct PagedPeek {
+    /// The entries ascend by seq, and none is settled.
+    std::vector<QueuedMessage> entries;
+    /// A read from the store began at this seq, and has ended if `is_done`.
+    storage::Seq from = 0;
+    bool is_done = false;
+    /// Everything below this seq has been read.
+    storage::Seq covered = 0;
+    /// These messages below `covered` exist and cannot be read.
+    std::vector<storage::Seq> unreadable;
+    /// If this is not empty, the read has met a damaged table and has covered nothing.
+    std::string damage;
+};
 
 struct LoadedPage {
     storage::PageId id;

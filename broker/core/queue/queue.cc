@@ -8,6 +8,7 @@ using storage::Seq;
 namespace {
 
 constexpr std::size_t kCommitsMax = 64;
+constexpr std::uint64_t kReclaimedShare = 8;
 
 }  // namespace
 
@@ -20,8 +21,17 @@ const QueueRecord* QueueEntry::record() const {
 }
 
 std::optional<Seq> QueueEntry::take_reclaimable() {
-    const QueueRecord* const kept = unreclaimed ? record() : nullptr;
-    if (!kept || kept->count() > 0) return std::nullopt;
+    const QueueRecord* const kept = unreclaimed || is_stream ? record() : nullptr;
+    if (!kept) return std::nullopt;
+    if (const StreamRecord* const log = kept->stream(); log && kept->settled().floor() > 1) {
+        // A reclaim rewrites the tables at the floor, so it waits for a share of the stream.
+        const std::uint64_t dropped = log->dropped_bytes() - reclaimed_bytes.value_or(0);
+        if (!reclaimed_bytes || dropped > log->bytes() / kReclaimedShare) {
+            reclaimed_bytes = log->dropped_bytes();
+            return kept->settled().floor();
+        }
+    }
+    if (!unreclaimed || kept->count() > 0) return std::nullopt;
     unreclaimed = false;
     return kept->settled().floor();
 }
@@ -52,6 +62,9 @@ Queue::Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals)
       order(gauge, totals.messages_ready, of.settings.max_priority),
       unacked(totals.messages_unacknowledged) {
     consumers.set_single_active(of.settings.single_active_consumer);
+    if (!of.is_stream) return;
+    stream = std::make_unique<StreamLog>(gauge);
+    needs_limit_checks = true;
 }
 
 void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
@@ -88,6 +101,7 @@ SeqSet Queue::returned() const {
 }
 
 std::vector<storage::SeqRun> Queue::handed_out() const {
+    if (stream) return {};
     SeqSet others = record.settled();
     order.for_each_resident([&](const QueuedMessage& entry) {
         if (!entry.delivered) others.insert(entry.seq);
@@ -103,7 +117,7 @@ std::vector<storage::SeqRun> Queue::handed_out() const {
     return others.missing({1, order.next_seq() - 1});
 }
 
-void Queue::restore() {
+void Queue::restore(std::uint64_t now_ms) {
     const Seq next = record.next_seq();
     if (record.delivering() || !record.delivered().empty()) {
         auto before = std::make_unique<DeliveredBefore>();
@@ -113,6 +127,10 @@ void Queue::restore() {
     }
     changes.on_committed({}, record.settled().floor());
     stored.end = raft_committed_end = next;
+    if (stream) {
+        stream->restore(record.stream(), record.settled().floor(), next, now_ms);
+        return count_stream();
+    }
     persistents = {record.count(), record.bytes(), record.body_bytes()};
     order.restore(
         next,

@@ -18,6 +18,7 @@
 #include "broker/core/queue/queue_order.h"
 #include "broker/core/queue/queue_record.h"
 #include "broker/core/queue/reserved_messages.h"
+#include "broker/core/queue/stream_log.h"
 #include "broker/core/queue/ttl_history.h"
 
 #include <algorithm>
@@ -86,7 +87,20 @@ struct Queue {
     /// Its commit is durable.
     void apply(storage::Lsn lsn, const QueueLogEntry& committed);
     /// Makes the order anew of what the record says: all that lives is in the store.
-    void restore();
+    /// `now_ms` is the message clock, which only a stream needs.
+    void restore(std::uint64_t now_ms = 0);
+    /// Updates a stream's `order` and `persistents`, which statistics and commits read.
+    void count_stream() {
+        const ColdRange all = stream->range();
+        order.count_as_cold(all);
+        persistents = {all.count, all.bytes, all.body_bytes};
+    }
+    /// Returns the seq below which a stream's messages survive every crash and failover.
+    storage::Seq committed_end() const {
+        if (stream->is_in_memory) return stream->end();
+        return entry.replicated ? std::max(raft_committed_end, record.next_seq())
+                                : record.next_seq();
+    }
     /// Ready messages that were handed out before.
     SeqSet returned() const;
     /// All that clients have had and the record does not know to be settled: returned, in hand, or settled just now.
@@ -190,6 +204,8 @@ struct Queue {
 
     /// It is the delay queue of an exchange.
     std::unique_ptr<DelayedMessages> delayed;
+    /// It is null unless the queue is a stream.
+    std::unique_ptr<StreamLog> stream;
 };
 
 /// For listings: an empty queue where its messages are at another node.

@@ -45,6 +45,8 @@ struct QueueEntry {
     bool durable = false;
     bool auto_delete = false;
     bool exclusive = false;
+    /// See PutQueue::is_stream.
+    bool is_stream = false;
     amqp::Table arguments;
     /// This counts the memory of the queue's definition.
     MemoryShare memory;
@@ -72,13 +74,16 @@ struct QueueEntry {
     std::unique_ptr<QueueRecord> replica;
     /// The store may have retired messages of the queue since it last reclaimed their space.
     bool unreclaimed = false;
+    /// This was StreamRecord::dropped_bytes() at the last reclaim of a stream in this process.
+    std::optional<std::uint64_t> reclaimed_bytes;
 
     /// Returns the owner or leader, or the shard if that has no leader.
     cluster::NodeId destination() const { return server.value() ? server : home; }
     /// Returns what this node's disk has of the queue, or null if it stores none of it.
     const QueueRecord* record() const;
     /// If the record is empty and the queue is `unreclaimed`, clears that flag and returns the seq
-    /// below which the store can drop everything.
+    /// below which the store can drop everything. For a stream it also returns that seq when
+    /// retention has dropped enough.
     std::optional<storage::Seq> take_reclaimable();
 };
 

@@ -43,6 +43,12 @@ public:
     /// `exact`, its count and body_bytes are estimates.
     void restore(storage::Seq next, ColdRange cold, bool exact);
 
+    /// Makes the order of a stream count all its messages as cold. Nothing is ever taken from it.
+    void count_as_cold(const ColdRange& all) {
+        ready_total_ += all.count - cold_.range().count;
+        cold_.set(all, true);
+        next_seq_ = all.to;
+    }
     void use_quorum_priorities() { head_.use_quorum_priorities(); }
 
     // The following functions add and take ready messages.

@@ -28,7 +28,9 @@ QueueRecord::QueueRecord(const storage::QueueState& state, Lsn as_of)
     for (const Counts& counts : state.counts) {
         const Seq message = LeaseRecord::message_of(counts.seq);
         // A version without leases keeps their entries after the messages are settled.
-        if (!LeaseRecord::is_part(counts.seq))
+        if (StreamRecord::is_part(counts.seq))
+            change_stream().apply(counts);
+        else if (!LeaseRecord::is_part(counts.seq))
             counts_[counts.seq] = counts;
         else if (lives(message) && counts_.contains(message))
             leases_.apply(counts);
@@ -40,6 +42,12 @@ QueueRecord::QueueRecord(const storage::QueueState& state, Lsn as_of)
     expiring_ = expiring_ || !exact_;
     const std::uint64_t heads = std::min(state.live_bytes, live_ * kUsualHeadBytes);
     body_bytes_ = state.live_body_bytes.value_or(state.live_bytes - heads);
+}
+
+StreamRecord& QueueRecord::change_stream() {
+    if (stream_.use_count() != 1)
+        stream_ = std::make_shared<StreamRecord>(stream_ ? *stream_ : StreamRecord());
+    return *stream_;
 }
 
 void QueueRecord::raise_next(Seq next) {
@@ -75,6 +83,7 @@ void QueueRecord::settle(Lsn lsn, SeqRun run) {
     if (run.count == 0) return;
     raise_next(run.end());
     const std::uint64_t lived = settled_.insert_run(run);
+    if (stream_) change_stream().drop_below(settled_.floor());
     if (lived == 0) return;
     live_ -= lived;
     if (!counts_.empty()) {
@@ -97,6 +106,10 @@ void QueueRecord::apply(Lsn lsn, const storage::CountsEntry& entry) {
             leases_.apply(counts);
         else if (DeduplicationRecord::is_part(entry.seq))
             deduplication_.apply(counts);
+        if (!StreamRecord::is_part(entry.seq)) return;
+        change_stream().apply(counts);
+        // A segment may be older than the floor: in a replayed commit, or in a replica's copy.
+        stream_->drop_below(settled_.floor());
         return;
     }
     if (lsn <= as_of_) return;
@@ -142,6 +155,7 @@ storage::QueueState QueueRecord::state(storage::QueueUid queue) const {
     state.delivered = delivered_;
     state.counts.reserve(counts_.size() + 2 * leases_.all().size());
     for (const auto& [seq, counts] : counts_) state.counts.push_back(counts);
+    if (stream_) stream_->append_to(state.counts);
     leases_.append_to(state.counts);
     deduplication_.append_to(state.counts);
     return state;

@@ -5,10 +5,12 @@
 #include "broker/core/queue/deduplication_record.h"
 #include "broker/core/queue/lease_record.h"
 #include "broker/core/queue/seq_set.h"
+#include "broker/core/queue/stream_record.h"
 #include "storage/durable_store.h"
 #include "storage/record.h"
 
 #include <map>
+#include <memory>
 #include <variant>
 #include <vector>
 
@@ -73,6 +75,8 @@ public:
     /// Returns the leases of live messages.
     const LeaseRecord& leases() const { return leases_; }
     const DeduplicationRecord& deduplication() const { return deduplication_; }
+    /// Returns null unless the record is that of a stream which has been used.
+    const StreamRecord* stream() const { return stream_.get(); }
     /// Returns true if any of the messages may have been delivered.
     bool delivering() const { return delivering_; }
     /// Returns exactly the messages that have been delivered. Requires that delivering() is false.
@@ -80,6 +84,7 @@ public:
 
 private:
     void settle(storage::Lsn lsn, storage::SeqRun run);
+    StreamRecord& change_stream();
     /// Marks the skipped seqs as settled, because they will never be stored.
     void raise_next(storage::Seq next);
 
@@ -100,6 +105,8 @@ private:
     /// Each leased message also has an entry in counts_.
     LeaseRecord leases_;
     DeduplicationRecord deduplication_;
+    /// Copies of the record share it until one of them changes it.
+    std::shared_ptr<StreamRecord> stream_;
 };
 
 }  // namespace lvt::broker

@@ -1,7 +1,5 @@
 #include "broker/core/queue/stream_log.h"
 
-#include "broker/core/api/queue_settings.h"
-
 #include <utility>
 
 namespace lvt::broker {

@@ -4,6 +4,7 @@
 // yet, and a few more for consumers that are nearly up to date.
 #pragma once
 
+#include "broker/core/api/queue_settings.h"
 #include "broker/core/api/stream_place.h"
 #include "broker/core/queue/cold_messages.h"
 #include "broker/core/queue/page_codec.h"
@@ -18,8 +19,6 @@
 #include <vector>
 
 namespace lvt::broker {
-
-struct QueueSettings;
 
 class StreamLog {
 public:
@@ -63,6 +62,8 @@ public:
 
     /// This is the Ticket of the last append.
     std::uint64_t last_ticket = 0;
+    /// The broker has no store, so all messages stay in memory and need no commit.
+    bool is_in_memory = false;
 
 private:
     StreamRecord record_;
@@ -93,6 +94,8 @@ struct StreamCursor {
 
     /// The stream remembers the reader's position under this name, unless it is empty.
     Bytes name;
+    /// This is the seq that the reader has last stored under its name.
+    storage::Seq remembered = 0;
     /// A message must have one of these filter values, which are sorted.
     std::optional<std::vector<Bytes>> filter;
     bool matches_unfiltered = false;

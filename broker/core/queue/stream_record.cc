@@ -1,7 +1,6 @@
 #include "broker/core/queue/stream_record.h"
 
-#include <algorithm>
-#include <utility>
+#include "protocol/base/byte_reader.h"
 
 namespace lvt::broker {
 

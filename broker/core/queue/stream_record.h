@@ -9,6 +9,7 @@
 #include "storage/durable_store.h"
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>

@@ -63,10 +63,11 @@ bool ConsumerFailover::consume_again(
     method->no_wait = true;
     ClaimList claims{consumer.next, {}};
     if (consumer.hand) claims.messages = consumer.hand->claims();
+    claims.stream = consumer.stream.value_or(StreamPlace());
     Attach command{channel.session->id, channel.id, slot, std::move(method), std::move(claims)};
     if (queue.here) {
         for (const ClaimedMessage& one : command.claims->messages) {
-            if (one.state == ClaimState::held)
+            if (one.state == ClaimState::held && !queue.is_stream)
                 channel.remote->pending_acks.in_hand[{slot, one.index}] = {queue.uid, one.seq};
         }
         (void)queue_limits_.reserve(*queue.here, command.claims->messages);
@@ -84,7 +85,9 @@ bool ConsumerFailover::consume_again(
     command.channel = place->channel;
     // The new leader continues this node's delivery indexes. An older version starts at 0.
     consumer.first = takes_claims(*place->peer) ? 0 : consumer.next;
-    if (takes_claims(*place->peer)) {
+    if (queue.is_stream) {
+        tell(*place->peer, StreamAttach{std::move(command)});
+    } else if (takes_claims(*place->peer)) {
         tell(*place->peer, command);
     } else {
         consumer.hand.reset();
@@ -110,8 +113,10 @@ void ConsumerFailover::detach_local_consumer(Consumer& consumer) {
     there.next = consumer.unacked.next_index();
     there.hand = std::make_unique<RemoteUnacked>();
     consumer.unacked.for_each([&](const Unacked& one) {
-        if (one.entry.message->persistent()) there.hand->add(one.index, one.entry.seq);
+        if (consumer.cursor || one.entry.message->persistent())
+            there.hand->add(one.index, one.entry.seq);
     });
+    if (consumer.cursor) there.stream = consumer.cursor->place;
     consumers_.forget_unacked(consumer);
     (void)consumers_.remove(consumer);
     channel.consumers[slot].reset();

@@ -59,8 +59,11 @@ void DetachedDeliveries::give_back(
         slot, range.first, range.end, [&](storage::Target message) {
             append_to_runs(runs, message.queue, message.seq);
         });
-    if (const RemoteConsumer* const consumer = remote.consumer(slot); consumer && consumer->hand)
+    if (RemoteConsumer* const consumer = remote.consumer(slot); consumer && consumer->hand) {
         consumer->hand->take(range.first, range.end, consumer->queue, runs);
+        if (consumer->stream && !runs.empty())
+            return consumer->stream->hold(runs.front().run.first);
+    }
     if (!remote.pending_acks.has_detached) return;
     std::map<NodeId, std::vector<TargetRun>> by_shard;
     for (const TargetRun& run : runs) {
@@ -84,7 +87,8 @@ void DetachedDeliveries::handle(NodeId node, const PeerDetached& item) {
     Messages returned;
     for (const auto& [uid, run] : item.messages) {
         const Queue* const queue = core_.topology.find_queue(uid);
-        const Seq end = queue ? std::min(run.end(), queue->raft_committed_end) : 0;
+        const Seq end =
+            queue && !queue->stream ? std::min(run.end(), queue->raft_committed_end) : 0;
         for (Seq seq = run.first; seq < end; ++seq) {
             if (item.action != DetachedAction::hold)
                 returned.insert(held.extract({uid, seq}));

@@ -26,7 +26,9 @@ std::optional<storage::Seq> seq_of(
     if (!channel || (slot != 0 && !consumer)) return std::nullopt;
     if (consumer && consumer->queue && !consumer->queue->entry.replicated) return std::nullopt;
     const Unacked* const unacked = (consumer ? consumer->unacked : channel->gets).find(index);
-    if (!unacked || !unacked->entry.message->persistent()) return std::nullopt;
+    // A stream's delivery has no message here, and carries its offset in a header.
+    if (!unacked || !unacked->entry.message || !unacked->entry.message->persistent())
+        return std::nullopt;
     const QueueEntry* const queue = topology.find_entry(unacked->queue);
     return queue && queue->replicated ? std::optional(unacked->entry.seq) : std::nullopt;
 }
@@ -200,6 +202,15 @@ bool ForwardedSessions::send_not_leader(const ChannelState& channel) {
     if (!forwarded.peer || !takes_claims(*forwarded.peer)) return false;
     tell(*forwarded.peer, NotLeader{forwarded.theirs, channel.id});
     return true;
+}
+
+void ForwardedSessions::send_stream_start(const Consumer& consumer) {
+    const ChannelState& channel = *consumer.channel;
+    const Guest& forwarded = slots_[channel.session->id.slot];
+    if (!forwarded.peer) return;
+    tell(
+        *forwarded.peer,
+        StreamStart{forwarded.theirs, channel.id, consumer.slot, consumer.cursor->place});
 }
 
 void ForwardedSessions::tell_guests() {

@@ -30,12 +30,15 @@ public:
     Result<void> handle(RemoteNode& peer, CloseSession& item);
     Result<void> handle(RemoteNode& peer, Consume& item);
     Result<void> handle(RemoteNode& peer, Attach& item);
+    Result<void> handle(RemoteNode& peer, StreamAttach& item) { return handle(peer, item.attach); }
     Result<void> handle(RemoteNode& peer, PeerDirectReply& item);
     /// Sends the turn's effects for forwarded sessions to their nodes.
     void tell_guests();
     /// Tells the client's node to retry at the queue's next leader. Returns false if that node's
     /// version cannot.
     bool send_not_leader(const ChannelState& channel);
+    /// Tells the client's node where the new consumer of a stream starts.
+    void send_stream_start(const Consumer& consumer);
     /// Ends the forwarded sessions of a node whose stream has ended.
     void end_guests(RemoteNode& peer);
     /// Ends all forwarded sessions, because this node is stopping.

@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/message/stream_offset.h"
 #include "broker/core/remote/ack_barriers.h"
 #include "broker/core/remote/consumer_failover.h"
 #include "broker/core/remote/leader_wait.h"
@@ -21,6 +22,15 @@ namespace {
 /// may refer to an earlier consumer until it sends consume-ok.
 bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
+}
+
+void note_stream_delivery(RemoteConsumer& consumer, const Deliver& delivery) {
+    const std::optional<std::uint64_t> offset = stream_offset_of(*delivery.message);
+    if (!offset || consumer.drops_deliveries) return;
+    if (!consumer.hand) consumer.hand = std::make_unique<RemoteUnacked>();
+    consumer.hand->add(delivery.index, *offset + 1);
+    consumer.stream->next = *offset + 2;
+    consumer.stream->from_ms = 0;
 }
 
 }  // namespace
@@ -55,6 +65,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
     if (consumer && !item.no_ack) {
         item.index += consumer->first;
         consumer->next = item.index + 1;
+        if (consumer->stream) note_stream_delivery(*consumer, item);
     }
     stub->outstanding += bytes;
     session.delivery_credit.take(bytes);
@@ -80,6 +91,14 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, ShardDeliver& item) {
         consumer->hand->add(deliver.index + consumer->first, item.seq);
     }
     return handle(peer, item.deliver);
+}
+
+Result<void> RemoteAnswers::handle(RemoteNode& peer, StreamStart& item) {
+    ChannelState* const channel = client_of(peer, item.session, item.channel);
+    if (!channel || !channel->remote->asks_to_consume(&peer, item.slot)) return {};
+    if (RemoteConsumer* const consumer = channel->remote->consumer(item.slot))
+        consumer->stream = item.place;
+    return {};
 }
 
 /// Translates the delivery index of the queue's node into the one that the client's lane uses.

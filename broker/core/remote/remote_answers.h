@@ -29,6 +29,7 @@ public:
 
     Result<void> handle(RemoteNode& peer, Deliver& item);
     Result<void> handle(RemoteNode& peer, ShardDeliver& item);
+    Result<void> handle(RemoteNode& peer, StreamStart& item);
     Result<void> handle(RemoteNode& peer, GotMessage& item);
     Result<void> handle(RemoteNode& peer, ShardGot& item);
     Result<void> handle(RemoteNode& peer, NotLeader& item);

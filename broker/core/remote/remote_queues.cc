@@ -217,7 +217,7 @@ void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
     std::vector<storage::TargetRun> of_deleted;
     const auto runs_of = [&](storage::QueueUid uid) -> std::vector<storage::TargetRun>& {
         const QueueEntry* const queue = core_.topology.find_entry(uid);
-        if (!queue || !queue->replicated) return of_deleted;
+        if (!queue || !queue->replicated || queue->is_stream) return of_deleted;
         return await_ack_barrier(core_, channel, queue->home).runs_of(command.outcome);
     };
     channel.remote->pending_acks.take_unacked_targets(
@@ -237,7 +237,8 @@ void RemoteQueues::forward_settle(
     ChannelState& channel, const RemoteChannel::Place* place, storage::QueueUid uid,
     Settle command) {
     const QueueEntry* const queue = core_.topology.find_entry(uid);
-    if (queue && queue->persistent && !queue->replicated && command.outcome != Outcome::requeue) {
+    if (queue && queue->persistent && !queue->replicated && !queue->is_stream &&
+        command.outcome != Outcome::requeue) {
         if (place)
             ack_barriers_.note_ack(*place);
         else

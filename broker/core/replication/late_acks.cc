@@ -13,7 +13,7 @@ template <class Visit>
 void LateAcks::for_each_live(const std::vector<storage::TargetRun>& runs, Visit&& visit) {
     for (const storage::TargetRun& one : runs) {
         Queue* const queue = core_.topology.find_queue(one.queue);
-        if (!queue) continue;
+        if (!queue || queue->stream) continue;
         for (const storage::SeqRun& run : queue->record.settled().missing(one.run)) {
             const Seq end = std::min(run.end(), queue->raft_committed_end);
             for (Seq seq = std::max(run.first, queue->changes.floor()); seq < end; ++seq)

@@ -35,13 +35,13 @@ std::map<NodeId, NodeId> open_shards(const Topology& topology) {
 bool is_due_to_migrate(Replicate which, const QueueEntry& queue) {
     if (queue.replicated || queue.home == NodeId{} || !is_replicable(queue)) return false;
     if (which == Replicate::durable) return true;
-    return queue.settings.type == QueueType::quorum ||
+    return queue.settings.type != QueueType::classic ||
            (which == Replicate::policy && asks_for_copies(queue.policy));
 }
 
 bool is_replicated(const Topology& topology, Replicate which, const PutQueue& queue) {
     if (which == Replicate::none || !is_replicable(queue)) return false;
-    if (which == Replicate::durable || declared_type(queue.arguments) == QueueType::quorum)
+    if (which == Replicate::durable || declared_type(queue.arguments) != QueueType::classic)
         return true;
     if (which != Replicate::policy) return false;
     const auto* const policy = find_policy(

@@ -20,12 +20,15 @@ namespace {
 constexpr ByteView kTracking = "x-stream-automatic-offset-tracking";
 
 /// Returns false if the value is no valid start.
-bool read_start(StreamCursor& cursor, const Queue& queue, const FieldValue& value, Seq now_ms) {
+bool read_start(
+    StreamCursor& cursor, const Queue& queue, const FieldValue& value, std::uint64_t now_ms) {
     const StreamLog& log = *queue.stream;
     const auto start_before_end = [&](std::uint64_t count) {
         cursor.start = log.end() - std::min(count, log.end() - log.first());
     };
     const auto start_at_time = [&](std::uint64_t ms) {
+        const std::vector<StreamSegment>& segments = log.record().segments();
+        if (segments.empty() || segments.back().last_ms < ms) return;
         cursor.start = log.first();
         cursor.place.from_ms = ms;
     };
@@ -95,14 +98,13 @@ amqp::AmqpResult<std::shared_ptr<StreamCursor>> make_cursor(
     const auto start = method.arguments.find(kStreamOffset);
     if (start && !read_start(*cursor, queue, *start, now_ms)) {
         constexpr std::size_t kShownBytesMax = 32;
-        const Bytes text = erlang_text(*start).substr(0, kShownBytesMax);
         return invalid(
             kStreamOffset,
             fmt::format(
                 "{{invalid_stream_offset_arg,{{{},{}}}}}; use first, last, next, an integer, a "
                 "timestamp, or an interval such as 1h",
                 start->type_name(),
-                start->string() ? fmt::format("<<\"{}\">>", text) : text));
+                erlang_term(*start).substr(0, kShownBytesMax)));
     }
     read_filter(*cursor, method.arguments);
     if (const Bytes wrong = read_tracking(*cursor, *queue.stream, method); !wrong.empty())

@@ -4,7 +4,7 @@
 
 #include "broker/core/queue/queue.h"
 #include "protocol/amqp/amqp_error.h"
-#include "protocol/amqp/spec/methods.h"
+#include "protocol/amqp/method.h"
 
 #include <cstdint>
 #include <memory>

@@ -80,7 +80,11 @@ AmqpResult<void> check_equivalent(
         const ArgumentRule& rule = row.argument;
         if (!rule.value.exists() || !rule.compared || !contains(rule.types, queue.settings.type))
             continue;
-        const auto current = queue.arguments.find(row.name);
+        auto current = queue.arguments.find(row.name);
+        // An earlier version has made a classic queue from a stream's definition.
+        if (row.name == "x-queue-type" && current && current->string() == "stream" &&
+            !queue.is_stream)
+            current = FieldValue{'S', "classic"};
         const auto received = declare.arguments.find(row.name);
         if (is_default(rule, current) && is_default(rule, received)) continue;
         if (const auto why = difference(current, received)) {

@@ -52,22 +52,17 @@ AmqpError precondition_failed(Bytes text) {
     return {amqp::ReplyCode::precondition_failed, std::move(text)};
 }
 
-AmqpError invalid(ByteView argument, ByteView queue, ByteView vhost, ByteView complaint) {
-    return precondition_failed(fmt::format(
-        "invalid arg '{}' for queue '{}' in vhost '{}': {}", argument, queue, vhost, complaint));
-}
-
 AmqpError not_for_type(ByteView argument, ByteView queue, ByteView vhost, QueueType type) {
     return precondition_failed(fmt::format(
         "invalid arg '{}' for queue '{}' in vhost '{}' of queue type rabbit_{}_queue",
         argument,
         queue,
         vhost,
-        type == QueueType::quorum ? "quorum" : "classic"));
+        queue_type_name(type)));
 }
 
-/// Quorum queues live on their own, for ever.
-AmqpResult<void> check_quorum_properties(
+/// Quorum queues and streams are durable, and belong to no connection or consumer.
+AmqpResult<void> check_lasting_properties(
     const amqp::QueueDeclare& declare, ByteView name, ByteView vhost) {
     const char* const property = declare.auto_delete ? "auto-delete"
                                  : declare.exclusive ? "exclusive-owner"
@@ -79,6 +74,11 @@ AmqpResult<void> check_quorum_properties(
 }
 
 }  // namespace
+
+AmqpError invalid_argument(ByteView argument, ByteView queue, ByteView vhost, ByteView complaint) {
+    return precondition_failed(fmt::format(
+        "invalid arg '{}' for queue '{}' in vhost '{}': {}", argument, queue, vhost, complaint));
+}
 
 AmqpResult<void> check_queue_arguments(
     const amqp::QueueDeclare& declare, ByteView name, ByteView vhost) {
@@ -94,12 +94,13 @@ AmqpResult<void> check_queue_arguments(
         if (!contains(rule.types, type)) {
             if (!misplaced) misplaced = &row;
         } else if (const Complaint wrong = complaint(rule, *value, arguments)) {
-            return invalid(row.name, name, vhost, *wrong);
+            const Bytes advice = rule.advice.empty() ? "" : fmt::format("; {}", rule.advice);
+            return invalid_argument(row.name, name, vhost, *wrong + advice);
         }
     }
     if (misplaced) return not_for_type(misplaced->name, name, vhost, type);
-    return type == QueueType::quorum ? check_quorum_properties(declare, name, vhost)
-                                     : AmqpResult<void>();
+    return type != QueueType::classic ? check_lasting_properties(declare, name, vhost)
+                                      : AmqpResult<void>();
 }
 
 AmqpResult<void> check_exchange_arguments(const amqp::ExchangeDeclare& declare) {
@@ -131,20 +132,24 @@ AmqpResult<void> check_consume_arguments(
     if (arguments.empty()) return {};
     const QueueType type = queue.settings.type;
     const auto priority = arguments.find("x-priority");
+    if (priority && type == QueueType::stream)
+        return not_for_type("x-priority", queue.name, vhost, type);
     if (priority && !priority->integer()) {
-        return invalid("x-priority", queue.name, vhost, no_integer(*priority));
+        return invalid_argument("x-priority", queue.name, vhost, no_integer(*priority));
     }
     const auto cancel = arguments.find("x-cancel-on-ha-failover");
     if (cancel) {
-        if (type == QueueType::quorum) {
+        if (type != QueueType::classic) {
             return not_for_type("x-cancel-on-ha-failover", queue.name, vhost, type);
         }
         if (!cancel->boolean() && compatibility.checks_ha_failover_argument) {
-            return invalid("x-cancel-on-ha-failover", queue.name, vhost, wrong_type(*cancel));
+            return invalid_argument(
+                "x-cancel-on-ha-failover", queue.name, vhost, wrong_type(*cancel));
         }
     }
-    if (arguments.find("x-stream-offset")) {
-        return not_for_type("x-stream-offset", queue.name, vhost, type);
+    for (const ByteView name : {"x-stream-offset", "x-stream-filter"}) {
+        if (type != QueueType::stream && arguments.find(name))
+            return not_for_type(name, queue.name, vhost, type);
     }
     return {};
 }

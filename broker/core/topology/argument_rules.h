@@ -10,7 +10,11 @@ namespace lvt::broker {
 
 // All answer precondition_failed, which closes the channel.
 
-/// Of a queue that is to be made under this name. Streams are refused as an unsupported queue type.
+/// Returns RabbitMQ's error for the value of an argument.
+amqp::AmqpError invalid_argument(
+    ByteView argument, ByteView queue, ByteView vhost, ByteView complaint);
+
+/// Of a queue that is to be made under this name.
 amqp::AmqpResult<void> check_queue_arguments(
     const amqp::QueueDeclare& declare, ByteView name, ByteView vhost);
 /// Of an exchange that is to be made: what its type asks for.

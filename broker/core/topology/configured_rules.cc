@@ -96,7 +96,7 @@ void append_defaults_of(
 amqp::AmqpResult<void> check_new_queue(
     const Topology& topology, const ResourceLimits& limits, ByteView name, QueueType type) {
     const bool quorum = type == QueueType::quorum;
-    if (!(quorum ? limits.quorum_queues : limits.classic_queues))
+    if (type != QueueType::stream && !(quorum ? limits.quorum_queues : limits.classic_queues))
         return forbidden_by_configuration(fmt::format(
             "cannot declare queue '{}': queue type '{}' is not enabled on this node",
             name,

@@ -27,12 +27,10 @@ Bytes unknown_entries(const std::vector<amqp::TableView::Entry>& entries) {
 bool applies_to(const Policy& policy, PolicySubject subject, const Compatibility& compatibility) {
     const ByteView scope = policy.apply_to;
     if (subject == PolicySubject::exchange) return scope == "all" || scope == "exchanges";
-    const bool classic = subject == PolicySubject::classic_queue;
-    if (scope != "all" && scope != "queues" &&
-        scope != (classic ? "classic_queues" : "quorum_queues")) {
+    constexpr ByteView kScopes[] = {"classic_queues", "quorum_queues", "streams"};
+    if (scope != "all" && scope != "queues" && scope != kScopes[static_cast<int>(subject)])
         return false;
-    }
-    const QueueType type = classic ? QueueType::classic : QueueType::quorum;
+    const auto type = static_cast<QueueType>(subject);
     for (const auto& [name, value] : policy.definition.view()) {
         if (name == "queue-leader-locator" && compatibility.locator_policies_match_classic_queues)
             continue;
@@ -156,6 +154,12 @@ Bytes fault_in_policy(const PutPolicy& command) {
     if (!fault.empty()) return fault;
     if (unknown.empty()) return fault_in_federation(command.definition);
     return unknown_entries(unknown) + " are not recognised policy settings";
+}
+
+Bytes fault_in_max_age(const PutPolicy& command) {
+    const auto age = command.definition.find("max-age");
+    if (!age || !age->string() || parse_age(*age->string())) return {};
+    return fmt::format("{} is not a valid max age", term(*age));
 }
 
 Bytes fault_in_mirroring(const PutPolicy& command) {

@@ -6,6 +6,7 @@
 
 #include "broker/auth/permissions.h"
 #include "broker/core/api/metadata_command.h"
+#include "broker/core/api/queue_settings.h"
 
 #include <map>
 
@@ -24,7 +25,10 @@ struct Policy {
 using Policies = std::map<Bytes, Policy, std::less<>>;
 
 /// What a policy may apply to.
-enum class PolicySubject : std::uint8_t { classic_queue, quorum_queue, exchange };
+enum class PolicySubject : std::uint8_t { classic_queue, quorum_queue, stream, exchange };
+
+/// The first subjects are in the order of QueueType.
+constexpr PolicySubject policy_subject(QueueType type) { return static_cast<PolicySubject>(type); }
 
 /// Null where none matches; among equals in priority the first by name.
 const Policies::value_type* find_policy(
@@ -45,6 +49,9 @@ Result<Policy> make_policy(const PutPolicy& command);
 Bytes fault_in_policy(const PutPolicy& command);
 /// Returns RabbitMQ 4's complaint about the ha-* keys of a policy, or an empty string.
 Bytes fault_in_mirroring(const PutPolicy& command);
+/// Checks the policy's max-age. Version 0.2.0 accepts any string there, so fault_in_policy(), on
+/// which all nodes must agree, does too.
+Bytes fault_in_max_age(const PutPolicy& command);
 /// Is this a key that policies (or operator policies) may have?
 bool is_policy_key(ByteView key, bool of_operator);
 

@@ -3,6 +3,7 @@
 #include "broker/core/topology/exchange.h"
 
 #include <algorithm>
+#include <charconv>
 
 namespace lvt::broker {
 namespace {
@@ -25,17 +26,20 @@ constexpr ValueRule one_of(std::array<ByteView, 4> words) {
     return {.type = ValueType::text, .words = words};
 }
 
+constexpr QueueTypes kNotStream = QueueTypes::not_stream;
+
 constexpr ValueRule kStrategy = one_of({"at-most-once", "at-least-once"});
 constexpr ValueRule kOverflow = one_of({"drop-head", "reject-publish", "reject-publish-dlx"});
 constexpr ValueRule kRetry = one_of({"disabled", "all", "failed", "returned"});
 constexpr ValueRule kMode = one_of({"default", "lazy"});
 constexpr ValueRule kPromotion = one_of({"always", "when-synced"});
 
-QueueType type_named(ByteView text) {
-    return text == "quorum" ? QueueType::quorum : QueueType::classic;
+/// The argument alone makes no stream: see PutQueue::is_stream.
+void read_type(QueueSettings& out, ByteView text) {
+    if (text == "quorum") out.type = QueueType::quorum;
 }
 
-void read_type(QueueSettings& out, ByteView text) { out.type = type_named(text); }
+void read_max_age(QueueSettings& out, ByteView text) { out.max_age_ms = parse_age(text); }
 
 void read_strategy(QueueSettings& out, ByteView text) {
     out.sends_deaths_again = text == "at-least-once";
@@ -62,28 +66,30 @@ void read_retry(QueueSettings& out, ByteView text) {
 constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-queue-type",
      .argument =
-         {.value = one_of({"classic", "quorum"}),
+         {.value = one_of({"classic", "quorum", "stream"}),
           .refusal = "\"unsupported queue type '{}'\"",
           .fallback = "classic"},
      .effect = read_type},
     {.name = "x-expires",
-     .argument = {.value = in_range(1, kTimeMaxMs)},
-     .policy = {.value = kPositive, .what = "queue expiry", .for_operators = true},
+     .argument = {.value = in_range(1, kTimeMaxMs), .types = kNotStream},
+     .policy =
+         {.value = kPositive, .what = "queue expiry", .for_operators = true, .types = kNotStream},
      .effect = &QueueSettings::expires_ms},
     {.name = "x-message-ttl",
-     .argument = {.value = in_range(0, kTimeMaxMs)},
-     .policy = {.value = kCount, .what = "message TTL", .for_operators = true},
+     .argument = {.value = in_range(0, kTimeMaxMs), .types = kNotStream},
+     .policy = {.value = kCount, .what = "message TTL", .for_operators = true, .types = kNotStream},
      .effect = &QueueSettings::message_ttl_ms},
     {.name = "x-dead-letter-exchange",
-     .argument = {.value = kText},
-     .policy = {.value = kText, .what = "dead letter exchange name"},
+     .argument = {.value = kText, .types = kNotStream},
+     .policy = {.value = kText, .what = "dead letter exchange name", .types = kNotStream},
      .effect = &QueueSettings::dead_letter_exchange},
     {.name = "x-dead-letter-routing-key",
      .argument =
          {.value = kText,
+          .types = kNotStream,
           .refusal = "routing_key_but_no_dlx_defined",
           .needs = "x-dead-letter-exchange"},
-     .policy = {.value = kText, .what = "dead letter routing key"},
+     .policy = {.value = kText, .what = "dead letter routing key", .types = kNotStream},
      .effect = &QueueSettings::dead_letter_routing_key},
     {.name = "x-dead-letter-strategy",
      .argument =
@@ -91,8 +97,9 @@ constexpr QueueArgument kQueueArguments[] = {
      .policy = {.value = kStrategy, .what = "dead letter strategy", .types = QueueTypes::quorum},
      .effect = read_strategy},
     {.name = "x-max-length",
-     .argument = {.value = kCount},
-     .policy = {.value = kCount, .what = "maximum length", .for_operators = true},
+     .argument = {.value = kCount, .types = kNotStream},
+     .policy =
+         {.value = kCount, .what = "maximum length", .for_operators = true, .types = kNotStream},
      .effect = &QueueSettings::max_length},
     {.name = "x-max-length-bytes",
      .argument = {.value = kCount},
@@ -100,11 +107,19 @@ constexpr QueueArgument kQueueArguments[] = {
      .effect = &QueueSettings::max_length_bytes},
     {.name = "x-max-in-memory-length",
      .argument = {.value = kCount, .types = QueueTypes::quorum},
-     .policy = {.value = kCount, .what = "maximum memory in bytes", .for_operators = true},
+     .policy =
+         {.value = kCount,
+          .what = "maximum memory in bytes",
+          .for_operators = true,
+          .types = kNotStream},
      .effect = kNoEffect},
     {.name = "x-max-in-memory-bytes",
      .argument = {.value = kCount, .types = QueueTypes::quorum},
-     .policy = {.value = kCount, .what = "maximum memory in bytes", .for_operators = true},
+     .policy =
+         {.value = kCount,
+          .what = "maximum memory in bytes",
+          .for_operators = true,
+          .types = kNotStream},
      .effect = kNoEffect},
     {.name = "x-max-priority",
      .argument =
@@ -113,11 +128,12 @@ constexpr QueueArgument kQueueArguments[] = {
           .refusal = "{max_value_exceeded,{}}"},
      .effect = &QueueSettings::max_priority},
     {.name = "x-overflow",
-     .argument = {.value = kOverflow, .refusal = "invalid_overflow"},
+     .argument = {.value = kOverflow, .types = kNotStream, .refusal = "invalid_overflow"},
      .policy =
          {.value = kOverflow,
           .what = "overflow value",
           .for_operators = true,
+          .types = kNotStream,
           .is_new_for_operators = true},
      .effect = read_overflow},
     {.name = "x-queue-mode",
@@ -136,25 +152,48 @@ constexpr QueueArgument kQueueArguments[] = {
          {.value = kCount,
           .what = "queue-version value",
           .for_operators = true,
+          .types = kNotStream,
           .is_new_for_operators = true},
      .effect = kNoEffect},
     {.name = "x-single-active-consumer",
-     .argument = {.value = kBoolean},
+     .argument = {.value = kBoolean, .types = kNotStream},
      .effect = &QueueSettings::single_active_consumer},
     {.name = "x-quorum-initial-group-size",
      .argument = {.value = kPositive, .types = QueueTypes::quorum},
      .effect = kNoEffect},
     {.name = "x-max-age",
-     .argument = {.value = kAnything, .types = QueueTypes::none},
-     .policy = {.value = kText, .what = "max age", .types = QueueTypes::none},
-     .effect = kNoEffect},
+     .argument =
+         {.value = {ValueType::age},
+          .types = QueueTypes::stream,
+          .refusal = "invalid_max_age",
+          .advice = "use a string with a positive integer and one of Y M D h m s, such as 7D"},
+     .policy = {.value = kText, .what = "max age", .types = QueueTypes::stream},
+     .effect = read_max_age},
     {.name = "x-stream-max-segment-size-bytes",
-     .argument = {.value = kAnything, .types = QueueTypes::none},
-     .policy = {.value = kCount, .what = "segment size", .types = QueueTypes::none},
+     .argument =
+         {.value = in_range(0, 3'000'000'000),
+          .types = QueueTypes::stream,
+          .refusal = "Exceeded max value for x-stream-max-segment-size-bytes",
+          .advice = "use an integer from 0 to 3000000000"},
+     .policy = {.value = kCount, .what = "segment size", .types = QueueTypes::stream},
+     .effect = &QueueSettings::segment_bytes},
+    // Filters are exact, so they have no size.
+    {.name = "x-stream-filter-size-bytes",
+     .argument =
+         {.value = in_range(16, 255),
+          .types = QueueTypes::stream,
+          .refusal = "Invalid value for  x-stream-filter-size-bytes",
+          .compared = false,
+          .advice = "use an integer from 16 to 255"},
+     .policy =
+         {.value = in_range(16, 255),
+          .what = "filter size",
+          .types = QueueTypes::stream,
+          .is_new = true},
      .effect = kNoEffect},
     {.name = "x-initial-cluster-size",
-     .argument = {.value = kAnything, .types = QueueTypes::none},
-     .policy = {.value = kCount, .what = "initial cluster size", .types = QueueTypes::none},
+     .argument = {.value = kPositive, .types = QueueTypes::stream},
+     .policy = {.value = kCount, .what = "initial cluster size", .types = QueueTypes::stream},
      .effect = kNoEffect},
     {.name = "x-queue-master-locator",
      .argument = {.value = kAnything, .types = QueueTypes::classic},
@@ -172,7 +211,7 @@ constexpr QueueArgument kQueueArguments[] = {
      .policy =
          {.value = one_of({"client-local", "balanced"}),
           .what = "queue leader locator value",
-          .types = QueueTypes::quorum},
+          .types = QueueTypes::not_classic},
      .effect = read_locator},
     {.name = "x-delivery-limit",
      .argument = {.value = kAnything, .types = QueueTypes::quorum},
@@ -189,19 +228,31 @@ constexpr QueueArgument kQueueArguments[] = {
      .policy = {.value = kCount, .what = "consumer timeout"},
      .effect = &QueueSettings::consumer_timeout_ms},
     {.name = "x-poison-returns",
-     .policy = {.value = kCount, .what = "number of returns"},
+     .policy = {.value = kCount, .what = "number of returns", .types = kNotStream},
      .effect = &QueueSettings::poison_returns_max},
     {.name = "x-delayed-retry-type",
-     .argument = {.value = kRetry, .refusal = "invalid_delayed_retry_type", .compared = false},
-     .policy = {.value = kRetry, .what = "delayed retry type", .is_new = true},
+     .argument =
+         {.value = kRetry,
+          .types = kNotStream,
+          .refusal = "invalid_delayed_retry_type",
+          .compared = false},
+     .policy = {.value = kRetry, .what = "delayed retry type", .types = kNotStream, .is_new = true},
      .effect = read_retry},
     {.name = "x-delayed-retry-min",
-     .argument = {.value = in_range(0, kTimeMaxMs), .compared = false},
-     .policy = {.value = in_range(0, kTimeMaxMs), .what = "delayed retry minimum", .is_new = true},
+     .argument = {.value = in_range(0, kTimeMaxMs), .types = kNotStream, .compared = false},
+     .policy =
+         {.value = in_range(0, kTimeMaxMs),
+          .what = "delayed retry minimum",
+          .types = kNotStream,
+          .is_new = true},
      .effect = &QueueSettings::retry_min_ms},
     {.name = "x-delayed-retry-max",
-     .argument = {.value = in_range(0, kTimeMaxMs), .compared = false},
-     .policy = {.value = in_range(0, kTimeMaxMs), .what = "delayed retry maximum", .is_new = true},
+     .argument = {.value = in_range(0, kTimeMaxMs), .types = kNotStream, .compared = false},
+     .policy =
+         {.value = in_range(0, kTimeMaxMs),
+          .what = "delayed retry maximum",
+          .types = kNotStream,
+          .is_new = true},
      .effect = &QueueSettings::retry_max_ms},
 
     // Only policies have the following keys.
@@ -215,13 +266,6 @@ constexpr QueueArgument kQueueArguments[] = {
      .effect = kNoEffect},
     {.name = "consumer-disconnected-timeout",
      .policy = {.value = kCount, .what = "consumer disconnected timeout", .is_new = true},
-     .effect = kNoEffect},
-    {.name = "stream-filter-size-bytes",
-     .policy =
-         {.value = in_range(16, 255),
-          .what = "filter size",
-          .types = QueueTypes::none,
-          .is_new = true},
      .effect = kNoEffect},
     {.name = "alternate-exchange",
      .policy = {.value = kText, .what = "alternate exchange name"},
@@ -256,7 +300,7 @@ constexpr QueueArgument kQueueArguments[] = {
           .types = QueueTypes::classic},
      .effect = kNoEffect},
     {.name = "ha-sync-batch-size",
-     .policy = {.value = kPositive, .what = "ha-sync-batch-size value"},
+     .policy = {.value = kPositive, .what = "ha-sync-batch-size value", .types = kNotStream},
      .effect = kNoEffect},
     {.name = "ha-sync-mode",
      .policy =
@@ -277,6 +321,7 @@ bool ValueRule::has_type(const amqp::FieldValue& value) const {
         case ValueType::integer:
             return value.integer().has_value();
         case ValueType::text:
+        case ValueType::age:
             return value.tag == 'S';
         case ValueType::boolean:
             return value.boolean().has_value();
@@ -287,6 +332,7 @@ bool ValueRule::has_type(const amqp::FieldValue& value) const {
 bool ValueRule::allows(const amqp::FieldValue& value) const {
     if (!has_type(value)) return false;
     if (type == ValueType::integer) return *value.integer() >= min && *value.integer() <= max;
+    if (type == ValueType::age) return parse_age(*value.string()).has_value();
     if (type != ValueType::text || words.front().empty()) return true;
     const ByteView text = *value.string();
     return !text.empty() && std::find(words.begin(), words.end(), text) != words.end();
@@ -304,7 +350,22 @@ const QueueArgument* find_policy_key(ByteView key) {
 
 QueueType declared_type(const amqp::Table& arguments) {
     const auto type = arguments.find("x-queue-type");
-    return type ? type_named(type->string().value_or("")) : QueueType::classic;
+    const ByteView name = type ? type->string().value_or("") : "";
+    if (name == "stream") return QueueType::stream;
+    return name == "quorum" ? QueueType::quorum : QueueType::classic;
+}
+
+std::optional<std::uint64_t> parse_age(ByteView text) {
+    constexpr ByteView kUnits = "smhDMY";
+    constexpr std::uint64_t kSeconds[] = {1, 60, 3600, 86'400, 2'592'000, 31'536'000};
+    // A century is as good as any longer age, and no timer overflows with it.
+    constexpr std::uint64_t kSecondsMax = 100 * kSeconds[5];
+    const std::size_t unit = text.empty() ? ByteView::npos : kUnits.find(text.back());
+    if (unit == ByteView::npos) return std::nullopt;
+    std::uint64_t count = 0;
+    const auto [end, error] = std::from_chars(text.data(), &text.back(), count);
+    if (error != std::errc() || end != &text.back() || count == 0) return std::nullopt;
+    return std::min(count, kSecondsMax / kSeconds[unit]) * kSeconds[unit] * 1000;
 }
 
 }  // namespace lvt::broker

@@ -17,10 +17,13 @@ namespace lvt::broker {
 
 class Exchange;
 
-enum class ValueType : std::uint8_t { none, anything, integer, text, boolean };
+enum class ValueType : std::uint8_t { none, anything, integer, text, boolean, age };
 
 /// Returns the queue type that the arguments of a declare name.
 QueueType declared_type(const amqp::Table& arguments);
+
+/// Returns the milliseconds of an age such as 7D or 12h, or nothing if the text is no age.
+std::optional<std::uint64_t> parse_age(ByteView text);
 
 /// Describes the valid values of an option.
 struct ValueRule {
@@ -39,10 +42,16 @@ struct ValueRule {
 };
 
 /// This is a set of queue types.
-enum class QueueTypes : std::uint8_t { none = 0, classic = 1, quorum = 2, every = 3 };
+enum class QueueTypes : std::uint8_t {
+    classic = 1,
+    quorum = 2,
+    not_stream = 3,
+    stream = 4,
+    not_classic = 6,
+    every = 7,
+};
 constexpr bool contains(QueueTypes types, QueueType type) {
-    const QueueTypes one = type == QueueType::quorum ? QueueTypes::quorum : QueueTypes::classic;
-    return (static_cast<unsigned>(types) & static_cast<unsigned>(one)) != 0;
+    return (static_cast<unsigned>(types) >> static_cast<unsigned>(type) & 1) != 0;
 }
 
 /// Describes an argument of queue.declare. A redeclare must repeat its value.
@@ -50,7 +59,7 @@ struct ArgumentRule {
     /// If the rule does not exist, RabbitMQ 3.10 does not know the argument. Any value is then
     /// accepted, and a redeclare may differ.
     ValueRule value;
-    /// Other queue types reject the argument. `none` means that only streams have it.
+    /// Other queue types reject the argument.
     QueueTypes types = QueueTypes::every;
     /// This is RabbitMQ's error for an invalid value of the right type, with {} for the value.
     /// Numbers have their own errors.
@@ -61,6 +70,8 @@ struct ArgumentRule {
     ByteView fallback = {};
     /// It is false if a redeclare may differ. Earlier versions ignored such an argument.
     bool compared = true;
+    /// This names the accepted values, and follows the error for a value of any type.
+    ByteView advice = {};
 };
 
 /// Describes a key of policies.
@@ -106,7 +117,8 @@ const QueueArgument* find_policy_key(ByteView key);
 
 /// Combines the validated `arguments` (x-...) with `policy`, the merged policy and operator policy
 /// (keys without x-). Of two numbers the smaller wins, and otherwise the argument wins. A value of
-/// the wrong type is ignored.
-QueueSettings make_queue_settings(const amqp::Table& arguments, const amqp::Table& policy);
+/// the wrong type is ignored. For a stream the policy wins, as in RabbitMQ.
+QueueSettings make_queue_settings(
+    const amqp::Table& arguments, const amqp::Table& policy, bool is_stream = false);
 
 }  // namespace lvt::broker

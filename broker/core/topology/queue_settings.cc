@@ -55,16 +55,19 @@ struct SettingWriter {
 
 }  // namespace
 
-QueueSettings make_queue_settings(const amqp::Table& arguments, const amqp::Table& policy) {
+QueueSettings make_queue_settings(
+    const amqp::Table& arguments, const amqp::Table& policy, bool is_stream) {
     QueueSettings out;
+    if (is_stream) out.type = QueueType::stream;
     if (arguments.empty() && policy.empty()) return out;
     for (const QueueArgument& row : queue_arguments()) {
         if (std::holds_alternative<NoEffect>(row.effect)) continue;
         const bool of_policies = row.policy.value.exists();
-        const SettingWriter write{
+        SettingWriter write{
             out,
             arguments.find(row.name),
             of_policies ? policy.find(row.policy_key()) : std::nullopt};
+        if (is_stream && write.policy) write.argument.reset();
         std::visit(write, row.effect);
     }
     for (const auto& limit : {arguments.find("x-delivery-limit"), policy.find("delivery-limit")})

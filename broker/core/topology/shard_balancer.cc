@@ -19,6 +19,7 @@ LeaderLocator locator_of(
         return find_policy(policies, subject, queue.name, topology.compatibility());
     };
     const auto* const of_quorum = policy_as(PolicySubject::quorum_queue);
+    if (queue.is_stream) return named_by(policy_as(PolicySubject::stream)).value_or(configured);
     if (declared_type(queue.arguments) == QueueType::quorum)
         return named_by(of_quorum).value_or(configured);
     if (const auto own = named_by(policy_as(PolicySubject::classic_queue))) return *own;

@@ -41,7 +41,9 @@ PutQueue definition_of(const QueueEntry& queue) {
         queue.auto_delete,
         queue.exclusive,
         queue.arguments,
-        queue.home};
+        queue.home,
+        false,
+        queue.is_stream};
 }
 
 Result<void> Topology::apply(const MetadataCommand& command, std::vector<Bytes>* orphaned) {
@@ -194,7 +196,8 @@ void Topology::move_in(QueueEntry& queue, cluster::NodeId home) {
     queue.home = home;
     attach_to_shard(queue);
     if (!queue.here) return;
-    queue.here->raft_committed_end = queue.here->order.next_seq();
+    Queue& here = *queue.here;
+    here.raft_committed_end = here.stream ? here.record.next_seq() : here.order.next_seq();
     if (queue.server == node_) return;
     // After a restart: the shard has no leader yet.
     queue.replica = std::make_unique<QueueRecord>(std::move(queue.here->record));
@@ -230,9 +233,10 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     queue->exclusive = command.exclusive;
     queue->arguments = command.arguments;
     queue->memory.add(definition_bytes_, queue_size(command.name, command.arguments));
-    queue->settings = make_queue_settings(queue->arguments, queue->policy);
+    queue->is_stream = command.is_stream;
+    queue->settings = make_queue_settings(queue->arguments, queue->policy, queue->is_stream);
     if (refresh_policy(*queue))
-        queue->settings = make_queue_settings(queue->arguments, queue->policy);
+        queue->settings = make_queue_settings(queue->arguments, queue->policy, queue->is_stream);
     make_here(*queue);
     note_placement(*queue);
     reserve_queue_uids(command.uid);

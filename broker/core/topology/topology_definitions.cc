@@ -77,9 +77,7 @@ bool refresh(
 }  // namespace
 
 bool Topology::refresh_policy(QueueEntry& queue) {
-    const PolicySubject subject = queue.settings.type == QueueType::quorum
-                                      ? PolicySubject::quorum_queue
-                                      : PolicySubject::classic_queue;
+    const PolicySubject subject = policy_subject(queue.settings.type);
     return refresh(queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_);
 }
 

@@ -62,4 +62,14 @@ Bytes without_line_ends(ByteView name) {
     return out;
 }
 
+amqp::AmqpError not_for_streams(ByteView method, const QueueEntry& stream) {
+    return {
+        amqp::ReplyCode::not_implemented,
+        fmt::format(
+            "{} not supported by stream queues queue '{}' in vhost '{}'",
+            method,
+            stream.name,
+            stream.vhost->name())};
+}
+
 }  // namespace lvt::broker

@@ -31,4 +31,7 @@ amqp::AmqpError caused_by(amqp::AmqpError error) {
 /// RabbitMQ drops line ends from names where things are declared, bound and deleted, not where queues are read.
 Bytes without_line_ends(ByteView name);
 
+/// `method` is the name of a method that streams do not have.
+amqp::AmqpError not_for_streams(ByteView method, const QueueEntry& stream);
+
 }  // namespace lvt::broker

@@ -41,11 +41,11 @@ struct Route {
             if (queue->entry.replicated) return true;
         return false;
     }
-    /// Returns true if the message is stored whatever its delivery mode. Quorum queues and
-    /// replicated queues store all messages, and a delay queue may pass its messages on to them.
+    /// Returns true if the message is stored whatever its delivery mode. Quorum queues, streams
+    /// and replicated queues store all messages, and a delay queue may pass its messages to them.
     bool keeps_all() const {
         const auto stores_all = [](const QueueEntry& queue) {
-            return queue.replicated || queue.settings.type == QueueType::quorum;
+            return queue.replicated || queue.settings.type != QueueType::classic;
         };
         for (const Queue* const queue : queues)
             if (stores_all(queue->entry) || queue->delayed) return true;

@@ -48,6 +48,7 @@ private:
     void on_readable(Queue&) override {}
     void on_delivered(ChannelState&, const Queue&, const Message&, bool) override {}
     void on_empty(Queue& queue) override { emptied.push_back(queue.entry.name); }
+    void on_stream_due(Queue&) override {}
     bool move(RemoteMoves, const Queue&, storage::Seq, const MessagePtr&) override { return false; }
 };
 
