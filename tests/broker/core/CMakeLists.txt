@@ -3,7 +3,8 @@ add_library(leveret_sim_broker STATIC
     support/queue_graph.cc
     support/random_work.cc
     support/sim_broker.cc
-    support/sim_cluster.cc)
+    support/sim_cluster.cc
+    support/stream_work.cc)
 target_link_libraries(leveret_sim_broker PUBLIC leveret_transport leveret_core leveret_session leveret_storage_testing GTest::gtest leveret_warnings)
 target_precompile_headers(leveret_sim_broker REUSE_FROM leveret_common_headers)
 leveret_optimise_less(leveret_sim_broker)
@@ -28,6 +29,7 @@ leveret_test(core_behaviour_test
         methods/channel_close_test.cc
         methods/rabbitmq_4_test.cc
         methods/transaction_test.cc
+        stream/stream_test.cc
         topology/behaviour_routing_test.cc
         turns_test.cc
     LIBRARIES leveret_sim_broker leveret_cluster_node)

@@ -1,6 +1,7 @@
 // Random work, random orders, random crashes, from one seed: no confirmed message is lost, order is kept, what was acked before a
 // close-ok stays away, and what somebody had in hand comes back flagged.
 #include "tests/broker/core/support/sim_broker.h"
+#include "tests/broker/core/support/stream_work.h"
 #include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
@@ -15,7 +16,12 @@ constexpr int kQueues = 3;
 
 class CrashSimulation {
 public:
-    explicit CrashSimulation(std::uint64_t seed) : random_(seed), broker_(options(seed)) {
+    explicit CrashSimulation(std::uint64_t seed)
+        : random_(seed), broker_(options(seed)), stream_(seed, [this](std::size_t) -> SimClient& {
+              SimClient& client = broker_.connect();
+              client.open_channel(1);
+              return client;
+          }) {
         broker_.set_auto_sync(false);
     }
 
@@ -24,6 +30,8 @@ public:
         for (life_ = 0; life_ < 4; ++life_) {
             connect();
             for (int i = 0; i < 150; ++i) act();
+            stream_.lose(0);
+            stream_.lose(1);
             if (chance(4)) {
                 settle_down();
                 broker_.restart();
@@ -36,6 +44,7 @@ public:
             broker_.set_auto_sync(false);
         }
         drain_and_check();
+        stream_.finish([this] { broker_.run(); });
     }
 
 private:
@@ -92,6 +101,7 @@ private:
 
     void act() {
         Client& client = clients_[random_() % clients_.size()];
+        if (chance(8)) stream_.act(random_() % 2);
         switch (random_() % 9) {
             case 0:
             case 1:
@@ -273,6 +283,7 @@ private:
 
     std::mt19937_64 random_;
     SimBroker broker_;
+    StreamWork stream_;
     std::vector<Client> clients_;
     std::vector<Published> published_;
     int life_ = 0;

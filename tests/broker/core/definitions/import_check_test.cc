@@ -61,12 +61,23 @@ TEST_F(ImportCheck, ExistingQueuesAreNotValidated) {
 }
 
 TEST_F(ImportCheck, QueuesOfTypesThatAreNotHereMayAskForAnything) {
-    amqp::Table arguments = amqp::Table().add_string("x-queue-type", "stream");
+    amqp::Table arguments = amqp::Table().add_string("x-queue-type", "rabbit_mqtt_qos0_queue");
     arguments.add_string("x-max-age", "7D");
     EXPECT_EQ(check({queue("log", arguments)}).outcome, AdminOutcome::done);
     EXPECT_EQ(
         check({queue("log", amqp::Table().add_long("x-queue-type", 1))}).outcome,
         AdminOutcome::invalid);
+}
+
+TEST_F(ImportCheck, AClassicQueueFromAStreamsDefinitionStays) {
+    PutQueue log = queue("log", amqp::Table().add_string("x-queue-type", "stream"));
+    log.uid = topology_.next_queue_uid();
+    have(log);
+    EXPECT_EQ(topology_.find_entry(log.uid)->settings.type, QueueType::classic);
+    const AdminReply reply = check({log});
+    EXPECT_EQ(reply.outcome, AdminOutcome::done);
+    ASSERT_EQ(reply.passed_over.size(), 1u);
+    EXPECT_NE(reply.passed_over[0].find("made a classic queue of it"), Bytes::npos);
 }
 
 TEST_F(ImportCheck, BindingsWithoutAnEndAreLeftOut) {

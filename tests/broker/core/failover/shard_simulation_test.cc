@@ -11,10 +11,12 @@
 //   8  recovery arrives at the same records                            expect_same_at_same_index
 //   9  after the faults, a majority elects a leader for every queue    expect_majority_elects
 //  10  memory stays bounded while one link is cut                      expect_short_logs
+//  11  a stream loses nothing, keeps its offsets, and has no gaps      StreamWork
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/shard_clients.h"
 #include "tests/broker/core/support/shard_states.h"
 #include "tests/broker/core/support/sim_cluster.h"
+#include "tests/broker/core/support/stream_work.h"
 #include "tests/storage/seeds.h"
 
 #include <gtest/gtest.h>
@@ -86,6 +88,9 @@ public:
         // Some clusters stay as they are during a rolling upgrade.
         if (seed % 11 != 0) nodes_.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{}}, {}});
         nodes_.run();
+        if (seed % 11 != 0)
+            stream_.emplace(
+                seed, [this](std::size_t at) -> SimClient& { return nodes_.client(at); });
     }
 
     void run(int steps) {
@@ -97,6 +102,7 @@ public:
         await_rest();
         if (taken_away_) bring_back();
         expect_channels_work();
+        if (stream_) stream_->finish([this] { nodes_.advance(Milliseconds{100}); });
         for (std::size_t node = 0; node < count_; ++node) end_client(node);
         await_rest();
         expect_same_records();
@@ -170,6 +176,7 @@ private:
     }
 
     void use(std::size_t node) {
+        if (stream_) stream_->act(node);
         poll(node);
         if (!clients_[node]) {
             const auto mode = static_cast<ShardClient::Mode>(pick(3));
@@ -273,12 +280,14 @@ private:
 
     void crash(std::size_t node) {
         poll(node);
+        if (stream_) stream_->lose(node);
         clients_[node].reset();
         nodes_.wake(node);
         nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
     }
     void stop(std::size_t node) {
         poll(node);
+        if (stream_) stream_->lose(node);
         clients_[node].reset();
         nodes_.stop(node);
     }
@@ -464,6 +473,7 @@ private:
     SimCluster nodes_;
     ShardLedger ledger_{queue_name(0)};
     std::vector<std::optional<ShardClient>> clients_;
+    std::optional<StreamWork> stream_;
     /// The first state that was seen, by queue and index in the shard's log.
     std::map<std::pair<std::size_t, cluster::LogIndex>, storage::QueueState> states_;
     /// The highest log index that was seen in each shard.

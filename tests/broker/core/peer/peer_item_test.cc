@@ -30,6 +30,10 @@ void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId c
         PeerDetached{
             cluster::NodeId{9}, DetachedAction::discard, {{storage::QueueUid{3}, {5, 2}}}});
     append_peer_item(out, PeerRelay{"request"});
+    append_peer_item(out, StreamStart{id, channel, 6, {7, 8, 9}});
+    Attach attach{
+        id, channel, 6, std::make_unique<amqp::BasicConsume>(), ClaimList{2, {}, {7, 8, 9}}};
+    append_peer_item(out, StreamAttach{std::move(attach)});
 }
 
 /// One of each kind.

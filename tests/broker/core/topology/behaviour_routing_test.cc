@@ -130,8 +130,8 @@ TEST_P(Routing, RefusesWhatArgumentsMayNotSay) {
         "PRECONDITION_FAILED - invalid type 'signedint' for arg 'x-dead-letter-exchange' in queue "
         "'q' in vhost '/'");
     EXPECT_EQ(
-        text(Table().add_string("x-queue-type", "stream")),
-        invalid("x-queue-type", ": \"unsupported queue type 'stream'\""));
+        text(Table().add_string("x-queue-type", "other")),
+        invalid("x-queue-type", ": \"unsupported queue type 'other'\""));
     EXPECT_EQ(
         text(Table().add_int("x-delivery-limit", 3)),
         invalid("x-delivery-limit", " of queue type rabbit_classic_queue"));
