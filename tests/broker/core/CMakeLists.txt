@@ -52,6 +52,7 @@ leveret_test(core_shard_test
         replication/shard_locator_test.cc
         replication/shard_moves_test.cc
         replication/shard_test.cc
+        stream/replicated_stream_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_simulation_test
     SOURCES

@@ -21,6 +21,7 @@ std::vector<Table> samples(ByteView name, const QueueArgument& row) {
         Table().add_bool(name, true),
         Table().add_string(name, "x"),
         Table().add_string(name, "min-masters"),
+        Table().add_string(name, "7D"),
         Table().add_value(name, amqp::FieldValue())};
     for (const ValueRule& rule : {row.argument.value, row.policy.value}) {
         for (const ByteView word : rule.words) {
