@@ -25,6 +25,7 @@ struct ResourceLimits {
     // Clients may declare new objects of these types.
     bool classic_queues = true;
     bool quorum_queues = true;
+    bool streams = true;
     bool local_random_exchanges = true;
 };
 

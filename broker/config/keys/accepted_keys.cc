@@ -132,7 +132,6 @@ constexpr IdleKey kIdle[] = {
     {"event_exchange.*", "events are AMQP 0-9-1 messages"},
     {"feature_flags.*", "every feature is on"},
     {"motd_file", "there is no banner"},
-    {"queue_types.stream.enabled", "there are no streams here"},
     {"default_policies.operator.$.classic_queues.queue_version", kStore},
     {"default_policies.operator.$.classic_queues.*", kMirrors},
     {"default_policies.operator.$.max_in_memory_bytes", "queues page to disk by their own budget"},

@@ -99,6 +99,7 @@ const KeyRule kCoreKeyRules[] = {
     {"cluster_exchange_limit", "infinity", TAKE(take_count_limit(value, limits.exchanges))},
     {"queue_types.classic.enabled", "true", TAKE(parse_boolean(value, limits.classic_queues))},
     {"queue_types.quorum.enabled", "true", TAKE(parse_boolean(value, limits.quorum_queues))},
+    {"queue_types.stream.enabled", "true", TAKE(parse_boolean(value, limits.streams))},
     {"exchange_types.local_random.enabled",
      "true",
      TAKE(parse_boolean(value, limits.local_random_exchanges))},

@@ -95,12 +95,12 @@ void append_defaults_of(
 
 amqp::AmqpResult<void> check_new_queue(
     const Topology& topology, const ResourceLimits& limits, ByteView name, QueueType type) {
-    const bool quorum = type == QueueType::quorum;
-    if (type != QueueType::stream && !(quorum ? limits.quorum_queues : limits.classic_queues))
+    const bool enabled[] = {limits.classic_queues, limits.quorum_queues, limits.streams};
+    if (!enabled[static_cast<std::size_t>(type)])
         return forbidden_by_configuration(fmt::format(
             "cannot declare queue '{}': queue type '{}' is not enabled on this node",
             name,
-            quorum ? "quorum" : "classic"));
+            queue_type_name(type)));
     if (limits.queues && count_all_queues(topology) >= *limits.queues)
         return forbidden_by_configuration(queue_limit_text(name, *limits.queues));
     return {};
