@@ -17,7 +17,7 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     Queue* const queue = consumer ? consumer->queue : nullptr;
     if (!queue) return;
     if (queue->stream)
-        return Streams::restore_unacked(*consumer, *command.claims, core_.now.monotonic);
+        return Streams::restore_unacked(*consumer, *command.claims, core_.elapsed());
     const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
     const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
     if (!all_read && waits) {
@@ -75,8 +75,7 @@ void ConsumerTakeover::restore_unacked(
         // The previous leader may have requeued the message, and counted this delivery then.
         entry->delivery_count = std::max<std::uint32_t>(entry->delivery_count, 1);
         list.begin_at(one.index);
-        list.push(
-            {std::move(*entry), queue.uid, 0, channel.next_ordinal++, core_.now.monotonic, true});
+        list.push({std::move(*entry), queue.uid, 0, channel.next_ordinal++, core_.elapsed(), true});
     }
     list.begin_at(claims.next);
 }
