@@ -122,7 +122,7 @@ bool Ballast::give(std::uint64_t bytes, std::uint64_t rest) {
     }
     log_.log(
         LogLevel::critical,
-        "the disk of {} is full: gave {} bytes of {} back to go on, {} are left",
+        "the disk of {} is full: released {} bytes of {} to continue, {} are left",
         path_.parent_path().string(),
         size_ - left,
         path_.string(),

@@ -35,7 +35,7 @@ JournalReader::Sources MemoryStore::sources() {
 }
 
 void MemoryStore::copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) {
-    done(Error{ErrorKind::unsupported, "nothing is there to copy to " + target.string()});
+    done(Error{ErrorKind::unsupported, "there is no data to copy to " + target.string()});
 }
 
 Result<void> MemoryStore::start(StoreEvents events) {

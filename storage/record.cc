@@ -381,7 +381,7 @@ Result<bool> RecordReader::next(RecordEntry& entry) {
         default:
             return corrupt("an entry is of an unknown type");
     }
-    if (!good || !in.ok()) return corrupt("an entry ends early or makes no sense");
+    if (!good || !in.ok()) return corrupt("an entry is truncated or malformed");
     prefetch_ahead(in.rest(), rest_.size() - in.rest().size());
     rest_ = in.rest();
     return true;

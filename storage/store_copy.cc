@@ -34,7 +34,7 @@ void StoreCopy::clean(const Path& data_dir) {
 
 Result<void> StoreCopy::check_cancelled() const {
     if (!is_cancelled_()) return {};
-    return Error{ErrorKind::io, "the broker stops before the copy is whole"};
+    return Error{ErrorKind::io, "the broker stopped before the copy was complete"};
 }
 
 Result<void> StoreCopy::begin() {

@@ -25,7 +25,7 @@ Result<PermissionPattern> PermissionPattern::parse_new(ByteView source) {
     return Error{
         ErrorKind::invalid,
         fmt::format(
-            "'{}' takes too long: in a name of {} octets more than {} ways to match it are tried; "
+            "'{}' takes too long: in a name of {} bytes more than {} ways to match it are tried; "
             "write it without repeats inside repeats, or without lookaround and references",
             source,
             *octets,

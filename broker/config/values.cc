@@ -116,13 +116,13 @@ Expected parse_byte_size(
     std::string_view text, std::uint64_t min, std::uint64_t max, std::uint64_t& out) {
     std::uint64_t value = 0;
     if (!sized(text, kByteUnits, value) || value < min || value > max)
-        return fmt::format("a size from {} to {} octets, such as 64KB or 128MB", min, max);
+        return fmt::format("a size from {} to {} bytes, such as 64KB or 128MB", min, max);
     out = value;
     return {};
 }
 
 Expected parse_information_size(std::string_view text, std::uint64_t& out) {
-    if (!sized(text, kInformationUnits, out)) return "a size in octets, such as 512MiB or 2GB";
+    if (!sized(text, kInformationUnits, out)) return "a size in bytes, such as 512MiB or 2GB";
     return {};
 }
 

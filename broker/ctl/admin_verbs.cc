@@ -67,10 +67,9 @@ std::string banner_of_users(const CtlOptions& options) {
             "Setting tags for user \"{}\" to [{}] ...", name, words_from(options, 1));
     if (verb == "add_sqs_key")
         return fmt::format(
-            "Adding a key of SQS for user \"{}\" in vhost \"{}\" ...", name, options.vhost);
+            "Adding an SQS key for user \"{}\" in vhost \"{}\" ...", name, options.vhost);
     if (verb == "delete_sqs_key")
-        return fmt::format(
-            "Deleting key \"{}\" of SQS in vhost \"{}\" ...", name, options.vhost);
+        return fmt::format("Deleting key \"{}\" of SQS in vhost \"{}\" ...", name, options.vhost);
     if (verb == "add_vhost") return fmt::format("Adding vhost \"{}\" ...", name);
     if (verb == "delete_vhost") return fmt::format("Deleting vhost \"{}\" ...", name);
     if (verb == "enable_vhost_deletion_protection")
@@ -215,7 +214,7 @@ int run_list(VerbContext& context) {
     const auto answer = ask(context, context.options.args);
     if (answer.has_error()) return fail(context, answer.error());
     const json::array* const rows = answer->if_array();
-    if (!rows) return complain(context, {"the broker's answer is not understood", kExitSoftware});
+    if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
     const Verb& verb = *find_verb(context.options.verb);
     CtlOptions options = context.options;
     // An oddity of rabbitmqctl.
@@ -345,10 +344,8 @@ constexpr Verb kAdminVerbs[] = {
         "Clears user topic permissions for a vhost or exchange", 1, 2),
     change(
         "add_sqs_key", "[--vhost <vhost>] <username> <access_key> <secret_key>",
-        "Lets clients of SQS act as the user with this key", 3, 3),
-    change(
-        "delete_sqs_key", "[--vhost <vhost>] <access_key>", "Deletes a key of clients of SQS", 1,
-        1),
+        "Adds an SQS access key for a user", 3, 3),
+    change("delete_sqs_key", "[--vhost <vhost>] <access_key>", "Deletes an SQS access key", 1, 1),
     listing(
         "list_permissions", "[--vhost <vhost>] [--no-table-headers]",
         "Lists user permissions in a virtual host", 0, kPermissionColumns),

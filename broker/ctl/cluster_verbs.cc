@@ -133,7 +133,7 @@ int run_reset(VerbContext& context) {
         context.client.ask(context.options.verb, {}, context.timeout(kDefaultTimeout));
     if (answer.has_error()) return refused(context, answer.error());
     if (!await_restart(context))
-        return complain(context, {"the broker has not come back after its reset", kExitTimeout});
+        return complain(context, {"the broker has not restarted after its reset", kExitTimeout});
     return finish(context);
 }
 
@@ -206,7 +206,7 @@ int run_join_cluster(VerbContext& context) {
             return refused(context, reset.error());
         if (!await_restart(context))
             return complain(
-                context, {"the broker has not come back after its reset", kExitTimeout});
+                context, {"the broker has not restarted after its reset", kExitTimeout});
         Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
         if (client.has_error())
             return complain(context, {client.error().message, kExitUnavailable});
@@ -249,7 +249,7 @@ constexpr Verb kClusterVerbs[] = {
      .run = run_cluster_change},
     {.name = "forget_cluster",
      .usage = "<cluster_id>",
-     .help = "Declares a cluster dead for which new nodes wait: none of its members comes back",
+     .help = "Declares a cluster permanently lost, so that new nodes stop waiting for it",
      .args_min = 1,
      .args_max = 1,
      .run = run_cluster_change,
@@ -266,7 +266,7 @@ constexpr Verb kClusterVerbs[] = {
      .wants_app_stopped = true},
     {.name = "leave_cluster",
      .usage = "[--give-up-messages]",
-     .help = "The node leaves its cluster and serves nobody any more",
+     .help = "Removes this node from its cluster; it then accepts no clients",
      .run = run_cluster_change,
      .options = kLeaveOptions,
      .without_app = true},

@@ -65,7 +65,7 @@ boost::system::result<json::value, ControlFailure> value_of(std::string_view lin
     boost::system::error_code error;
     json::value answer = json::parse(line, error);
     json::object* const object = error ? nullptr : answer.if_object();
-    if (!object) return ControlFailure{"the broker's answer is not understood", kSoftware};
+    if (!object) return ControlFailure{"the broker's reply is malformed", kSoftware};
     if (const json::value* text = object->if_contains("error")) {
         const json::value* const code = object->if_contains("code");
         return ControlFailure{

@@ -17,7 +17,7 @@ boost::system::result<json::array, ControlFailure> ask_deprecated(VerbContext& c
         context.timeout(kDefaultTimeout));
     if (answer.has_error()) return std::move(answer).error();
     if (json::array* const rows = answer->if_array()) return std::move(*rows);
-    return ControlFailure{"the broker's answer is not understood", kExitSoftware};
+    return ControlFailure{"the broker's reply is malformed", kExitSoftware};
 }
 
 int run_list_deprecated(VerbContext& context) {

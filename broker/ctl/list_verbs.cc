@@ -222,7 +222,7 @@ int run_listing(VerbContext& context) {
         auto answer = context.client.ask(std::string{verb.name}, args, timeout);
         if (answer.has_error()) return complain(context, answer.error());
         if (!answer->is_array())
-            return complain(context, {"the broker's answer is not understood", kExitSoftware});
+            return complain(context, {"the broker's reply is malformed", kExitSoftware});
         rows = std::move(answer->get_array());
     }
     print_rows(context.out, rows, columns, options);

@@ -52,7 +52,7 @@ int run_peek(VerbContext& context) {
     const auto answer = context.client.ask("peek_messages", args, context.timeout(kDefaultTimeout));
     if (answer.has_error()) return complain(context, answer.error());
     if (!answer->is_array())
-        return complain(context, {"the broker's answer is not understood", kExitSoftware});
+        return complain(context, {"the broker's reply is malformed", kExitSoftware});
     print_rows(
         context.out,
         answer->get_array(),
@@ -68,7 +68,7 @@ int send_messages(VerbContext& context, json::object args, std::size_t count_pla
     if (answer.has_error()) return complain(context, answer.error());
     const json::object* const result = answer->if_object();
     if (!result || !result->contains("moved") || !result->contains("left"))
-        return complain(context, {"the broker's answer is not understood", kExitSoftware});
+        return complain(context, {"the broker's reply is malformed", kExitSoftware});
     print_rows(context.out, {*result}, {"moved", "left"}, context.options);
     const json::value* const reason = result->if_contains("reason");
     if (reason && reason->is_string() && !reason->get_string().empty())
@@ -91,7 +91,7 @@ int run_move(VerbContext& context) {
 int run_retry(VerbContext& context) {
     const CtlOptions& options = context.options;
     context.banner(fmt::format(
-        "Sending dead letters of queue '{}' in vhost '{}' back where they died ...",
+        "Sending dead letters of queue '{}' in vhost '{}' back to their original queues ...",
         options.args[0],
         options.vhost));
     return send_messages(context, queue_args(options), 1);
@@ -116,7 +116,7 @@ int run_discard(VerbContext& context) {
         context.client.ask("discard_damaged_messages", {}, context.timeout(kNoTimeout));
     if (answer.has_error()) return complain(context, answer.error());
     if (!answer->is_array())
-        return complain(context, {"the broker's answer is not understood", kExitSoftware});
+        return complain(context, {"the broker's reply is malformed", kExitSoftware});
     print_rows(context.out, answer->get_array(), {"vhost", "name", "discarded"}, context.options);
     return 0;
 }
@@ -124,7 +124,7 @@ int run_discard(VerbContext& context) {
 constexpr Verb kMessageVerbs[] = {
     {.name = "peek_messages",
      .usage = "[--vhost <vhost>] <queue> [<count> [<text>]]",
-     .help = "Shows messages of a queue, or those that hold a text, and takes none",
+     .help = "Shows or searches the messages of a queue without consuming them",
      .args_min = 1,
      .args_max = 3,
      .run = run_peek,
@@ -138,26 +138,26 @@ constexpr Verb kMessageVerbs[] = {
      .check = check_third},
     {.name = "retry_messages",
      .usage = "[--vhost <vhost>] <queue> [<count>]",
-     .help = "Sends dead letters back to the queues where they died",
+     .help = "Sends dead letters back to their original queues",
      .args_min = 1,
      .args_max = 2,
      .run = run_retry,
      .check = check_second},
     {.name = "discard_damaged_messages",
      .usage = "",
-     .help = "Gives up this node's unreadable messages, and keeps all others",
+     .help = "Discards this node's unreadable messages, and keeps all others",
      .args_min = 0,
      .args_max = 0,
      .run = run_discard},
     {.name = "pause_queue",
      .usage = "[--vhost <vhost>] <queue>",
-     .help = "Gives a queue's consumers nothing until it is resumed",
+     .help = "Pauses the deliveries of a queue",
      .args_min = 1,
      .args_max = 1,
      .run = run_pause},
     {.name = "resume_queue",
      .usage = "[--vhost <vhost>] <queue>",
-     .help = "Lets a paused queue go on",
+     .help = "Resumes the deliveries of a paused queue",
      .args_min = 1,
      .args_max = 1,
      .run = run_pause},

@@ -86,7 +86,7 @@ int run_parameter_list(VerbContext& context) {
     const auto answer = ask_as_given(context);
     if (answer.has_error()) return complain(context, answer.error());
     const json::array* const rows = answer->if_array();
-    if (!rows) return complain(context, {"the broker's answer is not understood", kExitSoftware});
+    if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
     print_rows(context.out, *rows, columns_of(*find_verb(verb), context.options), context.options);
     return 0;
 }
@@ -279,7 +279,7 @@ constexpr Verb kNodeVerbs[] = {
      .run = run_set_log_level,
      .without_app = true},
     {.name = "rotate_logs",
-     .help = "Opens the log's file again, after it was renamed",
+     .help = "Reopens the log file after a rotation",
      .run = run_rotate_logs,
      .without_app = true},
     {.name = "hash_password",
@@ -294,7 +294,7 @@ constexpr Verb kNodeVerbs[] = {
      .run = run_report,
      .check = check_report},
     {.name = kMaintenanceVerb,
-     .help = "Puts the node in maintenance mode: nobody is served (`rabbitmq-upgrade drain`)",
+     .help = "Puts the node in maintenance mode, without clients (`rabbitmq-upgrade drain`)",
      .run = run_maintenance},
     {.name = "revive",
      .help = "Puts the node out of maintenance and into regular operating mode",

@@ -31,7 +31,7 @@ constexpr std::string_view kShrinkOptions[] = {"errors-only"};
 constexpr std::string_view kRebalanced[] = {"all", "classic", "quorum"};
 
 int not_understood(VerbContext& context) {
-    return complain(context, {"the broker's answer is not understood", kExitSoftware});
+    return complain(context, {"the broker's reply is malformed", kExitSoftware});
 }
 
 json::object args_of_queue(const CtlOptions& options) {
@@ -282,7 +282,7 @@ constexpr Verb kQuorumVerbs[] = {
      .options = kShrinkOptions},
     {.name = "reclaim_quorum_memory",
      .usage = "[--vhost <vhost>] <quorum queue>",
-     .help = "Has all nodes of a quorum queue shorten the log that they keep in memory",
+     .help = "Makes all replicas of a quorum queue truncate their log in memory",
      .args_min = 1,
      .args_max = 1,
      .run = run_reclaim},

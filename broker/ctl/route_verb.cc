@@ -30,7 +30,7 @@ int run_route(VerbContext& context) {
     const std::string& exchange = options.args[0];
     const std::string& routing_key = options.args[1];
     context.banner(fmt::format(
-        "Looking where exchange '{}' in vhost '{}' sends a message with routing key '{}' ...",
+        "Checking where exchange '{}' in vhost '{}' sends a message with routing key '{}' ...",
         exchange,
         options.vhost,
         routing_key));
@@ -45,7 +45,7 @@ int run_route(VerbContext& context) {
     const json::object* const route = answer->if_object();
     const json::value* const queues = route ? route->if_contains("queues") : nullptr;
     if (!queues || !queues->is_array() || !route->contains("queue_count"))
-        return complain(context, {"the broker's answer is not understood", kExitSoftware});
+        return complain(context, {"the broker's reply is malformed", kExitSoftware});
     json::array rows;
     for (const json::value& queue : queues->get_array())
         rows.push_back(json::object{{"queue", queue}});
@@ -61,7 +61,7 @@ int run_route(VerbContext& context) {
 constexpr Verb kRouteVerbs[] = {
     {.name = "route",
      .usage = "[--vhost <vhost>] <exchange> <routing_key> [<headers>]",
-     .help = "Tells which queues a message would go to, without publishing it",
+     .help = "Shows which queues a message would be routed to, without publishing it",
      .args_min = 2,
      .args_max = 3,
      .run = run_route,

@@ -143,11 +143,9 @@ int no_node(std::ostream& err, const CtlOptions& options, const Error& error) {
     }
     err << fmt::format(
         "Error: unable to perform an operation on node '{}'. Please see diagnostics information "
-        "and suggestions below.\n\n"
-        " * no broker answers: {}\n"
-        " * start it, or say where its data is: --data-dir, LEVERET_DATA_DIR or "
-        "RABBITMQ_MNESIA_BASE\n"
-        " * only root and the broker's own user may ask it\n",
+        "and suggestions below.\n\n * no broker answers: {}\n * start it, or name its data "
+        "directory: --data-dir, LEVERET_DATA_DIR or RABBITMQ_MNESIA_BASE\n * only root and the "
+        "broker's own user may control it\n",
         options.node,
         error.message);
     return kExitUnavailable;

@@ -186,7 +186,7 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
      "members are known by their ids: change node_name and restart the node"},
     {"update_cluster_nodes", "members learn each other's new addresses by themselves"},
     {"force_standalone_khepri_boot",
-     "a minority never serves: restore a backup to run one node on its own"},
+     "a minority never accepts writes: restore a backup to run one node on its own"},
     {"metadata_store_status schema_info",
      "there is neither Khepri nor Mnesia: 'cluster_status' shows the members and the leader"},
     {"sync_queue cancel_sync_queue force_checkpoint "
@@ -220,7 +220,7 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
      "there are no streams"},
     {"list_amqp10_connections list_mqtt_connections list_web_mqtt_connections "
      "list_stomp_connections decommission_mqtt_node",
-     "clients speak AMQP 0-9-1 alone"},
+     "clients speak only AMQP 0-9-1"},
     {"consistent_hash_exchange_ring_state", "'route' shows where a routing key leads"},
 };
 

@@ -239,7 +239,7 @@ void Connection::refuse_fault() {
                     options.header_bytes_max)));
         default:
             return refuse(json_refusal(
-                400, "bad_request", "This is no HTTP request: " + reader_->fault_text()));
+                400, "bad_request", "This is not an HTTP request: " + reader_->fault_text()));
     }
 }
 

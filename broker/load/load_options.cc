@@ -12,9 +12,9 @@ namespace lvt::broker::load {
 namespace {
 
 constexpr const char* kAbout =
-    "Loads any AMQP 0-9-1 broker and tells throughput, latency, loss, order, and the server's CPU "
-    "and memory.\n"
-    "Exit code: 0 all well, 1 something was lost, reordered or duplicated, 2 the run failed.";
+    "Loads any AMQP 0-9-1 broker and reports throughput, latency, loss, order, and the server's "
+    "CPU and memory.\nExit code: 0 all well, 1 something was lost, reordered or duplicated, 2 the "
+    "run failed.";
 
 /// The consumer of a stream must have a prefetch count, and must acknowledge.
 constexpr std::uint16_t kStreamPrefetch = 1000;
@@ -53,7 +53,7 @@ void add_traffic(CLI::App& app, LoadOptions& options) {
     app.add_option("--prefetch", options.prefetch, "0 = no limit")->capture_default_str();
     app.add_option("--ack", options.ack_every, "ack every N with multiple; 0 = auto-ack")
         ->capture_default_str();
-    app.add_option("--rate", options.rate, "messages a second of each producer; 0 = no limit")
+    app.add_option("--rate", options.rate, "messages per second for each producer; 0 = no limit")
         ->capture_default_str();
     app.add_option("--messages", options.messages, "of all producers together");
     app.add_option("--seconds", options.seconds, "how long to publish; default 5");

@@ -150,7 +150,7 @@ void LoadRun::watch() {
         const bool stuck = now - last_move_ns > patience && options_.rate == 0;
         if (!producers_done()) {
             if (!stuck) continue;
-            report_.errors.emplace_back("the server takes no more messages");
+            report_.errors.emplace_back("the server accepts no more messages");
             control_.abandon = true;
             return;
         }
@@ -291,7 +291,7 @@ void LoadRun::sum_up_cost() {
     const Result<CpuSample> cpu = sample_cpu(options_.server_pid);
     const Result<MemorySample> memory = sample_memory(options_.server_pid);
     if (cpu.has_error() || memory.has_error()) {
-        report_.errors.push_back("the server's process is gone");
+        report_.errors.push_back("the server's process has exited");
         return;
     }
     ServerCost& cost = *report_.cost;

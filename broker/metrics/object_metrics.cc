@@ -308,7 +308,7 @@ constexpr ObjectMetric<SessionState> kConnectionMetrics[] = {
     {kConnection,
      "connection_pending_packets",
      kGauge,
-     "Octets waiting to be sent on a connection",
+     "Bytes waiting to be sent on a connection",
      [](const SessionState& s) { return load(s.stats->send_pend); }},
     {kConnection,
      "connection_channels",

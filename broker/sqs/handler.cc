@@ -92,7 +92,7 @@ void Handler::report_health(http::Respond respond) {
             http::Response response;
             response.status = is_ready ? 200 : 503;
             response.content_type = "text/plain";
-            response.body = is_ready ? "OK" : "The broker serves nobody now.";
+            response.body = is_ready ? "OK" : "The broker does not accept clients now.";
             return response;
         });
     });
@@ -116,7 +116,8 @@ void Handler::handle(http::Request request, http::Respond respond) {
     parts_.post([this, call, bytes = request.body.size()] {
         parts_.on_request(bytes);
         if (!parts_.accepts_clients())
-            return call->refuse({ErrorCode::service_unavailable, "The broker serves nobody now."});
+            return call->refuse(
+                {ErrorCode::service_unavailable, "The broker does not accept clients now."});
         auto user = user_of(
             parts_.core.topology(),
             parts_.access,

@@ -19,7 +19,9 @@ constexpr Translation kAlways[] = {
     {"AUTOCLUSTER_HOST", "dns.hostname"},
     {"AUTOCLUSTER_DELAY", "", "nodes that start together need no random delay"},
     {"AUTOCLUSTER_LOG_LEVEL", "", "log.default.level is for everything"},
-    {"AUTOCLUSTER_CLEANUP", "", "node_cleanup.only_log_warning says whether lost members go"},
+    {"AUTOCLUSTER_CLEANUP",
+     "",
+     "node_cleanup.only_log_warning decides whether lost members are removed"},
 };
 
 constexpr Translation kWithAnyType[] = {

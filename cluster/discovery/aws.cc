@@ -68,7 +68,7 @@ public:
         if (settings_.map("instance_tags").empty()) {
             log_.log(
                 LogLevel::warning,
-                "peer discovery: aws: neither {} nor {} is set, so nobody is found",
+                "peer discovery: aws: neither {} nor {} is set, so no peer is found",
                 settings_.key("instance_tags.$"),
                 settings_.key("use_autoscaling_group"));
             return PeerList{};

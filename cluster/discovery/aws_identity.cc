@@ -192,7 +192,7 @@ DiscoveryResult<AwsKeys> AwsIdentity::keys_of_web_identity() {
         found.child_value("SessionToken"),
         parse_aws_time(found.child_value("Expiration"))};
     if (out.access_key_id.empty() || out.secret_key.empty())
-        return transient(fmt::format("{}: the answer holds none", kWhat));
+        return transient(fmt::format("{}: the response has none", kWhat));
     return out;
 }
 
@@ -217,7 +217,7 @@ DiscoveryResult<AwsKeys> AwsIdentity::keys_of_container() {
     if (!response->ok()) return fault_of(kWhat, *response);
     const std::optional<json::value> body = response->json();
     std::optional<AwsKeys> out = body ? keys_of(*body) : std::nullopt;
-    if (!out) return transient(fmt::format("{}: the answer holds none", kWhat));
+    if (!out) return transient(fmt::format("{}: the response has none", kWhat));
     return *std::move(out);
 }
 
@@ -230,7 +230,7 @@ DiscoveryResult<AwsKeys> AwsIdentity::keys_of_instance() {
     if (text.has_error()) return std::move(text).error();
     const std::optional<json::value> body = HttpResponse{200, *text, {}}.json();
     std::optional<AwsKeys> out = body ? keys_of(*body) : std::nullopt;
-    if (!out) return transient(fmt::format("aws: keys of role {}: the answer holds none", name));
+    if (!out) return transient(fmt::format("aws: keys of role {}: the response has none", name));
     return *std::move(out);
 }
 

@@ -48,8 +48,8 @@ Result<std::unique_ptr<PeerDiscovery>> make_classic_config(Context context) {
     if (!out.candidates.empty() && std::ranges::none_of(out.candidates, is_self))
         context.log.log(
             LogLevel::warning,
-            "peer discovery: classic_config does not name this node ({}): the others will not "
-            "look for it",
+            "peer discovery: classic_config does not name this node ({}): the others will not find "
+            "it",
             context.self.name);
     if (!out.candidates.empty())
         out.expected_size = static_cast<std::uint32_t>(out.candidates.size());

@@ -221,7 +221,8 @@ private:
         if (passed.has_error()) return std::move(passed).error();
         if (*passed == ConsulClient::Pass::told) return {};
         log_.log(
-            LogLevel::warning, "peer discovery: consul: the registration was lost, making it anew");
+            LogLevel::warning,
+            "peer discovery: consul: the registration was lost, and is created again");
         return register_node();
     }
 

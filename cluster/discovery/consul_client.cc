@@ -93,7 +93,8 @@ DiscoveryResult<json::value> ConsulClient::services(
     if (response.has_error()) return std::move(response).error();
     std::optional<json::value> out = response->json();
     if (!out) return nonsense(fmt::format("consul: {}", kWhat), *response);
-    if (!out->is_array()) return transient("consul: list of services: the answer is no array");
+    if (!out->is_array())
+        return transient("consul: list of services: the response is not an array");
     note_filtered(*response);
     return *std::move(out);
 }
@@ -198,7 +199,7 @@ DiscoveryResult<void> ConsulClient::lock(
     DiscoveryResult<json::value> created = ask_json("creating a session", std::move(put));
     if (created.has_error()) return std::move(created).error();
     session_ = text_of(*created, "ID");
-    if (session_.empty()) return transient("consul: creating a session: no ID in the answer");
+    if (session_.empty()) return transient("consul: creating a session: no ID in the response");
     DiscoveryResult<void> held = wait_for_lock(ttl_s, until);
     if (held.has_error()) static_cast<void>(unlock());
     return held;
@@ -221,7 +222,7 @@ DiscoveryResult<void> ConsulClient::unlock() {
     HttpRequest release = request("PUT", fmt::format("{}?release={}", lock_path_, session));
     HttpRequest destroy = request("PUT", fmt::format("/v1/session/destroy/{}", session));
     release.after_cancel = destroy.after_cancel = true;
-    DiscoveryResult<HttpResponse> released = ask("giving the lock back", std::move(release));
+    DiscoveryResult<HttpResponse> released = ask("releasing the lock", std::move(release));
     DiscoveryResult<HttpResponse> destroyed = ask("ending the session", std::move(destroy));
     if (released.has_error()) return std::move(released).error();
     if (destroyed.has_error()) return std::move(destroyed).error();

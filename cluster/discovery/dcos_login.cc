@@ -98,7 +98,7 @@ DiscoveryResult<std::string> dcos_login(
     if (!response->ok()) return fault_of(what, *response);
     const std::optional<json::value> body = response->json();
     std::string token = body ? text_of(*body, "token") : std::string{};
-    if (token.empty()) return transient(fmt::format("{}: no token in the answer", what));
+    if (token.empty()) return transient(fmt::format("{}: no token in the response", what));
     return token;
 }
 

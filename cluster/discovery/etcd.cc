@@ -149,7 +149,7 @@ public:
         // Either frees it.
         DiscoveryResult<void> revoked = client_.revoke(lease);
         if (unlocked.has_error() && revoked.has_error()) return unlocked;
-        log_.log(LogLevel::info, "peer discovery: etcd: gave the lock back");
+        log_.log(LogLevel::info, "peer discovery: etcd: released the lock");
         return {};
     }
 
@@ -178,7 +178,8 @@ private:
             lease_ = 0;
         }
         log_.log(
-            LogLevel::warning, "peer discovery: etcd: the registration was lost, making it anew");
+            LogLevel::warning,
+            "peer discovery: etcd: the registration was lost, and is created again");
         return register_node();
     }
 

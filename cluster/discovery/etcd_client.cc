@@ -104,7 +104,7 @@ DiscoveryResult<void> EtcdClient::authenticate(EtcdCall how) {
     token_.clear();
     if (options_.user.empty())
         return permanent(
-            "etcd: it wants a user: set cluster_formation.etcd.username and .password");
+            "etcd: it requires a user: set cluster_formation.etcd.username and .password");
     const json::object body{{"name", options_.user}, {"password", options_.password}};
     how.timeout = EtcdCall{}.timeout;
     DiscoveryResult<HttpResponse> response =
@@ -118,7 +118,7 @@ DiscoveryResult<void> EtcdClient::authenticate(EtcdCall how) {
     }
     const std::optional<json::value> answer = response->json();
     token_ = answer ? text_of(*answer, "token") : std::string{};
-    if (token_.empty()) return transient(fmt::format("etcd: {}: no token in the answer", what));
+    if (token_.empty()) return transient(fmt::format("etcd: {}: no token in the response", what));
     return {};
 }
 
@@ -162,7 +162,7 @@ DiscoveryResult<std::int64_t> EtcdClient::grant(std::int64_t ttl_s) {
         call("granting a lease", "/v3/lease/grant", {{"TTL", ttl_s}});
     if (answer.has_error()) return std::move(answer).error();
     const std::optional<std::int64_t> id = number_of(*answer, "ID");
-    if (!id) return transient("etcd: granting a lease: no ID in the answer");
+    if (!id) return transient("etcd: granting a lease: no ID in the response");
     return *id;
 }
 
@@ -215,7 +215,8 @@ DiscoveryResult<std::vector<EtcdEntry>> EtcdClient::list(std::string_view prefix
          {"sort_target", "CREATE"}});
     if (answer.has_error()) return std::move(answer).error();
     // An empty answer has neither: the header is what tells it from somebody else's JSON.
-    if (!member(*answer, "header")) return transient("etcd: listing keys: no header in the answer");
+    if (!member(*answer, "header"))
+        return transient("etcd: listing keys: no header in the response");
     std::vector<EtcdEntry> out;
     for (const json::value& one : array_of(*answer, "kvs"))
         if (std::optional<EtcdEntry> entry = entry_of(one)) out.push_back(*std::move(entry));
@@ -227,7 +228,7 @@ DiscoveryResult<std::optional<std::string>> EtcdClient::get(std::string_view key
         call("reading a key", "/v3/kv/range", {{"key", base64_encoded(key)}});
     if (answer.has_error()) return std::move(answer).error();
     if (!member(*answer, "header"))
-        return transient("etcd: reading a key: no header in the answer");
+        return transient("etcd: reading a key: no header in the response");
     std::optional<std::string> out;
     for (const json::value& one : array_of(*answer, "kvs"))
         if (std::optional<EtcdEntry> entry = entry_of(one)) out = std::move(entry->value);
@@ -258,7 +259,8 @@ DiscoveryResult<std::string> EtcdClient::create(std::string_view key, std::strin
         for (const json::value& found : array_of(*range, "kvs"))
             if (std::optional<EtcdEntry> entry = entry_of(found)) return std::move(entry->value);
     }
-    return transient("etcd: creating a key: the answer says neither that it is new nor what it is");
+    return transient(
+        "etcd: creating a key: the response has neither a success nor the existing value");
 }
 
 DiscoveryResult<bool> EtcdClient::remove_if(std::string_view key, std::string_view value) {
@@ -276,7 +278,7 @@ DiscoveryResult<bool> EtcdClient::remove_if(std::string_view key, std::string_vi
           json::array{json::object{{"request_delete_range", json::object{{"key", coded}}}}}}});
     if (answer.has_error()) return std::move(answer).error();
     if (!member(*answer, "header"))
-        return transient("etcd: removing a key: no header in the answer");
+        return transient("etcd: removing a key: no header in the response");
     const json::value* const succeeded = member(*answer, "succeeded");
     return succeeded && succeeded->is_bool() && succeeded->as_bool();
 }
@@ -290,13 +292,14 @@ DiscoveryResult<std::string> EtcdClient::lock(
         {.timeout = timeout});
     if (answer.has_error()) return std::move(answer).error();
     std::optional<std::string> key = base64_decoded(text_of(*answer, "key"));
-    if (!key || key->empty()) return transient("etcd: waiting for the lock: no key in the answer");
+    if (!key || key->empty())
+        return transient("etcd: waiting for the lock: no key in the response");
     return *std::move(key);
 }
 
 DiscoveryResult<void> EtcdClient::unlock(std::string_view key) {
     DiscoveryResult<json::value> answer = call(
-        "giving the lock back",
+        "releasing the lock",
         "/v3/lock/unlock",
         {{"key", base64_encoded(key)}},
         {.after_cancel = true});

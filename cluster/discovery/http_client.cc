@@ -100,7 +100,7 @@ public:
     DiscoveryResult<HttpResponse> finish(CURLcode code) {
         if (answer_.too_long)
             return transient(
-                fmt::format("the answer is longer than {} octets", answer_.body_bytes_max));
+                fmt::format("the response is longer than {} bytes", answer_.body_bytes_max));
         if (code != CURLE_OK) {
             const std::string why = *fault_ ? fault_ : curl_.easy_strerror(code);
             return is_permanent(code) ? permanent(why) : transient(why);
@@ -264,7 +264,7 @@ DiscoveryResult<HttpResponse> HttpClient::perform(const HttpRequest& request) {
             "peer discovery: {}: {} {}",
             asked,
             result->status,
-            request.secret_answer ? fmt::format("({} octets)", result->body.size())
+            request.secret_answer ? fmt::format("({} bytes)", result->body.size())
                                   : redacted_body(result->body));
     return result;
 }

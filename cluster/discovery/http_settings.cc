@@ -111,8 +111,8 @@ DiscoveryError fault_of(std::string_view what, const HttpResponse& response) {
 }
 
 DiscoveryError nonsense(std::string_view what, const HttpResponse& response) {
-    return transient(fmt::format(
-        "{}: the answer is not what it should be: {}", what, redacted_body(response.body, 300)));
+    return transient(
+        fmt::format("{}: unexpected response: {}", what, redacted_body(response.body, 300)));
 }
 
 std::string url_escaped(std::string_view text) {

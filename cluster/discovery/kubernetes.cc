@@ -294,7 +294,8 @@ Result<std::unique_ptr<PeerDiscovery>> make_kubernetes(Context context) {
         return Error{
             ErrorKind::invalid,
             fmt::format(
-                "{}: '{}' is no name of a StatefulSet's pod (rabbit@NAME-0...): say the seed here",
+                "{}: '{}' is not the name of a StatefulSet's pod (rabbit@NAME-0...): set the seed "
+                "here",
                 settings.key("seed_node"),
                 settings.has("seed_node") ? seed : context.self.name)};
     out.candidates.push_back(*first);

@@ -81,12 +81,12 @@ public:
         const json::value* const app = member(*answer, "app");
         const std::optional<std::int64_t> instances =
             app ? number_of(*app, "instances") : std::nullopt;
-        if (!instances) return transient("marathon: the answer describes no app");
+        if (!instances) return transient("marathon: the response describes no app");
         DiscoveryResult<PeerPort> port = peer_port(*app);
         if (port.has_error()) return std::move(port).error();
         DiscoveryResult<json::value> tasks = ask("/tasks");
         if (tasks.has_error()) return std::move(tasks).error();
-        if (!member(*tasks, "tasks")) return transient("marathon: the answer lists no tasks");
+        if (!member(*tasks, "tasks")) return transient("marathon: the response lists no tasks");
         PeerList out;
         for (const json::value& task : array_of(*tasks, "tasks")) add(task, *port, out);
         std::ranges::sort(
@@ -280,7 +280,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_marathon(Context context) {
     if (settings.text("app_id").find_first_not_of('/') == std::string::npos)
         return Error{
             ErrorKind::invalid,
-            fmt::format("{}: needed where MARATHON_APP_ID is not set", settings.key("app_id"))};
+            fmt::format("{}: needed if MARATHON_APP_ID is not set", settings.key("app_id"))};
     std::vector<std::string> endpoints = settings.list("endpoints");
     if (endpoints.empty()) endpoints.emplace_back(kDefaultEndpoint);
     for (std::string& endpoint : endpoints) {

@@ -75,7 +75,7 @@ DiscoveryResult<void> Registration::renew_mark() {
     if (marked_cluster(*there) == marked_cluster(mark_)) return {};
     return permanent(fmt::format(
         "the mark there is of cluster {0}, and this node belongs to {1}: new nodes wait for {0} "
-        "until 'leveret ctl forget_cluster {0}' says that it is gone for good",
+        "until 'leveret ctl forget_cluster {0}' declares it permanently lost",
         marked_cluster(*there),
         marked_cluster(mark_)));
 }

@@ -85,7 +85,7 @@ std::string check_entry(const SettingSpec& spec, std::string_view word, std::str
     if (word.empty())
         return value == kNone ? "" : fmt::format("none, or values at {}.$", spec.name);
     if (spec.kind == SettingKind::list && !is_one_word(word))
-        return fmt::format("one word behind {}.", spec.name);
+        return fmt::format("one word after {}.", spec.name);
     return {};
 }
 
@@ -127,7 +127,7 @@ bool by_number(
 
 std::string check_value(const SettingSpec& spec, std::string_view value) {
     if (value.size() > kTextMax || value.find('\0') != std::string_view::npos)
-        return fmt::format("at most {} octets", kTextMax);
+        return fmt::format("at most {} bytes", kTextMax);
     switch (spec.kind) {
         case SettingKind::integer:
             return check_number(value, spec.min, spec.max);

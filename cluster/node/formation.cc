@@ -40,7 +40,7 @@ void Formation::start(std::uint64_t now_ms) {
         settled_ticket_ = ticket;
         log(LogLevel::info,
             fmt::format(
-                "discovery decides nothing any more: this node belongs to cluster {} of {} nodes",
+                "discovery is finished: this node belongs to cluster {} of {} nodes",
                 to_text(state_.cluster->cluster),
                 std::max<std::size_t>(1, state_.book.size())));
     }
@@ -351,11 +351,11 @@ void Formation::ask_to_join(std::uint64_t now_ms, const Seen& member) {
         LogLevel::info,
         absent.empty()
             ? fmt::format(
-                  "cluster {} is there: asking {} to let this node join",
+                  "cluster {} exists: asking {} to let this node join",
                   to_text(member.cluster->cluster),
                   to.name)
             : fmt::format(
-                  "cluster {} is there and has no majority: this node joins when one of {} is back",
+                  "cluster {} exists but has no majority: this node joins when one of {} is back",
                   to_text(member.cluster->cluster),
                   absent));
     // The leader admits only nodes whose greeting it has seen.

@@ -48,7 +48,7 @@ void Formation::marked(
         log(LogLevel::warning,
             fmt::format(
                 "the cluster's mark cannot be written, so nothing but its size keeps a second one "
-                "from being founded while registrations are gone: {}",
+                "from being founded while registrations are missing: {}",
                 in_force.error().message));
         return belong(charter, charter.founders, "founded");
     } else if (in_force.error().failure == discovery::Failure::transient) {

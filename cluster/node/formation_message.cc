@@ -201,7 +201,7 @@ Result<FormationMessage> decode_formation(ByteView bytes) {
             fail(in);
     }
     if (!in.ok() || !in.done())
-        return Error{ErrorKind::corrupt, "a message of formation makes no sense"};
+        return Error{ErrorKind::corrupt, "a formation message is malformed"};
     return out;
 }
 

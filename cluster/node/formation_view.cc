@@ -125,7 +125,7 @@ std::optional<NodeId> Formation::ordained() const {
 
 std::string Formation::obstacle(const Terms& own) const {
     if (own.basis == SizeBasis::unknown)
-        return list_ ? "discovery names nobody yet, and no size is expected"
+        return list_ ? "discovery lists no node yet, and no size is expected"
                      : "discovery has not answered yet";
     for (const auto& [id, seen] : seen_) {
         const bool differs = seen.terms.basis == SizeBasis::hint && seen.terms.size != own.size;

@@ -25,8 +25,8 @@ void Formation::consider_proposing(std::uint64_t now_ms) {
             LogLevel::warning,
             fmt::format(
                 "cluster {0} was founded by {1}, and none of its members answers: this node waits "
-                "for one of them, and joins; where they are gone for good, 'leveret ctl "
-                "forget_cluster {0}' says so",
+                "for one of them, and joins; if they are permanently lost, run 'leveret ctl "
+                "forget_cluster {0}'",
                 other->cluster,
                 other->founders.empty() ? "others"
                                         : fmt::format("{}", fmt::join(other->founders, ", "))));
@@ -106,7 +106,7 @@ void Formation::go_on(std::uint64_t now_ms) {
 void Formation::give_up_attempt(std::uint64_t now_ms) {
     log(LogLevel::info,
         fmt::format(
-            "round {} was not agreed on: {} promises, {} votes of {}",
+            "round {} has failed: {} promises, {} votes of {}",
             attempt_->ballot.round,
             attempt_->promises.size(),
             attempt_->accepted.size(),
@@ -127,7 +127,7 @@ void Formation::propose(std::uint64_t now_ms) {
         attempt_->charter = newest->charter;
         log(LogLevel::info,
             fmt::format(
-                "cluster {} was proposed before: its founding goes on",
+                "cluster {} was proposed before: its founding continues",
                 to_text(newest->charter->cluster)));
     } else {
         Charter charter;

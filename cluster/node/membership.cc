@@ -197,7 +197,7 @@ Result<ByteView> Membership::state_of(const Snapshot& snapshot) {
     const std::uint8_t version = in.u8();
     (void)read_peers(in);
     if (!in.ok() || (version != kMembershipVersion && version != kProposalVersion))
-        return Error{ErrorKind::corrupt, "the cluster's snapshot makes no sense"};
+        return Error{ErrorKind::corrupt, "the cluster's snapshot is malformed"};
     return in.rest();
 }
 

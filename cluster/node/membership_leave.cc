@@ -41,7 +41,7 @@ void Membership::apply_change(const Configuration& next) {
         Peer& gone = addresses_[one.id];
         output_.log.emplace_back(
             LogLevel::info,
-            fmt::format("node {} ({}) is a member no more", to_text(one.id), gone.name));
+            fmt::format("node {} ({}) has left the cluster", to_text(one.id), gone.name));
         gone = Peer{one.id, {}, {}, 0, kGone};
         news_.erase(one.id);
         if (one.id == self_) output_.removed = true;

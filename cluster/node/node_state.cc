@@ -122,7 +122,7 @@ Bytes NodeState::encode() const {
 }
 
 Result<NodeState> NodeState::decode(ByteView bytes) {
-    const Error corrupt{ErrorKind::corrupt, "what a node knows of its cluster makes no sense"};
+    const Error corrupt{ErrorKind::corrupt, "the node's cluster state is malformed"};
     constexpr std::size_t kSumBytes = 4;
     if (bytes.size() <= kSumBytes) return corrupt;
     const ByteView body = bytes.substr(0, bytes.size() - kSumBytes);
@@ -131,7 +131,7 @@ Result<NodeState> NodeState::decode(ByteView bytes) {
     if (const std::uint8_t version = in.u8(); version != kNodeStateVersion)
         return Error{
             ErrorKind::unsupported,
-            fmt::format("version {} of what a node knows of its cluster is unknown", version)};
+            fmt::format("version {} of the node's cluster state is unknown", version)};
     NodeState out;
     out.id = NodeId{in.u64()};
     out.starts = in.u64();

@@ -143,7 +143,7 @@ Result<std::vector<LogItem>> decode_log_record(ByteView record) {
             default:
                 return corrupt("an item is of an unknown type");
         }
-        if (!good || !in.ok()) return corrupt("an item ends early or makes no sense");
+        if (!good || !in.ok()) return corrupt("an item is truncated or malformed");
     }
     return items;
 }

@@ -28,7 +28,7 @@ constexpr std::size_t kMessageEntryBytesMin = 8 + 1 + 4;
 /// Terms and indexes stay below it, so that no sum of them overflows.
 constexpr std::uint64_t kNumberMax = std::uint64_t{1} << 62;
 
-Error corrupt_message() { return Error{ErrorKind::corrupt, "a message of a group makes no sense"}; }
+Error corrupt_message() { return Error{ErrorKind::corrupt, "a Raft message is malformed"}; }
 
 /// Failed where it is too large.
 template <class Number>

@@ -383,7 +383,7 @@ GroupOutput RaftGroup::take() {
 Result<void> RaftGroup::can_submit() const {
     if (state() != GroupState::leader) return refused("this node does not lead the group");
     if (lvt_engine_transferee(engine_.get()) != 0)
-        return refused("leadership of the group is being handed over");
+        return refused("leadership of the group is being transferred");
     return {};
 }
 

@@ -16,7 +16,7 @@ Result<void> RaftGroup::can_change() const {
     // Without a committed entry of its own term a leader might not know of a change that a predecessor began elsewhere.
     const std::optional<Term> committed = log_.term_of(commit_index());
     if (configuration_.voters() > 1 && committed != log_.term())
-        return change_refused("this node leads the group since a moment only");
+        return change_refused("this node has only just become the leader");
     return {};
 }
 
@@ -64,7 +64,7 @@ Result<LogIndex> RaftGroup::remove(std::uint64_t now_ms, NodeId id) {
     if (!configuration_.role_of(id)) return change_refused("the node is no member of the group");
     // Alone with a change that removes it, a leader that restarts could neither lead nor let anybody else.
     if (id == options_.self)
-        return change_refused("a leader cannot remove itself: it has to hand over first");
+        return change_refused("a leader cannot remove itself: it has to transfer leadership first");
     return change(configuration_.without(id));
 }
 
@@ -72,7 +72,7 @@ Result<void> RaftGroup::transfer(std::uint64_t now_ms, NodeId to) {
     at(now_ms);
     LVT_TRY(can_submit());
     if (configuration_.role_of(to) != Role::voter || to == options_.self)
-        return change_refused("leadership can be handed to another voter only");
+        return change_refused("leadership can be transferred only to another voter");
     surely_from_ = next(log_.last());
     lvt_update update;
     lvt_engine_transfer(engine_.get(), now_ms_, to.value(), &update);

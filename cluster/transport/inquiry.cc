@@ -18,7 +18,7 @@ Error wrong_version(std::uint8_t version) {
             "version {} of questions, this node speaks version {}", version, kInquiryVersion)};
 }
 
-Error nonsense() { return {ErrorKind::corrupt, "a question or answer makes no sense"}; }
+Error nonsense() { return {ErrorKind::corrupt, "a request or reply is malformed"}; }
 
 }  // namespace
 

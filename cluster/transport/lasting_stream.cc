@@ -86,7 +86,8 @@ Result<LastingStream::Arrival> LastingStream::take(Bytes frame) {
     ByteReader in(frame);
     Arrival out;
     const std::uint8_t kind = in.u8();
-    if (!in.ok() || kind > Kind::over) return Error{ErrorKind::corrupt, "its frame is of no kind"};
+    if (!in.ok() || kind > Kind::over)
+        return Error{ErrorKind::corrupt, "its frame has an unknown kind"};
     if (kind == Kind::over) {
         out.over = true;
     } else if (kind == Kind::received_so_far) {

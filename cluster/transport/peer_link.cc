@@ -146,8 +146,8 @@ bool PeerLink::on_greeting(ByteView& in) {
         greet(not_encrypted);
         fail(
             LinkFault::encryption,
-            "it does not speak TLS, and this node takes no other links (cluster.tls.mode there "
-            "must be optional or required)");
+            "it does not speak TLS, and this node requires it (cluster.tls.mode there must be "
+            "optional or required)");
         return false;
     }
     const std::uint8_t verdict = reader.u8();
@@ -157,11 +157,11 @@ bool PeerLink::on_greeting(ByteView& in) {
     if (verdict == not_encrypted) {
         fail(
             LinkFault::encryption,
-            "it takes links with TLS only (cluster.tls.mode here must be optional or required)");
+            "it requires TLS (cluster.tls.mode here must be optional or required)");
         return false;
     }
     if (verdict > other_cluster) {
-        fail(LinkFault::nonsense, "its greeting makes no sense");
+        fail(LinkFault::nonsense, "its greeting is malformed");
         return false;
     }
     if (name != options_.cluster_name || verdict == other_cluster) {
@@ -208,7 +208,7 @@ bool PeerLink::on_proof(ByteView& in) {
 bool PeerLink::on_verdict(ByteView& in) {
     if (in.empty()) return false;
     if (in.front() == static_cast<char>(wrong_secret)) {
-        fail(LinkFault::secret, "it knows another secret than this node (cluster.secret)");
+        fail(LinkFault::secret, "its secret differs from this node's (cluster.secret)");
         return false;
     }
     if (in.size() < 1 + kProofBytes) return false;
@@ -233,7 +233,7 @@ bool PeerLink::on_frame(ByteView& in) {
     if (size > kFrameBytesMax || !known) {
         fail(
             LinkFault::nonsense,
-            known ? "a frame of it makes no sense"
+            known ? "it sent a malformed frame"
                   : fmt::format("it sends frames of type {}, which this node does not know", type));
         return false;
     }

@@ -84,7 +84,7 @@ class DiscoveryDocsTest(unittest.TestCase):
         self.assertIn(f"peer discovery: {mechanism}", log.read_text())
         self.assertIn("cluster: this node is", log.read_text())
         if mechanism == "marathon":
-            self.assertIn("dialled at 127.0.0.1:31001", log.read_text())
+            self.assertIn("address 127.0.0.1:31001", log.read_text())
 
     def test_an_encrypted_password_starts_a_node_and_shows_nowhere(self):
         """RabbitMQ's vector for 's3cr3t'; a wrong passphrase ends it with 78 and one line."""

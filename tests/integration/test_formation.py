@@ -81,7 +81,7 @@ class FormationTest(unittest.TestCase):
         logs = "".join(node.log() for node in cluster.nodes)
         self.assertIn("proposing a cluster of 3 nodes", logs)
         for node in cluster.nodes:
-            self.assertIn(f"dialled at {node.advertised}", logs)
+            self.assertIn(f"address {node.advertised}", logs)
 
     def test_nodes_that_etcd_names_are_one_cluster(self):
         cluster = self.cluster(3, hint=3)
@@ -122,7 +122,7 @@ class FormationTest(unittest.TestCase):
         before = {node["id"] for node in cluster.nodes[0].status()["leveret"]["members"]}
         cluster.start([robbed])
         robbed.await_log("is damaged: its end is missing")
-        robbed.await_log("is a member no more")
+        robbed.await_log("has left the cluster")
         self.assertEqual(found, cluster.await_members(3))
         after = {node["id"] for node in robbed.status()["leveret"]["members"]}
         self.assertEqual(2, len(before & after))

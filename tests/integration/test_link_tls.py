@@ -165,9 +165,9 @@ class LinkTlsTest(OperateCase):
         self.switch(stranger, "required", self.new_authority("other"))
         cluster.start()
         cluster.await_members(2, members)
-        stranger.await_log("is no peer of this node: its certificate is not "
+        stranger.await_log("is not a peer of this node: its certificate is not "
                            "accepted: certificate verify failed")
-        stranger.await_log("(look at cluster.tls.certfile there and "
+        stranger.await_log("(check cluster.tls.certfile there and "
                            "cluster.tls.cacertfile here)")
         members[0].await_log("refused a connection from 127.0.0.1")
 

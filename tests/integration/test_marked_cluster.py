@@ -74,7 +74,7 @@ class MarkedClusterTest(OperateCase):
         await_true(lambda: len(self.keys()) == 1, second.log)
         cluster.start([third])
         third.await_log(
-            f"cluster {found} is there and has no majority: "
+            f"cluster {found} exists but has no majority: "
             f"this node joins when one of "
             f"{self.name(first)} is back"
         )

@@ -259,8 +259,8 @@ class CleanupTest(OperateCase):
         rest = self.others(cluster, lost)
         lost.broker.kill()
         cluster.await_members(3, rest, running=2)
-        asked = [node.log().count("where no member is known to be: nobody") for node in rest]
-        await_true(lambda: any(node.log().count("where no member is known to be: nobody") >
+        asked = [node.log().count("not the address of a known member") for node in rest]
+        await_true(lambda: any(node.log().count("not the address of a known member") >
                                before + 5 for node, before in zip(rest, asked)), rest[0].log)
         self.assertEqual(3, len(rest[0].status()["disk_nodes"]))
         cluster.start([lost])

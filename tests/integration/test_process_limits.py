@@ -153,7 +153,7 @@ class LogTest(LimitsCase):
         for _ in range(100):
             self.connect(broker).close()
         traffic.go_on(100)
-        broker.await_log("No space left on device; the broker goes on")
+        broker.await_log("No space left on device; the broker continues")
         self.assertEqual(1, broker.log_text().count("No space left"))
         volume.free()
         self.connect(broker).close()

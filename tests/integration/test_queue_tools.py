@@ -53,14 +53,14 @@ class Messages(PageCase):
         self.assertEqual([], page.all("main img"))
 
         # It went where it died, untouched.
-        page.click("Send back where it died")
+        page.click("Send back to its queue")
         self.holds("tasks", 1)
         page.reads("5 messages.")
         self.assertEqual(LONG.encode(), self.channel.basic_get(
             "tasks", auto_ack=True)[2])
 
         page.all(".messages li > input")[1].click()
-        page.click("Send back where they died")
+        page.click("Send back to their queues")
         self.shows("one", "three", HOSTILE, "(no text)")
         method, _, body = self.channel.basic_get("dead")
         self.assertEqual((b"one", False), (body, method.redelivered))
@@ -68,7 +68,7 @@ class Messages(PageCase):
         self.holds("dead", 4)
 
         page.choose("Which messages", "All 4")
-        page.click("Send back where they died")
+        page.click("Send back to their queues")
         page.click("Send back", "dialog")
         self.holds("tasks", 5)
         page.reads("No message is ready.")

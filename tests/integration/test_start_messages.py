@@ -56,14 +56,14 @@ class StartMessagesTest(unittest.TestCase):
             large.truncate(200_000_000)  # holds nothing on the disk
         settings = ("--set", f"load_definitions={file}", "--set",
                     "total_memory_available_override_value=64MB")
-        self.assertIn(f"load_definitions: {file}: a file of 200000000 octets, "
-                      "above the limit of 16000000 octets",
+        self.assertIn(f"load_definitions: {file}: a file of 200000000 bytes, "
+                      "above the limit of 16000000 bytes",
                       self.refused(*settings))
         file.write_text('{"a":[' + "0," * 3_000_000 + "0]}")
         self.assertIn(f"{file}: takes more than 32000000 bytes of memory",
                       self.refused(*settings))
         self.assertIn("/dev/zero: a device with more than the limit of "
-                      "16000000 octets", self.refused(
+                      "16000000 bytes", self.refused(
                           *settings, "--set", "load_definitions=/dev/zero"))
 
     def test_definitions_from_a_pipe(self):

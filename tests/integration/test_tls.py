@@ -305,7 +305,7 @@ class Reload(TlsCase):
         before = self.serial()
         (self.authority.directory / "server.pem").write_text("nonsense")
         end = time.monotonic() + PATIENCE_S
-        while "TLS goes on with the certificates it has" not in self.broker.log_text():
+        while "TLS keeps its current certificates" not in self.broker.log_text():
             self.assertLess(time.monotonic(), end, "nothing is logged")
             self.assertEqual(self.serial(), before)
             time.sleep(0.1)
@@ -313,7 +313,7 @@ class Reload(TlsCase):
         self.authority.issue("server")
         self.wait_for_change(before)
         self.assertEqual(
-            self.broker.log_text().count("TLS goes on with the certificates it has"), 1)
+            self.broker.log_text().count("TLS keeps its current certificates"), 1)
 
 
 class RevocationCase(TlsCase):

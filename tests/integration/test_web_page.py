@@ -57,16 +57,16 @@ class Frame(PageCase):
         page.fill("name", "guest")
         page.fill("password", "wrong")
         page.click("Log in")
-        page.reads("does not know this name")
+        page.reads("password is wrong")
         refused = page.errors()
         self.assertEqual(1, len(refused), refused)
         self.assertIn("401", refused[0])
 
         # RabbitMQ's address of a queue; the login leads on to it.
         self.open("#/queues/%2F/tasks")
-        page.reads("Nobody consumes this queue.")
+        page.reads("This queue has no consumers.")
         page.driver.refresh()
-        page.reads("Nobody consumes this queue.")
+        page.reads("This queue has no consumers.")
         self.assertEqual(
             ["leveret.login"],
             page.driver.execute_script("return Object.keys(sessionStorage)"))
@@ -106,7 +106,7 @@ class Now(PageCase):
     def test_says_what_needs_attention(self):
         self.queue("dead", b"1", b"2", b"3")
         self.open()
-        self.browser.reads("dead: 3 messages wait and nobody consumes.")
+        self.browser.reads("dead: 3 messages wait and there is no consumer.")
         self.browser.reads("ready")
         self.browser.click("1 h")
         self.browser.until(
@@ -145,7 +145,7 @@ class Now(PageCase):
                                    "storage_problems": [problem]}]))
 
         self.browser.click("dead")
-        self.browser.reads("Nobody consumes this queue.")
+        self.browser.reads("This queue has no consumers.")
         self.has_no_errors()
 
 
@@ -244,7 +244,7 @@ class Queues(PageCase):
         page.first("details [name=name]").send_keys("new/one")
         page.click("Create")
         page.reads("new/one is ready for messages.")
-        page.reads("Nobody consumes this queue.")
+        page.reads("This queue has no consumers.")
         self.assertTrue(self.get("/queues/%2F/new%2Fone")["durable"])
         self.has_no_errors()
 
@@ -266,7 +266,7 @@ class Queue(PageCase):
         page.fill("payload", '{"id":7}')
         page.fill("headers", "no JSON")
         page.click("Publish")
-        page.reads("The headers are no JSON object.")
+        page.reads("The headers are not a JSON object.")
         page.fill("headers", json.dumps({HOSTILE: "<b>bold</b>"}))
         page.click("Publish")
         page.reads("The message is in the queue.")
@@ -295,7 +295,7 @@ class Queue(PageCase):
                   {"configure": "", "write": "", "read": "^tasks"})
         self.open("#/queues/%2F/tasks", "eve", "pw")
         page = self.browser
-        page.reads("Nobody consumes this queue.")
+        page.reads("This queue has no consumers.")
 
         def states():
             return {one.text: (one.is_enabled(), one.get_attribute("title"))
@@ -367,12 +367,12 @@ class Routes(PageCase):
         page.click("Bind")
         page.reads("orders is bound.")
         page.fill("key", "order.new")
-        page.click("Look")
+        page.click("Check")
         page.reads("To 2 queues:")
         page.click("Unbind")
         page.click("Unbind", "dialog")
         page.reads("audit is unbound.")
-        page.click("Look")
+        page.click("Check")
         page.reads("To 1 queue:")
         self.assertEqual(0, self.get("/queues/%2F/orders")["messages"])
         self.has_no_errors()
@@ -470,7 +470,7 @@ class Settings(PageCase):
         page.click("Set")
         page.reads("^mine")
         page.click("Remove")
-        page.reads("The permissions are gone.")
+        page.reads("The permissions are removed.")
         self.assertEqual([], self.get(f"{at}/permissions"))
 
         page.click("Delete")
@@ -491,7 +491,7 @@ class Settings(PageCase):
         page.fill("name", "a/b")
         page.fill("description", "<i>ours</i>")
         page.click("Create")
-        page.reads("Who may enter")
+        page.reads("Users with access")
         page.fill("max-queues", "7")
         page.click("Set")
         page.reads("The limits are set.")
@@ -521,7 +521,7 @@ class Settings(PageCase):
         file["users"][0]["tags"] = "administrator"
         self.open("#/definitions")
         page = self.browser
-        for text, reads in (("{", "is no JSON"), ("[]", "no definitions"),
+        for text, reads in (("{", "is not JSON"), ("[]", "no definitions"),
                             (json.dumps(file), "30 new queues")):
             path = self.directory / f"{len(text)}.json"
             path.write_text(text)

@@ -91,7 +91,7 @@ Result<void> ClusterServer::Node::open() {
     if (secret_.empty())
         return Error{
             ErrorKind::invalid,
-            "cluster.secret: must be set where nodes form a cluster (or RABBITMQ_ERLANG_COOKIE)"};
+            "cluster.secret: must be set to form a cluster (or RABBITMQ_ERLANG_COOKIE)"};
     LVT_TRY(set_aside_if_due(config_.data_dir, log_));
     Result<std::optional<cluster::NodeState>> found = load_state();
     if (found.has_error()) return std::move(found).error();
@@ -226,7 +226,7 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
     }
     log_.log(
         LogLevel::info,
-        "cluster: this node is {} ({}), dialled at {}, start {}",
+        "cluster: this node is {} ({}), address {}, start {}",
         options.self.name,
         to_text(state.id),
         host_and_port(options.self.host, options.self.port),

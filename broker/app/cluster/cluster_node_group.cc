@@ -18,8 +18,8 @@ Result<void> ClusterServer::Node::restore(std::optional<cluster::LogStore> log) 
         return Error{
             ErrorKind::corrupt,
             fmt::format(
-                "{}: the cluster's log is gone, by which this node may have voted: without all of "
-                "its data directory it joins as a new one",
+                "{}: the Raft log is missing, and this node may have voted. Empty the data "
+                "directory to join as a new member",
                 config_.data_dir.string())};
     return group_log_.finish_replay();
 }

@@ -256,9 +256,8 @@ void ClusterServer::Node::on_removed() {
     departures_.answered(self, cluster::RemoveStatus::done);
     log_.log(
         LogLevel::error,
-        "cluster: this node ({}) was removed from cluster {}: it serves nobody any more; 'leveret "
-        "ctl "
-        "reset' makes it a blank one",
+        "cluster: this node ({}) was removed from cluster {} and accepts no clients; 'leveret ctl "
+        "reset' makes it a blank node",
         to_text(self),
         cluster ? to_text(cluster->cluster) : "");
     // Whoever sees it removed shall see its app stopped.
@@ -332,7 +331,8 @@ void ClusterServer::Node::on_cleanup_list(discovery::DiscoveryResult<discovery::
         const auto [host, port] = formation_->dialled_at(one);
         log_.log(
             LogLevel::info,
-            "cluster: discovery names {}, where no member is known to be: nobody is removed",
+            "cluster: discovery names {}, which is not the address of a known member, so no member "
+            "is removed",
             host_and_port(host, port));
     }
     cleanup_->listed(who);

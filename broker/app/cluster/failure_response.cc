@@ -70,8 +70,8 @@ void FailureResponse::hand_over_shards(const std::vector<NodeId>& candidates) {
     for (const HandOverShard& handover : handovers) {
         log_.log(
             LogLevel::warning,
-            "cluster: node {} reaches members that this node does not, and takes shard {:016x} "
-            "over",
+            "cluster: node {} reaches members that this node does not, and is asked to lead shard "
+            "{:016x}",
             to_text(handover.to),
             handover.shard.value());
         thread_.administer(handover, [](const AdminReply&) {});

@@ -166,8 +166,8 @@ void ShardFounding::warn() const {
     if (!committed || !config_.replicate || committed == config_.replicate) return;
     log_.log(
         LogLevel::warning,
-        "cluster: the file says cluster.replicate = {}, but the cluster has agreed on {}, and that "
-        "counts. `leveret ctl set_global_parameter {} '\"{}\"'` changes it for all nodes",
+        "cluster: the file says cluster.replicate = {}, but the cluster's value {} applies. "
+        "`leveret ctl set_global_parameter {} '\"{}\"'` changes it for all nodes",
         name_of(*config_.replicate),
         name_of(*committed),
         kReplicateParameter,

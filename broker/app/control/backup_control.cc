@@ -73,7 +73,7 @@ bool BackupControl::operate(
     if (!target.is_absolute()) return refuse("the directory needs an absolute path");
     if (is_inside(target, data_dir_))
         return refuse(target.string() + " lies in the data directory itself");
-    if (store_() == nullptr) return refuse("this broker keeps nothing on a disk");
+    if (store_() == nullptr) return refuse("this broker runs in memory only");
     const bool allow_incomplete = args.contains("allow_incomplete");
     barrier_.wait([this, target, allow_incomplete, done = std::move(done)](
                       const CatchUpBarrier::Outcome& outcome) {

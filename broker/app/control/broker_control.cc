@@ -150,7 +150,7 @@ public:
         json::value asked = json::parse(question, error);
         json::object* const request = error ? nullptr : asked.if_object();
         const json::value* const verb = request ? request->if_contains("verb") : nullptr;
-        if (!verb || !verb->is_string()) return tell(kData, "the request makes no sense");
+        if (!verb || !verb->is_string()) return tell(kData, "the request is malformed");
         const std::string name(verb->get_string());
         if (std::ranges::find(kForMembers, name) == std::end(kForMembers))
             return tell(kUsage, fmt::format("'{}' is not for members", name));
@@ -179,7 +179,7 @@ public:
 private:
     ControlAnswer change_log(const std::string& verb, const json::object& args) const {
         if (!set_log_level_ || !rotate_logs_)
-            return ControlAnswer::refusal("the log belongs to the program around it", kNotHere);
+            return ControlAnswer::refusal("the embedding program controls the log", kNotHere);
         if (verb == "rotate_logs") {
             rotate_logs_();
             return {true, {}, 0};

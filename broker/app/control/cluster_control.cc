@@ -51,13 +51,13 @@ ControlAnswer answer_of_departure(Kind kind, const std::string& node) {
                 kUnavailable);
         case Kind::minority:
             return ControlAnswer::refusal(
-                "without it no majority of the members that remain would be there: bring one back "
+                "without it no majority of the remaining members would be running: bring one back "
                 "first, or remove one that is lost",
                 kUnavailable);
         case Kind::keeps_queues:
             return ControlAnswer::refusal(
-                "other nodes are still copying the replicated queues that this node keeps. They go "
-                "on: ask again later",
+                "other nodes are still copying the replicated queues that have a replica on this "
+                "node. The copy continues: try again later",
                 kUnavailable);
         default:
             return term(
@@ -81,11 +81,11 @@ ControlAnswer answer_of_join(Kind kind, const std::string& self, const std::stri
         case Kind::alone:
             return term(
                 "inconsistent_cluster",
-                "This node has queues of its own. Reset it first: its data is given up by that.");
+                "This node has queues of its own. Reset it first: that deletes its data.");
         case Kind::other_cluster:
             return term(
                 "inconsistent_cluster",
-                "This node belongs to a cluster. Reset it first: its data is given up by that.");
+                "This node belongs to a cluster. Reset it first: that deletes its data.");
         default:
             return ControlAnswer::refusal(
                 fmt::format(
@@ -112,7 +112,9 @@ ControlAnswer answer_of_forgetting(const ClusterOutcome& outcome, const std::str
             if (outcome.text.empty()) return refused("no cluster has left a mark there");
             return refused(fmt::format("the mark there is of cluster {}", outcome.text));
         case Kind::no_marks:
-            return refused("no discovery service is told of this node's cluster: nobody waits");
+            return refused(
+                "this node's cluster is not registered with a discovery service, so no node waits "
+                "for it");
         default:
             return refused(outcome.text);
     }

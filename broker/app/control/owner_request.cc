@@ -40,7 +40,7 @@ bool ask_home(
             if (otherwise) return otherwise();
             done(ControlAnswer::refusal(
                 fmt::format(
-                    "queue '{}' lives at {}, which is down",
+                    "queue '{}' is on {}, which is down",
                     name,
                     replies.empty() ? "a node" : replies.front().node),
                 kOwnerUnavailable));

@@ -125,7 +125,7 @@ void ParameterControl::set_global(
     const Result<json::value> parsed = value_of_text(value);
     if (parsed.has_error()) return done(ControlAnswer::refusal(parsed.error().message, kRefused));
     if (name == kClusterNameParameter && !parsed->is_string())
-        return done(ControlAnswer::refusal("the name of the cluster must be a text", kRefused));
+        return done(ControlAnswer::refusal("the name of the cluster must be a string", kRefused));
     send(
         {PutGlobalParameter{std::move(name), json::serialize(*parsed)}},
         ChangeDefinitions::Require::nothing,

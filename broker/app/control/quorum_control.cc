@@ -239,7 +239,7 @@ void QuorumControl::hand_over_shard(const json::object& args, const ControlHandl
         id_of(text_argument(args, "shard")), id_of(text_argument(args, "node"))};
     thread_.administer(request, [done](const AdminReply& reply) {
         if (reply.outcome == AdminOutcome::done) return done({true, {}, 0});
-        done(refused_with("the shard is not served here, or the other node cannot serve it"));
+        done(refused_with("this node does not lead the shard, or the other node cannot lead it"));
     });
 }
 

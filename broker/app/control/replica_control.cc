@@ -37,7 +37,8 @@ std::optional<ControlAnswer> replica_change_error(const QueueEntry* queue) {
 
 std::string full_text(const ShardPlace& place, ByteView queue) {
     return fmt::format(
-        "{} nodes keep queue '{}' already, and no more can: take one away first with delete_member",
+        "{} nodes have a replica of queue '{}', which is the maximum: remove one first with "
+        "delete_member",
         place.staying_replicas(),
         queue);
 }
@@ -115,15 +116,15 @@ void ReplicaControl::add_member(const json::object& args, const ControlHandler::
     if (!queue->shard) {
         if (queue->server == node.id) return done({true, {}, 0});
         return done(not_changed(fmt::format(
-            "one node keeps queue '{}' so far. Two others will, by themselves, if there are three "
-            "nodes and cluster_replicate is not \"none\"",
+            "queue '{}' has one replica so far. Two more are added automatically if there are "
+            "three nodes and cluster_replicate is not \"none\"",
             queue->name)));
     }
     const ShardPlace& place = *queue->shard;
     const ShardPlace::Member* const member = place.find(node.id);
     if (member && member->part == ShardPart::keeps) return done({true, {}, 0});
     if (member && member->part == ShardPart::leaves)
-        return done(not_changed("the node is still being removed from the queue: ask again later"));
+        return done(not_changed("the node is still being removed from the queue: try again later"));
     if (place.staying_replicas() >= ShardPlace::kCopies)
         return done(not_changed(full_text(place, queue->name)));
     const NodeId shard = queue->home;

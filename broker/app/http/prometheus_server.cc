@@ -77,7 +77,7 @@ public:
 
     void handle(http::Request request, http::Respond respond) override {
         if (request.verb != http::Verb::get && request.verb != http::Verb::head)
-            return respond([] { return plain(405, "Only GET is answered here\n"); });
+            return respond([] { return plain(405, "Only GET is supported\n"); });
         auto wanted = parse(request.target);
         if (!wanted) return respond([] { return plain(404, "Not Found\n"); });
         const ScrapePlace place = take_place();

@@ -36,8 +36,8 @@ void LogFile::reopen() {
     const int error = open_path();
     if (error != 0 && !std::exchange(reopening_, true))
         complain_(fmt::format(
-            "log.file: {} cannot be opened again: {}; the old file goes on, and each line tries "
-            "again",
+            "log.file: {} cannot be opened again: {}; the old file stays in use, and each line "
+            "retries",
             path_.string(),
             std::strerror(error)));
     if (error == 0) reopening_ = false;
@@ -52,7 +52,7 @@ void LogFile::append(std::string_view line, std::string_view gap) {
     if (error != 0) {
         if (missing_++ == 0)
             complain_(fmt::format(
-                "log.file: {}: {}; the broker goes on without it, and each line tries again",
+                "log.file: {}: {}; the broker continues without it, and each line retries",
                 path_.string(),
                 std::strerror(error)));
         return;

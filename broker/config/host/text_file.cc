@@ -43,7 +43,7 @@ Result<std::string> read_text_file(
         return Error{
             ErrorKind::invalid,
             fmt::format(
-                "{}: {} of {} octets, above the limit of {} octets",
+                "{}: {} of {} bytes, above the limit of {} bytes",
                 path.string(),
                 kind,
                 facts.st_size,
@@ -77,7 +77,7 @@ Result<std::string> read_text_file(
             return Error{
                 ErrorKind::invalid,
                 fmt::format(
-                    "{}: {} with more than the limit of {} octets", path.string(), kind, size_max)};
+                    "{}: {} with more than the limit of {} bytes", path.string(), kind, size_max)};
     }
     return text;
 }

@@ -57,7 +57,7 @@ inline Expected take_limit(const std::string& value, std::optional<std::uint64_t
 
 inline Expected take_text(const std::string& value, std::size_t size_max, std::string& out) {
     if (value.size() > size_max || value.find('\0') != std::string::npos)
-        return "at most " + std::to_string(size_max) + " octets";
+        return "at most " + std::to_string(size_max) + " bytes";
     out = value;
     return {};
 }

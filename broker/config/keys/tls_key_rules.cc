@@ -49,7 +49,7 @@ Expected take_crl_check(const std::string& value, CrlCheck& check) {
 
 /// RabbitMQ 4.3 fetches revocation lists. Without them a certificate that was revoked might get in.
 Expected refuse_crl_source(const std::string&) {
-    return "no such key: revocation lists stand in cacertfile";
+    return "no such key: revocation lists belong in cacertfile";
 }
 
 /// One key behind the prefix of its kind.

@@ -55,9 +55,9 @@ Result<void> check_logins(Draft& draft, const SettingMap& settings) {
                 return Error{
                     ErrorKind::invalid,
                     line +
-                        ", and nobody is let in without it ('internal' stands for the broker's "
+                        ", and no user can log in without it ('internal' stands for the broker's "
                         "own users)"};
-            draft.config.warnings.push_back(line + ": only the broker's own users are let in");
+            draft.config.warnings.push_back(line + ": only the broker's own users can log in");
         }
     }
     draft.config.password_demand = password_demand(draft);

@@ -387,8 +387,7 @@ Error refused_term(const std::string& source, const std::string& name) {
     return {
         ErrorKind::invalid,
         fmt::format(
-            "{}: {} decides who gets in, and its value is not understood: write it in "
-            "rabbitmq.conf",
+            "{}: {} controls access, and its value is not understood: write it in rabbitmq.conf",
             source,
             name)};
 }

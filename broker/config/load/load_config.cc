@@ -394,8 +394,8 @@ private:
                 ErrorKind::invalid, "auth_mechanisms: none of PLAIN, AMQPLAIN, EXTERNAL is named"};
         if (draft_.mechanisms.contains("EXTERNAL") && !tls.verify_peer)
             warn(
-                "auth_mechanisms: EXTERNAL lets nobody in without "
-                "ssl_options.verify = verify_peer");
+                "auth_mechanisms: EXTERNAL accepts no client without ssl_options.verify = "
+                "verify_peer");
         std::string fault;
         if (!config().tls_listeners.empty()) fault = fault_of(tls);
         if (fault.empty() && draft_.management_tls_port) fault = fault_of(http_tls);

@@ -50,7 +50,7 @@ struct MissingPlugin {
     std::string_view word;
     std::string_view what;
 };
-constexpr std::string_view kOnlyAmqp = "clients speak AMQP 0-9-1 alone";
+constexpr std::string_view kOnlyAmqp = "clients speak only AMQP 0-9-1";
 constexpr MissingPlugin kMissingPlugins[] = {
     {"management", "the HTTP API has no pages and modules of others"},
     {"mqtt", kOnlyAmqp},

@@ -29,8 +29,8 @@ std::string format_settings(const Config& config, bool json) {
         out += fmt::format("{:<{}}  # {}\n", line, width, setting.source);
     }
     out += fmt::format(
-        "\n# memory of this machine or cgroup: {} octets; the alarm is on above {}\n"
-        "# the disk alarm is on below {} octets free\n",
+        "\n# memory of this machine or cgroup: {} bytes; the alarm is on above {}\n# the disk "
+        "alarm is on below {} bytes free\n",
         config.memory_total_bytes,
         config.memory_limit_bytes,
         config.disk_free_limit_bytes);

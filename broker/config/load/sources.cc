@@ -62,7 +62,7 @@ void add_main(const char* variable, const fs::path& name, ConfigSources& sources
     sources.files.push_back(terms);
     if (is_file(conf))
         sources.warnings.push_back(fmt::format(
-            "{0} has no effect: {1} is there too, and RabbitMQ reads that one alone",
+            "{0} has no effect: {1} exists too, and RabbitMQ reads only that one",
             conf.string(),
             terms.string()));
 }

@@ -89,7 +89,7 @@ std::string shown(std::string_view line) {
 Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view file) {
     if (text.size() > kConfBytesMax)
         return Error{
-            ErrorKind::invalid, fmt::format("{}: larger than {} octets", file, kConfBytesMax)};
+            ErrorKind::invalid, fmt::format("{}: larger than {} bytes", file, kConfBytesMax)};
     if (const std::string_view encoding = foreign_encoding(text); !encoding.empty())
         return Error{
             ErrorKind::invalid, fmt::format("{}: is {}; save it as UTF-8", file, encoding)};

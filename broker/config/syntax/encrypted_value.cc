@@ -292,7 +292,7 @@ Result<SecretValue> decrypted_secret(std::string_view base64, const DecoderSetti
     const std::optional<Bytes> sealed = base64_decoded(base64);
     if (!sealed || sealed->size() < kSaltBytes + kVectorBytes + kBlockBytes ||
         sealed->size() % kBlockBytes != 0)
-        return invalid("what follows 'encrypted:' is no such value");
+        return invalid("the text after 'encrypted:' is not an encrypted value");
     const std::optional<Bytes> term =
         run_cipher(false, *sealed, *passphrase, *cipher, *hash, settings.iterations);
     std::optional<std::string> text = term ? text_of_term(*term) : std::nullopt;

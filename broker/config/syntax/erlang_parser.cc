@@ -60,7 +60,7 @@ public:
             skip_blanks();
             if (next() == '.') ++at_;
             skip_blanks();
-            if (at_ < text_.size()) fail("nothing more behind the term");
+            if (at_ < text_.size()) fail("nothing after the term");
         }
         if (expected_.empty()) return term;
         return Error{ErrorKind::invalid, fmt::format("{}: expected {}", line_, expected_)};
@@ -162,10 +162,10 @@ private:
                 const char* const end = part.text.data() + part.text.size();
                 const auto parsed = std::from_chars(part.text.data(), end, byte);
                 if (parsed.ec != std::errc() || parsed.ptr != end || byte > kBinaryByteMax)
-                    return fail("an octet of a binary");
+                    return fail("a byte of a binary");
                 out.text += static_cast<char>(byte);
             } else {
-                return fail("a text or an octet of a binary");
+                return fail("a string or a byte of a binary");
             }
             skip_blanks();
             if (take("/") && !take("utf8") && !take("binary")) return fail("'utf8'");
@@ -198,14 +198,14 @@ private:
             if (!read_escape(out)) return false;
         }
         if (at_ == text_.size())
-            return fail(quote == '"' ? "'\"' at a text's end" : "a second \"'\"");
+            return fail(quote == '"' ? "'\"' at the end of a string" : "a second \"'\"");
         ++at_;
         return true;
     }
 
     /// Reads an escape sequence whose backslash is already consumed.
     bool read_escape(std::string& out) {
-        if (at_ == text_.size()) return fail("something behind '\\'");
+        if (at_ == text_.size()) return fail("something after '\\'");
         const char c = text_[at_];
         if (c >= '0' && c < '8') {
             std::size_t length = 1;
@@ -245,7 +245,7 @@ private:
         } else if (at_ < text_.size()) {
             character = text_[at_++];
         }
-        if (character.size() != 1) return fail("a character behind '$'");
+        if (character.size() != 1) return fail("a character after '$'");
         out.kind = Kind::number;
         out.text = std::to_string(static_cast<unsigned char>(character.front()));
         return true;

@@ -22,7 +22,7 @@ std::vector<AdminAnswer> QueueJobs::step() {
     std::erase_if(jobs_, [&](const std::unique_ptr<QueueJob>& job) {
         Queue* const queue = topology_.find_queue(job->queue());
         if (!queue) {
-            done.push_back({job->id(), {AdminOutcome::not_found, "the queue has gone", 0}});
+            done.push_back({job->id(), {AdminOutcome::not_found, "the queue was deleted", 0}});
             return true;
         }
         if (queue->is_damaged() && !job->handles_damage()) {

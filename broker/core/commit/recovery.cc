@@ -77,7 +77,7 @@ Result<void> Recovery::on_message(Lsn lsn, storage::MessageEntry& entry) {
         if (!entry.content.empty()) return false;
         log_.log(
             LogLevel::critical,
-            "queue '{}': message {} is lost, the store has its content no more",
+            "queue '{}': message {} is lost, its content is missing from the store",
             topology_.find_entry(target.queue)->name,
             target.seq);
         record->apply(lsn, storage::SettledEntry{target.queue, {{target.seq, 1}}});

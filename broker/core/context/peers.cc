@@ -22,12 +22,13 @@ bool is_awaited(const RemoteNode& peer, std::uint64_t index) {
 template <class Number>
 Result<void> read_number(ByteView text, Number& into) {
     if (std::from_chars(text.data(), text.data() + text.size(), into).ec == std::errc()) return {};
-    return Error{ErrorKind::corrupt, "a number of it makes no sense"};
+    return Error{ErrorKind::corrupt, "it sent an invalid number"};
 }
 
 Result<void> read_limit_counts(ByteView text, LimitCounts& into) {
     std::optional<LimitCounts> counts = LimitCounts::decode(text);
-    if (!counts) return Error{ErrorKind::corrupt, "its counts of limits make no sense"};
+    if (!counts)
+        return Error{ErrorKind::corrupt, "its connection and channel counts are malformed"};
     into = std::move(*counts);
     return {};
 }
@@ -127,7 +128,7 @@ Result<void> Peers::handle_batch(RemoteNode& peer, ByteView bytes) {
     if (*number != ++peer.batches_received)
         return Error{
             ErrorKind::corrupt,
-            fmt::format("batch {} came in the place of {}", *number, peer.batches_received)};
+            fmt::format("batch {} arrived instead of {}", *number, peer.batches_received)};
     return handle_items(peer, reader);
 }
 
@@ -150,12 +151,12 @@ Result<void> Peers::handle_items(RemoteNode& peer, PeerBatchReader& reader) {
 Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
     if (const auto* const hello = std::get_if<PeerHello>(&item)) {
         if (hello->node != peer.id)
-            return Error{ErrorKind::corrupt, "it is another node than it said"};
+            return Error{ErrorKind::corrupt, "it is not the node that it claimed to be"};
         peer.greeted = true;
         peer.starts = hello->starts;
         return {};
     }
-    if (!peer.greeted) return Error{ErrorKind::corrupt, "it does not say who it is"};
+    if (!peer.greeted) return Error{ErrorKind::corrupt, "it does not identify itself"};
     if (const auto* const needs = std::get_if<PeerNeeds>(&item)) {
         peer.needed_index = needs->index;
         return {};

@@ -218,7 +218,7 @@ void ClusterChanges::fail_overdue_proposals() {
                 *channel,
                 amqp::AmqpError{
                     amqp::ReplyCode::precondition_failed,
-                    "the cluster has no majority: the change cannot be agreed on now"});
+                    "the cluster has no majority: the change cannot be committed now"});
         } else if (const auto* const admin = std::get_if<Proposal::AnswerAdmin>(&action)) {
             core_.output.answers.push_back(
                 {admin->id, {AdminOutcome::unavailable, "the cluster has no majority", 0}});

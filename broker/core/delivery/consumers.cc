@@ -53,8 +53,8 @@ void Consumers::warn_of_unacked() {
     core_.log.log(
         LogLevel::warning,
         "clients hold {} bytes without an ack, the limit is {} (unacked_memory_ratio): {} "
-        "consumers "
-        "get nothing more until there are acks; '{}' of {} holds {} messages of queue '{}'",
+        "consumers get no more deliveries until there are acks; '{}' of {} holds {} messages of "
+        "queue '{}'",
         core_.all_unacked.used,
         core_.all_unacked.limit,
         core_.all_unacked.parked.size(),

@@ -61,7 +61,7 @@ void note_damage(
         text,
         queue.replicated ? "Another replica has to supply it"
                          : "The queue delivers nothing from there on until 'leveret ctl "
-                           "discard_damaged_messages' gives up what is lost");
+                           "discard_damaged_messages' discards what is lost");
 }
 
 }  // namespace lvt::broker

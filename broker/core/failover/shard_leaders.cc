@@ -162,7 +162,7 @@ void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     // This node was stalled, and another one leads by now. The Raft group will report that soon.
     if (leaders_[shard].term > term) return;
     core_.log.log(
-        LogLevel::info, "cluster: this node serves the queues of shard {:016x}", shard.value());
+        LogLevel::info, "cluster: this node leads the queues of shard {:016x}", shard.value());
     leaders_[shard] = {term, core_.node.id};
     // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});
@@ -175,9 +175,7 @@ void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
 void ShardLeaders::on_shard_lost(NodeId shard) {
     transactions_.finish_at_once();
     core_.log.log(
-        LogLevel::info,
-        "cluster: this node serves the queues of shard {:016x} no more",
-        shard.value());
+        LogLevel::info, "cluster: this node has stopped leading shard {:016x}", shard.value());
     if (leaders_[shard].node == core_.node.id) leaders_[shard].node = {};
     attaching_.erase(shard);
     core_.topology.note_attaching(shard, false);

@@ -57,7 +57,7 @@ void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
 
 Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPublished& item) {
     if (item.up_to > peer.published)
-        return Error{ErrorKind::corrupt, "it answers what was not asked"};
+        return Error{ErrorKind::corrupt, "it replied to a request that was not sent"};
     // An answer that waited for the disk may be overtaken by a later one that did not.
     if (item.up_to <= peer.answered) return {};
     peer.answered = item.up_to;

@@ -105,7 +105,7 @@ bool comes_before(const json::value& a, const json::value& b) {
     return false;
 }
 
-ShapeFault slow_name_fault() { return {"bad_request", "it takes too long to look for name"}; }
+ShapeFault slow_name_fault() { return {"bad_request", "the search for name takes too long"}; }
 
 ColumnChoice::ColumnChoice(std::string_view columns) {
     for (const std::string& column : words_of(columns, ',')) {
@@ -136,7 +136,7 @@ Shape::Shape(const http::Query& query)
     Result<Regex> regex = Regex::parse(name_, {.ignores_case = true});
     if (regex.has_error())
         fault_ =
-            ShapeFault{"bad_request", "name is no regular expression: " + regex.error().message};
+            ShapeFault{"bad_request", "name is not a regular expression: " + regex.error().message};
     else
         regex_ = std::move(*regex);
 }

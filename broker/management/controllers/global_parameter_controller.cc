@@ -51,7 +51,7 @@ void put_global(const CallPtr& call, Bytes name, const json::value& value, bool 
     PutGlobalParameter command{std::move(name), json::serialize(value)};
     if (command.value.size() > kValueBytesMax)
         return call->bad_request(
-            fmt::format("value is longer than the limit of {} octets", kValueBytesMax));
+            fmt::format("value is longer than the limit of {} bytes", kValueBytesMax));
     call->put({std::move(command)}, existed);
 }
 
@@ -61,7 +61,7 @@ void put_global_parameter(const CallPtr& call) {
     if (is_of_broker(name)) return call->bad_request("a name must not begin with a zero");
     const json::value value = call->body.at("value");
     if (name == kClusterNameParameter && !value.is_string())
-        return call->bad_request("the name of the cluster must be a text");
+        return call->bad_request("the name of the cluster must be a string");
     put_global(call, name, value, call->api.core.topology().global_parameters().contains(name));
 }
 
@@ -77,7 +77,7 @@ void get_cluster_name(const CallPtr& call) {
 void put_cluster_name(const CallPtr& call) {
     if (!call->require({"name"})) return;
     const json::value name = call->body.at("name");
-    if (!name.is_string()) return call->bad_request("the name of the cluster must be a text");
+    if (!name.is_string()) return call->bad_request("the name of the cluster must be a string");
     put_global(call, Bytes(kClusterNameParameter), name, true);
 }
 

@@ -39,7 +39,7 @@ bool is_for_here(const CallPtr& call, Right right) {
     if (call->api.members.is_here(*queue) || !call->is_of_all()) return true;
     call->ask_members(queue->server, [call](std::vector<MemberSaid> replies) {
         if (replies.empty() || !replies.front().told)
-            return call->fail(503, "service_unavailable", "the node that has the queue is away");
+            return call->fail(503, "service_unavailable", "the queue's node is down");
         call->pass_on(std::move(*replies.front().told));
     });
     return false;
@@ -159,7 +159,8 @@ void move(const CallPtr& call) {
     const bool all = call->flag_field("all").value_or(false);
     const bool counted = call->body.contains("count");
     if (all + counted + call->body.contains("positions") != 1)
-        return call->bad_request("one of positions, count and all says which messages go");
+        return call->bad_request(
+            "exactly one of positions, count and all must select the messages");
     if (!read_positions(call, request)) return;
     const auto count = number_or(call, "count", ~std::uint64_t{0});
     if (!count) return;
@@ -168,7 +169,8 @@ void move(const CallPtr& call) {
     const bool back = call->flag_field("where_it_died").value_or(false);
     const bool drop = call->flag_field("drop").value_or(false);
     if (to.has_value() + back + drop != 1)
-        return call->bad_request("one of to, where_it_died and drop says where they go");
+        return call->bad_request(
+            "exactly one of to, where_it_died and drop must name the destination");
     request.target = to.value_or("");
     request.to = back   ? MoveMessages::To::where_it_died
                  : drop ? MoveMessages::To::nowhere

@@ -32,7 +32,7 @@ std::string cause_at(
     if (error != json::error::syntax) return error.message();
     const char found = text[at];
     if (static_cast<unsigned char>(found) >= 0x80) return "no UTF-8; save the file as UTF-8";
-    if (found == '\'') return "unexpected '; strings stand in double quotes";
+    if (found == '\'') return "unexpected '; strings need double quotes";
     const std::size_t before = at == 0 ? text.npos : text.find_last_not_of(kBlanks, at - 1);
     if (before != text.npos && is_end_of_value(text[before]) && is_begin_of_value(found))
         return "a comma is missing before this";

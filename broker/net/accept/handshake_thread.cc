@@ -102,7 +102,7 @@ private:
         char head[kRecordHeadBytes + kHelloBytesMax];
         const ssize_t size = ::recv(socket_.fd(), head, sizeof head, MSG_PEEK | MSG_DONTWAIT);
         if (size == 0 || (size < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
-            return refuse("the client has gone");
+            return refuse("the client has disconnected");
         const std::size_t there = size < 0 ? 0 : static_cast<std::size_t>(size);
         has_spoken_ = has_spoken_ || there > 0;
         std::size_t wanted = kRecordHeadBytes;
@@ -115,7 +115,8 @@ private:
             return true;
         }
         // The socket wakes us with less only at its end; once it may have been an older event.
-        if (there > 0 && there == seen_ && ++early_wakes_ > 1) return refuse("the client has gone");
+        if (there > 0 && there == seen_ && ++early_wakes_ > 1)
+            return refuse("the client has disconnected");
         seen_ = there;
         set_low_water(static_cast<int>(std::min(wanted, sizeof head)));
         wait_readable();
@@ -135,14 +136,14 @@ private:
                 wait_readable();
                 return false;
             }
-            if (size <= 0) return refuse("the proxy has gone");
+            if (size <= 0) return refuse("the proxy has disconnected");
             has_spoken_ = true;
             ByteView input(bytes, static_cast<std::size_t>(size));
             const ProxyHeaderParser::Answer answer = proxy_header_->take(input);
             // Nothing is left to be peeked at twice: that would wake us again at once.
             const std::size_t taken = static_cast<std::size_t>(size) - input.size();
             if (::recv(socket_.fd(), bytes, taken, 0) != static_cast<ssize_t>(taken))
-                return refuse("the proxy has gone");
+                return refuse("the proxy has disconnected");
             if (answer == ProxyHeaderParser::Answer::refused) return refuse("no PROXY header");
             if (answer == ProxyHeaderParser::Answer::done) return take_proxied_ends();
         }
@@ -282,7 +283,7 @@ void HandshakeThread::make_room(Milliseconds now) {
     const std::shared_ptr<Guest> oldest = begun_.front().guest->shared_from_this();
     // Its answer may be there, and only we have not come to it.
     oldest->go_on();
-    if (oldest->begun) refused(*oldest, "others wait for its place");
+    if (oldest->begun) refused(*oldest, "too many handshakes are pending");
 }
 
 void HandshakeThread::post_serving() {

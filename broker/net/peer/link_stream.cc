@@ -51,16 +51,16 @@ std::string LinkStream::failure() const {
     // other end of an open stream is not a TLS failure.
     if (is_open_ && !tls_->refused_by_peer()) return {};
     if (!tls_->received_anything())
-        return "it has closed the connection without a word of TLS (cluster.tls.mode there must be "
-               "optional or required)";
+        return "it has closed the connection without a TLS handshake (cluster.tls.mode there must "
+               "be optional or required)";
     if (tls_->refused_by_peer())
         return fmt::format(
-            "it does not accept this node's certificate: {} (look at cluster.tls.certfile here and "
+            "it does not accept this node's certificate: {} (check cluster.tls.certfile here and "
             "cluster.tls.cacertfile there)",
             tls_->failure());
     if (tls_->distrusts_peer())
         return fmt::format(
-            "its certificate is not accepted: {} (look at cluster.tls.certfile there and "
+            "its certificate is not accepted: {} (check cluster.tls.certfile there and "
             "cluster.tls.cacertfile here)",
             tls_->failure());
     return "TLS: " + tls_->failure();

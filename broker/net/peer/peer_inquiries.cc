@@ -61,7 +61,7 @@ void PeerInquiries::hang_up(NodeId node) {
         const std::uint64_t link = found->second.link;
         by_link_.erase(link);
         lines_.erase(found);
-        transport_.drop(link, "it is asked nothing more");
+        transport_.drop(link, "no request to it is pending");
     }
     std::vector<Done> unanswered;
     for (auto at = asked_.begin(); at != asked_.end();) {

@@ -84,7 +84,7 @@ void PeerStreams::look_at_links() {
     std::vector<std::uint64_t> silent;
     for (auto& [number, link] : links_)
         if (++link.silent_looks > kSilentLooksMax) silent.push_back(number);
-    for (const std::uint64_t link : silent) transport_.drop(link, "nothing comes on it any more");
+    for (const std::uint64_t link : silent) transport_.drop(link, "the link is silent");
     std::vector<NodeId> due;
     for (auto& [id, stream] : streams_) {
         if (!stream.batches.linked()) continue;
@@ -105,7 +105,7 @@ void PeerStreams::look_at_streams() {
             stream.batches.kept_bytes() > kKeptBytesMax)
             late.push_back(id);
     }
-    for (const NodeId id : late) give_up(id, "it has not come back", false);
+    for (const NodeId id : late) give_up(id, "it has not reconnected", false);
 }
 
 std::uint64_t PeerStreams::link_to(NodeId id) const {
@@ -116,7 +116,7 @@ std::uint64_t PeerStreams::link_to(NodeId id) const {
 
 std::string PeerStreams::name_of(NodeId id) const {
     const auto found = peers_.find(id);
-    return found == peers_.end() ? "a node that is no member any more" : found->second.name;
+    return found == peers_.end() ? "a former member" : found->second.name;
 }
 
 void PeerStreams::greet(std::uint64_t link, std::uint64_t called, std::uint64_t held) {
@@ -153,7 +153,7 @@ bool PeerStreams::on_closed(std::uint64_t link) {
     next_probe_ms_ = 0;
     log_.log(
         LogLevel::warning,
-        "cluster: the link to {} is gone; its stream goes on if there is a new one within {} s",
+        "cluster: the link to {} is lost; its stream resumes if it reconnects within {} s",
         name_of(id),
         kUnlinkedLooksMax * kLookIntervalMs / 1000);
     return true;
@@ -169,7 +169,7 @@ void PeerStreams::on_refused(const std::string& host, std::uint16_t port) {
         const auto stream = streams_.find(id);
         const bool waits = stream != streams_.end() && !stream->second.batches.linked();
         if (waits && peer.host == host && peer.port == port)
-            give_up(id, "nobody listens there any more", true);
+            give_up(id, "its port refuses connections", true);
     }
 }
 
@@ -229,7 +229,7 @@ void PeerStreams::begin(std::uint64_t link, const Greeting& greeting) {
     const NodeId id = greeting.id;
     const auto known = streams_.find(id);
     const bool is_new = known != streams_.end() && known->second.starts != greeting.starts;
-    give_up(id, "it knows nothing of it any more", is_new);
+    give_up(id, "the peer has forgotten the stream", is_new);
     Stream stream{++last_number_, greeting.starts, LastingStream(greeting.called), link};
     ASSERT(stream.batches.resume(0).has_value());
     streams_.emplace(id, std::move(stream));
@@ -243,7 +243,7 @@ void PeerStreams::go_on(std::uint64_t link, const Greeting& greeting) {
     stream.link = link;
     const Result<void> resumed = stream.batches.resume(greeting.received);
     if (resumed.has_error()) return end(greeting.id, stream.number, resumed.error().message);
-    log_.log(LogLevel::info, "cluster: the stream to {} goes on", name_of(greeting.id));
+    log_.log(LogLevel::info, "cluster: the stream to {} has resumed", name_of(greeting.id));
     write_all(greeting.id);
 }
 

@@ -422,7 +422,10 @@ void PeerTransport::on_closed(
     if (route == routes_.end() || route->second.connection != connection) return;
     if (fault && route->second.complaint != reason)
         log_.log(
-            LogLevel::warning, "cluster: {} is no peer of this node: {}", connection->peer, reason);
+            LogLevel::warning,
+            "cluster: {} is not a peer of this node: {}",
+            connection->peer,
+            reason);
     if (fault) route->second.complaint = reason;
     complain(connection->address, route->second, reason);
 }

@@ -73,7 +73,8 @@ void QueueLinks::on_group_frame(std::uint64_t link, Bytes payload) {
 
 void QueueLinks::on_open(std::uint64_t link) {
     dedicated_.insert(link);
-    if (!shards_.on_open(link) && !streams_.on_open(link)) transport_.drop(link, "nobody wants it");
+    if (!shards_.on_open(link) && !streams_.on_open(link))
+        transport_.drop(link, "the link is not needed");
 }
 
 void QueueLinks::on_closed(std::uint64_t link) {

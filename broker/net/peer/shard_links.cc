@@ -23,7 +23,7 @@ void ShardLinks::look(const std::vector<cluster::Peer>& peers) {
         // already back at another address.
         const PeerState gone = std::move(at->second);
         at = states_.erase(at);
-        if (gone.peer.id > self_) links_.drop(gone.link, "its process is no more");
+        if (gone.peer.id > self_) links_.drop(gone.link, "its process has exited");
     }
     for (const cluster::Peer& peer : peers) {
         if (peer.id == self_) continue;

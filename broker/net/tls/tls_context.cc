@@ -98,8 +98,7 @@ void TlsContext::renew_if_changed() {
     seen_ = std::move(states);
     Result<SslContextPtr> made = make_ssl_context(config_);
     if (made.has_error()) {
-        log_.log(
-            LogLevel::error, "TLS goes on with the certificates it has: {}", made.error().message);
+        log_.log(LogLevel::error, "TLS keeps its current certificates: {}", made.error().message);
         return;
     }
     current_ = std::move(*made);

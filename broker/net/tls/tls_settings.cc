@@ -179,8 +179,7 @@ Result<void> use_ciphers(SSL_CTX* context, const TlsConfig& config) {
     for (const std::string& name : config.ciphers) {
         const SSL_CIPHER* const cipher = find_cipher(context, name);
         if (!cipher)
-            return fault(
-                config, "ciphers", fmt::format("'{}' is unknown or too weak to be served", name));
+            return fault(config, "ciphers", fmt::format("'{}' is unknown or too weak", name));
         const bool new_kind = SSL_CIPHER_get_kx_nid(cipher) == NID_kx_any;
         std::string& to = new_kind ? suites : list;
         to += (to.empty() ? "" : ":") + std::string(SSL_CIPHER_get_name(cipher));
@@ -190,7 +189,7 @@ Result<void> use_ciphers(SSL_CTX* context, const TlsConfig& config) {
     if (list.empty()) SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
     if (SSL_CTX_get_min_proto_version(context) > SSL_CTX_get_max_proto_version(context) ||
         (suites.empty() && !config.tls_1_2) || (list.empty() && !config.tls_1_3))
-        return fault(config, "ciphers", "none of them belongs to a version that is served");
+        return fault(config, "ciphers", "none of them belongs to an enabled TLS version");
     if ((list.empty() || SSL_CTX_set_cipher_list(context, list.c_str()) == 1) &&
         SSL_CTX_set_ciphersuites(context, suites.c_str()) == 1)
         return {};

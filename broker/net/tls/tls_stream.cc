@@ -70,7 +70,7 @@ const BIO_METHOD* socket_method() {
 std::string failure_text(const SSL* ssl) {
     const unsigned long code = ERR_peek_error();
     const char* const reason = code ? ERR_reason_error_string(code) : nullptr;
-    std::string text = reason ? reason : "the peer has gone";
+    std::string text = reason ? reason : "the peer has disconnected";
     const long verdict = SSL_get_verify_result(ssl);
     if (verdict != X509_V_OK) {
         text += ": ";

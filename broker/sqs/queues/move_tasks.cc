@@ -110,7 +110,7 @@ void MoveTasks::moved_one(const TaskPtr& task, const Bytes& receipt_handle, Publ
         (void)source.remove(receipt_handle);
     } else {
         (void)source.set_visibility(receipt_handle, Milliseconds(0));
-        if (task->is_running()) task->fail("The destination takes no messages.");
+        if (task->is_running()) task->fail("The destination does not accept messages.");
     }
     if (--task->waiting > 0) return;
     const std::int64_t rate = task->order.messages_per_second;

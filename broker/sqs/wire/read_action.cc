@@ -94,7 +94,7 @@ std::optional<ApiError> read_entries(Fields& fields, Batch& batch, Read&& read) 
     std::set<Bytes> ids;
     for (const json::value& value : *values) {
         if (!value.is_object())
-            return ApiError{ErrorCode::malformed_request, "An entry is no object."};
+            return ApiError{ErrorCode::malformed_request, "An entry is not an object."};
         Bytes id = Fields(value.get_object()).text("Id");
         if (!is_entry_id(id))
             return ApiError{

@@ -108,7 +108,7 @@ ApiResult<MessageAttribute> read_attribute(ByteView name, const json::value& val
             "Number, and String");
     if (out.is_binary()) {
         auto bytes = base64_decoded(fields.text("BinaryValue"));
-        if (!bytes) return invalid("has a BinaryValue that is no base64");
+        if (!bytes) return invalid("has a BinaryValue that is not base64");
         out.value = std::move(*bytes);
     } else {
         out.value = fields.text("StringValue");
@@ -122,7 +122,7 @@ ApiResult<MessageAttribute> read_attribute(ByteView name, const json::value& val
     if (!out.is_binary() && !is_message_text(out.value))
         return invalid("has characters that are not allowed");
     if (out.type.starts_with("Number") && !is_number(out.value))
-        return invalid("has a value that is no number");
+        return invalid("has a value that is not a number");
     if (out.type.starts_with("Number") && !is_in_range(out.value))
         return invalid("has a value outside of the range from -10**128 to 10**126");
     return out;

@@ -54,7 +54,8 @@ ApiResult<Action> read_json(ByteView name, ByteView body) {
         boost::system::error_code error;
         const json::value fields =
             body.empty() ? json::value(json::object()) : json::parse(body, error, &memory);
-        if (error || !fields.is_object()) return malformed("The request's body is no JSON object.");
+        if (error || !fields.is_object())
+            return malformed("The request's body is not a JSON object.");
         return read_action(name, fields.get_object());
     } catch (const std::bad_alloc&) {
         return malformed("The request's JSON takes too much memory.");

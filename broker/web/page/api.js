@@ -40,14 +40,14 @@ export async function ask(path, options = {}) {
     });
   } catch (error) {
     if (options.signal?.aborted) throw error;
-    throw new Refusal(0, 'The broker does not answer.');
+    throw new Refusal(0, 'The broker does not respond.');
   }
   const text = await response.text();
   const isJson = response.headers.get('content-type')?.includes('json');
   const value = text && isJson ? JSON.parse(text) : null;
   if (response.ok) return value;
   if (response.status === 401 && value?.error === 'not_authorized' && !options.login) logOut();
-  throw new Refusal(response.status, value?.reason ?? `The broker answers ${response.status}.`);
+  throw new Refusal(response.status, value?.reason ?? `The broker replies ${response.status}.`);
 }
 
 /**

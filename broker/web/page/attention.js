@@ -94,7 +94,7 @@ function ofQueue(queue) {
   // A stream keeps the messages that its consumers have read.
   if (!waiting || queue.type === 'stream') return [];
   if (!queue.consumers) {
-    return say('alone', false, `: ${wait} and nobody consumes.`);
+    return say('alone', false, `: ${wait} and there is no consumer.`);
   }
   const growth = queue.messages_details?.avg_rate ?? 0;
   const taken = queue.message_stats?.deliver_get_details?.avg_rate ?? 0;

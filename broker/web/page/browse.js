@@ -150,7 +150,7 @@ export function Browse({at, vhost, name, search, total, isStream, offset, time, 
       <span class="dim grow" role="status">
         ${found && progressOf(found, search, total, isStream)}</span>
       ${isBusy && search ? html`<button onClick=${stop}>Stop</button>`
-        : html`<button onClick=${anew}>Look again</button>`}</div>
+        : html`<button onClick=${anew}>Refresh</button>`}</div>
     ${found && !isStream && html`<${MessageActions} at=${at} vhost=${vhost} name=${name}
       total=${total} chosen=${chosen} canGoBack=${messages.some(one => deathsOf(one).length)}
       onDone=${done}/>`}
@@ -159,7 +159,7 @@ export function Browse({at, vhost, name, search, total, isStream, offset, time, 
       offset=${isStream ? one.position : undefined}
       onChoose=${!isStream && ((/** @type {boolean} */ is) => mark([one], is))}>
       ${!isStream && deathsOf(one).length > 0 && html`<button onClick=${() => sendBack(one)}>
-        Send back where it died</button>`}<//>`)}</ol>
+        Send back to its queue</button>`}<//>`)}</ol>
     ${!isBusy && found && found.next !== null && html`<nav class="pages">
-      <button onClick=${goOn}>${search ? 'Look further' : 'More'}</button></nav>`}`;
+      <button onClick=${goOn}>${search ? 'Search further' : 'More'}</button></nav>`}`;
 }

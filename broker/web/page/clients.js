@@ -85,7 +85,7 @@ export function Clients({query}) {
       </tr></thead><tbody>${value?.items.map(one => html`
         <${Row} key=${one.name} connection=${one}/>`)}</tbody></table>
       ${value?.items.length === 0 && html`<p class="dim">
-        ${name ? 'Nobody has this name or address.' : 'Nobody is connected.'}</p>`}
+        ${name ? 'No connection has this name or address.' : 'There are no connections.'}</p>`}
       <${Pages} page=${page} pages=${value?.page_count}/>
     </section>`;
 }

@@ -39,7 +39,7 @@ async function lookInto(file, vhost) {
   try {
     content = JSON.parse(await file.text());
   } catch (error) {
-    throw new Refusal(0, `${file.name} is no JSON: ${/** @type {Error} */ (error).message}`);
+    throw new Refusal(0, `${file.name} is not JSON: ${/** @type {Error} */ (error).message}`);
   }
   if (!content || typeof content !== 'object' || Array.isArray(content))
     throw new Refusal(0, `${file.name} holds no definitions.`);

@@ -20,7 +20,7 @@ export function Login({onUser}) {
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       setRefused(error.status === 401 && error.message === 'Login failed'
-        ? 'The broker does not know this name with this password.' : error.message);
+        ? 'The user name or password is wrong.' : error.message);
       setWaits(false);
     }
   };

@@ -97,8 +97,8 @@ function Loaded({place: [file, part], ...props}) {
   }, []);
   if (module) return html`<${module[part]} ...${props}/>`;
   return failed && html`<section class="card"><h1>This screen cannot be loaded</h1>
-    <p>The broker is away, or has been upgraded since the page was opened.</p>
-    <button class="main" onClick=${() => location.reload()}>Load the page anew</button></section>`;
+    <p>The broker is unreachable, or has been upgraded since the page was opened.</p>
+    <button class="main" onClick=${() => location.reload()}>Reload the page</button></section>`;
 }
 
 const Missing = () => html`<section class="card"><h1>There is no such page</h1>

@@ -48,7 +48,8 @@ export function deathsOf({properties}) {
 
 /** @param {{deaths: Api.Death[]}} props */
 const Deaths = ({deaths}) => html`<ul class="deaths">${deaths.map((one, i) => html`<li key=${i}>
-  Died in <b>${one.queue}</b>: ${String(one.reason)}${one.count > 1 && `, ${one.count} times`}${
+  Dead-lettered from <b>${one.queue}</b>: ${String(one.reason)}${
+    one.count > 1 && `, ${one.count} times`}${
   typeof one.time === 'number' && `, first at ${moment(one.time * 1000)}`}</li>`)}</ul>`;
 
 /** @param {{at: string, message: Api.Message, onLonger: (message: Api.Message) => void}} props */
@@ -60,12 +61,12 @@ function Body({at, message, onLonger}) {
     const body = {count: 1, from: message.position, search: '', truncate};
     const {messages: [found]} = await ask(`${at}/peek`, {method: 'POST', body});
     if (found?.position !== message.position)
-      throw new Refusal(0, 'The message has left the queue: there is no more of it.');
+      throw new Refusal(0, 'The message has left the queue.');
     onLonger(found);
     return `${counted(Math.min(truncate, found.payload_bytes), 'byte')} are shown.`;
   });
   return html`<pre tabindex="0" aria-label="Body">${isText && !isCut ? inLines(text) : text}</pre>
-    ${!isText && html`<p class="dim">The body is no text. It is shown as base64.</p>`}
+    ${!isText && html`<p class="dim">The body is binary. It is shown as base64.</p>`}
     ${isCut && html`<p class="dim">These are the first ${counted(size, 'byte')} of
       ${' '}${counted(message.payload_bytes, 'byte')}.
       <button class="quiet" onClick=${showMore}>Show more</button></p>`}`;
@@ -109,7 +110,7 @@ export function Message({at, message, exact = false, chosen, offset, onChoose, c
       setOpen(event.currentTarget.open)}><summary>
       ${offset !== undefined && html`<span class="dim">${offset}</span>`}
       <code class="clip">${line}</code>
-      ${death && html`<span class="tag wide">died in ${death.queue}</span>`}
+      ${death && html`<span class="tag wide">dead-lettered from ${death.queue}</span>`}
       ${message.redelivered && html`<span class="tag wide">redelivered</span>`}
       <span class="dim wide">${counted(message.payload_bytes, 'byte')}</span>
       ${came && html`<time class="dim" title=${moment(came)}>

@@ -34,7 +34,7 @@ export async function move(at, which, where) {
     const said = `${counted(moved, 'message')} ${end}.`;
     if (!answer.left) return said;
     const stay = `${counted(answer.left, 'message')} left: `;
-    throw new Refusal(0, `${said} ${stay}${answer.reason || 'gone, or without a place to go to.'}`);
+    throw new Refusal(0, `${said} ${stay}${answer.reason || 'removed, or without a destination.'}`);
   });
   return moved > 0;
 }
@@ -95,7 +95,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
     if (await move(at, messages, where)) onDone();
   };
   const sendBack = async () => {
-    const text = 'Each goes to the queue where it died last, and its consumers get it again.';
+    const text = 'Each goes to the queue that last dead-lettered it, and is delivered again.';
     if (which !== 'chosen' && !await confirmed({title: `Send back ${what}?`, text,
       action: 'Send back'})) return;
     await go({where_it_died: true});
@@ -106,7 +106,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
     if (to) await go({to});
   };
   const drop = async () => {
-    const text = 'They are lost. They go to no other queue, not to that for dead letters either.';
+    const text = 'They are deleted, and are not dead-lettered.';
     if (await confirmed({title: `Drop ${what}?`, text, action: 'Drop'})) await go({drop: true});
   };
   return html`<div class="bar" role="group" aria-label="Do something with messages">
@@ -119,7 +119,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
     ${which === 'first' && html`<input type="number" min="1" aria-label="How many" value=${count}
       onInput=${(/** @type {OnInput} */ event) => setCount(event.currentTarget.valueAsNumber)}/>`}
     ${canGoBack && html`<button disabled=${isNone} onClick=${sendBack}>
-      Send back where they died</button>`}
+      Send back to their queues</button>`}
     <button disabled=${isNone} onClick=${moveAway}>Move …</button>
     <button class="danger" disabled=${isNone} onClick=${drop}>Drop</button></div>`;
 }

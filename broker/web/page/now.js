@@ -93,7 +93,7 @@ export function Now({user, query}) {
         {label: 'ready', colour: 'amber', samples: samplesOf(totals, 'messages_ready')},
         {label: 'unacked', colour: 'blue', samples: samplesOf(totals, 'messages_unacknowledged')},
       ]}/>
-      <${Chart} title="Messages a second" perSecond=${true} since=${since} lines=${[
+      <${Chart} title="Messages per second" perSecond=${true} since=${since} lines=${[
         {label: 'published', colour: 'green', samples: samplesOf(stats, 'publish')},
         {label: 'delivered', colour: 'blue', samples: samplesOf(stats, 'deliver_get')},
         {label: 'acked', colour: 'violet', samples: samplesOf(stats, 'ack')},

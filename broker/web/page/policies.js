@@ -65,7 +65,7 @@ function NewPolicy({vhosts, onSet}) {
       <label>Priority <input name="priority" type="number" value="0"/></label></div>
     <label>Definition, as JSON <input name="definition" required
       placeholder='{"max-length": 10000}' aria-invalid=${isWrong}/></label>
-    <p class="trouble" role="alert">${isWrong && 'The definition is no JSON object.'}</p>
+    <p class="trouble" role="alert">${isWrong && 'The definition is not a JSON object.'}</p>
     ${pattern && html`<${Preview} vhost=${vhost} pattern=${pattern}/>`}
     <button class="main">Set</button></form></section>`;
 }

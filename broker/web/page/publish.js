@@ -25,7 +25,7 @@ export function Publish({vhost, queue, onSent}) {
     };
     await act(async () => {
       const {routed} = await ask(`${at}/publish`, {method: 'POST', body});
-      return routed ? 'The message is in the queue.' : 'The queue is gone, and the message too.';
+      return routed ? 'The message is in the queue.' : 'No such queue: the message is lost.';
     });
     onSent();
   });
@@ -37,6 +37,6 @@ export function Publish({vhost, queue, onSent}) {
       <label>Headers, as JSON <input name="headers" placeholder='{"retries": 1}'
         aria-invalid=${isWrong}/></label>
       <button class="main" disabled=${why}>Publish</button></div>
-    <p class="trouble" role="alert">${why ?? (isWrong && 'The headers are no JSON object.')}</p>
+    <p class="trouble" role="alert">${why ?? (isWrong && 'The headers are not a JSON object.')}</p>
   </form></details>`;
 }

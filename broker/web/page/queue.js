@@ -51,7 +51,7 @@ function Consumer({consumer}) {
 
 /** @param {{consumers: Api.Consumer[]}} props */
 const Consumers = ({consumers}) => html`<section class="card"><h2>Consumers</h2>
-  ${consumers.length === 0 ? html`<p class="dim">Nobody consumes this queue.</p>` : html`<table>
+  ${consumers.length === 0 ? html`<p class="dim">This queue has no consumers.</p>` : html`<table>
     <thead><tr><th scope="col">Client</th>
       ${consumers[0].offset_lag !== undefined && html`<th scope="col">Next offset</th>
         <th scope="col">Lag</th>`}
@@ -123,7 +123,7 @@ const factsOf = queue => ({
   'Declared by': queue.declared_by,
   'Survives a restart': queue.durable ? 'yes' : 'no',
   'Deleted after its last consumer': queue.auto_delete ? 'yes' : '',
-  'Of one connection alone': queue.exclusive ? 'yes' : '',
+  'Exclusive to one connection': queue.exclusive ? 'yes' : '',
   ...queue.arguments,
 });
 
@@ -150,16 +150,16 @@ function Messages(props) {
       <div class="choice" role="group" aria-label="Look at messages">
         ${choice('browse', 'Browse')}${choice('tail', 'Live tail')}</div></header>
     ${!view && html`<p class="dim">
-      ${why ?? 'Look at them: they stay in the queue as they are.'}</p>`}
+      ${why ?? 'Browsing leaves the messages in the queue.'}</p>`}
     ${failed && html`<p class="trouble" role="alert">This part of the page cannot be loaded.
-      Load the page anew.</p>`}
+      Reload the page.</p>`}
     ${view && tools && html`<${tools.Messages} ...${props}/>`}</section>`;
 }
 
 /** @param {{why?: string, onResume: () => void}} props */
 const Paused = ({why, onResume}) => html`<section class="card paused" role="status">
   <p><b>Deliveries are paused.</b> Consumers get nothing from this queue, and messages wait in it,
-    until somebody resumes them.</p>
+    until deliveries are resumed.</p>
   <button class="main" disabled=${why} title=${why} onClick=${onResume}>Resume deliveries</button>
   </section>`;
 
@@ -172,7 +172,7 @@ function Actions({at, name, queue, refresh, onPause}) {
   const loaded = /** @type {Api.Queue} */ (queue);
   const purge = async () => {
     const action = `Purge ${counted(loaded.messages_ready, 'message')}`;
-    const text = 'Messages that clients have in hand stay with them; all others are lost.';
+    const text = 'Ready messages are deleted. Unacknowledged ones stay with their consumers.';
     if (!await confirmed({title: `Purge ${name}?`, text, action})) return;
     await act(() => ask(`${at}/contents`, {method: 'DELETE'}).then(() => `${name} is purged.`));
     refresh();
@@ -249,7 +249,7 @@ export function Queue({names: [vhost, name], query}) {
       ]}>${queue?.oldest_message_age != null && html`<span class="dim">
         the oldest ${isStream ? 'has the age of' : 'has waited'}
         ${' '}${duration(queue.oldest_message_age)}</span>`}<//>
-      <${Chart} title="Messages a second" perSecond=${true} since=${since} lines=${[
+      <${Chart} title="Messages per second" perSecond=${true} since=${since} lines=${[
         line('published', 'green', stats, 'publish'),
         line('delivered', 'blue', stats, 'deliver_get'),
         line('acked', 'violet', stats, 'ack'),

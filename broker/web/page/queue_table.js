@@ -26,7 +26,7 @@ function clearsIn(queue) {
   if (!queue.messages || queue.type === 'stream') return '';
   const change = queue.messages_details?.avg_rate ?? 0;
   if (change > 0.05) return 'grows';
-  return change < -0.05 ? duration(queue.messages / -change) : 'stands still';
+  return change < -0.05 ? duration(queue.messages / -change) : 'not shrinking';
 }
 
 /**

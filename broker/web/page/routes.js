@@ -87,7 +87,7 @@ function WhereTo({at, vhost}) {
     <form class="row" onSubmit=${submit}>
       <label>Routing key <input name="key"/></label>
       <label>Headers, as JSON <input name="headers" aria-invalid=${isWrong}/></label>
-      <button>Look</button></form>
+      <button>Check</button></form>
     ${route && html`<${Way} vhost=${vhost} route=${route}/>`}</section>`;
 }
 
@@ -155,7 +155,7 @@ export function Exchange({names: [vhost, name]}) {
   const facts = exchange && {
     'Type': exchange.type, 'Policy': exchange.policy,
     'Survives a restart': exchange.durable ? 'yes' : 'no',
-    'Takes messages from exchanges alone': exchange.internal ? 'yes' : '', ...exchange.arguments,
+    'Accepts messages only from exchanges': exchange.internal ? 'yes' : '', ...exchange.arguments,
   };
   return html`
     <${Trouble} refusal=${refusal}/>

@@ -55,7 +55,7 @@ export function Tail({at, search, children}) {
       ${now && now.missed > 0 && ` ${number(now.missed)} more came too quickly, or while this page
         was not seen.`}</span>
       <button aria-pressed=${held !== null} onClick=${() => setHeld(held ? null : came.current)}>
-        ${held ? `Go on${news ? ` (${number(news)} new)` : ''}` : 'Hold'}</button></div>
+        ${held ? `Resume${news ? ` (${number(news)} new)` : ''}` : 'Hold'}</button></div>
     <ol class="messages">${messages.map(one => html`
       <${Message} key=${one.position} at=${at} message=${one} exact=${true}/>`)}</ol>`;
 }

@@ -61,7 +61,7 @@ function Permissions({title, about, rows, vhosts, fields, onPut, onRemove, refre
   };
   /** @param {Record<string, string>} row */
   const remove = async row => {
-    await act(() => onRemove(row).then(() => 'The permissions are gone.'));
+    await act(() => onRemove(row).then(() => 'The permissions are removed.'));
     refresh();
   };
   return html`<section class="card"><h2>${title}</h2><p class="dim">${about}</p>

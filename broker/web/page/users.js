@@ -13,7 +13,7 @@ import {Head, Pages, Search, Trouble, act, orderBy} from './parts.js';
 const PAGE = 50;
 /** What each allows. */
 const TAGS = [
-  ['management', 'this page, for the virtual hosts that the user may enter'],
+  ['management', 'this page, for the virtual hosts that the user may access'],
   ['policymaker', 'also policies'],
   ['monitoring', 'also connections of others, and nodes'],
   ['administrator', 'all of it'],
@@ -108,7 +108,7 @@ export function Users({query}) {
         <tbody>${value?.items.map(one => html`<tr key=${one.name}>
           <th scope="row"><a href=${link('users', one.name)}>${one.name}</a>
             ${entersNone.has(one.name) && html`
-              <span class="tag bad">enters no virtual host</span>`}</th>
+              <span class="tag bad">has no virtual host</span>`}</th>
           <td class="text loose">${one.tags.join(', ') || html`
             <span class="dim">none: AMQP alone</span>`}</td>
           <td class="text wide">${Object.entries(one.limits)

@@ -37,7 +37,7 @@ function NewVhost({known}) {
       return;
     }
     const made = await act(() => ask(`/vhosts${path(name)}`, {method: 'PUT', body})
-      .then(() => `${name} is there, and you may use it.`));
+      .then(() => `${name} is created, and you have access to it.`));
     if (made) location.hash = link('vhosts', name);
   };
   return html`<details class="card"><summary>New virtual host</summary>
@@ -111,7 +111,7 @@ function About({at, about, onSet}) {
     return put(Object.fromEntries(new FormData(event.currentTarget)), `${about.name} is changed.`);
   };
   const trace = () => put({tracing: !about.tracing},
-    about.tracing ? 'Messages are traced no more.' : 'Messages are traced.');
+    about.tracing ? 'Tracing has stopped.' : 'Messages are traced.');
   return html`<section class="card"><h2>About</h2><form class="row" onSubmit=${submit}>
       <${Fields} about=${about}/><button>Save</button></form></section>
     <section class="card"><h2>Tracing</h2><p class="dim">A copy of every message that is published
@@ -122,8 +122,8 @@ function About({at, about, onSet}) {
 }
 
 /** @param {{permissions: Api.Permission[]}} props */
-const Visitors = ({permissions}) => html`<section class="card"><h2>Who may enter</h2>
-  ${permissions.length === 0 ? html`<p class="dim">Nobody.</p>` : html`<table><thead><tr>
+const Visitors = ({permissions}) => html`<section class="card"><h2>Users with access</h2>
+  ${permissions.length === 0 ? html`<p class="dim">None.</p>` : html`<table><thead><tr>
       <th scope="col">User</th><th scope="col" class="text">Declare and delete</th>
       <th scope="col" class="text">Publish and bind</th><th scope="col" class="text">Consume</th>
     </tr></thead><tbody>${permissions.map(one => html`<tr key=${one.user}>

@@ -57,8 +57,8 @@ TEST_F(OperateVerbs, Route) {
     EXPECT_EQ(run({"route", "-p", "v", "events", "order.new", R"({"urgent": 1})"}), 0);
     EXPECT_EQ(
         out(),
-        "Looking where exchange 'events' in vhost 'v' sends a message with routing key 'order.new' "
-        "...\nqueue\naudit\norders\n");
+        "Checking where exchange 'events' in vhost 'v' sends a message with routing key "
+        "'order.new' ...\nqueue\naudit\norders\n");
     EXPECT_EQ(
         asked(),
         R"({"vhost":"v","exchange":"events","routing_key":"order.new","headers":{"urgent":1}})");
@@ -307,8 +307,7 @@ TEST_F(OperateVerbs, PluginsThatAreNotHereAreSaid) {
     EXPECT_EQ(err(), "Warning: rabbitmq_sharding is not in this broker: queues are not sharded\n");
     EXPECT_EQ(run({"set", "rabbitmq_web_mqtt"}, "rabbitmq-plugins"), 0);
     EXPECT_EQ(
-        err(),
-        "Warning: rabbitmq_web_mqtt is not in this broker: clients speak AMQP 0-9-1 alone\n");
+        err(), "Warning: rabbitmq_web_mqtt is not in this broker: clients speak only AMQP 0-9-1\n");
 }
 
 }  // namespace

@@ -72,7 +72,8 @@ TEST(Autocluster, WhatHasNoEffectIsSaid) {
         (Lines{
             "AUTOCLUSTER_DELAY: nodes that start together need no random delay",
             "AUTOCLUSTER_LOG_LEVEL: log.default.level is for everything",
-            "AUTOCLUSTER_CLEANUP: node_cleanup.only_log_warning says whether lost members go",
+            "AUTOCLUSTER_CLEANUP: node_cleanup.only_log_warning decides whether lost members are "
+            "removed",
             "AUTOCLUSTER_FAILURE: a node whose discovery fails waits and forms no cluster"}));
     EXPECT_EQ(
         translated({{"AUTOCLUSTER_FAILURE", "stop"}}),

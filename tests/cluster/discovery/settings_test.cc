@@ -90,7 +90,7 @@ TEST(Settings, WhatIsWrongIsNamed) {
         "p.tags: expected none, or values at tags.$, got 'a'");
     EXPECT_EQ(
         resolve({{"p.tags.a.b", "a"}}).error().message,
-        "p.tags.a.b: expected one word behind tags., got 'a'");
+        "p.tags.a.b: expected one word after tags., got 'a'");
     EXPECT_EQ(
         resolve({}, {{"X_META", "[1]"}}).error().message,
         "environment X_META: p.meta: expected a JSON object of strings, got '[1]'");

@@ -76,7 +76,7 @@ class TestAwsInstances(AwsCase):
     def test_no_tags_are_an_empty_list_and_said(self):
         node = self.node()
         self.assertEqual(node.names(), [])
-        self.assertTrue(node.has_logged("so nobody is found"))
+        self.assertTrue(node.has_logged("so no peer is found"))
 
     def test_the_group_of_this_instance(self):
         self.aws.groups = {"a": (["i-5"], 1), "mq": (["i-3", "i-1"], 5)}

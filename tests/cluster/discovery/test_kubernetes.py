@@ -35,7 +35,7 @@ class TestOrdinals(Case):
         self.assertEqual(self.pod("bunny@hop", "k8s.seed_node=bunny@hip").names(), ["bunny@hip"])
 
     def test_a_name_without_ordinal_ends_the_process(self):
-        self.assertIn("k8s.seed_node: 'bunny@hop' is no name", self.refused(
+        self.assertIn("k8s.seed_node: 'bunny@hop' is not the name", self.refused(
             "kubernetes", arguments=["--name", "bunny@hop"]))
 
     def test_keys_of_the_other_method_are_said_to_be_idle(self):

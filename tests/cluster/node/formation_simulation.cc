@@ -214,7 +214,7 @@ void FormationSimulation::serve(Node& node) {
         }
         ASSERT(!out.give_up);
         for (const auto& [level, line] : out.log) {
-            if (line.ends_with("its founding goes on")) ++counts_.resumed;
+            if (line.ends_with("its founding continues")) ++counts_.resumed;
             node.last_line = fmt::format("{} ms: {}", now_ms_, line);
         }
         if (out.joins.empty()) break;

@@ -48,7 +48,7 @@ TEST(Formation, AnEmptyListIsWaitedWith) {
     node.listed({});
     node.waits(30'000);
     EXPECT_FALSE(node.state().cluster);
-    EXPECT_TRUE(node.logged("discovery names nobody"));
+    EXPECT_TRUE(node.logged("discovery lists no node"));
 }
 
 TEST(Formation, AloneWhereThatIsAskedFor) {

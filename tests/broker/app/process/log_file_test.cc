@@ -43,8 +43,8 @@ TEST_F(LogFileTest, SaysOnceThatTheVolumeIsFull) {
     ASSERT_EQ(complaints_.size(), 1u);
     EXPECT_EQ(
         complaints_[0],
-        "log.file: /dev/full: No space left on device; the broker goes on without it, and each "
-        "line tries again");
+        "log.file: /dev/full: No space left on device; the broker continues without it, and each "
+        "line retries");
 }
 
 TEST_F(LogFileTest, GoesOnBehindALineThatWasWrittenInPart) {

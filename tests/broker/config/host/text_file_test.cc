@@ -31,13 +31,13 @@ TEST_F(TextFileTest, AFileAboveTheLimitIsRefusedWithBothSizes) {
     EXPECT_EQ(read_text_file(file, 5).value(), "12345");
     EXPECT_EQ(
         read_text_file(file, 4).error().message,
-        file.string() + ": a file of 5 octets, above the limit of 4 octets");
+        file.string() + ": a file of 5 bytes, above the limit of 4 bytes");
 }
 
 TEST_F(TextFileTest, ADeviceThatNeverEndsIsRefused) {
     EXPECT_EQ(
         read_text_file("/dev/zero", 100'000).error().message,
-        "/dev/zero: a device with more than the limit of 100000 octets");
+        "/dev/zero: a device with more than the limit of 100000 bytes");
     EXPECT_EQ(read_text_file("/dev/null", 10).value(), "");
 }
 

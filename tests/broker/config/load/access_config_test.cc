@@ -62,7 +62,7 @@ TEST_F(AccessConfig, TheBrokersOwnUsersGetInWhereAPlaceOfTheChainAsksNobodyElse)
     EXPECT_EQ(
         shown(config.warnings[0]),
         "DIR/r.conf:1: auth_backends.1: 'http' is not in this version: only the broker's own users "
-        "are let in");
+        "can log in");
 }
 
 TEST_F(AccessConfig, PasswordsAreDemandedAsByRabbitmqsValidators) {
@@ -224,7 +224,7 @@ TEST_F(AccessConfig, ErlangsArgumentsAreObeyedOrRefused) {
     environment(name, "-rabbit tcp_listeners [{\"127.0.0.1\",5672}]");
     EXPECT_EQ(load().listeners, (std::vector<ListenAddress>{{"127.0.0.1", 5672}}));
     environment(name, "-rabbit tcp_listeners [{{127},5672}]");
-    EXPECT_NE(error().find("rabbit.tcp_listeners decides who gets in"), std::string::npos);
+    EXPECT_NE(error().find("rabbit.tcp_listeners controls access"), std::string::npos);
     environment(name, "-pa /x -proto_dist inet_tls");
     EXPECT_NE(error().find("-proto_dist inet_tls"), std::string::npos);
     EXPECT_NE(error().find("cluster.tls.mode"), std::string::npos);
@@ -272,7 +272,7 @@ TEST_F(AccessConfig, KeysOfLinksThatAreNotEncryptedAreNoSilence) {
 
 TEST_F(AccessConfig, ErlangsTermsAboutAccessAreObeyed) {
     file("[{rabbit, [{auth_backends, [rabbit_auth_backend_ldap]}]}].", "a.config");
-    EXPECT_NE(error().find("nobody is let in without it"), std::string::npos);
+    EXPECT_NE(error().find("no user can log in without it"), std::string::npos);
 }
 
 TEST_F(AccessConfig, PasswordsInUrlsAreMasked) {

@@ -67,8 +67,8 @@ TEST_P(BadValues, IsNamed) {
 
 constexpr const char* kBoolean = "true or false";
 constexpr const char* kPort = "PORT or ADDRESS:PORT with a numeric address";
-constexpr const char* kSize = "a size in octets, such as 512MiB or 2GB";
-constexpr const char* kStoreSize = "a size from 0 to 1099511627776 octets, such as 64KB or 128MB";
+constexpr const char* kSize = "a size in bytes, such as 512MiB or 2GB";
+constexpr const char* kStoreSize = "a size from 0 to 1099511627776 bytes, such as 64KB or 128MB";
 constexpr const char* kLevel =
     "one of debug, info, notice, warning, error, critical, alert, emergency, none";
 constexpr const char* kMilliseconds = "an integer from 0 to 2147483647";
@@ -107,14 +107,14 @@ INSTANTIATE_TEST_SUITE_P(
         BadValue{"heartbeat", "65536", "an integer from 0 to 65535"},
         BadValue{"heartbeat", "1.5", "an integer from 0 to 65535"},
         BadValue{
-            "frame_max", "4095", "a size from 4096 to 2147483647 octets, such as 64KB or 128MB"},
+            "frame_max", "4095", "a size from 4096 to 2147483647 bytes, such as 64KB or 128MB"},
         BadValue{
             "initial_frame_max",
             "1",
-            "a size from 4096 to 2147483647 octets, such as 64KB or 128MB"},
+            "a size from 4096 to 2147483647 bytes, such as 64KB or 128MB"},
         BadValue{"channel_max", "65536", "an integer from 0 to 65535"},
         BadValue{
-            "max_message_size", "0", "a size from 1 to 536870912 octets, such as 64KB or 128MB"},
+            "max_message_size", "0", "a size from 1 to 536870912 bytes, such as 64KB or 128MB"},
         BadValue{"handshake_timeout", "0", "milliseconds from 1 to 2147483647, or infinity"},
         BadValue{"login_failure_delay", "-1", kMilliseconds},
         BadValue{"vm_memory_high_watermark", "40%", "a fraction such as 0.4"},
@@ -196,7 +196,7 @@ TEST_F(ConfigErrors, SourcesOfRevocationListsAreNotPassedOver) {
     file("ssl_options.crl_sources.0 = dir\n");
     EXPECT_EQ(
         error(),
-        "DIR/r.conf:1: ssl_options.crl_sources.0: expected no such key: revocation lists stand in "
+        "DIR/r.conf:1: ssl_options.crl_sources.0: expected no such key: revocation lists belong in "
         "cacertfile, got 'dir'");
 }
 
@@ -204,12 +204,12 @@ TEST_F(ConfigErrors, TooLongAValue) {
     set("default_user", std::string(256, 'x'));
     EXPECT_EQ(
         error(),
-        "--set: default_user: expected at most 255 octets, got '" + std::string(256, 'x') + "'");
+        "--set: default_user: expected at most 255 bytes, got '" + std::string(256, 'x') + "'");
 }
 
 TEST_F(ConfigErrors, ASecretIsNotRepeated) {
     set("default_pass", std::string(256, 'x'));
-    EXPECT_EQ(error(), "--set: default_pass: expected at most 255 octets, got '...'");
+    EXPECT_EQ(error(), "--set: default_pass: expected at most 255 bytes, got '...'");
 }
 
 TEST_F(ConfigErrors, BadValueOfTheEnvironment) {

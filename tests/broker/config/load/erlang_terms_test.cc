@@ -156,8 +156,8 @@ TEST_F(ErlangTerms, WhatIsNotUnderstoodIsNamedWithItsLine) {
     file("[{rabbit,\n\n [{auth_backends, {a, b, c}}]}].", "b.config");
     EXPECT_EQ(
         error(),
-        "DIR/b.config:3: rabbit.auth_backends decides who gets in, and its value is not "
-        "understood: write it in rabbitmq.conf");
+        "DIR/b.config:3: rabbit.auth_backends controls access, and its value is not understood: "
+        "write it in rabbitmq.conf");
     file("[{rabbit,\n [{heartbeat, soon}]}].", "a.config");
     sources_.files.erase(sources_.files.begin() + 1);
     EXPECT_EQ(

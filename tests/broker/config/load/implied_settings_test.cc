@@ -81,7 +81,7 @@ TEST_F(ImpliedSettings, EnabledPluginsThatAreMissingCauseAWarning) {
     ASSERT_EQ(config.warnings.size(), 1u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/plugins: rabbitmq_mqtt is not in this broker: clients speak AMQP 0-9-1 alone");
+        "DIR/plugins: rabbitmq_mqtt is not in this broker: clients speak only AMQP 0-9-1");
 }
 
 }  // namespace

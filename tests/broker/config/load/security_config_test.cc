@@ -95,7 +95,7 @@ TEST_F(SecurityConfig, MechanismsAreOfferedInOneOrder) {
     ASSERT_EQ(config.warnings.size(), 1u);
     EXPECT_EQ(
         config.warnings[0],
-        "auth_mechanisms: EXTERNAL lets nobody in without ssl_options.verify = verify_peer");
+        "auth_mechanisms: EXTERNAL accepts no client without ssl_options.verify = verify_peer");
 }
 
 TEST_F(SecurityConfig, TrustedNetworks) {

@@ -44,7 +44,7 @@ TEST(EncryptedValue, WhatIsNotRightIsSaidWithoutIt) {
     EXPECT_EQ(decrypted(kBinary, {.cipher = "aes_256_cbc"}), wrong);
     EXPECT_EQ(decrypted(kBinary, {.hash = "sha512"}), wrong);
     EXPECT_EQ(decrypted(kBinary, {.iterations = 2}), wrong);
-    const std::string none = "error: what follows 'encrypted:' is no such value";
+    const std::string none = "error: the text after 'encrypted:' is not an encrypted value";
     EXPECT_EQ(decrypted("s3cr3t!"), none);
     EXPECT_EQ(decrypted(""), none);
     EXPECT_EQ(decrypted("a2V5"), none);

@@ -50,12 +50,12 @@ TEST(ErlangParser, NamesTheLineAndNoWordOfTheText) {
         {"[{rabbit,\n [{default_pass, <<\"s3cret\">>}\n  {heartbeat, 1}]}].",
          "error 3: expected ',' or ']'"},
         {"{a, b", "error 1: expected ',' or '}'"},
-        {"\"abc\n", "error 2: expected '\"' at a text's end"},
-        {"[a].\n[b].", "error 2: expected nothing more behind the term"},
+        {"\"abc\n", "error 2: expected '\"' at the end of a string"},
+        {"[a].\n[b].", "error 2: expected nothing after the term"},
         {"[a, ]", "error 1: expected a term"},
-        {"fun() -> ok end", "error 1: expected nothing more behind the term"},
+        {"fun() -> ok end", "error 1: expected nothing after the term"},
         {"99#1", "error 1: expected a base from 2 to 36"},
-        {"<<300>>", "error 1: expected an octet of a binary"},
+        {"<<300>>", "error 1: expected a byte of a binary"},
     };
     for (const auto& [text, expected] : cases) EXPECT_EQ(parsed_term(text), expected) << text;
 }

@@ -69,7 +69,7 @@ TEST_F(PeersTest, AGapAmongBatchesThatWaitedEndsTheStream) {
     ASSERT_TRUE(receive(1, PeerHello{kOther, 1}, PeerNeeds{5}));
     ASSERT_TRUE(receive(3, PeerPublished{1}));
     learn_definitions(5);
-    EXPECT_EQ(receive(4, PeerPublished{2}).error().message, "batch 3 came in the place of 2");
+    EXPECT_EQ(receive(4, PeerPublished{2}).error().message, "batch 3 arrived instead of 2");
     EXPECT_EQ(ended, 1);
     EXPECT_TRUE(taken.empty());
 }

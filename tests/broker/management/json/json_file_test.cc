@@ -31,7 +31,7 @@ TEST(JsonFile, FaultsNameLineColumnAndCause) {
     const std::pair<const char*, const char*> cases[] = {
         {"{\"a\": 1\n \"b\": 2}", "line 2, column 2: a comma is missing before this"},
         {"{\"a\": [{}\r\n{}]}", "line 2, column 1: a comma is missing before this"},
-        {"{'a': 1}", "line 1, column 2: unexpected '; strings stand in double quotes"},
+        {"{'a': 1}", "line 1, column 2: unexpected '; strings need double quotes"},
         {"{\"a\": [1, 2", "line 1, column 12: the text ends in the middle"},
         {"{\"a\"\n", "line 2, column 1: the text ends in the middle"},
         {"[1,,2]", "line 1, column 4: unexpected ','"},

@@ -180,7 +180,7 @@ TEST_F(TlsContextTest, MissingAndWrongFilesNameTheirKey) {
     EXPECT_TRUE(error().starts_with("ssl_options.certfile: ")) << error();
     config_ = good;
     config_.ciphers = {"RC4-SHA"};
-    EXPECT_EQ(error(), "ssl_options.ciphers: 'RC4-SHA' is unknown or too weak to be served");
+    EXPECT_EQ(error(), "ssl_options.ciphers: 'RC4-SHA' is unknown or too weak");
 }
 
 TEST_F(TlsContextTest, EncryptedKeyNeedsItsPassword) {
