@@ -1,0 +1,43 @@
+// The metadata of shovels and federation links, beside their parameters. Each record is a global
+// parameter that users do not see:
+//
+//   0 "link" 0 TYPE VIRTUAL HOST 0 COMPONENT or KIND 0 NAME
+//
+// Versions before 0.3.0 stored the parameters without running them. So a parameter takes effect
+// only if it has a `started` record, which is written together with it.
+#pragma once
+
+#include "broker/core/api/metadata_command.h"
+#include "broker/core/topology/vhost_parameter.h"
+
+#include <functional>
+
+namespace lvt::broker {
+
+class Topology;
+
+inline constexpr ByteView kShovelComponent = "shovel";
+inline constexpr ByteView kUpstreamComponent = "federation-upstream";
+inline constexpr ByteView kLinkRecordPrefix("\0link\0", 6);
+
+/// The values are frozen. `started` belongs to a parameter, and the others to a link.
+enum class LinkRecord : char { started = 's', owner = 'o', restart = 'r', progress = 'p' };
+
+[[nodiscard]] Bytes link_record_name(LinkRecord type, ByteView vhost, ByteView kind, ByteView name);
+/// Returns the command that lets the parameter take effect.
+[[nodiscard]] PutGlobalParameter start_command(const VhostParameter& parameter);
+[[nodiscard]] bool is_started(const Topology& topology, const VhostParameter& parameter);
+/// Returns false if no link can run and none has left a record. It takes one lookup.
+[[nodiscard]] bool has_link_records(const Topology& topology);
+
+/// Calls visit(parameter, JSON value) for the component's parameters in all virtual hosts.
+void for_each_parameter(
+    const Topology& topology, ByteView component,
+    const std::function<void(const VhostParameter&, const Bytes&)>& visit);
+
+/// Completes a change of definitions. A deleted parameter loses its records. An import does not
+/// start a stopped parameter that it leaves unchanged, since it may be repeated at every start.
+void adjust_link_records(
+    const Topology& topology, bool is_import, std::vector<MetadataCommand>& commands);
+
+}  // namespace lvt::broker

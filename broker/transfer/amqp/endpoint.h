@@ -1,0 +1,124 @@
+// Endpoint: a client's AMQP connection on an event loop, to another broker or to this one.
+#pragma once
+
+#include "broker/transfer/amqp/link_uri.h"
+#include "protocol/amqp/method.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/owned_fd.h"
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace lvt::broker {
+
+class EventLoop;
+class NameResolver;
+
+/// The endpoints and transfers of one thread share this. It must outlive them.
+struct EndpointContext {
+    EndpointContext(EventLoop& loop, const Clock& clock);
+    ~EndpointContext();
+
+    EventLoop& loop;
+    const Clock& clock;
+    /// Returns a socket on which this broker serves AMQP. A `trusted` one needs no password.
+    std::function<Result<OwnedFd>(bool trusted)> connect_local;
+    /// This is the most that all transfers together hold, apart from one message each.
+    std::uint64_t held_bytes_max = ~std::uint64_t{0};
+    std::uint64_t held_bytes = 0;
+    /// The first host name creates it, because it has a thread.
+    std::unique_ptr<NameResolver> resolver;
+    /// Counts the open connections, including those of destroyed endpoints that are still closing.
+    std::shared_ptr<std::size_t> connections = std::make_shared<std::size_t>(0);
+};
+
+/// Says why a channel or a connection has ended.
+struct EndpointError {
+    /// This is the broker's reply code, or 0 for an error of the socket, TLS or the protocol.
+    std::uint16_t code = 0;
+    std::string text;
+    /// It is false if only a channel was closed.
+    bool of_connection = true;
+};
+
+struct CarriedMessage {
+    Bytes exchange;
+    Bytes routing_key;
+    /// They are valid and in wire format (see amqp::Properties).
+    Bytes properties;
+    Bytes body;
+    bool redelivered = false;
+};
+
+/// Receives what a broker sends on a channel without being asked. Each member may be empty.
+struct ChannelEvents {
+    std::function<void(std::uint64_t tag, CarriedMessage&& message)> on_delivery;
+    std::function<void(CarriedMessage&& message)> on_return;
+    std::function<void(std::uint64_t number, bool multiple, bool accepted)> on_confirm;
+    /// The broker has cancelled a consumer, usually because its queue was deleted.
+    std::function<void()> on_cancel;
+    /// The broker has closed the channel.
+    std::function<void(const EndpointError&)> on_closed;
+    /// All input so far has been reported, or output has been written. It may be spurious.
+    std::function<void()> on_turn_end;
+};
+
+/// Only the loop's thread may use it. No callback runs within a call of a member or after the
+/// destructor, and every callback may destroy the endpoint.
+class Endpoint {
+public:
+    using Reply = boost::system::result<amqp::Method, EndpointError>;
+    using OnReply = std::function<void(const Reply&)>;
+    /// `error` is null after a success.
+    using Done = std::function<void(const EndpointError* error)>;
+
+    struct Events {
+        std::function<void()> on_open;
+        /// The connection could not be made, or has ended. Pending calls get no reply.
+        std::function<void(const EndpointError&)> on_failed;
+    };
+
+    /// Starts to connect. The broker lists the connection under `name`.
+    Endpoint(EndpointContext& context, const LinkUri& uri, Bytes name, Events events);
+    /// Logs in on a socket that is already connected.
+    Endpoint(
+        EndpointContext& context, OwnedFd socket, const AmqpUrl& url, Bytes name, Events events);
+    /// Closes the connection in the background, after all that was sent.
+    ~Endpoint();
+    Endpoint(const Endpoint&) = delete;
+    Endpoint& operator=(const Endpoint&) = delete;
+
+    // The following members require on_open(). A channel is any number from 1 on. It is opened by
+    // its first use, and again by the first use after it was closed.
+
+    /// Sends a method that has a reply, such as queue.declare or exchange.bind. Replies keep their
+    /// order. If the broker closes the channel, all its pending calls get that error. `on_reply`
+    /// may be empty. After channel.close, the channel must not be used until the reply.
+    void call(std::uint16_t channel, const amqp::Method& method, OnReply on_reply);
+    /// Calls the methods one after the other, and stops at the first error.
+    void call_all(std::uint16_t channel, std::vector<amqp::Method> methods, Done done);
+    /// Sends a method that has no reply.
+    void send(std::uint16_t channel, const amqp::Method& method);
+    void publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory);
+    /// Replaces the channel's events. They are also cleared when the channel closes.
+    void listen(std::uint16_t channel, ChannelEvents events);
+    /// Closes the connection. A success proves that the broker has processed all that was sent.
+    void close(Done done);
+
+    /// While reading is paused, the broker's messages and replies wait in the socket.
+    void pause_reading(bool paused);
+    /// Returns the bytes that wait for the socket.
+    std::size_t unsent_bytes() const;
+    /// Returns the reason of connection.blocked, or an empty string.
+    const Bytes& blocked_reason() const;
+    /// Returns the table of connection.start, which has `cluster_name` and `product`.
+    const amqp::Table& server_properties() const;
+
+private:
+    class Connection;
+    std::shared_ptr<Connection> connection_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,160 @@
+// Transfer consumes from a source, publishes to a destination, and acknowledges after the confirm.
+//
+// It never requeues. A message that the destination refuses stays here, unacknowledged at the
+// source, and is published again after resume() or at the next destination.
+#pragma once
+
+#include "broker/transfer/amqp/endpoint.h"
+
+#include <deque>
+#include <optional>
+
+namespace lvt::broker {
+
+enum class AckMode : std::uint8_t { on_confirm, on_publish, no_ack };
+
+/// A transfer uses this channel of both endpoints. Declarations belong on other channels.
+inline constexpr std::uint16_t kTransferChannel = 1;
+
+struct TransferOptions {
+    AckMode ack_mode = AckMode::on_confirm;
+    std::uint16_t prefetch = 1000;
+    /// The source is not read while the held messages exceed this.
+    std::uint64_t held_bytes_max = 16 * 1024 * 1024;
+    /// With on_confirm, a message that reaches no queue counts as refused. Otherwise it is dropped.
+    bool mandatory = true;
+    /// Changes a message once, before it is published; it keeps exchange and routing key unless
+    /// this changes them. If it returns false, the message is acknowledged and not published.
+    std::function<bool(CarriedMessage&)> rewrite;
+};
+
+/// Says what to consume.
+struct Subscription {
+    Bytes queue;
+    /// It may be empty.
+    Bytes consumer_tag = {};
+    amqp::Table arguments = {};
+};
+
+/// This is what a transfer needs to continue in another process.
+struct TransferProgress {
+    /// The first offset of a stream that the destination has not confirmed.
+    std::optional<std::int64_t> offset;
+    /// The transfer ends after this many more messages.
+    std::optional<std::uint64_t> remaining;
+
+    bool operator==(const TransferProgress&) const = default;
+};
+
+/// Only the loop's thread may use it.
+class Transfer {
+public:
+    enum class Refusal : std::uint8_t { unroutable, nacked };
+
+    /// Each member must be set. None may destroy the transfer.
+    struct Events {
+        /// The source's channel was closed, or the consumer cancelled. The source is detached.
+        std::function<void(const EndpointError&)> on_source_failed;
+        /// The destination's channel was closed. The destination is detached.
+        std::function<void(const EndpointError&)> on_destination_failed;
+        /// Nothing is in flight, and nothing is published until resume().
+        std::function<void(Refusal, const CarriedMessage&)> on_refused;
+        /// The consumer has started, or `count` more messages have been acknowledged.
+        std::function<void(std::uint64_t count)> on_moved;
+    };
+
+    Transfer(
+        EndpointContext& context, TransferOptions options, TransferProgress progress,
+        Events events);
+    ~Transfer();
+    Transfer(const Transfer&) = delete;
+    Transfer& operator=(const Transfer&) = delete;
+
+    // An endpoint must be open, and must be detached before it is destroyed.
+    void attach_source(Endpoint& source, Subscription subscription);
+    void attach_destination(Endpoint& destination);
+    /// Forgets the held messages, which the source delivers again. If the destination is refusing,
+    /// the first is kept to find out when that ends.
+    void detach_source();
+    /// Unconfirmed messages will be published again.
+    void detach_destination();
+
+    /// Publishes again after on_refused(), at first one message at a time.
+    void resume();
+    /// A paused transfer has no consumer. It still forwards the messages that it has received.
+    void pause(bool paused);
+    /// Replaces the consumer. Earlier deliveries stay unacknowledged, so the order is preserved.
+    void set_prefetch(std::uint16_t prefetch);
+    /// Ends the transfer after `count` more messages. Later deliveries stay at the source.
+    void set_remaining(std::uint64_t count);
+    /// Publishes nothing more, but still acknowledges what is confirmed.
+    void halt() { halted_ = true; }
+
+    const TransferProgress& progress() const { return progress_; }
+    /// Returns the number of received messages that are not acknowledged yet.
+    std::size_t held() const { return held_.size(); }
+    /// Returns the first of them, or null.
+    const CarriedMessage* first_held() const;
+    /// Returns the number of publishes that await their confirm.
+    std::size_t in_flight() const { return in_flight_; }
+
+private:
+    enum class State : std::uint8_t { waiting, sent, returned, confirmed, acknowledged };
+    struct Held {
+        CarriedMessage message;
+        /// It is 0 if the source expects no acknowledgement.
+        std::uint64_t tag = 0;
+        std::uint64_t bytes = 0;
+        std::optional<std::int64_t> offset;
+        State state = State::waiting;
+        /// It is left from an earlier connection to the source, which will deliver it again.
+        bool is_probe = false;
+    };
+
+    void update_consumer();
+    void subscribe();
+    void on_delivery(std::uint64_t tag, CarriedMessage&& message);
+    void on_return(const CarriedMessage& message);
+    void on_confirm(std::uint64_t number, bool multiple, bool accepted);
+    void fail_source(const EndpointError& error);
+    void advance();
+    void publish();
+    void acknowledge();
+    void drop_first();
+    void slow_down();
+
+    EndpointContext& context_;
+    TransferOptions options_;
+    TransferProgress progress_;
+    Events events_;
+    Endpoint* source_ = nullptr;
+    Endpoint* destination_ = nullptr;
+    Subscription subscription_;
+    /// Replies to calls hold a weak reference, which expires when the source is detached.
+    std::shared_ptr<bool> attachment_;
+    /// It is empty while there is no consumer.
+    Bytes consumer_tag_;
+    std::uint64_t consumers_ = 0;
+    bool paused_ = false;
+    bool halted_ = false;
+    /// The source has refused an offset, so its x-stream-offset headers are mere content.
+    bool not_a_stream_ = false;
+
+    std::deque<Held> held_;
+    std::uint64_t held_bytes_ = 0;
+    /// No message before this index is waiting.
+    std::size_t next_ = 0;
+    /// These are the publishes from number first_number_ on; null once confirmed or refused.
+    std::deque<Held*> sent_;
+    std::uint64_t first_number_ = 1;
+    std::size_t in_flight_ = 0;
+    /// This limits in_flight_. It grows with each confirm from `careful_until_` on.
+    std::size_t window_ = 1;
+    Milliseconds careful_until_{0};
+    std::optional<Refusal> refusal_;
+    bool refusal_reported_ = false;
+    /// The destination has refused or failed, and has confirmed nothing since.
+    bool stalled_ = false;
+};
+
+}  // namespace lvt::broker

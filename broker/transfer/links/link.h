@@ -1,0 +1,80 @@
+// A link is a shovel or a federation link. This file has what each kind gives to the supervisor,
+// and what it gets from it.
+#pragma once
+
+#include "broker/core/topology/vhost_parameter.h"
+#include "broker/transfer/amqp/transfer.h"
+#include "broker/transfer/links/link_status.h"
+#include "cluster/raft/types.h"
+
+#include <any>
+
+namespace lvt::broker {
+
+class Core;
+class Topology;
+struct LinkPlan;
+
+/// It belongs to one link and outlives it. Only the links' thread may use it.
+struct LinkContext {
+    EndpointContext& endpoints;
+    /// The link writes `state`, `error`, the counters and further `details`. The supervisor reads
+    /// them several times per second, and derives the times, the rate and the log lines.
+    LinkStatus status;
+    /// The supervisor stores it in the metadata about once per second, and restores it when the
+    /// link starts with the same LinkPlan::source, on any node.
+    TransferProgress progress;
+    /// Runs `read` on the core's thread. The function that it returns runs on the links' thread,
+    /// unless the link has ended by then. `read` itself must not touch the link.
+    std::function<void(std::function<std::function<void()>(const Core&)> read)> ask_core;
+    /// Deletes the link's parameters, because its work is done.
+    std::function<void()> finish;
+};
+
+/// It is created, called and destroyed on the links' thread. Destroying it stops it.
+class Link {
+public:
+    virtual ~Link() = default;
+    /// Is called several times per second, before the status is read.
+    virtual void refresh() = 0;
+    /// Receives each new plan with the same `settings`, for its `live` part.
+    virtual void update(const LinkPlan& /*plan*/) {}
+    /// The link's definition was removed, so it may delete what it has declared. It is destroyed
+    /// after `done`, or after five seconds. This is not called for a restart or a move.
+    virtual void retire(const std::function<void()>& done) { done(); }
+};
+
+/// Describes a link that the topology asks for. It is copied to the links' thread, so it must not
+/// refer to the topology.
+struct LinkPlan {
+    LinkId id;
+    /// The link restarts when this changes. It is never shown.
+    Bytes settings;
+    /// Stored progress is discarded when this changes.
+    Bytes source;
+    /// The link is `stopped` unless all of these parameters were started (see link_records.h).
+    std::vector<VhostParameter> parameters;
+    /// Unless this is empty, the link cannot run and is `failed` for this reason.
+    std::string fault;
+    /// These appear in the status, also while the link does not run.
+    LinkDetails details;
+    /// This node owns the link whenever it can; 0 means any node.
+    cluster::NodeId preferred;
+    /// This may change without a restart, as the bindings of an exchange do.
+    std::any live;
+    std::function<std::unique_ptr<Link>(LinkContext&, const LinkPlan&)> start;
+};
+
+struct LinkPlanning {
+    const Topology& topology;
+    Bytes cluster_name;
+    /// This is the setting shovel.topology.predeclared.
+    bool shovels_predeclared = false;
+};
+
+/// Appends the links of one kind. It runs on the core's thread: at most ten times per second
+/// while the topology changes, once per second in a cluster, and for each listing. Every node must
+/// find the same IDs.
+using LinkPlanner = std::function<void(const LinkPlanning&, std::vector<LinkPlan>&)>;
+
+}  // namespace lvt::broker
