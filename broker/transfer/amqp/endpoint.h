@@ -30,8 +30,8 @@ struct EndpointContext {
     std::uint64_t held_bytes = 0;
     /// The first host name creates it, because it has a thread.
     std::unique_ptr<NameResolver> resolver;
-    /// Counts the open connections, including those of destroyed endpoints that are still closing.
-    std::shared_ptr<std::size_t> connections = std::make_shared<std::size_t>(0);
+    /// Counts the connections of destroyed endpoints that are still closing.
+    std::shared_ptr<std::size_t> closing = std::make_shared<std::size_t>(0);
 };
 
 /// Says why a channel or a connection has ended.

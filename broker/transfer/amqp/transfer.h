@@ -34,6 +34,8 @@ struct Subscription {
     /// It may be empty.
     Bytes consumer_tag = {};
     amqp::Table arguments = {};
+    /// The queue ends with the connection, so the transfer keeps what it has received.
+    bool is_exclusive = false;
 };
 
 /// This is what a transfer needs to continue in another process.
@@ -59,7 +61,7 @@ public:
         std::function<void(const EndpointError&)> on_destination_failed;
         /// Nothing is in flight, and nothing is published until resume().
         std::function<void(Refusal, const CarriedMessage&)> on_refused;
-        /// The consumer has started, or `count` more messages have been acknowledged.
+        /// `count` more messages have been acknowledged.
         std::function<void(std::uint64_t count)> on_moved;
     };
 
@@ -91,15 +93,17 @@ public:
     void halt() { halted_ = true; }
 
     const TransferProgress& progress() const { return progress_; }
+    /// Returns whether the source has accepted the consumer, or is attached and not needed.
+    bool is_ready() const { return source_ && (consuming_ || paused_); }
     /// Returns the number of received messages that are not acknowledged yet.
     std::size_t held() const { return held_.size(); }
-    /// Returns the first of them, or null.
+    /// Returns the first of them that is not confirmed, or null.
     const CarriedMessage* first_held() const;
     /// Returns the number of publishes that await their confirm.
     std::size_t in_flight() const { return in_flight_; }
 
 private:
-    enum class State : std::uint8_t { waiting, sent, returned, confirmed, acknowledged };
+    enum class State : std::uint8_t { waiting, sent, returned, confirmed };
     struct Held {
         CarriedMessage message;
         /// It is 0 if the source expects no acknowledgement.
@@ -111,7 +115,9 @@ private:
         bool is_probe = false;
     };
 
+    bool has_enough() const;
     void update_consumer();
+    void cancel();
     void subscribe();
     void on_delivery(std::uint64_t tag, CarriedMessage&& message);
     void on_return(const CarriedMessage& message);
@@ -119,9 +125,8 @@ private:
     void fail_source(const EndpointError& error);
     void advance();
     void publish();
-    void acknowledge();
+    std::uint64_t acknowledge();
     void drop_first();
-    void slow_down();
 
     EndpointContext& context_;
     TransferOptions options_;
@@ -134,7 +139,10 @@ private:
     std::shared_ptr<bool> attachment_;
     /// It is empty while there is no consumer.
     Bytes consumer_tag_;
-    std::uint64_t consumers_ = 0;
+    bool consuming_ = false;
+    bool cancelling_ = false;
+    /// basic.consume was sent with an offset, and has no reply yet.
+    bool tries_offset_ = false;
     bool paused_ = false;
     bool halted_ = false;
     /// The source has refused an offset, so its x-stream-offset headers are mere content.

@@ -73,9 +73,9 @@ private:
     void prepare_destination();
     void fail(End& end, const std::string& error, bool at_once);
     void on_refused(Transfer::Refusal refusal, const CarriedMessage& message);
+    void on_rejected(const EndpointError& error);
     void on_moved(std::uint64_t count);
     void retry();
-    void finish();
 
     LinkContext& context_;
     BridgeOptions options_;

@@ -60,7 +60,7 @@ struct LinkStatus {
 
 /// Encodes statuses for another node.
 [[nodiscard]] std::string encode_link_statuses(const std::vector<LinkStatus>& statuses);
-/// Returns the statuses before the first malformed one.
+/// Returns no status if the bytes are malformed.
 [[nodiscard]] std::vector<LinkStatus> decode_link_statuses(ByteView bytes);
 
 }  // namespace lvt::broker

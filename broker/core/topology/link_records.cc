@@ -1,0 +1,81 @@
+#include "broker/core/topology/link_records.h"
+
+#include "broker/core/topology/topology.h"
+
+#include <set>
+
+namespace lvt::broker {
+
+namespace {
+
+Bytes record_of_parameter(LinkRecord type, const VhostParameter& parameter) {
+    return link_record_name(type, parameter.vhost, parameter.component, parameter.name);
+}
+
+template <class Visit>
+void for_each_with_prefix(const Topology& topology, ByteView prefix, const Visit& visit) {
+    const auto& all = topology.global_parameters();
+    for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
+        visit(at->first, at->second);
+}
+
+}  // namespace
+
+Bytes link_record_name(LinkRecord type, ByteView vhost, ByteView kind, ByteView name) {
+    Bytes out = Bytes(kLinkRecordPrefix) + static_cast<char>(type);
+    return out.append(vhost).append(1, '\0').append(kind).append(1, '\0').append(name);
+}
+
+PutGlobalParameter start_command(const VhostParameter& parameter) {
+    return {record_of_parameter(LinkRecord::started, parameter), "true"};
+}
+
+bool is_started(const Topology& topology, const VhostParameter& parameter) {
+    return topology.global_parameters().contains(start_command(parameter).name);
+}
+
+bool has_link_records(const Topology& topology) {
+    const auto first = topology.global_parameters().lower_bound(kLinkRecordPrefix);
+    return first != topology.global_parameters().end() &&
+           first->first.starts_with(kLinkRecordPrefix);
+}
+
+void for_each_parameter(
+    const Topology& topology, ByteView component,
+    const std::function<void(const VhostParameter&, const Bytes&)>& visit) {
+    for (const auto& entry : topology.vhosts()) {
+        const auto prefix = global_name({entry.first, Bytes(component), {}});
+        if (!prefix) continue;
+        for_each_with_prefix(topology, *prefix, [&](const Bytes& name, const Bytes& value) {
+            visit({entry.first, Bytes(component), name.substr(prefix->size())}, value);
+        });
+    }
+}
+
+void adjust_link_records(
+    const Topology& topology, bool is_import, std::vector<MetadataCommand>& commands) {
+    const auto& all = topology.global_parameters();
+    std::set<Bytes> stay_stopped;
+    std::set<Bytes> deleted;
+    for (const MetadataCommand& command : commands) {
+        if (const auto* const put = std::get_if<PutGlobalParameter>(&command); put && is_import) {
+            const auto parameter = vhost_parameter(put->name);
+            const auto old = all.find(put->name);
+            if (parameter && old != all.end() && old->second == put->value)
+                stay_stopped.insert(start_command(*parameter).name);
+        } else if (const auto* const gone = std::get_if<DeleteGlobalParameter>(&command)) {
+            const auto parameter = vhost_parameter(gone->name);
+            if (!parameter) continue;
+            for (const LinkRecord type : {LinkRecord::started, LinkRecord::progress})
+                deleted.insert(record_of_parameter(type, *parameter));
+        }
+    }
+    std::erase_if(commands, [&](const MetadataCommand& command) {
+        const auto* const put = std::get_if<PutGlobalParameter>(&command);
+        return put && stay_stopped.contains(put->name);
+    });
+    for (const Bytes& name : deleted)
+        if (all.contains(name)) commands.emplace_back(DeleteGlobalParameter{name});
+}
+
+}  // namespace lvt::broker

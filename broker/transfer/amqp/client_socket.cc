@@ -1,0 +1,177 @@
+#include "broker/transfer/amqp/client_socket.h"
+
+#include "broker/client/client_tls.h"
+#include "broker/net/io/name_resolver.h"
+#include "broker/net/peer/peer_socket.h"
+#include "broker/net/tls/tls_stream.h"
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr std::size_t kClientReadBytes = 128 * 1024;
+/// A larger write buffer is freed when it is empty.
+constexpr std::size_t kIdleOutputBytes = 4 * 1024;
+
+bool would_block() { return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR; }
+
+}  // namespace
+
+ClientSocket::ClientSocket(EndpointContext& context) : context_(context) {}
+
+ClientSocket::~ClientSocket() = default;
+
+void ClientSocket::connect(const AmqpUrl& url) {
+    url_ = url;
+    if (is_numeric_host(url.host)) {
+        addresses_ = {url.host};
+        return dial({});
+    }
+    if (!context_.resolver) context_.resolver = std::make_unique<NameResolver>(context_.loop);
+    context_.resolver->resolve(url.host, [weak = weak_from_this()](std::vector<std::string> found) {
+        const auto self = weak.lock();
+        if (!self || self->phase_ == Phase::closed) return;
+        self->addresses_ = std::move(found);
+        self->dial("the host name cannot be resolved");
+    });
+}
+
+/// `error` is reported if no address is left.
+void ClientSocket::dial(std::string error) {
+    while (!addresses_.empty()) {
+        const int fd = dial_peer(addresses_.front(), url_.port);
+        if (fd < 0) error = std::strerror(errno);
+        addresses_.erase(addresses_.begin());
+        if (fd < 0) continue;
+        socket_.emplace(context_.loop, fd);
+        return socket_->wait_writable(shared_from_this());
+    }
+    break_later("cannot connect: " + error);
+}
+
+void ClientSocket::on_connected() {
+    int error = 0;
+    socklen_t size = sizeof error;
+    ::getsockopt(socket_->fd(), SOL_SOCKET, SO_ERROR, &error, &size);
+    if (error != 0) return dial(std::strerror(error));
+    // A broker with an alarm reads nothing for a long time, which must not end the connection.
+    const unsigned no_timeout = 0;
+    ::setsockopt(socket_->fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, &no_timeout, sizeof no_timeout);
+    if (url_.tls) {
+        const Result<ssl_st*> session = new_client_session(url_);
+        if (session.has_error()) return break_later(session.error().message);
+        tls_ = std::make_unique<TlsStream>(SslPtr(*session), socket_->fd());
+    }
+    phase_ = Phase::handshake;
+    shake_hands();
+}
+
+void ClientSocket::adopt(OwnedFd socket) {
+    ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
+    socket_.emplace(context_.loop, socket.release());
+    phase_ = Phase::handshake;
+    socket_->wait_writable(shared_from_this());
+}
+
+void ClientSocket::shake_hands() {
+    switch (tls_ ? tls_->handshake() : TlsStream::Handshake::done) {
+        case TlsStream::Handshake::wants_read:
+            return socket_->wait_readable(shared_from_this());
+        case TlsStream::Handshake::wants_write:
+            return socket_->wait_writable(shared_from_this());
+        case TlsStream::Handshake::failed:
+            return break_later("TLS: " + tls_->failure());
+        case TlsStream::Handshake::done:
+            phase_ = Phase::open;
+            wait_for_input();
+            flush();
+    }
+}
+
+void ClientSocket::on_readable() {
+    if (phase_ == Phase::handshake) return shake_hands();
+    if (phase_ != Phase::open || paused_) return;
+    std::array<char, kClientReadBytes> buffer;
+    const ssize_t size = tls_ ? tls_->receive(buffer.data(), buffer.size())
+                              : ::recv(socket_->fd(), buffer.data(), buffer.size(), 0);
+    if (size > 0)
+        on_input({buffer.data(), static_cast<std::size_t>(size)});
+    else if (tls_ && !tls_->failure().empty())
+        break_later("TLS: " + tls_->failure());
+    else if (size == 0)
+        break_later("the server closed the socket");
+    else if (!would_block())
+        break_later(std::string("receiving: ") + std::strerror(errno));
+    wait_for_input();
+}
+
+void ClientSocket::wait_for_input() {
+    if (phase_ != Phase::open || paused_) return;
+    if (tls_ && tls_->holds_input())
+        return context_.loop.post([self = shared_from_this()] { self->on_readable(); });
+    socket_->wait_readable(shared_from_this());
+    if (tls_ && tls_->wants_write()) socket_->wait_writable(shared_from_this());
+}
+
+void ClientSocket::pause_reading(bool paused) {
+    if (std::exchange(paused_, paused) && !paused) wait_for_input();
+}
+
+void ClientSocket::on_writable() {
+    if (phase_ == Phase::connecting) return on_connected();
+    if (phase_ == Phase::handshake) return shake_hands();
+    if (tls_ && tls_->wants_write()) on_readable();
+    flush();
+}
+
+Bytes& ClientSocket::output() {
+    if (!std::exchange(flush_pending_, true))
+        context_.loop.post([self = shared_from_this()] { self->flush(); });
+    return output_;
+}
+
+void ClientSocket::flush() {
+    if (phase_ != Phase::open) return;
+    flush_pending_ = false;
+    if (output_.empty()) return;
+    const ByteView rest = ByteView(output_).substr(sent_);
+    const ssize_t size =
+        tls_ ? tls_->send(rest) : ::send(socket_->fd(), rest.data(), rest.size(), MSG_NOSIGNAL);
+    if (size < 0 && !would_block()) {
+        // The input may still hold the server's reason, and reading reports the end after it.
+        if (paused_) return break_later(std::string("sending: ") + std::strerror(errno));
+        ::shutdown(socket_->fd(), SHUT_RDWR);
+        flush_pending_ = true;
+        return;
+    }
+    sent_ += static_cast<std::size_t>(std::max<ssize_t>(size, 0));
+    if (sent_ >= unsent_bytes()) output_.erase(0, std::exchange(sent_, 0));
+    if (!output_.empty()) {
+        flush_pending_ = true;
+        socket_->wait_writable(shared_from_this());
+    }
+    if (size > 0) on_written();
+    if (output_.empty() && output_.capacity() > kIdleOutputBytes) output_.shrink_to_fit();
+}
+
+void ClientSocket::break_later(std::string reason) {
+    close_socket();
+    context_.loop.post(
+        [self = shared_from_this(), reason = std::move(reason)] { self->on_broken(reason); });
+}
+
+void ClientSocket::close_socket() {
+    if (std::exchange(phase_, Phase::closed) == Phase::open && tls_) tls_->say_goodbye();
+    socket_.reset();
+}
+
+}  // namespace lvt::broker

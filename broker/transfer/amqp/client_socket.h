@@ -1,0 +1,66 @@
+// ClientSocket: an outgoing byte stream on an event loop, with name lookup, TLS and a write buffer.
+#pragma once
+
+#include "broker/net/io/event_loop.h"
+#include "broker/transfer/amqp/endpoint.h"
+
+#include <optional>
+
+namespace lvt::broker {
+
+class TlsStream;
+
+/// It must be owned by a shared_ptr. No event is reported within a call of a member.
+class ClientSocket : public SocketEvents, public std::enable_shared_from_this<ClientSocket> {
+public:
+    explicit ClientSocket(EndpointContext& context);
+    ~ClientSocket() override;
+
+    /// Tries the addresses of the URL's host in turn.
+    void connect(const AmqpUrl& url);
+    void adopt(OwnedFd socket);
+    /// Returns the buffer to append to. It is written when the loop's current handler has ended.
+    Bytes& output();
+    std::size_t unsent_bytes() const { return output_.size() - sent_; }
+    void pause_reading(bool paused);
+    /// Closes the socket. No event follows.
+    void close_socket();
+
+protected:
+    virtual void on_input(ByteView input) = 0;
+    virtual void on_written() = 0;
+    /// The socket is already closed.
+    virtual void on_broken(std::string reason) = 0;
+
+    bool is_paused() const { return paused_; }
+    bool is_connected() const { return phase_ == Phase::open; }
+    /// Reports on_broken() from the loop.
+    void break_later(std::string reason);
+
+    EndpointContext& context() const { return context_; }
+
+private:
+    enum class Phase : std::uint8_t { connecting, handshake, open, closed };
+
+    void on_readable() override;
+    void on_writable() override;
+    void dial(std::string error);
+    void on_connected();
+    void shake_hands();
+    void wait_for_input();
+    void flush();
+
+    EndpointContext& context_;
+    AmqpUrl url_;
+    /// These addresses have not been tried yet.
+    std::vector<std::string> addresses_;
+    std::optional<WatchedSocket> socket_;
+    std::unique_ptr<TlsStream> tls_;
+    Phase phase_ = Phase::connecting;
+    Bytes output_;
+    std::size_t sent_ = 0;
+    bool flush_pending_ = false;
+    bool paused_ = false;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,431 @@
+#include "broker/transfer/amqp/endpoint.h"
+
+#include "broker/core/api/command.h"
+#include "broker/net/io/name_resolver.h"
+#include "broker/transfer/amqp/client_socket.h"
+#include "protocol/amqp/command_assembler.h"
+#include "protocol/amqp/frame_decoder.h"
+#include "protocol/amqp/method_frame.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <map>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr std::uint32_t kEndpointFrameMax = 128 * 1024;
+/// This is RabbitMQ's highest max_message_size.
+constexpr std::uint64_t kCarriedBodyMax = 512 * 1024 * 1024;
+constexpr std::uint16_t kDefaultHeartbeatSeconds = 10;
+constexpr Milliseconds kEndpointTick{500};
+constexpr Milliseconds kReplyTimeout{60'000};
+constexpr Milliseconds kBackgroundCloseTimeout{3000};
+
+amqp::Table link_client_properties(ByteView name) {
+    amqp::Table capabilities;
+    for (const ByteView one :
+         {"authentication_failure_close", "basic.nack", "connection.blocked",
+          "consumer_cancel_notify", "exchange_exchange_bindings", "publisher_confirms"})
+        capabilities.add_bool(one, true);
+    amqp::Table properties;
+    properties.add_string("product", "leveret").add_string("connection_name", name);
+    return properties.add_table("capabilities", capabilities);
+}
+
+amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name) {
+    const AmqpUrl& url = uri.url;
+    amqp::ConnectionStartOk login;
+    login.client_properties = link_client_properties(name);
+    login.locale = "en_US";
+    login.mechanism = url.mechanism;
+    if (uri.local && !uri.has_password) {
+        login.mechanism = kDirectMechanism;
+        if (uri.has_user) login.response = url.user;
+    } else if (url.mechanism == "PLAIN") {
+        login.response = fmt::format("{}{}{}{}", '\0', url.user, '\0', url.password);
+    } else if (url.mechanism == "AMQPLAIN") {
+        amqp::Table fields;
+        login.response =
+            fields.add_string("LOGIN", url.user).add_string("PASSWORD", url.password).bytes();
+    }
+    return login;
+}
+
+/// Returns the lower of two limits, where 0 is no limit.
+template <class Number>
+Number lower_limit(Number left, Number right) {
+    return left == 0 || right == 0 ? std::max(left, right) : std::min(left, right);
+}
+
+}  // namespace
+
+EndpointContext::EndpointContext(EventLoop& loop, const Clock& clock) : loop(loop), clock(clock) {}
+
+EndpointContext::~EndpointContext() = default;
+
+/// The pending waits of its socket keep it alive after the Endpoint, until it has closed.
+class Endpoint::Connection final : public ClientSocket {
+public:
+    Connection(EndpointContext& context, LinkUri uri, Bytes name, Events events)
+        : ClientSocket(context),
+          uri_(std::move(uri)),
+          name_(std::move(name)),
+          events_(std::move(events)),
+          timer_(context.loop, [this] { on_tick(); }) {}
+
+    void begin() {
+        output().append(amqp::kProtocolHeader);
+        heard_at_ = sent_at_ = waiting_since_ = now();
+        arm();
+    }
+
+    void dial() {
+        if (!uri_.local) return connect(uri_.url);
+        Result<OwnedFd> socket = context().connect_local(!uri_.has_password);
+        if (socket.has_error()) return break_later(socket.error().message);
+        adopt(std::move(*socket));
+    }
+
+    void call(std::uint16_t number, const amqp::Method& method, OnReply on_reply) {
+        Channel& channel = opened(number);
+        write(number, method);
+        if (pending_calls_++ == 0) waiting_since_ = now();
+        // In the variant, each method is followed by its reply.
+        channel.calls.push_back({method.index() + 1, std::move(on_reply)});
+    }
+
+    void call_all(
+        std::uint16_t number, const std::shared_ptr<std::vector<amqp::Method>>& methods,
+        std::size_t next, const Done& done) {
+        call(number, (*methods)[next], [this, number, methods, next, done](const Reply& reply) {
+            if (reply.has_value() && next + 1 < methods->size())
+                return call_all(number, methods, next + 1, done);
+            if (reply.has_value()) return done(nullptr);
+            const EndpointError error = reply.error();
+            done(&error);
+        });
+    }
+
+    void post_success(Done done) {
+        context().loop.post([this, self = shared_from_this(), done = std::move(done)] {
+            if (phase_ == Phase::open) done(nullptr);
+        });
+    }
+
+    void send(std::uint16_t number, const amqp::Method& method) {
+        opened(number);
+        write(number, method);
+    }
+
+    void publish(std::uint16_t number, const CarriedMessage& message, bool mandatory) {
+        amqp::BasicPublish method;
+        method.exchange = message.exchange;
+        method.routing_key = message.routing_key;
+        method.mandatory = mandatory;
+        send(number, std::move(method));
+        amqp::encode_header_frame(output(), number, message.body.size(), message.properties);
+        amqp::encode_body_frames(output(), number, message.body, frame_max_);
+    }
+
+    void listen(std::uint16_t number, ChannelEvents events) {
+        channels_[number].events = std::make_shared<ChannelEvents>(std::move(events));
+    }
+
+    void close(Done done) {
+        if (phase_ != Phase::open) return;
+        closed_ = std::move(done);
+        phase_ = Phase::closing;
+        waiting_since_ = now();
+        write(0, amqp::ConnectionClose{200, "done", 0, 0});
+        pause_reading(false);
+    }
+
+    void abandon() {
+        close(nullptr);
+        events_ = {};
+        closed_ = nullptr;
+        for (auto& [number, channel] : channels_) {
+            channel.calls.clear();
+            channel.events.reset();
+        }
+        if (phase_ != Phase::closing || !is_connected()) return end();
+        waiting_since_ = now() - kReplyTimeout + kBackgroundCloseTimeout;
+        counted_ = context().closing;
+        ++*counted_;
+    }
+
+    Bytes blocked_reason;
+    amqp::Table server_properties;
+
+private:
+    enum class Phase : std::uint8_t { opening, open, closing, ended };
+    struct Call {
+        std::size_t reply_index = 0;
+        OnReply on_reply;
+    };
+    struct Channel {
+        bool open = false;
+        amqp::CommandAssembler assembler;
+        CarriedMessage message;
+        std::deque<Call> calls;
+        /// It is shared, because an event may replace the events.
+        std::shared_ptr<ChannelEvents> events;
+    };
+
+    Milliseconds now() const { return context().clock.now().monotonic; }
+    void arm() { timer_.arm_at_latest(now() + kEndpointTick, now()); }
+
+    void write(std::uint16_t number, const amqp::Method& method) {
+        amqp::encode_method_frame(output(), number, method);
+    }
+
+    Channel& opened(std::uint16_t number) {
+        Channel& channel = channels_[number];
+        if (!std::exchange(channel.open, true)) write(number, amqp::ChannelOpen{});
+        return channel;
+    }
+
+    template <class Event, class... Arguments>
+    void notify(const Channel& channel, Event ChannelEvents::*event, Arguments&&... arguments) {
+        const std::shared_ptr<ChannelEvents> events = channel.events;
+        if (phase_ == Phase::open && events && (*events).*event)
+            ((*events).*event)(std::forward<Arguments>(arguments)...);
+    }
+
+    void on_tick() {
+        const auto self = shared_from_this();
+        const Milliseconds time = now();
+        if (is_paused()) heard_at_ = waiting_since_ = time;
+        if ((phase_ != Phase::open || pending_calls_ > 0) && time - waiting_since_ > kReplyTimeout)
+            return on_broken("the server does not answer");
+        if (heartbeat_.count() > 0 && time - heard_at_ > 2 * heartbeat_ + kEndpointTick)
+            return on_broken("the server has missed its heartbeats");
+        if (heartbeat_.count() > 0 && time - sent_at_ >= heartbeat_ / 2 && unsent_bytes() == 0)
+            output().append("\x08\0\0\0\0\0\0\xCE", amqp::kFrameOverheadBytes);
+        if (phase_ != Phase::ended) arm();
+    }
+
+    void on_written() override {
+        sent_at_ = now();
+        end_turn();
+    }
+
+    void end_turn() {
+        // No entry is ever erased, so the iterator stays valid.
+        for (const auto& [number, channel] : channels_) notify(channel, &ChannelEvents::on_turn_end);
+    }
+
+    void on_input(ByteView input) override {
+        heard_at_ = now();
+        if (!greeted_ && input.starts_with("AMQP")) return on_broken("the server lacks AMQP 0-9-1");
+        while (phase_ != Phase::ended) {
+            const auto frame = decoder_.next(input);
+            if (frame.has_error())
+                return on_broken(greeted_ ? frame.error().text : "the server does not speak AMQP");
+            if (!*frame) return end_turn();
+            if ((*frame)->type != amqp::FrameType::heartbeat) on_frame(**frame);
+        }
+    }
+
+    void on_frame(const amqp::Frame& frame) {
+        const auto found = channels_.find(frame.channel);
+        if (frame.channel != 0 && found == channels_.end())
+            return on_broken("the server uses a channel that is not open");
+        Channel& channel = frame.channel == 0 ? control_ : found->second;
+        const auto step = channel.assembler.next(frame);
+        if (step.has_error()) return on_broken(step.error().text);
+        if (step->kind == amqp::AssemblyStep::Kind::content_header) {
+            if (step->body_size > kCarriedBodyMax) return on_broken("a message is too large");
+            channel.message = {{}, {}, Bytes(step->properties.bytes()), {}, false};
+            channel.message.body.reserve(step->body_size);
+        }
+        channel.message.body.append(step->body);
+        if (!step->complete) return;
+        if (frame.channel == 0) return on_connection_method(channel.assembler.method());
+        on_method(frame.channel, channel, channel.assembler.method());
+    }
+
+    void on_connection_method(const amqp::Method& method) {
+        if (const auto* const start = std::get_if<amqp::ConnectionStart>(&method)) {
+            greeted_ = true;
+            server_properties = start->server_properties;
+            write(0, login_of(uri_, name_));
+        } else if (const auto* const offer = std::get_if<amqp::ConnectionTune>(&method)) {
+            tune(*offer);
+        } else if (std::holds_alternative<amqp::ConnectionOpenOk>(method)) {
+            if (phase_ != Phase::opening) return;
+            phase_ = Phase::open;
+            if (const auto on_open = std::move(events_.on_open)) on_open();
+        } else if (const auto* const close = std::get_if<amqp::ConnectionClose>(&method)) {
+            const EndpointError error{close->reply_code, close->reply_text, true};
+            write(0, amqp::ConnectionCloseOk{});
+            phase_ = Phase::ended;
+            // The socket is closed after the reply has been written.
+            context().loop.post([this, self = shared_from_this(), error] { report_end(&error); });
+        } else if (std::holds_alternative<amqp::ConnectionCloseOk>(method)) {
+            if (phase_ == Phase::closing) report_end(nullptr);
+        } else if (const auto* const blocked = std::get_if<amqp::ConnectionBlocked>(&method)) {
+            blocked_reason = blocked->reason.empty() ? "an alarm" : blocked->reason;
+        } else if (std::holds_alternative<amqp::ConnectionUnblocked>(method)) {
+            blocked_reason.clear();
+        }
+    }
+
+    void tune(const amqp::ConnectionTune& offer) {
+        const AmqpUrl& url = uri_.url;
+        frame_max_ = std::max(
+            lower_limit(lower_limit(offer.frame_max, url.frame_max), kEndpointFrameMax),
+            amqp::kFrameMaxLowest);
+        const std::uint16_t seconds = url.heartbeat.value_or(
+            uri_.local ? 0 : lower_limit(offer.heartbeat, kDefaultHeartbeatSeconds));
+        heartbeat_ = std::chrono::seconds(seconds);
+        write(
+            0,
+            amqp::ConnectionTuneOk{
+                lower_limit(offer.channel_max, url.channel_max), frame_max_, seconds});
+        amqp::ConnectionOpen open;
+        open.virtual_host = url.virtual_host;
+        write(0, open);
+    }
+
+    void on_method(std::uint16_t number, Channel& channel, amqp::Method& method) {
+        CarriedMessage& message = channel.message;
+        if (auto* const delivery = std::get_if<amqp::BasicDeliver>(&method)) {
+            message.exchange = std::move(delivery->exchange);
+            message.routing_key = std::move(delivery->routing_key);
+            message.redelivered = delivery->redelivered;
+            notify(channel, &ChannelEvents::on_delivery, delivery->delivery_tag, std::move(message));
+        } else if (const auto* const ack = std::get_if<amqp::BasicAck>(&method)) {
+            notify(channel, &ChannelEvents::on_confirm, ack->delivery_tag, ack->multiple, true);
+        } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&method)) {
+            notify(channel, &ChannelEvents::on_confirm, nack->delivery_tag, nack->multiple, false);
+        } else if (auto* const returned = std::get_if<amqp::BasicReturn>(&method)) {
+            message.exchange = std::move(returned->exchange);
+            message.routing_key = std::move(returned->routing_key);
+            notify(channel, &ChannelEvents::on_return, std::move(message));
+        } else if (std::holds_alternative<amqp::BasicCancel>(method)) {
+            notify(channel, &ChannelEvents::on_cancel);
+        } else if (const auto* const close = std::get_if<amqp::ChannelClose>(&method)) {
+            on_channel_closed(number, channel, {close->reply_code, close->reply_text, false});
+        } else {
+            on_reply(channel, method);
+        }
+    }
+
+    void on_reply(Channel& channel, const amqp::Method& method) {
+        const auto call = std::ranges::find(channel.calls, method.index(), &Call::reply_index);
+        if (call == channel.calls.end()) return;
+        const OnReply done = std::move(call->on_reply);
+        channel.calls.erase(call);
+        --pending_calls_;
+        waiting_since_ = now();
+        if (std::holds_alternative<amqp::ChannelCloseOk>(method)) {
+            pending_calls_ -= std::exchange(channel.calls, {}).size();
+            channel.open = false;
+            channel.events.reset();
+        }
+        if (done && phase_ == Phase::open) done(method);
+    }
+
+    void on_channel_closed(std::uint16_t number, Channel& channel, const EndpointError& error) {
+        if (phase_ != Phase::open) return;
+        write(number, amqp::ChannelCloseOk{});
+        const Channel closed = std::exchange(channel, {});
+        pending_calls_ -= closed.calls.size();
+        notify(closed, &ChannelEvents::on_closed, error);
+        for (const Call& call : closed.calls)
+            if (call.on_reply && phase_ == Phase::open) call.on_reply(error);
+    }
+
+    void on_broken(std::string reason) override {
+        const EndpointError error{0, std::move(reason), true};
+        if (phase_ != Phase::ended) report_end(&error);
+    }
+
+    void report_end(const EndpointError* error) {
+        end();
+        const Events events = std::exchange(events_, {});
+        if (const Done done = std::exchange(closed_, nullptr)) return done(error);
+        if (error && events.on_failed) events.on_failed(*error);
+    }
+
+    void end() {
+        phase_ = Phase::ended;
+        close_socket();
+        if (const auto counted = std::exchange(counted_, nullptr)) --*counted;
+    }
+
+    const LinkUri uri_;
+    const Bytes name_;
+    Events events_;
+    Done closed_;
+    LoopTimer timer_;
+    Phase phase_ = Phase::opening;
+    bool greeted_ = false;
+    /// Brokers send a header frame whole, even if it exceeds the negotiated size.
+    amqp::FrameDecoder decoder_{8 * kEndpointFrameMax};
+    Channel control_;
+    std::map<std::uint16_t, Channel> channels_;
+    std::uint32_t frame_max_ = kEndpointFrameMax;
+    std::size_t pending_calls_ = 0;
+    Milliseconds heartbeat_{0};
+    Milliseconds heard_at_{0};
+    Milliseconds sent_at_{0};
+    Milliseconds waiting_since_{0};
+    std::shared_ptr<std::size_t> counted_;
+};
+
+Endpoint::Endpoint(EndpointContext& context, const LinkUri& uri, Bytes name, Events events)
+    : connection_(std::make_shared<Connection>(context, uri, std::move(name), std::move(events))) {
+    connection_->begin();
+    connection_->dial();
+}
+
+Endpoint::Endpoint(
+    EndpointContext& context, OwnedFd socket, const AmqpUrl& url, Bytes name, Events events) {
+    LinkUri uri;
+    uri.url = url;
+    connection_ = std::make_shared<Connection>(context, uri, std::move(name), std::move(events));
+    connection_->begin();
+    connection_->adopt(std::move(socket));
+}
+
+Endpoint::~Endpoint() { connection_->abandon(); }
+
+void Endpoint::call(std::uint16_t channel, const amqp::Method& method, OnReply on_reply) {
+    connection_->call(channel, method, std::move(on_reply));
+}
+
+void Endpoint::call_all(std::uint16_t channel, std::vector<amqp::Method> methods, Done done) {
+    if (methods.empty()) return connection_->post_success(std::move(done));
+    connection_->call_all(
+        channel, std::make_shared<std::vector<amqp::Method>>(std::move(methods)), 0, done);
+}
+
+void Endpoint::send(std::uint16_t channel, const amqp::Method& method) {
+    connection_->send(channel, method);
+}
+
+void Endpoint::publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory) {
+    connection_->publish(channel, message, mandatory);
+}
+
+void Endpoint::listen(std::uint16_t channel, ChannelEvents events) {
+    connection_->listen(channel, std::move(events));
+}
+
+void Endpoint::close(Done done) { connection_->close(std::move(done)); }
+
+void Endpoint::pause_reading(bool paused) { connection_->pause_reading(paused); }
+
+std::size_t Endpoint::unsent_bytes() const { return connection_->unsent_bytes(); }
+
+const Bytes& Endpoint::blocked_reason() const { return connection_->blocked_reason; }
+
+const amqp::Table& Endpoint::server_properties() const { return connection_->server_properties; }
+
+}  // namespace lvt::broker
