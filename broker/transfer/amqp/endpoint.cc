@@ -67,8 +67,8 @@ EndpointContext::EndpointContext(EventLoop& loop, const Clock& clock) : loop(loo
 
 EndpointContext::~EndpointContext() = default;
 
-/// The pending waits of its socket keep it alive after the Endpoint, until it has closed.
-class Endpoint::Connection final : public ClientSocket {
+/// The pending waits of its socket keep it alive after the AmqpEndpoint, until it has closed.
+class AmqpEndpoint::Connection final : public ClientSocket {
 public:
     Connection(EndpointContext& context, LinkUri uri, Bytes name, Events events)
         : ClientSocket(context),
@@ -379,13 +379,13 @@ private:
     std::shared_ptr<std::size_t> counted_;
 };
 
-Endpoint::Endpoint(EndpointContext& context, const LinkUri& uri, Bytes name, Events events)
+AmqpEndpoint::AmqpEndpoint(EndpointContext& context, const LinkUri& uri, Bytes name, Events events)
     : connection_(std::make_shared<Connection>(context, uri, std::move(name), std::move(events))) {
     connection_->begin();
     connection_->dial();
 }
 
-Endpoint::Endpoint(
+AmqpEndpoint::AmqpEndpoint(
     EndpointContext& context, OwnedFd socket, const AmqpUrl& url, Bytes name, Events events) {
     LinkUri uri;
     uri.url = url;
@@ -394,38 +394,38 @@ Endpoint::Endpoint(
     connection_->adopt(std::move(socket));
 }
 
-Endpoint::~Endpoint() { connection_->abandon(); }
+AmqpEndpoint::~AmqpEndpoint() { connection_->abandon(); }
 
-void Endpoint::call(std::uint16_t channel, const amqp::Method& method, OnReply on_reply) {
+void AmqpEndpoint::call(std::uint16_t channel, const amqp::Method& method, OnReply on_reply) {
     connection_->call(channel, method, std::move(on_reply));
 }
 
-void Endpoint::call_all(std::uint16_t channel, std::vector<amqp::Method> methods, Done done) {
+void AmqpEndpoint::call_all(std::uint16_t channel, std::vector<amqp::Method> methods, Done done) {
     if (methods.empty()) return connection_->post_success(std::move(done));
     connection_->call_all(
         channel, std::make_shared<std::vector<amqp::Method>>(std::move(methods)), 0, done);
 }
 
-void Endpoint::send(std::uint16_t channel, const amqp::Method& method) {
+void AmqpEndpoint::send(std::uint16_t channel, const amqp::Method& method) {
     connection_->send(channel, method);
 }
 
-void Endpoint::publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory) {
+void AmqpEndpoint::publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory) {
     connection_->publish(channel, message, mandatory);
 }
 
-void Endpoint::listen(std::uint16_t channel, ChannelEvents events) {
+void AmqpEndpoint::listen(std::uint16_t channel, ChannelEvents events) {
     connection_->listen(channel, std::move(events));
 }
 
-void Endpoint::close(Done done) { connection_->close(std::move(done)); }
+void AmqpEndpoint::close(Done done) { connection_->close(std::move(done)); }
 
-void Endpoint::pause_reading(bool paused) { connection_->pause_reading(paused); }
+void AmqpEndpoint::pause_reading(bool paused) { connection_->pause_reading(paused); }
 
-std::size_t Endpoint::unsent_bytes() const { return connection_->unsent_bytes(); }
+std::size_t AmqpEndpoint::unsent_bytes() const { return connection_->unsent_bytes(); }
 
-const Bytes& Endpoint::blocked_reason() const { return connection_->blocked_reason; }
+const Bytes& AmqpEndpoint::blocked_reason() const { return connection_->blocked_reason; }
 
-const amqp::Table& Endpoint::server_properties() const { return connection_->server_properties; }
+const amqp::Table& AmqpEndpoint::server_properties() const { return connection_->server_properties; }
 
 }  // namespace lvt::broker

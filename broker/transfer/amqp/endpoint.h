@@ -1,4 +1,4 @@
-// Endpoint: a client's AMQP connection on an event loop, to another broker or to this one.
+// AmqpEndpoint: a client's AMQP connection on an event loop, to another broker or to this one.
 #pragma once
 
 #include "broker/transfer/amqp/link_uri.h"
@@ -67,7 +67,7 @@ struct ChannelEvents {
 
 /// Only the loop's thread may use it. No callback runs within a call of a member or after the
 /// destructor, and every callback may destroy the endpoint.
-class Endpoint {
+class AmqpEndpoint {
 public:
     using Reply = boost::system::result<amqp::Method, EndpointError>;
     using OnReply = std::function<void(const Reply&)>;
@@ -81,14 +81,14 @@ public:
     };
 
     /// Starts to connect. The broker lists the connection under `name`.
-    Endpoint(EndpointContext& context, const LinkUri& uri, Bytes name, Events events);
+    AmqpEndpoint(EndpointContext& context, const LinkUri& uri, Bytes name, Events events);
     /// Logs in on a socket that is already connected.
-    Endpoint(
+    AmqpEndpoint(
         EndpointContext& context, OwnedFd socket, const AmqpUrl& url, Bytes name, Events events);
     /// Closes the connection in the background, after all that was sent.
-    ~Endpoint();
-    Endpoint(const Endpoint&) = delete;
-    Endpoint& operator=(const Endpoint&) = delete;
+    ~AmqpEndpoint();
+    AmqpEndpoint(const AmqpEndpoint&) = delete;
+    AmqpEndpoint& operator=(const AmqpEndpoint&) = delete;
 
     // The following members require on_open(). A channel is any number from 1 on. It is opened by
     // its first use, and again by the first use after it was closed.

@@ -43,7 +43,7 @@ Transfer::~Transfer() {
     context_.held_bytes -= held_bytes_;
 }
 
-void Transfer::attach_source(Endpoint& source, Subscription subscription) {
+void Transfer::attach_source(AmqpEndpoint& source, Subscription subscription) {
     source_ = &source;
     subscription_ = std::move(subscription);
     attachment_ = std::make_shared<bool>();
@@ -96,7 +96,7 @@ void Transfer::detach_source() {
     held_.front().is_probe = true;
 }
 
-void Transfer::attach_destination(Endpoint& destination) {
+void Transfer::attach_destination(AmqpEndpoint& destination) {
     destination_ = &destination;
     ChannelEvents events;
     events.on_return = [this](CarriedMessage&& message) { on_return(message); };

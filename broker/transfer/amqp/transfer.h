@@ -73,8 +73,8 @@ public:
     Transfer& operator=(const Transfer&) = delete;
 
     // An endpoint must be open, and must be detached before it is destroyed.
-    void attach_source(Endpoint& source, Subscription subscription);
-    void attach_destination(Endpoint& destination);
+    void attach_source(AmqpEndpoint& source, Subscription subscription);
+    void attach_destination(AmqpEndpoint& destination);
     /// Forgets the held messages, which the source delivers again. If the destination is refusing,
     /// the first is kept to find out when that ends.
     void detach_source();
@@ -132,8 +132,8 @@ private:
     TransferOptions options_;
     TransferProgress progress_;
     Events events_;
-    Endpoint* source_ = nullptr;
-    Endpoint* destination_ = nullptr;
+    AmqpEndpoint* source_ = nullptr;
+    AmqpEndpoint* destination_ = nullptr;
     Subscription subscription_;
     /// Replies to calls hold a weak reference, which expires when the source is detached.
     std::shared_ptr<bool> attachment_;

@@ -60,13 +60,13 @@ const LinkUri& Bridge::uri_of(const End& end) const {
 void Bridge::connect(End& end) {
     if (end.endpoint || end.waiting || finished_) return;
     if (&end == &source_ && !destination_.ready) return;
-    Endpoint::Events events;
+    AmqpEndpoint::Events events;
     events.on_open = [this, &end] {
         end.open = true;
         &end == &source_ ? prepare_source() : prepare_destination();
     };
     events.on_failed = [this, &end](const EndpointError& error) { fail(end, error.text, false); };
-    end.endpoint = std::make_unique<Endpoint>(
+    end.endpoint = std::make_unique<AmqpEndpoint>(
         context_.endpoints, uri_of(end), options_.name, std::move(events));
 }
 

@@ -27,10 +27,10 @@ struct BridgeOptions {
     // one call of `ready` or of Bridge::fail_...(), unless the connection fails first.
 
     /// Runs after each connect to the source.
-    std::function<void(Endpoint&, const LinkUri&, std::function<void(Subscription)> ready)>
+    std::function<void(AmqpEndpoint&, const LinkUri&, std::function<void(Subscription)> ready)>
         prepare_source;
     /// Runs after each connect, and before each retry of an unroutable message. It may be empty.
-    std::function<void(Endpoint&, const LinkUri&, std::function<void()> ready)> prepare_destination;
+    std::function<void(AmqpEndpoint&, const LinkUri&, std::function<void()> ready)> prepare_destination;
 };
 
 /// Only the links' thread may use it.
@@ -43,8 +43,8 @@ public:
     Bridge& operator=(const Bridge&) = delete;
 
     /// Returns the source from prepare_source on until it fails, and otherwise null.
-    Endpoint* source() const { return source_.open ? source_.endpoint.get() : nullptr; }
-    Endpoint* destination() const {
+    AmqpEndpoint* source() const { return source_.open ? source_.endpoint.get() : nullptr; }
+    AmqpEndpoint* destination() const {
         return destination_.open ? destination_.endpoint.get() : nullptr;
     }
     Transfer& transfer() { return transfer_; }
@@ -57,7 +57,7 @@ public:
 
 private:
     struct End {
-        std::unique_ptr<Endpoint> endpoint;
+        std::unique_ptr<AmqpEndpoint> endpoint;
         std::unique_ptr<LoopTimer> timer;
         /// Counts the failures, and so selects the URI.
         std::size_t failures = 0;

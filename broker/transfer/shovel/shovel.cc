@@ -63,14 +63,14 @@ private:
     }
 
     /// An existing queue is used whatever its arguments are, so the first attempt is passive.
-    void declare(Endpoint& endpoint, const ShovelEnd& end, bool passive, const Declared& done) {
+    void declare(AmqpEndpoint& endpoint, const ShovelEnd& end, bool passive, const Declared& done) {
         amqp::QueueDeclare method;
         method.queue = end.queue.value_or("");
         method.passive = passive;
         method.durable = end.queue.has_value();
         method.exclusive = !end.queue;
         if (!passive && end.queue) method.arguments = end.queue_arguments;
-        const auto on_reply = [this, &endpoint, &end, passive, done](const Endpoint::Reply& reply) {
+        const auto on_reply = [this, &endpoint, &end, passive, done](const AmqpEndpoint::Reply& reply) {
             if (reply.has_value()) return done(std::get<amqp::QueueDeclareOk>(*reply));
             if (passive && reply.error().code == 404 && !end.predeclared)
                 return declare(endpoint, end, false, done);
@@ -81,7 +81,7 @@ private:
     }
 
     void prepare_source(
-        Endpoint& source, const LinkUri& uri, const std::function<void(Subscription)>& ready) {
+        AmqpEndpoint& source, const LinkUri& uri, const std::function<void(Subscription)>& ready) {
         context_.status.details["src_uri"] = uri.shown;
         added_headers_ = forward_headers();
         const ShovelEnd& end = settings_.source;
@@ -104,7 +104,7 @@ private:
     }
 
     void prepare_destination(
-        Endpoint& destination, const LinkUri& uri, const std::function<void()>& ready) {
+        AmqpEndpoint& destination, const LinkUri& uri, const std::function<void()>& ready) {
         context_.status.details["dest_uri"] = uri.shown;
         added_headers_ = forward_headers();
         if (!settings_.destination.queue) return ready();
