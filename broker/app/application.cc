@@ -19,6 +19,7 @@
 #include "broker/config/host/machine.h"
 #include "broker/core/topology/configured_rules.h"
 #include "broker/management/json/global_parameters.h"
+#include "broker/transfer/links/link_supervisor.h"
 #include "protocol/base/assert.h"
 
 #include <fcntl.h>
@@ -182,6 +183,7 @@ Result<void> Application::build() {
         LVT_TRY(open_store());
         make_lanes();
         if (cluster_) connect_core();
+        make_link_supervisor();
         management_->open(
             *watch_,
             {[this] { return accepting_; },
@@ -401,6 +403,7 @@ void Application::accept_connections() {
     for (const auto& listener : listeners_)
         listener->start([this, from = listener.get()](int fd) { take_connection(*from, fd); });
     broadcast_facts(true);
+    links_->check();
     if (control_) control_->on_serving();
 }
 

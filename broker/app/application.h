@@ -38,6 +38,7 @@ class ClusterClock;
 class ClusterServer;
 struct ClusterHooks;
 struct ClusterStatus;
+class LinkSupervisor;
 class ManagementServer;
 class MemberReplacement;
 struct Members;
@@ -154,6 +155,8 @@ private:
     void add_storage_facts(ToldFacts& facts) const;
     void add_storage_problems(NodeFacts& facts) const;
     void accept_lost_messages();
+    // application_links.cc
+    void make_link_supervisor();
     // application_members.cc
     Members members();
     /// Any thread: another member's.
@@ -213,6 +216,8 @@ private:
     std::unique_ptr<HandshakeThread> handshakes_;
     std::vector<std::shared_ptr<Listener>> listeners_;
     std::unique_ptr<ResourceWatch> watch_;
+    std::unique_ptr<LinkSupervisor> links_;
+    std::uint16_t last_link_port_ = 0;
     std::unique_ptr<ManagementServer> management_;
     /// Null where no cluster is wanted.
     std::unique_ptr<ClusterServer> cluster_;

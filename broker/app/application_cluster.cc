@@ -8,6 +8,7 @@
 #include "broker/app/http/management_server.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/transfer/links/link_supervisor.h"
 #include "cluster/node/peer.h"
 
 #include <algorithm>
@@ -108,6 +109,7 @@ void Application::start_cluster() {
             broadcast_facts(false);
             founding_->look();
             failures_->check_links();
+            links_->check();
             if (joined_) replacement_->check();
             open_if_ready();
         });

@@ -4,6 +4,7 @@
 #include "broker/app/control/broker_control.h"
 #include "broker/app/http/management_server.h"
 #include "broker/management/views/members.h"
+#include "broker/transfer/links/link_supervisor.h"
 
 namespace lvt::broker {
 namespace {
@@ -57,6 +58,9 @@ void Application::on_question(
             if (auto request = decode_member_request(question.text))
                 return management_->answer_member(std::move(*request), tell);
             return tell(400, "the request makes no sense");
+        case InquiryKind::links:
+            return core_thread_->loop().post(
+                [this, tell] { tell(0, encode_link_statuses(links_->local())); });
     }
     respond(
         {0,

@@ -5,6 +5,7 @@
 #include "broker/app/http/management_server.h"
 #include "broker/app/http/prometheus_server.h"
 #include "broker/app/http/sqs_server.h"
+#include "broker/transfer/links/link_supervisor.h"
 
 #include <atomic>
 
@@ -28,6 +29,7 @@ void Application::stop_app(std::function<void()> done) {
     log_.log(LogLevel::info, "stop_app: listeners are closed, connections end");
     accepting_ = false;
     app_wanted_ = false;
+    links_->check();
     broadcast_facts(true);
     // Before it has opened, a node of a cluster keeps its ports without listening.
     if (opened_)
@@ -85,6 +87,7 @@ void Application::stop() {
         const std::lock_guard lock(mutex_);
         if (!std::exchange(running_, false)) return;
     }
+    links_->stop();
     if (cluster_) cluster_->begin_stop();
     if (prometheus_) prometheus_->stop();
     management_->close_listeners();

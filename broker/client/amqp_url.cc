@@ -25,6 +25,12 @@ Result<Bytes> unescaped(ByteView text) {
     return percent_decoded(text);
 }
 
+template <class Number>
+bool take_number(ByteView text, Number& number) {
+    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
+    return parsed.ec == std::errc{} && parsed.ptr == text.data() + text.size();
+}
+
 Result<void> take_credentials(ByteView text, AmqpUrl& url) {
     const std::size_t colon = text.find(':');
     Result<Bytes> user = unescaped(text.substr(0, colon));
@@ -48,10 +54,39 @@ Result<void> take_address(ByteView text, AmqpUrl& url) {
     if (port.empty()) return {};
     if (!port.starts_with(':')) return invalid("something behind ']'", text);
     port.remove_prefix(1);
-    const auto parsed = std::from_chars(port.data(), port.data() + port.size(), url.port);
-    const bool whole = parsed.ec == std::errc{} && parsed.ptr == port.data() + port.size();
-    if (!whole || url.port == 0) return invalid("bad port", text);
+    // Without the host, as in "amqp://user:password", the port would be the password.
+    if (!take_number(port, url.port) || url.port == 0) return invalid("bad port", host);
     return {};
+}
+
+/// Returns whether the value is valid, or nothing if the name is unknown.
+std::optional<bool> take_known_parameter(ByteView name, const Bytes& value, AmqpUrl& url) {
+    if (name == "heartbeat") return take_number(value, url.heartbeat.emplace());
+    if (name == "channel_max") return take_number(value, url.channel_max);
+    if (name == "frame_max") return take_number(value, url.frame_max);
+    if (name == "connection_timeout") return take_number(value, url.connection_timeout_ms);
+    if (name == "depth") return take_number(value, url.depth);
+    if (name == "auth_mechanism") {
+        for (const ByteView known : {"PLAIN", "AMQPLAIN", "EXTERNAL"})
+            if (equal_ignoring_case(value, known)) url.mechanism = known;
+        return equal_ignoring_case(value, url.mechanism);
+    }
+    if (name == "verify") {
+        url.verify = value != "verify_none";
+        return !url.verify || value == "verify_peer";
+    }
+    // RabbitMQ's guides have this option of servers in URIs, where it means nothing.
+    if (name == "fail_if_no_peer_cert") return true;
+    if (name == "server_name_indication" && value == "disable") return url.sends_no_name = true;
+    Bytes* const text = name == "cacertfile"               ? &url.cacertfile
+                        : name == "certfile"               ? &url.certfile
+                        : name == "keyfile"                ? &url.keyfile
+                        : name == "password"               ? &url.key_password
+                        : name == "server_name_indication" ? &url.server_name
+                                                           : nullptr;
+    if (!text) return std::nullopt;
+    *text = value;
+    return true;
 }
 
 Result<void> take_parameter(ByteView text, AmqpUrl& url) {
@@ -60,15 +95,9 @@ Result<void> take_parameter(ByteView text, AmqpUrl& url) {
     Result<Bytes> value =
         unescaped(equals == ByteView::npos ? ByteView() : text.substr(equals + 1));
     if (value.has_error()) return std::move(value).error();
-    if (name == "cacertfile") {
-        url.cacertfile = std::move(*value);
-    } else if (name == "server_name_indication") {
-        url.server_name = std::move(*value);
-    } else if (name == "verify" && (*value == "verify_peer" || *value == "verify_none")) {
-        url.verify = *value == "verify_peer";
-    } else {
-        return invalid("unknown parameter", text);
-    }
+    const std::optional<bool> valid = take_known_parameter(name, *value, url);
+    if (!valid) return invalid("unknown parameter", name);
+    if (!*valid) return invalid("bad value of a parameter", name);
     return {};
 }
 
@@ -90,7 +119,13 @@ Result<AmqpUrl> parse_amqp_url(ByteView text) {
         return Error{ErrorKind::invalid, "only amqp:// and amqps:// URLs are understood"};
     if (url.tls) url.port = kTlsPort;
     ByteView rest = text.substr(url.tls ? kTlsScheme.size() : kScheme.size());
-    if (const std::size_t mark = rest.find('?'); url.tls && mark != ByteView::npos) {
+    // Such a password would be taken for a port, a path or a query, and be quoted in an error.
+    const ByteView authority = rest.substr(0, rest.find_first_of("/?"));
+    if (authority.find('@') == ByteView::npos && rest.find('@') != ByteView::npos &&
+        authority.find(':') != ByteView::npos &&
+        authority.find_first_not_of("0123456789", authority.rfind(':') + 1) != ByteView::npos)
+        return Error{ErrorKind::invalid, "write '/' as %2F and '?' as %3F in a password"};
+    if (const std::size_t mark = rest.find('?'); mark != ByteView::npos) {
         LVT_TRY(take_parameters(rest.substr(mark + 1), url));
         rest = rest.substr(0, mark);
     }

@@ -9,6 +9,7 @@
 #include <poll.h>
 
 #include <chrono>
+#include <filesystem>
 
 namespace lvt::broker {
 namespace {
@@ -38,6 +39,19 @@ Result<void> use_trust(SSL_CTX* context, const AmqpUrl& url) {
     return {};
 }
 
+Result<void> use_certificate(SSL_CTX* context, const AmqpUrl& url) {
+    if (url.certfile.empty()) return {};
+    // Without a password, even an empty one, OpenSSL would ask on the terminal.
+    SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<char*>(url.key_password.c_str()));
+    if (SSL_CTX_use_certificate_chain_file(context, url.certfile.c_str()) != 1)
+        return tls_error(url.certfile);
+    const Bytes& key = url.keyfile.empty() ? url.certfile : url.keyfile;
+    if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1)
+        return tls_error(key);
+    SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
+    return {};
+}
+
 void use_name(SSL* ssl, const AmqpUrl& url) {
     const Bytes& name = url.server_name.empty() ? url.host : url.server_name;
     if (is_address(name)) {
@@ -56,21 +70,36 @@ bool is_for_later(SSL* ssl, int result) {
 }  // namespace
 
 void ClientTls::Free::operator()(ssl_st* ssl) const { SSL_free(ssl); }
-void ClientTls::Free::operator()(ssl_ctx_st* context) const { SSL_CTX_free(context); }
 
-Result<ClientTls> ClientTls::handshake(int descriptor, const AmqpUrl& url) {
+Result<ssl_st*> new_client_session(const AmqpUrl& url) {
+    // Opening a pipe or a device could block for ever.
+    for (const Bytes* const file : {&url.cacertfile, &url.certfile, &url.keyfile}) {
+        if (std::error_code error; !file->empty() && !std::filesystem::is_regular_file(*file, error))
+            return Error{ErrorKind::io, *file + ": no such file"};
+    }
     ERR_clear_error();
-    const std::unique_ptr<SSL_CTX, Free> context(SSL_CTX_new(TLS_client_method()));
+    const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(
+        SSL_CTX_new(TLS_client_method()), &SSL_CTX_free);
     if (!context) return Error{ErrorKind::io, "no memory for TLS"};
     LVT_TRY(use_trust(context.get(), url));
+    LVT_TRY(use_certificate(context.get(), url));
+    SSL_CTX_set_verify_depth(context.get(), url.depth);
     SSL_CTX_set_mode(
         context.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_read_ahead(context.get(), 1);
+    SSL* const session = SSL_new(context.get());
+    if (!session) return Error{ErrorKind::io, "no memory for TLS"};
+    if (!url.sends_no_name) use_name(session, url);
+    SSL_set_connect_state(session);
+    return session;
+}
+
+Result<ClientTls> ClientTls::handshake(int descriptor, const AmqpUrl& url) {
+    const Result<SSL*> session = new_client_session(url);
+    if (session.has_error()) return session.error();
     ClientTls tls(descriptor);
-    tls.ssl_.reset(SSL_new(context.get()));
-    if (!tls.ssl_ || SSL_set_fd(tls.ssl_.get(), descriptor) != 1)
-        return Error{ErrorKind::io, "no memory for TLS"};
-    use_name(tls.ssl_.get(), url);
+    tls.ssl_.reset(*session);
+    if (SSL_set_fd(*session, descriptor) != 1) return Error{ErrorKind::io, "no memory for TLS"};
     const auto deadline = std::chrono::steady_clock::now() + kHandshakeTimeout;
     while (std::chrono::steady_clock::now() < deadline) {
         const int result = SSL_connect(tls.ssl_.get());

@@ -7,9 +7,12 @@
 #include <optional>
 
 struct ssl_st;
-struct ssl_ctx_st;
 
 namespace lvt::broker {
+
+/// Returns a client's session with the URL's certificates and checks, but without a socket. The
+/// caller owns it.
+[[nodiscard]] Result<ssl_st*> new_client_session(const AmqpUrl& url);
 
 /// One thread. OpenSSL writes to its socket with write(2): a process that uses it has to ignore SIGPIPE.
 class ClientTls {
@@ -25,7 +28,6 @@ public:
 private:
     struct Free {
         void operator()(ssl_st* ssl) const;
-        void operator()(ssl_ctx_st* context) const;
     };
 
     explicit ClientTls(int descriptor) : descriptor_(descriptor) {}

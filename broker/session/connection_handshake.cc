@@ -1,4 +1,5 @@
 // Connection: from connection.start-ok to connection.open-ok.
+#include "broker/core/api/direct_login.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/session/connection.h"
 #include "broker/session/sasl.h"
@@ -112,7 +113,11 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
         return refuse_handshake(unknown_mechanism(method.mechanism));
     amqp::AmqpResult<Credentials> credentials =
         Credentials{session_.options.anonymous_user, session_.options.anonymous_password};
-    if (external)
+    const bool direct = peer_.owner && method.mechanism == kDirectMechanism;
+    const bool direct_user = direct && !method.response.empty();
+    if (direct)
+        credentials = Credentials{direct_user ? method.response : Bytes(kDirectUser), {}};
+    else if (external)
         credentials = Credentials{peer_.tls->login, {}};
     else if (method.mechanism != "ANONYMOUS")
         credentials = parse_credentials(method.mechanism, method.response);
@@ -134,8 +139,8 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     request.peer = peer_.address;
     request.local = peer_.local_address;
     request.loopback = peer_.loopback;
-    request.owner = peer_.owner;
-    request.by_certificate = external;
+    request.owner = peer_.owner && !direct_user;
+    request.by_certificate = external || direct_user;
     request.stats = session_.stats;
     session_.commands.emplace_back(std::move(login));
     in_core_ = InCore::session;

@@ -1,6 +1,6 @@
 #include "broker/transfer/link_kinds.h"
 
-#include "broker/core/topology/link_records.h"
+#include "broker/core/definitions/link_records.h"
 #include "broker/transfer/shovel/shovel.h"
 
 namespace lvt::broker {

@@ -1,6 +1,7 @@
 // SessionState and ChannelState: what the core knows of a connection and of its channels.
 #pragma once
 
+#include "broker/core/api/direct_login.h"
 #include "broker/core/api/message_stats.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
@@ -190,7 +191,7 @@ struct SessionState {
     bool owner = false;
 
     /// Its publishes go into the queue that their channel declared last: see Publishing::import_message.
-    bool moves_in() const { return owner && !internal; }
+    bool moves_in() const { return owner && !internal && mechanism != kDirectMechanism; }
 
     bool is_throttled(ThrottleReason reason) const {
         return (throttle_reasons & static_cast<std::uint8_t>(reason)) != 0;

@@ -22,6 +22,8 @@ enum class InquiryKind : std::uint8_t {
     control = 1,
     /// A MemberRequest; the code is the status, the text the body.
     http = 2,
+    /// The question is empty, and the text is that of encode_link_statuses().
+    links = 3,
 };
 
 /// What one of the others came to.

@@ -1,6 +1,6 @@
 #include "broker/transfer/amqp/endpoint.h"
 
-#include "broker/core/api/command.h"
+#include "broker/core/api/direct_login.h"
 #include "broker/net/io/name_resolver.h"
 #include "broker/transfer/amqp/client_socket.h"
 #include "protocol/amqp/command_assembler.h"
@@ -200,7 +200,10 @@ private:
         const auto self = shared_from_this();
         const Milliseconds time = now();
         if (is_paused()) heard_at_ = waiting_since_ = time;
-        if ((phase_ != Phase::open || pending_calls_ > 0) && time - waiting_since_ > kReplyTimeout)
+        const Milliseconds timeout = phase_ == Phase::opening
+                                         ? Milliseconds(uri_.url.connection_timeout_ms)
+                                         : kReplyTimeout;
+        if ((phase_ != Phase::open || pending_calls_ > 0) && time - waiting_since_ > timeout)
             return on_broken("the server does not answer");
         if (heartbeat_.count() > 0 && time - heard_at_ > 2 * heartbeat_ + kEndpointTick)
             return on_broken("the server has missed its heartbeats");

@@ -1,6 +1,6 @@
 #include "broker/transfer/links/link_supervisor.h"
 
-#include "broker/core/topology/link_records.h"
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
 #include "broker/net/amqp/core_thread.h"
 #include "broker/transfer/links/link_runner.h"

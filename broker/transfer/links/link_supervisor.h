@@ -17,7 +17,6 @@ namespace lvt::broker {
 class Core;
 class CoreThread;
 struct LinkPlan;
-struct LinkPlanning;
 
 /// This is what a node knows of its cluster at one moment.
 struct LinkMembers {
@@ -47,16 +46,16 @@ public:
         std::string node_name;
         std::uint64_t held_bytes_max = 0;
         /// Returns the links of all kinds.
-        std::function<std::vector<LinkPlan>()> plan;
+        std::function<std::vector<LinkPlan>()> plan = nullptr;
         /// Returns whether this node accepts clients. If it does not, it runs no link.
-        std::function<bool()> is_serving;
+        std::function<bool()> is_serving = nullptr;
         /// Gives one end of a socket pair to a lane.
-        std::function<void(OwnedFd socket, bool trusted)> serve;
-        std::function<void(Error)> on_fatal;
+        std::function<void(OwnedFd socket, bool trusted)> serve = nullptr;
+        std::function<void(Error)> on_fatal = nullptr;
         // These two are empty without a cluster.
-        std::function<LinkMembers()> members;
+        std::function<LinkMembers()> members = nullptr;
         /// Collects encode_link_statuses(local()) from the other members that reply.
-        std::function<void(std::function<void(std::vector<std::string>)>)> ask_others;
+        std::function<void(std::function<void(std::vector<std::string>)>)> ask_others = nullptr;
     };
 
     explicit LinkSupervisor(Parts parts);

@@ -1,6 +1,6 @@
 #include "broker/transfer/links/parameter_reader.h"
 
-#include "broker/core/topology/json_table.h"
+#include "broker/core/api/json_table.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "broker/transfer/shovel/shovel.h"
 
-#include "broker/core/topology/link_records.h"
+#include "broker/core/definitions/link_records.h"
 #include "broker/transfer/links/bridge.h"
 #include "broker/transfer/shovel/shovel_properties.h"
 #include "broker/transfer/shovel/shovel_settings.h"

@@ -1,4 +1,4 @@
-#include "broker/core/topology/link_records.h"
+#include "broker/core/definitions/link_records.h"
 
 #include "broker/core/topology/topology.h"
 
