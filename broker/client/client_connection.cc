@@ -57,14 +57,9 @@ ClientConnection::~ClientConnection() {
 }
 
 Result<ClientConnection> ClientConnection::open(const AmqpUrl& url, ByteView connection_name) {
-    Result<int> descriptor = connect(url);
-    if (descriptor.has_error()) return std::move(descriptor).error();
-    return open(OwnedFd(*descriptor), url, connection_name);
-}
-
-Result<ClientConnection> ClientConnection::open(
-    OwnedFd socket, const AmqpUrl& url, ByteView connection_name) {
-    const int descriptor = socket.release();
+    Result<int> connected = connect(url);
+    if (connected.has_error()) return std::move(connected).error();
+    const int descriptor = *connected;
     ClientConnection connection(descriptor, kFrameMax);
     set_options(descriptor);
     if (url.tls) {

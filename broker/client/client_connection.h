@@ -5,7 +5,6 @@
 #include "broker/client/client_tls.h"
 #include "broker/client/frame_input.h"
 #include "protocol/amqp/method.h"
-#include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"
 
 #include <atomic>
@@ -17,9 +16,6 @@ class ClientConnection {
 public:
     /// Connects and logs in with PLAIN; heartbeats off, frames of at most 128 KB.
     static Result<ClientConnection> open(const AmqpUrl& url, ByteView connection_name);
-    /// The same on a stream socket that is connected. The URL says who logs in, and to which virtual host.
-    static Result<ClientConnection> open(
-        OwnedFd socket, const AmqpUrl& url, ByteView connection_name);
 
     ClientConnection(ClientConnection&& other) noexcept;
     ClientConnection& operator=(ClientConnection&&) = delete;
@@ -33,8 +29,6 @@ public:
     /// Writes all of it, waiting as long as the server does not read, but gives up once `*abandon` is true.
     Result<void> send(ByteView octets, const std::atomic<bool>* abandon = nullptr);
     Result<void> send(std::uint16_t channel, const amqp::Method& method);
-    /// Octets written, at least one; nullopt where the socket took none for a moment.
-    Result<std::optional<std::size_t>> send_some(ByteView octets);
 
     enum class Wait { no, briefly };
     /// Reads what is there into input(): the number of octets, 0 if none came (within 50 ms where it waits).
@@ -57,6 +51,8 @@ public:
 private:
     ClientConnection(int descriptor, std::uint32_t frame_max);
     static Result<int> connect(const AmqpUrl& url);
+    /// Returns the bytes written, or nothing if the socket took none for a moment.
+    Result<std::optional<std::size_t>> send_some(ByteView octets);
     Result<void> log_in(const AmqpUrl& url, ByteView connection_name);
     Result<void> start(const AmqpUrl& url, ByteView connection_name);
     Result<amqp::Method> next_method(std::uint16_t channel);

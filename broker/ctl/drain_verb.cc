@@ -1,7 +1,6 @@
 // `leveret ctl drain --from URL` moves the messages in another broker's queues into the queues of
 // the same names here.
 #include "broker/auth/regex.h"
-#include "broker/client/client_connection.h"
 #include "broker/ctl/control_socket.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
@@ -41,22 +40,17 @@ public:
         action.sa_handler = [](int number) { caught_signal = number; };
         ::sigaction(SIGINT, &action, &interrupt_);
         ::sigaction(SIGTERM, &action, &terminate_);
-        // If a broker closes a TLS connection, only that connection must fail.
-        action.sa_handler = SIG_IGN;
-        ::sigaction(SIGPIPE, &action, &pipe_);
     }
     CaughtSignals(const CaughtSignals&) = delete;
     CaughtSignals& operator=(const CaughtSignals&) = delete;
     ~CaughtSignals() {
         ::sigaction(SIGINT, &interrupt_, nullptr);
         ::sigaction(SIGTERM, &terminate_, nullptr);
-        ::sigaction(SIGPIPE, &pipe_, nullptr);
     }
 
 private:
     struct sigaction interrupt_ {};
     struct sigaction terminate_ {};
-    struct sigaction pipe_ {};
 };
 
 /// Shows progress: one updated line in a terminal, and periodic lines elsewhere.
@@ -155,10 +149,9 @@ std::filesystem::path record_file(const std::filesystem::path& data_dir, const A
 class DrainRun {
 public:
     DrainRun(
-        VerbContext& context, ClientConnection& there, ClientConnection& here, MovedRecord& record)
+        VerbContext& context, DrainConnections& connections, MovedRecord& record)
         : context_(context),
-          there_(there),
-          here_(here),
+          connections_(connections),
           record_(record),
           progress_(context.err, !context.options.no_banner(), clock_) {
         if (context.options.timeout && *context.options.timeout != kNoTimeout)
@@ -187,7 +180,7 @@ public:
             if (!settled || outcome->end == MoveEnd::stopped) break;
         }
         // A clean close proves that the old broker has processed all acknowledgements.
-        if (settled && there_.close().has_value()) record_.clear();
+        if (settled && connections_.close_there().has_value()) record_.clear();
         print();
         if (stopped()) {
             context_.err << "Stopped. Run the same command again to go on.\n";
@@ -200,10 +193,8 @@ private:
     Result<MoveOutcome> move(const std::string& queue) {
         progress_.begin(queue);
         QueueMove move(
-            there_,
-            here_,
+            connections_,
             record_,
-            clock_,
             {[this] { return stopped(); },
              [this](const MoveCounts& counts) { progress_.show(counts); }},
             queue);
@@ -241,8 +232,7 @@ private:
     }
 
     VerbContext& context_;
-    ClientConnection& there_;
-    ClientConnection& here_;
+    DrainConnections& connections_;
     MovedRecord& record_;
     SystemClock clock_;
     MoveProgress progress_;
@@ -268,14 +258,15 @@ std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std:
     return std::nullopt;
 }
 
-Result<ClientConnection> connect_here(
-    const CtlOptions& options, const Bytes& user, const Bytes& vhost) {
+Result<void> connect_here(
+    DrainConnections& connections,     const CtlOptions& options, const Bytes& user, const Bytes& vhost) {
     Result<OwnedFd> socket = connect_control_socket(options.data_dir);
     if (socket.has_error()) return std::move(socket).error();
     AmqpUrl url;
     url.user = user;
     url.virtual_host = vhost;
-    return ClientConnection::open(std::move(*socket), url, "leveret ctl drain");
+    url.heartbeat = 0;
+    return connections.open_here(std::move(*socket), url);
 }
 
 std::optional<ArgumentFault> check_drain(const CtlOptions& options) {
@@ -316,16 +307,17 @@ int run_drain(VerbContext& context) {
              kExitData});
     }
     const CaughtSignals signals;
-    Result<ClientConnection> there = ClientConnection::open(from, "leveret ctl drain");
+    DrainConnections connections;
+    const Result<void> there = connections.open_there(from);
     if (there.has_error())
         return complain(context, {"the old broker: " + there.error().message, kExitUnavailable});
     Result<MovedRecord> record = MovedRecord::open(record_file(options.data_dir, from), boot_id());
     if (record.has_error()) return complain(context, {record.error().message, kExitUnavailable});
     const std::string user = fmt::format("drain of {}:{}", from.host, from.port);
     if (const auto failure = await_end_of_last(context, user)) return complain(context, *failure);
-    Result<ClientConnection> here = connect_here(options, user, vhost);
+    const Result<void> here = connect_here(connections, options, user, vhost);
     if (here.has_error()) return complain(context, {here.error().message, kExitUnavailable});
-    return DrainRun(context, *there, *here, *record).run(*queues);
+    return DrainRun(context, connections, *record).run(*queues);
 }
 
 constexpr std::string_view kDrainOptions[] = {"from", "queue"};

@@ -1,6 +1,6 @@
 #include "broker/drain/queue_move.h"
 
-#include "protocol/amqp/method_frame.h"
+#include "broker/drain/moved_message.h"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -11,13 +11,11 @@
 namespace lvt::broker {
 namespace {
 
-constexpr std::uint16_t kMoveChannel = 1;
 /// This prefetch applies until the size of the queue's messages is known.
 constexpr std::uint16_t kFirstPrefetch = 64;
 constexpr std::uint64_t kPrefetchMax = 4000;
 /// Limits the bytes of the bodies in flight.
 constexpr std::uint64_t kWindowBytes = 32 * 1024 * 1024;
-constexpr std::size_t kOutputBytes = 256 * 1024;
 
 constexpr Milliseconds kReportInterval{200};
 constexpr Milliseconds kAskInterval{1000};
@@ -31,48 +29,75 @@ constexpr Milliseconds kBlockedTimeout{10'000};
 }  // namespace
 
 QueueMove::QueueMove(
-    ClientConnection& there, ClientConnection& here, MovedRecord& record, const Clock& clock,
-    MoveHooks hooks, Bytes queue)
-    : there_(there),
-      here_(here),
+    DrainConnections& connections, MovedRecord& record, MoveHooks hooks, Bytes queue)
+    : connections_(connections),
       record_(record),
-      clock_(clock),
       hooks_(std::move(hooks)),
-      queue_(std::move(queue)) {}
+      queue_(std::move(queue)),
+      transfer_(connections.context(), transfer_options(), {}, transfer_events()),
+      timer_(connections.context().loop, [this] { on_tick(); }) {}
+
+TransferOptions QueueMove::transfer_options() {
+    TransferOptions options;
+    options.prefetch = kFirstPrefetch;
+    options.held_bytes_max = kWindowBytes;
+    options.mandatory = false;
+    options.may_be_stream = false;
+    options.rewrite = [this](CarriedMessage& message) {
+        on_message(message);
+        return true;
+    };
+    return options;
+}
+
+Transfer::Events QueueMove::transfer_events() {
+    const auto fail = [this](const EndpointError& error) { failure_ = drain_error(error); };
+    const auto on_refused = [this](Transfer::Refusal, const CarriedMessage&) {
+        if (!connections_.here().blocked_reason().empty()) return refuse(alarm_reason());
+        refuse(
+            "the queue is full here (max-length or max-length-bytes); raise the limit, or let "
+            "consumers take messages");
+    };
+    return {fail, fail, on_refused, [this](std::uint64_t count) { on_moved(count); }};
+}
 
 Result<MoveOutcome> QueueMove::run() {
-    now_ = asked_at_ = last_came_at_ = clock_.now().monotonic;
     const Result<void> found = open_there();
     if (found.has_error()) {
         const Error& error = found.error();
         if (error.kind == ErrorKind::io) return error;
-        // The old broker has closed the channel, and needs close-ok before it can be opened again.
-        LVT_TRY(there_.send(kMoveChannel, amqp::ChannelCloseOk{}));
         return MoveOutcome{
             error.kind == ErrorKind::not_found ? MoveEnd::missing : MoveEnd::passed_over,
             error.message};
     }
-    if (counts_.left > 0) {
-        LVT_TRY(open_here());
-        LVT_TRY(subscribe(kFirstPrefetch));
-        while (!over()) LVT_TRY(turn());
-    } else {
-        end(MoveEnd::emptied);
-    }
-    LVT_TRY(close());
+    const bool moves = counts_.left > 0;
+    if (moves) LVT_TRY(move());
+    end(MoveEnd::emptied);
+    transfer_.detach_source();
+    transfer_.detach_destination();
+    // Before it sends close-ok, the old broker applies all acknowledgements and requeues the rest.
+    const amqp::ChannelClose close{200, {}, 0, 0};
+    LVT_TRY(connections_.call(connections_.there(), close));
+    if (moves && !aborted_) LVT_TRY(connections_.call(connections_.here(), close));
     outcome_->consumers_there = consumers_there_;
-    outcome_->settled = unsettled_ == 0;
+    outcome_->settled = !aborted_;
     return *outcome_;
 }
 
+amqp::QueueDeclare QueueMove::passive_declare() const {
+    amqp::QueueDeclare declare;
+    declare.queue = queue_;
+    declare.passive = true;
+    return declare;
+}
+
 Result<void> QueueMove::open_there() {
-    LVT_TRY(there_.open_channel(kMoveChannel));
     LVT_TRY(read_queue_state());
     // The old broker may not have noticed the end of an interrupted drain yet. That drain's
     // unacknowledged messages must be requeued first.
-    const Milliseconds begun = clock_.now().monotonic;
+    const Milliseconds begun = now();
     while (record_.was_interrupted() && consumers_there_ > 0 && !hooks_.wants_stop() &&
-           clock_.now().monotonic - begun < kLastDrainTimeout) {
+           now() - begun < kLastDrainTimeout) {
         ::poll(nullptr, 0, static_cast<int>(kAskIntervalIdle.count()));
         LVT_TRY(read_queue_state());
     }
@@ -80,126 +105,78 @@ Result<void> QueueMove::open_there() {
 }
 
 Result<void> QueueMove::read_queue_state() {
-    amqp::QueueDeclare declare;
-    declare.queue = queue_;
-    declare.passive = true;
-    const Result<amqp::Method> answer = there_.call(kMoveChannel, declare);
+    const Result<amqp::Method> answer = connections_.call(connections_.there(), passive_declare());
     if (answer.has_error()) return answer.error();
-    if (const auto* state = std::get_if<amqp::QueueDeclareOk>(&*answer)) {
-        counts_.left = state->message_count;
-        consumers_there_ = state->consumer_count;
-    }
+    const auto& state = std::get<amqp::QueueDeclareOk>(*answer);
+    counts_.left = state.message_count;
+    consumers_there_ = state.consumer_count;
     return {};
 }
 
-Result<void> QueueMove::open_here() {
-    LVT_TRY(here_.open_channel(kMoveChannel));
+Result<void> QueueMove::move() {
     // What the channel publishes from here on goes into the queue that it has declared.
-    amqp::QueueDeclare declare;
-    declare.queue = queue_;
-    declare.passive = true;
-    for (const amqp::Method& method : {amqp::Method(amqp::ConfirmSelect{}), amqp::Method(declare)})
-        LVT_TRY(here_.call(kMoveChannel, method));
+    LVT_TRY(connections_.call(connections_.here(), passive_declare()));
+    transfer_.attach_destination(connections_.here());
+    transfer_.attach_source(connections_.there(), {queue_});
+    asked_at_ = last_came_at_ = now();
+    on_tick();
+    LVT_TRY(connections_.wait([this] { return failure_ || over(); }));
+    if (failure_) return *failure_;
     return {};
 }
 
-/// Replaces the consumer. Earlier deliveries stay unacknowledged, so the order is preserved.
-Result<void> QueueMove::subscribe(std::uint16_t prefetch) {
-    if (subscriptions_ > 0) {
-        amqp::BasicCancel cancel;
-        cancel.consumer_tag = std::to_string(subscriptions_);
-        LVT_TRY(there_.send(kMoveChannel, cancel));
-    }
-    amqp::BasicQos qos;
-    qos.prefetch_count = prefetch;
-    LVT_TRY(there_.send(kMoveChannel, qos));
-    amqp::BasicConsume consume;
-    consume.queue = queue_;
-    consume.consumer_tag = std::to_string(++subscriptions_);
-    return there_.send(kMoveChannel, consume);
+bool QueueMove::over() const {
+    if (!outcome_ || asking_) return false;
+    return aborted_ || outcome_->end == MoveEnd::refused || transfer_.held() == 0;
 }
 
-bool QueueMove::over() const { return aborted_ || (outcome_ && unsettled_ == 0); }
-
+/// The messages that have been received are still moved.
 void QueueMove::end(MoveEnd how, std::string reason) {
-    if (!outcome_) outcome_ = MoveOutcome{how, std::move(reason)};
+    if (outcome_) return;
+    outcome_ = MoveOutcome{how, std::move(reason)};
+    transfer_.pause(true);
 }
 
-Result<void> QueueMove::turn() {
-    now_ = clock_.now().monotonic;
-    idle_ = true;
-    if (hooks_.wants_stop()) end(MoveEnd::stopped);
-    if (!outcome_) LVT_TRY(read_deliveries());
-    LVT_TRY(send_here());
-    LVT_TRY(read_confirms());
-    LVT_TRY(acknowledge_there());
-    if (!outcome_) LVT_TRY(request_queue_state());
-    check_timeouts();
-    if (idle_ && !over()) wait();
-    return {};
+void QueueMove::refuse(std::string reason) {
+    outcome_ = MoveOutcome{MoveEnd::refused, std::move(reason)};
+    transfer_.detach_source();
+    transfer_.detach_destination();
 }
 
-Result<void> QueueMove::read_deliveries() {
-    if (pending_bytes_ > kWindowBytes || !output_.empty()) return {};
-    const Result<std::size_t> received = there_.receive(ClientConnection::Wait::no);
-    if (received.has_error()) return there_.reason(received.error());
-    idle_ = *received == 0;
-    amqp::Frame frame;
-    while (there_.input().next(frame)) LVT_TRY(on_frame_there(frame));
-    return {};
+std::string QueueMove::alarm_reason() const {
+    return fmt::format(
+        "this broker takes no messages: {}; free memory or disk space, or raise the watermark",
+        connections_.here().blocked_reason());
 }
 
-Result<void> QueueMove::on_frame_there(const amqp::Frame& frame) {
-    if (frame.type == amqp::FrameType::heartbeat) return {};
-    if (frame.type != amqp::FrameType::method) {
-        const Result<bool> whole = intake_.add(frame);
-        if (whole.has_error()) return whole.error();
-        return *whole ? on_message() : Result<void>();
-    }
-    amqp::AmqpResult<amqp::Method> method = amqp::decode_method(frame.payload);
-    if (method.has_error()) return Error{ErrorKind::io, method.error().text};
-    if (auto* const delivery = std::get_if<amqp::BasicDeliver>(&*method)) {
-        intake_.begin(std::move(*delivery));
-    } else if (const auto* const state = std::get_if<amqp::QueueDeclareOk>(&*method)) {
-        on_queue_state(*state);
-    } else {
-        return ClientConnection::error_of(*method);
-    }
-    return {};
-}
-
-Result<void> QueueMove::on_message() {
-    const IncomingMessage& message = intake_.message();
+void QueueMove::on_message(CarriedMessage& message) {
     const std::uint64_t fingerprint = fingerprint_of(queue_, message);
-    const bool again = record_.may_come_twice(fingerprint, message.delivery.redelivered, came_);
+    const bool again = record_.may_come_twice(fingerprint, message.redelivered, came_);
     record_.add(fingerprint);
-    ++came_;
-    ++unsettled_;
-    last_came_at_ = now_;
+    marks_.push_back(again);
+    message.properties = properties_here(message.properties, again);
+    last_came_at_ = now();
     came_when_empty_.reset();
-    pending_.push_back({message.body.size(), again});
-    pending_bytes_ += message.body.size();
     body_bytes_ += message.body.size();
-
-    amqp::BasicPublish publish;
-    publish.exchange = message.delivery.exchange;
-    publish.routing_key = message.delivery.routing_key;
-    amqp::encode_method_frame(output_, kMoveChannel, publish);
-    const Bytes properties = properties_here(message.properties, again);
-    amqp::encode_header_frame(output_, kMoveChannel, message.body.size(), properties);
-    amqp::encode_body_frames(output_, kMoveChannel, message.body, here_.frame_max());
-    if (came_ != kFirstPrefetch) return {};
+    if (++came_ != kFirstPrefetch) return;
     const std::uint64_t average = std::max<std::uint64_t>(body_bytes_ / came_, 1);
     const std::uint64_t fits = std::clamp<std::uint64_t>(kWindowBytes / average, 8, kPrefetchMax);
-    return subscribe(static_cast<std::uint16_t>(fits));
+    transfer_.set_prefetch(static_cast<std::uint16_t>(fits));
+}
+
+void QueueMove::on_moved(std::uint64_t count) {
+    counts_.moved += count;
+    counts_.left -= std::min(counts_.left, count);
+    for (; count > 0; --count, marks_.pop_front()) counts_.marked += marks_.front() ? 1 : 0;
+    if (counts_.left == 0) request_queue_state();
 }
 
 /// The old broker may reply before it sends the messages that it has assigned to this consumer, but
 /// it sends them before its next reply. So the queue is empty if two replies say so and no message
 /// arrived between them.
 void QueueMove::on_queue_state(const amqp::QueueDeclareOk& state) {
-    asking_ = false;
-    counts_.left = state.message_count + pending_.size();
+    if (outcome_) return;
+    counts_.left = state.message_count + transfer_.held();
     const std::uint32_t own = 1;
     consumers_there_ = state.consumer_count - std::min(state.consumer_count, own);
     if (state.message_count > 0) {
@@ -208,131 +185,42 @@ void QueueMove::on_queue_state(const amqp::QueueDeclareOk& state) {
         end(MoveEnd::emptied);
     } else {
         came_when_empty_ = came_;
+        request_queue_state();
     }
 }
 
-Result<void> QueueMove::request_queue_state() {
-    const bool at_once = idle_ && pending_.empty() && came_when_empty_.has_value();
-    const Milliseconds interval = idle_ && pending_.empty() ? kAskIntervalIdle : kAskInterval;
-    if (asking_ || (!at_once && now_ - asked_at_ < interval)) return {};
-    asking_ = true;
-    asked_at_ = now_;
-    amqp::QueueDeclare declare;
-    declare.queue = queue_;
-    declare.passive = true;
-    return there_.send(kMoveChannel, declare);
+/// Unless a connection ends, the move waits for the reply.
+void QueueMove::request_queue_state() {
+    if (outcome_ || std::exchange(asking_, true)) return;
+    asked_at_ = now();
+    const auto on_reply = [this](const AmqpEndpoint::Reply& reply) {
+        asking_ = false;
+        if (reply.has_value()) on_queue_state(std::get<amqp::QueueDeclareOk>(*reply));
+    };
+    connections_.there().call(kTransferChannel, passive_declare(), on_reply);
 }
 
-Result<void> QueueMove::send_here() {
-    ByteView rest = output_;
-    while (!rest.empty()) {
-        const Result<std::optional<std::size_t>> sent = here_.send_some(rest);
-        if (sent.has_error()) return here_.reason(sent.error());
-        if (!*sent) break;
-        rest.remove_prefix(**sent);
-    }
-    output_.erase(0, output_.size() - rest.size());
-    return {};
-}
-
-Result<void> QueueMove::read_confirms() {
-    const Result<std::size_t> received = here_.receive(ClientConnection::Wait::no);
-    if (received.has_error()) return here_.reason(received.error());
-    if (*received > 0) idle_ = false;
-    amqp::Frame frame;
-    while (here_.input().next(frame)) {
-        if (frame.type != amqp::FrameType::method) continue;
-        const amqp::AmqpResult<amqp::Method> method = amqp::decode_method(frame.payload);
-        if (method.has_error()) return Error{ErrorKind::io, method.error().text};
-        LVT_TRY(on_method_here(*method));
-    }
-    return {};
-}
-
-Result<void> QueueMove::on_method_here(const amqp::Method& method) {
-    if (const auto* const ack = std::get_if<amqp::BasicAck>(&method)) {
-        settle(ack->delivery_tag, ack->multiple, Pending::State::confirmed);
-    } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&method)) {
-        settle(nack->delivery_tag, nack->multiple, Pending::State::refused);
-        if (blocked_at_) {
-            end(MoveEnd::refused, blocked_reason_);
-        } else {
-            end(MoveEnd::refused,
-                "the queue is full here (max-length or max-length-bytes); raise the limit, or let "
-                "consumers take messages");
-        }
-    } else if (const auto* const blocked = std::get_if<amqp::ConnectionBlocked>(&method)) {
-        blocked_at_ = now_;
-        blocked_reason_ = fmt::format(
-            "this broker takes no messages: {}; free memory or disk space, or raise the watermark",
-            blocked->reason);
-    } else if (std::holds_alternative<amqp::ConnectionUnblocked>(method)) {
-        blocked_at_.reset();
-    } else {
-        return ClientConnection::error_of(method);
-    }
-    return {};
-}
-
-void QueueMove::settle(std::uint64_t number, bool multiple, Pending::State state) {
-    for (std::uint64_t tag = multiple ? first_ : std::max(number, first_); tag <= number; ++tag) {
-        if (tag - first_ >= pending_.size()) return;
-        Pending& one = pending_[tag - first_];
-        if (one.state != Pending::State::sent) continue;
-        one.state = state;
-        --unsettled_;
-    }
-}
-
-Result<void> QueueMove::acknowledge_there() {
-    const std::uint64_t before = first_;
-    while (!pending_.empty() && pending_.front().state == Pending::State::confirmed) {
-        ++counts_.moved;
-        counts_.marked += pending_.front().marked;
-        if (counts_.left > 0) --counts_.left;
-        pending_bytes_ -= pending_.front().bytes;
-        pending_.pop_front();
-        ++first_;
-    }
-    if (first_ == before) return {};
-    amqp::BasicAck ack;
-    ack.delivery_tag = first_ - 1;
-    ack.multiple = true;
-    return there_.send(kMoveChannel, ack);
-}
-
-void QueueMove::check_timeouts() {
-    if (blocked_at_ && now_ - *blocked_at_ > kBlockedTimeout) {
-        end(MoveEnd::refused, blocked_reason_);
+void QueueMove::on_tick() {
+    const Milliseconds time = now();
+    timer_.arm_at_latest(time + kAskIntervalIdle, time);
+    if (hooks_.wants_stop()) end(MoveEnd::stopped);
+    if (transfer_.held() == 0 || time - asked_at_ >= kAskInterval) request_queue_state();
+    const bool blocked = !connections_.here().blocked_reason().empty();
+    blocked_at_ = blocked ? std::optional(blocked_at_.value_or(time)) : std::nullopt;
+    if (blocked && time - *blocked_at_ > kBlockedTimeout && transfer_.in_flight() > 0) {
         aborted_ = true;
+        refuse(alarm_reason());
     }
-    if (pending_.empty() && counts_.left > 0 && now_ - last_came_at_ > kStallTimeout) {
+    if (transfer_.held() == 0 && counts_.left > 0 && time - last_came_at_ > kStallTimeout) {
         end(MoveEnd::passed_over,
             fmt::format(
                 "{} messages wait there, but the old broker sends none: the queue is a stream, or "
                 "another consumer has it for itself",
                 counts_.left));
     }
-    if (now_ - reported_at_ < kReportInterval) return;
-    reported_at_ = now_;
+    if (time - reported_at_ < kReportInterval) return;
+    reported_at_ = time;
     hooks_.on_progress(counts_);
-}
-
-void QueueMove::wait() const {
-    const bool takes = !outcome_ && pending_bytes_ <= kWindowBytes && output_.empty();
-    pollfd sockets[] = {
-        {takes ? there_.descriptor() : -1, POLLIN, 0},
-        {here_.descriptor(), static_cast<short>(output_.empty() ? POLLIN : POLLIN | POLLOUT), 0}};
-    ::poll(sockets, std::size(sockets), static_cast<int>(kAskIntervalIdle.count()));
-}
-
-/// Before it sends close-ok, the old broker applies all acknowledgements and requeues the rest.
-Result<void> QueueMove::close() {
-    amqp::ChannelClose close;
-    close.reply_code = 200;
-    LVT_TRY(there_.call(kMoveChannel, close));
-    if (subscriptions_ > 0 && !aborted_) LVT_TRY(here_.call(kMoveChannel, close));
-    return {};
 }
 
 }  // namespace lvt::broker

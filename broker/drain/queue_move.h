@@ -1,13 +1,10 @@
 // QueueMove moves the messages of one queue from the old broker ("there") to this one ("here"), in
 // order, until the queue is empty.
-//
-// Both channels are new, so the old broker's delivery tags equal this broker's confirm numbers.
 #pragma once
 
-#include "broker/client/client_connection.h"
-#include "broker/drain/message_intake.h"
+#include "broker/drain/drain_connections.h"
 #include "broker/drain/moved_record.h"
-#include "protocol/base/clock.h"
+#include "broker/transfer/amqp/transfer.h"
 
 #include <cstdint>
 #include <deque>
@@ -53,75 +50,54 @@ struct MoveHooks {
 /// Only one thread may use it.
 class QueueMove {
 public:
-    /// The references must outlive this object. `here` must use the control socket. Channel 1 must
-    /// be free on both connections.
-    QueueMove(
-        ClientConnection& there, ClientConnection& here, MovedRecord& record, const Clock& clock,
-        MoveHooks hooks, Bytes queue);
+    /// The references must outlive this object. Both connections must be open.
+    QueueMove(DrainConnections& connections, MovedRecord& record, MoveHooks hooks, Bytes queue);
 
     /// Fails if a connection is lost. Unacknowledged messages then stay at the old broker.
     Result<MoveOutcome> run();
     const MoveCounts& counts() const { return counts_; }
 
 private:
-    struct Pending {
-        std::size_t bytes;
-        bool marked;
-        enum class State : std::uint8_t { sent, confirmed, refused } state = State::sent;
-    };
-
-    Result<void> open_here();
+    TransferOptions transfer_options();
+    Transfer::Events transfer_events();
+    Milliseconds now() const { return connections_.context().clock.now().monotonic; }
+    amqp::QueueDeclare passive_declare() const;
     Result<void> open_there();
     Result<void> read_queue_state();
-    Result<void> turn();
-    Result<void> close();
+    Result<void> move();
     bool over() const;
     void end(MoveEnd how, std::string reason = {});
+    void refuse(std::string reason);
+    std::string alarm_reason() const;
 
-    Result<void> subscribe(std::uint16_t prefetch);
-    Result<void> read_deliveries();
-    Result<void> on_frame_there(const amqp::Frame& frame);
-    Result<void> on_message();
+    void on_message(CarriedMessage& message);
+    void on_moved(std::uint64_t count);
     void on_queue_state(const amqp::QueueDeclareOk& state);
-    Result<void> send_here();
-    Result<void> read_confirms();
-    Result<void> on_method_here(const amqp::Method& method);
-    void settle(std::uint64_t number, bool multiple, Pending::State state);
-    Result<void> acknowledge_there();
-    Result<void> request_queue_state();
-    void check_timeouts();
-    void wait() const;
+    void request_queue_state();
+    void on_tick();
 
-    ClientConnection& there_;
-    ClientConnection& here_;
+    DrainConnections& connections_;
     MovedRecord& record_;
-    const Clock& clock_;
     MoveHooks hooks_;
     Bytes queue_;
+    Transfer transfer_;
+    LoopTimer timer_;
 
-    MessageIntake intake_;
-    Bytes output_;
-    /// Starts with the oldest message that is not acknowledged there, whose tag is first_.
-    std::deque<Pending> pending_;
-    std::uint64_t first_ = 1;
+    /// Says for each message that the transfer holds whether it has kMovedAgainHeader.
+    std::deque<bool> marks_;
     std::uint64_t came_ = 0;
-    std::size_t unsettled_ = 0;
-    std::size_t pending_bytes_ = 0;
     std::uint64_t body_bytes_ = 0;
-    std::uint64_t subscriptions_ = 0;
 
     bool asking_ = false;
     /// Holds the value of came_ when the old broker last reported an empty queue.
     std::optional<std::uint64_t> came_when_empty_;
-    bool idle_ = false;
-    Milliseconds now_{0};
     Milliseconds asked_at_{0};
     Milliseconds last_came_at_{0};
     Milliseconds reported_at_{0};
     std::optional<Milliseconds> blocked_at_;
-    std::string blocked_reason_;
 
     std::optional<MoveOutcome> outcome_;
+    std::optional<Error> failure_;
     std::uint32_t consumers_there_ = 0;
     bool aborted_ = false;
     MoveCounts counts_;

@@ -2,6 +2,7 @@
 
 #include "broker/client/client_tls.h"
 #include "broker/net/io/name_resolver.h"
+#include "broker/net/io/socket_address.h"
 #include "broker/net/peer/peer_socket.h"
 #include "broker/net/tls/tls_stream.h"
 
@@ -55,7 +56,7 @@ void ClientSocket::dial(std::string error) {
         socket_.emplace(context_.loop, fd);
         return socket_->wait_writable(shared_from_this());
     }
-    break_later("cannot connect: " + error);
+    break_later("cannot connect to " + host_and_port(url_.host, url_.port) + ": " + error);
 }
 
 void ClientSocket::on_connected() {

@@ -59,12 +59,16 @@ void Transfer::attach_source(AmqpEndpoint& source, Subscription subscription) {
 }
 
 void Transfer::fail_source(const EndpointError& error) {
-    if (tries_offset_ && error.code == 406 && !subscription_.arguments.find(kOffsetKey)) {
-        not_a_stream_ = true;
-        progress_.offset.reset();
-    }
+    // A queue that refuses an offset is no stream, and the headers were mere content.
+    const bool is_queue =
+        tries_offset_ && error.code == 406 && !subscription_.arguments.find(kOffsetKey);
+    AmqpEndpoint& source = *source_;
     detach_source();
-    events_.on_source_failed(error);
+    if (!is_queue) return events_.on_source_failed(error);
+    options_.may_be_stream = false;
+    progress_.offset.reset();
+    for (Held& one : held_) one.offset.reset();
+    attach_source(source, subscription_);
 }
 
 void Transfer::detach_source() {
@@ -159,7 +163,7 @@ bool Transfer::has_enough() const {
 void Transfer::update_consumer() {
     if (!source_ || cancelling_) return;
     const bool probing = !held_.empty() && held_.front().is_probe;
-    const bool wanted = !paused_ && !halted_ && !probing && !has_enough();
+    const bool wanted = !paused_ && !probing && !has_enough();
     if (wanted && consumer_tag_.empty()) subscribe();
     if (!wanted && !consumer_tag_.empty()) cancel();
 }
@@ -202,11 +206,11 @@ void Transfer::subscribe() {
 
 void Transfer::on_delivery(std::uint64_t tag, CarriedMessage&& message) {
     // Such a delivery is requeued when the channel closes.
-    if (halted_ || has_enough()) return;
+    if (has_enough()) return;
     Held& one = held_.emplace_back();
     one.message = std::move(message);
     if (options_.ack_mode != AckMode::no_ack) one.tag = tag;
-    if (!not_a_stream_) one.offset = stream_offset_of(one.message);
+    if (options_.may_be_stream) one.offset = stream_offset_of(one.message);
     if (one.offset < 0 || one.offset == INT64_MAX) one.offset.reset();
     if (!progress_.offset) progress_.offset = one.offset;
     if (options_.rewrite && !options_.rewrite(one.message)) one.state = State::confirmed;
@@ -270,7 +274,7 @@ void Transfer::advance() {
 }
 
 void Transfer::publish() {
-    if (!destination_ || refusal_ || halted_) return;
+    if (!destination_ || refusal_) return;
     const bool confirms = options_.ack_mode == AckMode::on_confirm;
     for (; next_ < held_.size(); ++next_) {
         Held& one = held_[next_];

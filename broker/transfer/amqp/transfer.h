@@ -23,6 +23,8 @@ struct TransferOptions {
     std::uint64_t held_bytes_max = 16 * 1024 * 1024;
     /// With on_confirm, a message that reaches no queue counts as refused. Otherwise it is dropped.
     bool mandatory = true;
+    /// If deliveries have the header x-stream-offset, a new consumer continues after them.
+    bool may_be_stream = true;
     /// Changes a message once, before it is published; it keeps exchange and routing key unless
     /// this changes them. If it returns false, the message is acknowledged and not published.
     std::function<bool(CarriedMessage&)> rewrite;
@@ -89,8 +91,6 @@ public:
     void set_prefetch(std::uint16_t prefetch);
     /// Ends the transfer after `count` more messages. Later deliveries stay at the source.
     void set_remaining(std::uint64_t count);
-    /// Publishes nothing more, but still acknowledges what is confirmed.
-    void halt() { halted_ = true; }
 
     const TransferProgress& progress() const { return progress_; }
     /// Returns whether the source has accepted the consumer, or is attached and not needed.
@@ -144,9 +144,6 @@ private:
     /// basic.consume was sent with an offset, and has no reply yet.
     bool tries_offset_ = false;
     bool paused_ = false;
-    bool halted_ = false;
-    /// The source has refused an offset, so its x-stream-offset headers are mere content.
-    bool not_a_stream_ = false;
 
     std::deque<Held> held_;
     std::uint64_t held_bytes_ = 0;

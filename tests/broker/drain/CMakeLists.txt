@@ -1,3 +1,3 @@
 leveret_test(drain_test
-    SOURCES message_intake_test.cc moved_record_test.cc
+    SOURCES moved_message_test.cc moved_record_test.cc
     LIBRARIES leveret_drain)

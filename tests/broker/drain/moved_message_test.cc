@@ -1,4 +1,4 @@
-#include "broker/drain/message_intake.h"
+#include "broker/drain/moved_message.h"
 
 #include "protocol/amqp/properties.h"
 
@@ -15,40 +15,13 @@ Bytes with_headers(const amqp::Table& headers) {
         .build();
 }
 
-IncomingMessage incoming(Bytes properties, Bytes body) {
-    IncomingMessage message;
-    message.delivery.exchange = "orders";
-    message.delivery.routing_key = "new";
+CarriedMessage incoming(Bytes properties, Bytes body) {
+    CarriedMessage message;
+    message.exchange = "orders";
+    message.routing_key = "new";
     message.properties = std::move(properties);
     message.body = std::move(body);
     return message;
-}
-
-amqp::Frame header_of(const Bytes& frame) {
-    const std::size_t payload = frame.size() - amqp::kFrameOverheadBytes;
-    return {
-        amqp::FrameType::header, 1, ByteView(frame).substr(amqp::kFrameHeaderBytes, payload), true};
-}
-
-TEST(MessageIntake, PutsABodyOfSeveralFramesTogether) {
-    Bytes frame;
-    amqp::encode_header_frame(frame, 1, 5, with_headers({}));
-    MessageIntake intake;
-    intake.begin({});
-    EXPECT_FALSE(*intake.add(header_of(frame)));
-    EXPECT_FALSE(*intake.add({amqp::FrameType::body, 1, "abc", true}));
-    EXPECT_TRUE(*intake.add({amqp::FrameType::body, 1, "de", true}));
-    EXPECT_EQ(intake.message().body, "abcde");
-    EXPECT_EQ(intake.message().properties, with_headers({}));
-}
-
-TEST(MessageIntake, RefusesMoreBodyThanWasAnnounced) {
-    Bytes frame;
-    amqp::encode_header_frame(frame, 1, 2, with_headers({}));
-    MessageIntake intake;
-    intake.begin({});
-    EXPECT_FALSE(*intake.add(header_of(frame)));
-    EXPECT_TRUE(intake.add({amqp::FrameType::body, 1, "abc", true}).has_error());
 }
 
 TEST(Fingerprint, IsTheSameWhenAQuorumQueueDeliversAgain) {
@@ -72,14 +45,14 @@ TEST(Fingerprint, DiffersByWhateverDiffers) {
     seven.add_string("id", "7");
     amqp::Table eight;
     eight.add_string("id", "8");
-    const IncomingMessage message = incoming(with_headers(seven), "a");
+    const CarriedMessage message = incoming(with_headers(seven), "a");
     const std::uint64_t print = fingerprint_of("q", message);
     EXPECT_NE(print, fingerprint_of("p", message));
     EXPECT_NE(print, fingerprint_of("q", incoming(with_headers(eight), "a")));
     EXPECT_NE(print, fingerprint_of("q", incoming(with_headers(seven), "b")));
-    IncomingMessage moved = message;
-    moved.delivery.exchange = "ordersn";
-    moved.delivery.routing_key = "ew";
+    CarriedMessage moved = message;
+    moved.exchange = "ordersn";
+    moved.routing_key = "ew";
     EXPECT_NE(print, fingerprint_of("q", moved));
 }
 

@@ -1,8 +1,6 @@
-#include "broker/drain/message_intake.h"
+#include "broker/drain/moved_message.h"
 
 #include "protocol/amqp/properties.h"
-
-#include <utility>
 
 namespace lvt::broker {
 namespace {
@@ -31,38 +29,13 @@ private:
     std::uint64_t hash_ = 0xcbf29ce484222325;
 };
 
-Error malformed_content() {
-    return Error{ErrorKind::io, "the old broker sent a message that is no AMQP content"};
-}
-
 }  // namespace
 
-void MessageIntake::begin(amqp::BasicDeliver&& delivery) {
-    message_.delivery = std::move(delivery);
-    message_.properties.clear();
-    message_.body.clear();
-    body_bytes_ = 0;
-}
-
-Result<bool> MessageIntake::add(const amqp::Frame& frame) {
-    if (frame.type == amqp::FrameType::body) {
-        message_.body += frame.payload;
-        if (message_.body.size() > body_bytes_) return malformed_content();
-        return message_.body.size() == body_bytes_;
-    }
-    if (frame.payload.size() < amqp::kContentHeaderBytes) return malformed_content();
-    body_bytes_ = load_big_endian<std::uint64_t>(frame.payload.data() + 4);
-    message_.properties = frame.payload.substr(amqp::kContentHeaderBytes);
-    const auto valid = amqp::Properties::validate(message_.properties);
-    if (valid.has_error()) return Error{ErrorKind::io, valid.error().text};
-    return body_bytes_ == 0;
-}
-
-std::uint64_t fingerprint_of(ByteView queue, const IncomingMessage& message) {
+std::uint64_t fingerprint_of(ByteView queue, const CarriedMessage& message) {
     Fnv1a hash;
     hash.add_field(queue);
-    hash.add_field(message.delivery.exchange);
-    hash.add_field(message.delivery.routing_key);
+    hash.add_field(message.exchange);
+    hash.add_field(message.routing_key);
     ByteView properties = message.properties;
     if (const auto headers = amqp::Properties(properties).headers()) {
         const auto at = static_cast<std::size_t>(headers->data() - properties.data());
