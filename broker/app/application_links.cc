@@ -66,12 +66,13 @@ void Application::make_link_supervisor() {
             return link_members(cluster_->status(), cluster_->node().id, accepting_);
         };
         parts.ask_others = [this](const std::function<void(std::vector<std::string>)>& done) {
-            members().ask(InquiryKind::links, {}, std::nullopt, [done](std::vector<MemberSaid> all) {
-                std::vector<std::string> replies;
-                for (MemberSaid& one : all)
-                    if (one.told) replies.push_back(std::move(one.told->text));
-                done(std::move(replies));
-            });
+            members().ask(
+                InquiryKind::links, {}, std::nullopt, [done](std::vector<MemberSaid> all) {
+                    std::vector<std::string> replies;
+                    for (MemberSaid& one : all)
+                        if (one.told) replies.push_back(std::move(one.told->text));
+                    done(std::move(replies));
+                });
         };
     }
     links_ = std::make_unique<LinkSupervisor>(std::move(parts));

@@ -148,8 +148,7 @@ std::filesystem::path record_file(const std::filesystem::path& data_dir, const A
 /// Holds the state of one drain.
 class DrainRun {
 public:
-    DrainRun(
-        VerbContext& context, DrainConnections& connections, MovedRecord& record)
+    DrainRun(VerbContext& context, DrainConnections& connections, MovedRecord& record)
         : context_(context),
           connections_(connections),
           record_(record),
@@ -259,7 +258,8 @@ std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std:
 }
 
 Result<void> connect_here(
-    DrainConnections& connections,     const CtlOptions& options, const Bytes& user, const Bytes& vhost) {
+    DrainConnections& connections, const CtlOptions& options, const Bytes& user,
+    const Bytes& vhost) {
     Result<OwnedFd> socket = connect_control_socket(options.data_dir);
     if (socket.has_error()) return std::move(socket).error();
     AmqpUrl url;

@@ -28,8 +28,12 @@ constexpr Milliseconds kBackgroundCloseTimeout{3000};
 amqp::Table link_client_properties(ByteView name) {
     amqp::Table capabilities;
     for (const ByteView one :
-         {"authentication_failure_close", "basic.nack", "connection.blocked",
-          "consumer_cancel_notify", "exchange_exchange_bindings", "publisher_confirms"})
+         {"authentication_failure_close",
+          "basic.nack",
+          "connection.blocked",
+          "consumer_cancel_notify",
+          "exchange_exchange_bindings",
+          "publisher_confirms"})
         capabilities.add_bool(one, true);
     amqp::Table properties;
     properties.add_string("product", "leveret").add_string("connection_name", name);
@@ -200,9 +204,8 @@ private:
         const auto self = shared_from_this();
         const Milliseconds time = now();
         if (is_paused()) heard_at_ = waiting_since_ = time;
-        const Milliseconds timeout = phase_ == Phase::opening
-                                         ? Milliseconds(uri_.url.connection_timeout_ms)
-                                         : kReplyTimeout;
+        const Milliseconds timeout =
+            phase_ == Phase::opening ? Milliseconds(uri_.url.connection_timeout_ms) : kReplyTimeout;
         if ((phase_ != Phase::open || pending_calls_ > 0) && time - waiting_since_ > timeout)
             return on_broken("the server does not answer");
         if (heartbeat_.count() > 0 && time - heard_at_ > 2 * heartbeat_ + kEndpointTick)
@@ -219,7 +222,8 @@ private:
 
     void end_turn() {
         // No entry is ever erased, so the iterator stays valid.
-        for (const auto& [number, channel] : channels_) notify(channel, &ChannelEvents::on_turn_end);
+        for (const auto& [number, channel] : channels_)
+            notify(channel, &ChannelEvents::on_turn_end);
     }
 
     void on_input(ByteView input) override {
@@ -301,7 +305,8 @@ private:
             message.exchange = std::move(delivery->exchange);
             message.routing_key = std::move(delivery->routing_key);
             message.redelivered = delivery->redelivered;
-            notify(channel, &ChannelEvents::on_delivery, delivery->delivery_tag, std::move(message));
+            notify(
+                channel, &ChannelEvents::on_delivery, delivery->delivery_tag, std::move(message));
         } else if (const auto* const ack = std::get_if<amqp::BasicAck>(&method)) {
             notify(channel, &ChannelEvents::on_confirm, ack->delivery_tag, ack->multiple, true);
         } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&method)) {
@@ -429,6 +434,8 @@ std::size_t AmqpEndpoint::unsent_bytes() const { return connection_->unsent_byte
 
 const Bytes& AmqpEndpoint::blocked_reason() const { return connection_->blocked_reason; }
 
-const amqp::Table& AmqpEndpoint::server_properties() const { return connection_->server_properties; }
+const amqp::Table& AmqpEndpoint::server_properties() const {
+    return connection_->server_properties;
+}
 
 }  // namespace lvt::broker

@@ -11,7 +11,8 @@ Result<LinkUri> parse_link_uri(ByteView text) {
     const ByteView path = rest.substr(authority.size());
     // A password with an unescaped slash or question mark would be taken for host and path.
     if (path.find('@') != ByteView::npos && authority.find('@') == ByteView::npos)
-        return Error{ErrorKind::invalid, "write '/' as %2F in a password, and '@' as %40 in a path"};
+        return Error{
+            ErrorKind::invalid, "write '/' as %2F in a password, and '@' as %40 in a path"};
     const std::size_t at = authority.rfind('@');
     LinkUri uri;
     uri.url = std::move(*url);

@@ -30,7 +30,8 @@ struct BridgeOptions {
     std::function<void(AmqpEndpoint&, const LinkUri&, std::function<void(Subscription)> ready)>
         prepare_source;
     /// Runs after each connect, and before each retry of an unroutable message. It may be empty.
-    std::function<void(AmqpEndpoint&, const LinkUri&, std::function<void()> ready)> prepare_destination;
+    std::function<void(AmqpEndpoint&, const LinkUri&, std::function<void()> ready)>
+        prepare_destination;
 };
 
 /// Only the links' thread may use it.

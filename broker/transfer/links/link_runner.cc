@@ -74,9 +74,9 @@ Result<OwnedFd> LinkRunner::connect_local(bool trusted) const {
     int ends[2];
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0)
         return Error{ErrorKind::io, std::string("cannot connect: ") + std::strerror(errno)};
-    parts_.core_loop.post([serve = parts_.serve, end = std::make_shared<OwnedFd>(ends[0]), trusted] {
-        serve(std::move(*end), trusted);
-    });
+    parts_.core_loop.post([serve = parts_.serve,
+                           end = std::make_shared<OwnedFd>(ends[0]),
+                           trusted] { serve(std::move(*end), trusted); });
     return OwnedFd(ends[1]);
 }
 
@@ -150,7 +150,8 @@ void LinkRunner::start(Entry& entry, Time now) {
     entry = {};
     entry.report = {status, next.plan.settings, next.plan.source, progress, false};
     entry.rate_since = now.monotonic;
-    entry.context = std::make_shared<LinkContext>(LinkContext{endpoints_, status, progress, {}, {}});
+    entry.context =
+        std::make_shared<LinkContext>(LinkContext{endpoints_, status, progress, {}, {}});
     entry.context->finish = [this, &entry] {
         entry.report.finished = true;
         parts_.core_loop.post(parts_.on_finished);
@@ -184,7 +185,12 @@ void LinkRunner::observe(Entry& entry, Time now) const {
     const auto log = [&](LogLevel level, ByteView text) {
         const LinkId& id = status.id;
         parts_.log.log(
-            level, "{} '{}' in vhost '{}': {}", id.kind, log_text(id.name), log_text(id.vhost), text);
+            level,
+            "{} '{}' in vhost '{}': {}",
+            id.kind,
+            log_text(id.name),
+            log_text(id.vhost),
+            text);
     };
     if (!status.error.empty()) {
         const Milliseconds pause =

@@ -89,7 +89,8 @@ void choose_owners(
     for (const LinkPlan* const plan : homeless) {
         auto chosen = loads.find(plan->preferred);
         if (chosen == loads.end())
-            chosen = std::ranges::min_element(loads, {}, [](const auto& one) { return one.second; });
+            chosen =
+                std::ranges::min_element(loads, {}, [](const auto& one) { return one.second; });
         ++chosen->second;
         commands.emplace_back(
             PutGlobalParameter{record_of(LinkRecord::owner, plan->id), owner_value(chosen->first)});

@@ -53,7 +53,8 @@ std::optional<std::uint64_t> ParameterReader::number(ByteView key, std::uint64_t
     boost::system::error_code error;
     const auto number = value->to_number<std::uint64_t>(error);
     if (!error && number <= max) return number;
-    refuse_value(key, value->is_number() ? fmt::format("an integer from 0 to {}", max) : "a number");
+    refuse_value(
+        key, value->is_number() ? fmt::format("an integer from 0 to {}", max) : "a number");
     return std::nullopt;
 }
 

@@ -70,13 +70,14 @@ private:
         method.durable = end.queue.has_value();
         method.exclusive = !end.queue;
         if (!passive && end.queue) method.arguments = end.queue_arguments;
-        const auto on_reply = [this, &endpoint, &end, passive, done](const AmqpEndpoint::Reply& reply) {
-            if (reply.has_value()) return done(std::get<amqp::QueueDeclareOk>(*reply));
-            if (passive && reply.error().code == 404 && !end.predeclared)
-                return declare(endpoint, end, false, done);
-            if (&end == &settings_.source) return bridge_.fail_source(reply.error().text);
-            bridge_.fail_destination(reply.error().text);
-        };
+        const auto on_reply =
+            [this, &endpoint, &end, passive, done](const AmqpEndpoint::Reply& reply) {
+                if (reply.has_value()) return done(std::get<amqp::QueueDeclareOk>(*reply));
+                if (passive && reply.error().code == 404 && !end.predeclared)
+                    return declare(endpoint, end, false, done);
+                if (&end == &settings_.source) return bridge_.fail_source(reply.error().text);
+                bridge_.fail_destination(reply.error().text);
+            };
         endpoint.call(kShovelSetupChannel, method, on_reply);
     }
 

@@ -47,7 +47,8 @@ void read_delete_after(ParameterReader& reader, ShovelSettings& settings) {
     else
         reader.refuse_value(key, R"(a number, "never" or "queue-length")");
     if (settings.ack_mode != AckMode::no_ack) return;
-    if (settings.delete_after) reader.refuse("Cannot specify 'no-ack' and numerical 'delete-after'");
+    if (settings.delete_after)
+        reader.refuse("Cannot specify 'no-ack' and numerical 'delete-after'");
     // Without acknowledgements, deliveries beyond the limit would be lost.
     settings.ack_mode = AckMode::on_publish;
 }
@@ -78,7 +79,8 @@ ShovelSettings read_shovel_settings(
     const Bytes properties_key = spelling(reader, "dest-", "publish-properties");
     settings.publish_properties = reader.table(properties_key);
     amqp::PropertiesBuilder trial;
-    if (const Bytes fault = overwrite_properties(trial, settings.publish_properties); !fault.empty())
+    if (const Bytes fault = overwrite_properties(trial, settings.publish_properties);
+        !fault.empty())
         reader.refuse(fmt::format("{}: {}", properties_key, fault));
     settings.forward_headers =
         reader.flag(spelling(reader, "dest-", "add-forward-headers")).value_or(false);
