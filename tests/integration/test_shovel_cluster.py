@@ -1,0 +1,67 @@
+"""A shovel in a cluster has one owner, which moves at a failure and stops when it is cut off."""
+
+import json
+
+import pika
+
+import leveret_broker
+from cluster_nodes import OperateCase, await_true, connect, hang_up
+from shovel_case import bodies, numbered, publish
+
+
+class Owners(OperateCase):
+    def statuses(self, node):
+        return json.loads(self.ctl(node, "shovel_status", "--formatter", "json"))
+
+    def test_the_link_moves_and_a_minority_stops_it(self):
+        central = leveret_broker.Broker().start()
+        self.addCleanup(central.stop)
+        connection = pika.BlockingConnection(pika.URLParameters(central.url + "?heartbeat=0"))
+        self.addCleanup(hang_up, connection)
+        there = connection.channel()
+        there.confirm_delivery()
+        there.queue_declare("in", durable=True)
+        cluster = self.cluster(relayed=True, replicate="all")
+        value = json.dumps({"src-uri": central.url, "src-queue": "in", "reconnect-delay": 0.2,
+                            "dest-uri": "amqp://", "dest-queue": "out"})
+
+        def wait(true):
+            await_true(true, lambda: "".join(node.log() for node in cluster.nodes), 0.2)
+
+        def consumers():
+            return there.queue_declare("in", passive=True).method.consumer_count
+
+        def owners():
+            return [node for node in cluster.nodes if node.broker.is_running() and
+                    "shovel 's' in vhost '/': running" in node.log()]
+
+        def is_set():
+            try:
+                return self.ctl(self.follower(cluster), "set_parameter", "shovel", "s", value) or 1
+            except AssertionError as refusal:
+                # A new cluster raises its feature level shortly after it has formed.
+                self.assertIn("needs version 0.3.0", str(refusal))
+                return False
+
+        wait(is_set)
+        publish(there, "in", numbered(0, 5))
+        for node in cluster.nodes:
+            wait(lambda: [row.get("forwarded") for row in self.statuses(node)] == [5])
+        (first,) = owners()
+        self.assertEqual(1, consumers())
+
+        first.broker.kill()
+        publish(there, "in", numbered(5, 10))
+        wait(owners)
+        here = connect(owners()[0])
+        self.addCleanup(hang_up, here)
+        self.assertEqual(numbered(0, 10), list(dict.fromkeys(bodies(here.channel(), "out", 10))))
+        self.assertEqual(1, consumers())
+
+        cluster.part()
+        wait(lambda: consumers() == 0)
+        wait(lambda: "majority" in str(self.statuses(owners()[0])))
+
+
+if __name__ == "__main__":
+    leveret_broker.main()

@@ -1,0 +1,97 @@
+"""Shovels in both directions between Leveret and RabbitMQ, run by either broker.
+
+RABBITMQ_BIN names the directory of RabbitMQ's scripts. `./dev soak shovel` sets it.
+"""
+
+import json
+import os
+import sys
+import unittest
+from pathlib import Path
+
+import pika
+
+import leveret_broker
+from shovel_case import ShovelCase, bodies, numbered, publish, receive
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "conformance"))
+import brokers  # noqa: E402
+
+SCRIPTS = os.environ.get("RABBITMQ_BIN")
+
+
+@unittest.skipUnless(SCRIPTS, "RABBITMQ_BIN does not name a RabbitMQ")
+class WithRabbitMq(ShovelCase):
+    durable = True
+
+    @classmethod
+    def setUpClass(cls):
+        cls.rabbit = brokers.RabbitMq(Path(SCRIPTS), plugins=("rabbitmq_shovel",)).start()
+        cls.addClassCleanup(cls.rabbit.stop)
+        cls.uri = "amqp://guest:guest@%s:%d" % cls.rabbit.address
+
+    def setUp(self):
+        super().setUp()
+        connection = pika.BlockingConnection(pika.URLParameters(self.uri + "?heartbeat=0"))
+        self.addCleanup(self.close, connection)
+        self.there = connection.channel()
+        self.there.confirm_delivery()
+        self.declare("in", "out")
+
+    def declare_there(self, **arguments):
+        self.there.queue_declare(self.name, durable=True, arguments=arguments)
+
+    def test_leveret_pushes_and_pulls(self):
+        messages = [*numbered(0, 500), "", "x" * 300_000]
+        publish(self.channel, "in", messages)
+        self.shovel("push", dest_uri=self.uri, dest_queue=self.name, dest_add_forward_headers=True,
+                    dest_queue_args={"x-queue-type": "quorum"})
+        self.await_running("push")
+        self.shovel("pull", src_uri=self.uri, src_queue=self.name)
+        self.assertEqual(messages, bodies(self.channel, "out", 502))
+
+    def test_rabbitmq_pulls_and_pushes(self):
+        publish(self.channel, "in", numbered(0, 500))
+        for name, keys in (("pull", {"src_uri": self.url, "dest_queue": self.name}),
+                           ("push", {"src_queue": self.name, "dest_uri": self.url})):
+            value = json.dumps(self.value(**keys, reconnect_delay=1))
+            self.assertEqual(0, self.rabbit.ctl("set_parameter", "shovel", name, value)[0])
+            self.addCleanup(self.rabbit.ctl, "clear_parameter", "shovel", name)
+        self.assertEqual(numbered(0, 500), bodies(self.channel, "out", 500))
+
+    def test_a_missing_unbound_or_full_destination_loses_nothing(self):
+        publish(self.channel, "in", numbered(0, 5))
+        self.shovel(dest_uri=self.uri, dest_queue=None, dest_exchange=self.name)
+        self.await_error("no exchange")
+        self.there.exchange_declare(self.name, "fanout")
+        self.await_error("unroutable")
+        self.declare_there(**{"x-max-length": 2, "x-overflow": "reject-publish"})
+        self.there.queue_bind(self.name, self.name)
+        self.await_error("queue is full")
+        self.assertEqual(numbered(0, 5), bodies(self.there, self.name, 5))
+
+    def test_a_stream_continues_at_its_offset(self):
+        self.declare_there(**{"x-queue-type": "stream"})
+        publish(self.there, self.name, numbered(0, 5))
+        self.shovel(src_uri=self.uri, src_queue=self.name,
+                    src_consumer_args={"x-stream-offset": "first"})
+        self.assertEqual(numbered(0, 5), bodies(self.channel, "out", 5))
+        self.wait(lambda: self.status().get("forwarded") == 5)
+        self.broker.stop()
+        publish(self.there, self.name, numbered(5, 10))
+        self.broker.start()
+        self.open_channel()
+        self.assertEqual(numbered(5, 10), bodies(self.channel, "out", 5))
+
+    def test_an_exchange_as_source_and_a_limit(self):
+        self.shovel(src_uri=self.uri, src_queue=None, src_exchange="amq.topic",
+                    src_exchange_key="#", src_delete_after=2)
+        self.await_running()
+        for key in "abc":
+            self.there.basic_publish("amq.topic", key, key)
+        self.assertEqual([b"a", b"b"], [body for _, _, body in receive(self.channel, "out", 2)])
+        self.wait(lambda: self.get("/parameters/shovel") == [])
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
