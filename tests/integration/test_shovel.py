@@ -10,6 +10,7 @@ import pika
 
 import certificates
 import leveret_broker
+import released
 import shovel_rounds
 from peer_relay import PeerRelay
 from shovel_case import ShovelCase, bodies, numbered, publish, receive
@@ -227,6 +228,31 @@ class Restarts(ShovelCase):
             self.assertEqual([body], bodies(self.channel, "out", 1))
             self.wait(lambda: self.status().get("forwarded") == 1)
             self.restart()
+
+    def test_an_upgrade_starts_no_shovel(self):
+        old = released.Release("e45d485").binary(self.directory)
+        if not old:
+            self.skipTest("this machine cannot run version 0.2.0")
+        definitions = self.directory / "definitions.json"
+        definitions.write_text(json.dumps({"parameters": [
+            {"vhost": "/", "component": "shovel", "name": name, "value": value}
+            for name, value in (("s", self.value()), ("wrong", {"zz": 1}))]}))
+        self.broker.stop()
+        self.broker.data_dir = self.directory / "old"
+        self.broker.binary = old
+        self.broker.start()
+        shovel_rounds.ctl(self.broker, "import_definitions", str(definitions))
+        self.broker.binary = leveret_broker.LEVERET
+        self.broker.settings.append(f"load_definitions={definitions}")
+        self.restart()
+        self.declare("in", "out")
+        publish(self.channel, "in", ["x"])
+        self.assertEqual(["stopped", "stopped"], [row["state"] for row in self.get("/shovels")])
+        self.assertEqual(1, self.ready("in"))
+        self.done(204, "DELETE", "/shovels/vhost/%2F/s/restart")
+        self.assertEqual(["x"], bodies(self.channel, "out", 1))
+        self.restart()
+        self.await_running()
 
     def test_an_alarm_blocks_the_link_and_loses_nothing(self):
         other = leveret_broker.Broker(self.directory / "other").start()

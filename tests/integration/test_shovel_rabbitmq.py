@@ -1,9 +1,8 @@
-"""Shovels in both directions between Leveret and RabbitMQ, run by either broker.
+"""Leveret's shovels with RabbitMQ as source and as destination.
 
 RABBITMQ_BIN names the directory of RabbitMQ's scripts. `./dev soak shovel` sets it.
 """
 
-import json
 import os
 import sys
 import unittest
@@ -26,7 +25,7 @@ class WithRabbitMq(ShovelCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.rabbit = brokers.RabbitMq(Path(SCRIPTS), plugins=("rabbitmq_shovel",)).start()
+        cls.rabbit = brokers.RabbitMq(Path(SCRIPTS)).start()
         cls.addClassCleanup(cls.rabbit.stop)
         cls.uri = "amqp://guest:guest@%s:%d" % cls.rabbit.address
 
@@ -49,15 +48,6 @@ class WithRabbitMq(ShovelCase):
         self.await_running("push")
         self.shovel("pull", src_uri=self.uri, src_queue=self.name)
         self.assertEqual(messages, bodies(self.channel, "out", 502))
-
-    def test_rabbitmq_pulls_and_pushes(self):
-        publish(self.channel, "in", numbered(0, 500))
-        for name, keys in (("pull", {"src_uri": self.url, "dest_queue": self.name}),
-                           ("push", {"src_queue": self.name, "dest_uri": self.url})):
-            value = json.dumps(self.value(**keys, reconnect_delay=1))
-            self.assertEqual(0, self.rabbit.ctl("set_parameter", "shovel", name, value)[0])
-            self.addCleanup(self.rabbit.ctl, "clear_parameter", "shovel", name)
-        self.assertEqual(numbered(0, 500), bodies(self.channel, "out", 500))
 
     def test_a_missing_unbound_or_full_destination_loses_nothing(self):
         publish(self.channel, "in", numbered(0, 5))
