@@ -3,6 +3,7 @@ add_library(leveret_app STATIC
     control/admin_control.cc
     application.cc
     application_cluster.cc
+    application_links.cc
     application_listeners.cc
     application_members.cc
     application_stop.cc
@@ -68,7 +69,7 @@ target_compile_features(leveret_app PUBLIC cxx_std_20)
 target_link_libraries(leveret_app PRIVATE
     leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
     leveret_session leveret_cluster_node leveret_transport leveret_discovery
-    leveret_rocks_store leveret_warnings)
+    leveret_transfer leveret_rocks_store leveret_warnings)
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
 target_precompile_headers(leveret_app REUSE_FROM leveret_core_headers)
 leveret_cold(leveret_app)

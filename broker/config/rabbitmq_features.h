@@ -56,6 +56,8 @@ struct RabbitMqFeatures {
     std::string event_vhost;
     /// Users without the tag monitoring or administrator may bind to amq.rabbitmq.event.
     bool events_for_all_readers = false;
+    /// Shovels declare no queues, unless their parameter says otherwise.
+    bool shovels_predeclared = false;
     /// A consumer timeout closes the channel, as in RabbitMQ. Only a test broker's profile sets it.
     bool timeout_closes_channel = false;
 };

@@ -158,5 +158,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/topology_queues.cc
         topology/users.cc
         topology/vhost_parameter.cc
+        api/json_table.cc
+        definitions/link_records.cc
         topology/virtual_host.cc
     LIBRARIES leveret_core_types leveret_auth leveret_raft leveret_storage Boost::json)

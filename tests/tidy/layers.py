@@ -24,11 +24,12 @@ LAYERS = {
     "broker/management": "json views api controllers",
     "broker/net": "io tls accept amqp peer",
     "broker/sqs": "wire auth queues .",
+    "broker/transfer": "amqp links shovel federation .",
 }
 FOLDER_FILES_MAX = 44
 
 # A lower layer defines each of these interfaces, and a higher one implements it.
-CALLBACKS = {"LaneListener", "ListedConnection",
+CALLBACKS = {"LaneListener", "Link", "ListedConnection",
              "MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
              "ShardLog", "SocketEvents", "WaiterListener"}
 # A lower layer holds pointers to these classes, and never follows them.

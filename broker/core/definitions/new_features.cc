@@ -1,5 +1,6 @@
 #include "broker/core/definitions/new_features.h"
 
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/queue_arguments.h"
 
@@ -32,6 +33,8 @@ Bytes new_feature_of(const MetadataCommand& command) {
         if (binding->source == kEventExchange)
             return fmt::format("a binding to {}", kEventExchange);
     } else if (const auto* const parameter = std::get_if<PutGlobalParameter>(&command)) {
+        if (parameter->name.starts_with(kLinkRecordPrefix))
+            return "starting a shovel or a federation link";
         if (const auto vhost = protected_vhost(parameter->name))
             return fmt::format("the deletion protection of virtual host '{}'", *vhost);
     }
