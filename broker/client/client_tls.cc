@@ -74,7 +74,8 @@ void ClientTls::Free::operator()(ssl_st* ssl) const { SSL_free(ssl); }
 Result<ssl_st*> new_client_session(const AmqpUrl& url) {
     // Opening a pipe or a device could block for ever.
     for (const Bytes* const file : {&url.cacertfile, &url.certfile, &url.keyfile}) {
-        if (std::error_code error; !file->empty() && !std::filesystem::is_regular_file(*file, error))
+        std::error_code error;
+        if (!file->empty() && !std::filesystem::is_regular_file(*file, error))
             return Error{ErrorKind::io, *file + ": no such file"};
     }
     ERR_clear_error();

@@ -1,8 +1,9 @@
 // ClientSocket: an outgoing byte stream on an event loop, with name lookup, TLS and a write buffer.
 #pragma once
 
+#include "broker/client/amqp_url.h"
 #include "broker/net/io/event_loop.h"
-#include "broker/transfer/amqp/endpoint.h"
+#include "broker/transfer/amqp/endpoint_context.h"
 
 #include <optional>
 

@@ -1,7 +1,6 @@
 #include "broker/transfer/amqp/endpoint.h"
 
 #include "broker/core/api/direct_login.h"
-#include "broker/net/io/name_resolver.h"
 #include "broker/transfer/amqp/client_socket.h"
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/frame_decoder.h"
@@ -66,10 +65,6 @@ Number lower_limit(Number left, Number right) {
 }
 
 }  // namespace
-
-EndpointContext::EndpointContext(EventLoop& loop, const Clock& clock) : loop(loop), clock(clock) {}
-
-EndpointContext::~EndpointContext() = default;
 
 /// The pending waits of its socket keep it alive after the AmqpEndpoint, until it has closed.
 class AmqpEndpoint::Connection final : public ClientSocket {

@@ -1,10 +1,9 @@
 // AmqpEndpoint: a client's AMQP connection on an event loop, to another broker or to this one.
 #pragma once
 
+#include "broker/transfer/amqp/endpoint_context.h"
 #include "broker/transfer/amqp/link_uri.h"
 #include "protocol/amqp/method.h"
-#include "protocol/base/clock.h"
-#include "protocol/base/owned_fd.h"
 
 #include <functional>
 #include <memory>
@@ -12,27 +11,6 @@
 #include <vector>
 
 namespace lvt::broker {
-
-class EventLoop;
-class NameResolver;
-
-/// The endpoints and transfers of one thread share this. It must outlive them.
-struct EndpointContext {
-    EndpointContext(EventLoop& loop, const Clock& clock);
-    ~EndpointContext();
-
-    EventLoop& loop;
-    const Clock& clock;
-    /// Returns a socket on which this broker serves AMQP. A `trusted` one needs no password.
-    std::function<Result<OwnedFd>(bool trusted)> connect_local;
-    /// This is the most that all transfers together hold, apart from one message each.
-    std::uint64_t held_bytes_max = ~std::uint64_t{0};
-    std::uint64_t held_bytes = 0;
-    /// The first host name creates it, because it has a thread.
-    std::unique_ptr<NameResolver> resolver;
-    /// Counts the connections of destroyed endpoints that are still closing.
-    std::shared_ptr<std::size_t> closing = std::make_shared<std::size_t>(0);
-};
 
 /// Says why a channel or a connection has ended.
 struct EndpointError {
