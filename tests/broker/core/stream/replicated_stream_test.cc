@@ -30,9 +30,11 @@ protected:
         nodes->advance(Milliseconds{2500});
         ASSERT_TRUE(entry(to).here);
     }
-    SimClient& reader(std::size_t node, ByteView start, std::uint16_t prefetch, bool tracks = false) {
+    SimClient& reader(
+        std::size_t node, ByteView start, std::uint16_t prefetch, bool tracks = false) {
         amqp::Table arguments;
-        arguments.add_string("x-stream-offset", start).add_bool("x-stream-automatic-offset-tracking", tracks);
+        arguments.add_string("x-stream-offset", start)
+            .add_bool("x-stream-automatic-offset-tracking", tracks);
         SimClient& client = nodes->client(node);
         consume_stream(client, "s", arguments, prefetch);
         nodes->advance(Milliseconds{100});
