@@ -76,6 +76,7 @@ void Application::make_link_supervisor() {
         };
     }
     links_ = std::make_unique<LinkSupervisor>(std::move(parts));
+    core_thread_->set_on_topology_change([this] { links_->check(); });
 }
 
 }  // namespace lvt::broker

@@ -1,5 +1,6 @@
 #include "broker/net/amqp/core_thread.h"
 
+#include "broker/core/topology/topology.h"
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
@@ -173,6 +174,9 @@ void CoreThread::carry_out(Time now) {
     }
     if (output.grown_bytes > 0 && on_growth_) on_growth_(output.grown_bytes);
     output.clear();
+    const std::uint64_t epoch = core_.topology().epoch();
+    if (std::exchange(topology_epoch_, epoch) != epoch && on_topology_change_)
+        on_topology_change_();
     read_bytes_max_.store(core_.read_bytes_max(), std::memory_order_relaxed);
     if (const auto deadline = core_.next_deadline()) timer_.arm_at_latest(*deadline, now.monotonic);
     if (stop_done_ && core_.stopped()) {

@@ -81,6 +81,11 @@ public:
     void set_on_relayed(std::function<void(const Relayed&)> handle) {
         on_relayed_ = std::move(handle);
     }
+    /// Before start(): `handle` runs within each turn that changes the topology, and must not call
+    /// the core.
+    void set_on_topology_change(std::function<void()> handle) {
+        on_topology_change_ = std::move(handle);
+    }
     /// Any thread: commands of an inner lane, a turn of their own.
     void submit_inner(std::size_t inner_lane, CommandBatch batch);
     /// For DurableStore::start(). They post; after the loop has ended they do nothing.
@@ -155,6 +160,8 @@ private:
     std::vector<std::function<void(EffectBatch&)>> inner_lanes_;
     std::function<void(std::uint64_t)> on_growth_;
     std::function<void(const Relayed&)> on_relayed_;
+    std::function<void()> on_topology_change_;
+    std::uint64_t topology_epoch_ = 0;
     std::optional<ClusterSink> cluster_;
     std::vector<std::unique_ptr<Mailbox>> mailboxes_;
     std::vector<CommandBatch>
