@@ -50,12 +50,16 @@ struct RabbitMqFeatures {
     std::set<DeprecatedFeature> denied;
     /// New queues are quorum queues unless the client or the virtual host names a type.
     bool quorum_by_default = false;
+    /// They are streams in the same case. At most one of the two is set.
+    bool stream_by_default = false;
     /// A client that declares an existing quorum queue as a classic one gets no error.
     bool relaxed_redeclaration = false;
     /// The virtual host that has amq.rabbitmq.event. If it is empty, no events are published.
     std::string event_vhost;
     /// Users without the tag monitoring or administrator may bind to amq.rabbitmq.event.
     bool events_for_all_readers = false;
+    /// Shovels declare no queues, unless their parameter says otherwise.
+    bool shovels_predeclared = false;
     /// A consumer timeout closes the channel, as in RabbitMQ. Only a test broker's profile sets it.
     bool timeout_closes_channel = false;
 };

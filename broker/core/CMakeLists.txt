@@ -26,6 +26,8 @@ leveret_library(leveret_core CORE_HEADERS
         queue/consumer_round.cc
         queue/priority_rings.cc
         queue/queue_order.cc
+        stream/stream_reader.cc
+        stream/streams.cc
         topology/route_cache.cc
     SOURCES
         commit/queue_log.cc
@@ -49,6 +51,7 @@ leveret_library(leveret_core CORE_HEADERS
         message/message_codec.cc
         message/message_copy.cc
         message/message_record.cc
+        message/stream_offset.cc
         methods/acks.cc
         methods/basic_methods.cc
         methods/session_methods.cc
@@ -65,6 +68,8 @@ leveret_library(leveret_core CORE_HEADERS
         queue/queue.cc
         queue/queue_record.cc
         queue/seq_set.cc
+        queue/stream_log.cc
+        queue/stream_record.cc
         queue/ttl_history.cc
         remote/consumer_failover.cc
         remote/forwarded_publishes.cc
@@ -79,6 +84,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/committed_entries.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
+        stream/retention.cc
         topology/configured_rules.cc
         topology/consistent_hash.cc
         topology/exchange.cc
@@ -94,6 +100,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/queue_reset.cc
         admin/stats_reading.cc
         admin/stats_sampler.cc
+        admin/stream_peek_job.cc
         api/message_stats.cc
         api/metadata_command.cc
         api/shard_place.cc
@@ -140,6 +147,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/shard_operations.cc
         replication/shard_placement.cc
         replication/shard_sharing.cc
+        stream/stream_arguments.cc
         topology/argument_check.cc
         topology/argument_rules.cc
         topology/argument_text.cc
@@ -158,5 +166,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/topology_queues.cc
         topology/users.cc
         topology/vhost_parameter.cc
+        api/json_table.cc
+        definitions/link_records.cc
         topology/virtual_host.cc
     LIBRARIES leveret_core_types leveret_auth leveret_raft leveret_storage Boost::json)
