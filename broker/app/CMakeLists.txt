@@ -4,6 +4,7 @@ add_library(leveret_app STATIC
     application.cc
     application_cluster.cc
     application_links.cc
+    application_kit.cc
     application_listeners.cc
     application_members.cc
     application_stop.cc
@@ -67,7 +68,7 @@ target_include_directories(leveret_app PUBLIC
 target_compile_features(leveret_app PUBLIC cxx_std_20)
 # Private: whoever embeds the broker sees neither Boost nor RocksDB.
 target_link_libraries(leveret_app PRIVATE
-    leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
+    leveret_testkit leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
     leveret_session leveret_cluster_node leveret_transport leveret_discovery
     leveret_transfer leveret_rocks_store leveret_warnings)
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
@@ -126,7 +127,7 @@ configure_package_config_file(
 write_basic_package_version_file(
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake COMPATIBILITY SameMinorVersion)
 set(exported
-    leveret_app leveret_management leveret_sqs leveret_local leveret_definitions leveret_metrics leveret_http
+    leveret_app leveret_testkit leveret_management leveret_sqs leveret_local leveret_definitions leveret_metrics leveret_http
     leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_client leveret_config leveret_auth leveret_core leveret_core_types
     leveret_session leveret_cluster_node leveret_raft leveret_transport leveret_discovery leveret_rocks_store leveret_storage leveret_protocol
     leveret_warnings)

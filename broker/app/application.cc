@@ -176,7 +176,8 @@ Result<void> Application::build() {
         core_ = std::make_unique<Core>(
             core_options(options_, budgets_, passwords_), lanes, random_, log_);
         core_thread_ = std::make_unique<CoreThread>(
-            *core_, clock_, [this](Error error) { fail(std::move(error)); });
+            *core_, message_clock(), [this](Error error) { fail(std::move(error)); });
+        LVT_TRY(make_probe());
         LVT_TRY(make_entrance());
         // Bound first: a port that is taken shall not cost a recovery.
         LVT_TRY(bind_listeners());
@@ -235,11 +236,18 @@ Result<void> Application::bind_listeners() {
     LVT_TRY(bind(options_.config.listeners, false));
     LVT_TRY(bind(options_.config.tls_listeners, true));
     Result<std::unique_ptr<ManagementServer>> management = ManagementServer::bind(
-        {options_.config, *core_, *core_thread_, http_loop_, clock_, *options_.log, listeners_});
+        {options_.config,
+         *core_,
+         *core_thread_,
+         http_loop_,
+         message_clock(),
+         *options_.log,
+         listeners_});
     if (management.has_error()) return management.error();
     management_ = std::move(*management);
     if (options_.config.sqs.is_served() || cluster_) {
-        auto sqs = SqsServer::bind({options_.config, *core_, *core_thread_, clock_, log_});
+        auto sqs = SqsServer::bind(
+            {options_.config, *core_, *core_thread_, clock_, log_, lease_observer()});
         if (sqs.has_error()) return std::move(sqs).error();
         sqs_ = std::move(*sqs);
     }
@@ -310,11 +318,12 @@ void Application::make_lanes() {
     for (LaneIndex i = 0; i < count; ++i) {
         LaneOptions options = lane_options(config, i);
         options.session.bodies = bodies_.get();
+        report_errors_to_kit(options.session);
         options.session.cluster_name =
             cluster_name(core_->topology(), options.session.cluster_name);
         options.on_read = [this](std::size_t bytes) { watch_->count_read(bytes); };
         lanes_.push_back(std::make_unique<Lane>(
-            std::move(options), *core_thread_, clock_, log_, [this](Error error) {
+            std::move(options), *core_thread_, message_clock(), log_, [this](Error error) {
                 fail(std::move(error));
             }));
         core_thread_->add_lane(*lanes_.back());
@@ -369,7 +378,9 @@ void Application::run() {
             core_thread_->loop().post([this, shared] { hand_over(std::move(*shared)); });
         });
     }
+    attach_to_kit();
     core_thread_->start([this] {
+        detach_from_kit();
         for (const auto& listener : listeners_) listener->close();
         if (lanes_.front()->is_inline()) lanes_.front()->close_all();
     });

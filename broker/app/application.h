@@ -31,6 +31,15 @@ struct Answer;
 struct Question;
 }  // namespace lvt::cluster
 
+namespace lvt::sqs {
+class LeaseObserver;
+}  // namespace lvt::sqs
+
+namespace lvt::testkit {
+class Kit;
+class NodeProbe;
+}  // namespace lvt::testkit
+
 namespace lvt::broker {
 
 class BrokerControl;
@@ -77,6 +86,10 @@ struct ApplicationOptions {
     bool app_stopped = false;
     /// A test broker's node keeps its durable data here. It must outlive the application.
     NodeMemory* memory = nullptr;
+    /// The node has this index in a test kit, which must outlive the application. No setting leads
+    /// here.
+    testkit::Kit* kit = nullptr;
+    unsigned kit_node = 0;
 };
 
 class Application {
@@ -157,6 +170,15 @@ private:
     void accept_lost_messages();
     // application_links.cc
     void make_link_supervisor();
+    // application_kit.cc
+    /// Returns the clock of the core, whose wall time the kit controls.
+    const Clock& message_clock() const;
+    Result<void> make_probe();
+    sqs::LeaseObserver* lease_observer() const;
+    void report_errors_to_kit(SessionOptions& session) const;
+    /// These two precede the start of the core's thread, and follow the end of its loop.
+    void attach_to_kit();
+    void detach_from_kit();
     // application_members.cc
     Members members();
     /// Any thread: another member's.
@@ -200,6 +222,8 @@ private:
     SystemClock clock_;
     SystemRandom random_;
     PasswordRule passwords_;
+    /// It is null without a kit, and outlives all that report to it.
+    std::shared_ptr<testkit::NodeProbe> probe_;
     std::unique_ptr<PrometheusServer>
         prometheus_;                  // what waits in the core's loop may hold its sockets
     std::unique_ptr<SqsServer> sqs_;  // the same

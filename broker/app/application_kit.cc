@@ -34,8 +34,9 @@ void Application::report_errors_to_kit(SessionOptions& session) const {
 
 void Application::attach_to_kit() {
     if (!probe_) return;
-    probe_->connect(
-        *core_thread_, *lanes_.front(), sqs_ ? &sqs_->endpoint() : nullptr, [this] { sqs_->arm(); });
+    probe_->connect(*core_thread_, *lanes_.front(), sqs_ ? &sqs_->endpoint() : nullptr, [this] {
+        sqs_->arm();
+    });
     options_.kit->state().nodes.attach(*probe_);
 }
 

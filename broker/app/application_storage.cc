@@ -49,7 +49,7 @@ Result<void> Application::open_store() {
         if (found.has_error()) return found.error();
         last = *found;
     }
-    LVT_TRY(core_->finish_recovery(last, clock_.now()));
+    LVT_TRY(core_->finish_recovery(last, message_clock().now()));
     LVT_TRY(check_definitions());
     if (cluster_) LVT_TRY(cluster_->restore(core_->take_group_log()));
     if (store_) LVT_TRY(start_store(last));

@@ -112,6 +112,7 @@ leveret_library(leveret_core CORE_HEADERS
         context/permission_check.cc
         context/session_events.cc
         core_listing.cc
+        core_observation.cc
         definitions/cluster_changes.cc
         definitions/cluster_state.cc
         definitions/default_queue_type.cc

@@ -4,6 +4,7 @@
 //   core.cc           turns, timers and entry points
 //   core_dispatch.cc  which component handles a command or a peer's item
 //   core_listing.cc   statistics and listings
+//   core_observation.cc  what the test kit needs
 //   core_recovery.cc  the end of a start, and a clean stop
 #pragma once
 
@@ -15,6 +16,7 @@
 #include "broker/core/admin/stats_sampler.h"
 #include "broker/core/api/cluster_entry.h"
 #include "broker/core/api/listing.h"
+#include "broker/core/api/pending_work.h"
 #include "broker/core/api/shard_status.h"
 #include "broker/core/commit/recovery.h"
 #include "broker/core/context/client_limits.h"
@@ -88,6 +90,8 @@ public:
     }
     AlarmState alarm() const { return flow_control_.own_alarm(); }
     void on_timer(Time now);
+    void catch_up(Time now);
+    PendingWork pending_work() const;
     TurnOutput& end_turn(Time now);
     std::optional<Milliseconds> next_deadline() const;
     std::size_t read_bytes_max() const {
@@ -349,7 +353,8 @@ private:
         administration_,
         stream_reader_,
         streams_};
-    QueueReset reset_{core_, sessions_, paging_, dispatcher_, settlement_, administration_};
+    QueueReset reset_{
+        core_, sessions_, paging_, dispatcher_, settlement_, streams_, administration_};
     EventExchange event_exchange_{core_, dead_letters_};
     StatsSampler sampler_;
     /// The sessions are destroyed first, because their channels count in the other components.
@@ -357,6 +362,8 @@ private:
 
     bool snapshot_wanted_ = false;
     std::optional<Ticket> stop_ticket_;
+    /// This covers the changes that the last catch_up() has found.
+    Ticket catch_up_ticket_;
 };
 
 }  // namespace lvt::broker

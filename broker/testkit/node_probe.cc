@@ -1,6 +1,7 @@
 #include "broker/testkit/node_probe.h"
 
 #include "broker/core/context/session_state.h"
+#include "broker/core/stream/streams.h"
 #include "broker/core/topology/exchange.h"
 #include "broker/core/topology/topology.h"
 #include "broker/sqs/endpoint.h"
@@ -95,7 +96,8 @@ void NodeProbe::list_queues(NodeStatus& out) const {
         listed.ready = queue.order.ready() + (queue.delayed ? queue.delayed->size() : 0);
         listed.unacked = queue.unacked;
         listed.consumers = queue.consumers.size();
-        listed.has_deliveries = listed.ready > 0 && !queue.paused && !queue.delayed;
+        listed.has_deliveries = queue.stream ? has_messages_to_deliver(queue)
+                                             : listed.ready > 0 && !queue.paused && !queue.delayed;
     });
 }
 

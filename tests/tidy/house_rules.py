@@ -34,6 +34,7 @@ BROKER_SEES = {
     "transfer": {"client", "net", "core", "auth", "config"},
     "management": {"transfer", "client", "local", "http", "core", "auth", "config", "metrics"},
     "sqs": {"local", "http", "core", "auth", "config", "metrics"},
+    "testkit": {"sqs", "management", "net", "session", "core"},
     "client": set(),
     "drain": {"transfer", "client", "net"},
     "ctl": {"net", "core", "auth", "config", "client", "transfer", "drain"},

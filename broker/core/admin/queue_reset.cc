@@ -1,6 +1,7 @@
 #include "broker/core/admin/queue_reset.h"
 
 #include "broker/core/context/sessions.h"
+#include "broker/core/stream/retention.h"
 
 #include <algorithm>
 #include <vector>
@@ -47,6 +48,14 @@ void QueueReset::drop_unacknowledged() {
 }
 
 bool QueueReset::drop_waiting(Queue& queue) {
+    if (queue.stream) {
+        drop_stream_messages(core_, queue);
+        std::vector<Bytes> names;
+        for (const auto& [name, offset] : queue.stream->record().offsets()) names.push_back(name);
+        for (const Bytes& name : names) streams_.forget_offset(queue, name);
+        core_.list_to_run(queue);
+        return queue.order.ready() == 0;
+    }
     const auto drop = [&](const QueuedMessage& entry) {
         core_.settle(queue, entry.seq, *entry.message);
     };

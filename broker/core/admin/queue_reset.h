@@ -6,6 +6,7 @@
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/paging.h"
 #include "broker/core/delivery/settlement.h"
+#include "broker/core/stream/streams.h"
 
 namespace lvt::broker {
 
@@ -13,12 +14,13 @@ class QueueReset {
 public:
     QueueReset(
         CoreContext& core, Sessions& sessions, Paging& paging, Dispatcher& dispatcher,
-        Settlement& settlement, Administration& administration)
+        Settlement& settlement, Streams& streams, Administration& administration)
         : core_(core),
           sessions_(sessions),
           paging_(paging),
           dispatcher_(dispatcher),
           settlement_(settlement),
+          streams_(streams),
           administration_(administration) {}
 
     void administer(AdminId id, const EmptyQueues& request);
@@ -33,6 +35,7 @@ private:
     Paging& paging_;
     Dispatcher& dispatcher_;
     Settlement& settlement_;
+    Streams& streams_;
     Administration& administration_;
 };
 
