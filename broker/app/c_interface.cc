@@ -1,36 +1,71 @@
-// Implements leveret/leveret.h with leveret::Broker.
+// Implements leveret/leveret.h with leveret::Broker and leveret::TestBroker.
 #include "broker/config/syntax/conf_file.h"
+#include "broker/config/values.h"
 #include "leveret/broker.h"
 #include "leveret/leveret.h"
+#include "leveret/testing.h"
 
+#include <cstdint>
+#include <cstdlib>
 #include <cstring>
 #include <exception>
+#include <map>
+#include <string>
+#include <variant>
 
 struct leveret_broker {
-    explicit leveret_broker(leveret::Broker started)
-        : broker(std::move(started)), url(broker.amqp_uri()) {}
+    template <class Started>
+    explicit leveret_broker(Started started) : url(started.amqp_uri()), broker(std::move(started)) {}
 
-    leveret::Broker broker;
     std::string url;
+    std::variant<leveret::Broker, leveret::TestBroker> broker;
 };
 
 namespace {
 
-/// Throws std::runtime_error if the broker cannot start.
-leveret_broker* start_broker(const char* settings) {
-    leveret::BrokerOptions options;
+using SettingTexts = std::map<std::string, std::string>;
+
+// The following functions throw std::runtime_error if the broker cannot start.
+
+SettingTexts parse_settings(const char* settings) {
     const auto lines = lvt::broker::parse_conf(settings ? settings : "", "settings");
     if (lines.has_error()) throw std::runtime_error(lines.error().message);
-    for (const lvt::broker::ConfLine& line : *lines)
-        options.settings.insert_or_assign(line.key, line.value);
+    SettingTexts out;
+    for (const lvt::broker::ConfLine& line : *lines) out.insert_or_assign(line.key, line.value);
+    return out;
+}
+
+/// Removes the key from `settings`, and stores its value in `out`.
+template <class Number>
+void take_number(SettingTexts& settings, const std::string& key, std::int64_t max, Number& out) {
+    const auto found = settings.extract(key);
+    if (found.empty()) return;
+    std::int64_t number = 0;
+    const std::string expected = lvt::broker::parse_integer(found.mapped(), 1, max, number);
+    if (!expected.empty()) throw std::runtime_error(key + ": expected " + expected);
+    out = static_cast<Number>(number);
+}
+
+leveret_broker* start_broker(const char* settings) {
+    leveret::BrokerOptions options;
+    options.settings = parse_settings(settings);
     return new leveret_broker(leveret::Broker::start(std::move(options)).value());
 }
 
-}  // namespace
+leveret_broker* start_test_broker(const char* settings) {
+    leveret::TestOptions options;
+    SettingTexts& keys = options.settings = parse_settings(settings);
+    if (const auto like = keys.extract("like")) options.like = like.mapped();
+    if (const auto file = keys.extract("definitions")) options.definitions = file.mapped();
+    take_number(keys, "nodes", 5, options.nodes);
+    take_number(keys, "record_bytes", INT64_MAX, options.record_bytes);
+    return new leveret_broker(leveret::TestBroker::start(std::move(options)).value());
+}
 
-leveret_broker* leveret_start(const char* settings, char* error, size_t error_size) {
+leveret_broker* start_or_explain(
+    leveret_broker* (*start)(const char*), const char* settings, char* error, size_t error_size) {
     try {
-        return start_broker(settings);
+        return start(settings);
     } catch (const std::exception& failure) {
         if (error && error_size > 0) {
             std::strncpy(error, failure.what(), error_size - 1);
@@ -40,6 +75,33 @@ leveret_broker* leveret_start(const char* settings, char* error, size_t error_si
     }
 }
 
+}  // namespace
+
+leveret_broker* leveret_start(const char* settings, char* error, size_t error_size) {
+    return start_or_explain(start_broker, settings, error, error_size);
+}
+
+leveret_broker* leveret_test_start(const char* settings, char* error, size_t error_size) {
+    return start_or_explain(start_test_broker, settings, error, error_size);
+}
+
 const char* leveret_url(const leveret_broker* broker) { return broker->url.c_str(); }
+
+int leveret_call(
+    leveret_broker* broker, const char* method, const char* path, const char* json, char** answer) {
+    if (answer) *answer = nullptr;
+    try {
+        auto* const kit = broker ? std::get_if<leveret::TestBroker>(&broker->broker) : nullptr;
+        const leveret::Reply reply =
+            kit ? kit->call(method ? method : "", path ? path : "", json ? json : "")
+                : leveret::Reply{404, R"({"error":"not_found","reason":"not a test broker"})"};
+        if (answer && !(*answer = ::strdup(reply.json.c_str()))) return 500;
+        return reply.status;
+    } catch (const std::exception&) {
+        return 500;
+    }
+}
+
+void leveret_free(char* answer) { std::free(answer); }
 
 void leveret_stop(leveret_broker* broker) { delete broker; }

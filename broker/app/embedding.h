@@ -1,0 +1,32 @@
+// What leveret::Broker and test brokers share: the host's log, and the URLs for local clients.
+#pragma once
+
+#include "broker/app/application.h"
+#include "leveret/broker.h"
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace lvt::broker {
+
+/// Passes the broker's log lines to the program that embeds it.
+class HostLogSink final : public LogSink {
+public:
+    explicit HostLogSink(leveret::LogSink sink) : sink_(std::move(sink)) {}
+
+    void write(LogLevel level, std::string_view line) override;
+    bool enabled(LogLevel) const override { return static_cast<bool>(sink_); }
+
+private:
+    leveret::LogSink sink_;
+};
+
+/// Returns "HOST:PORT" for a client on this machine. A wildcard address becomes 127.0.0.1.
+[[nodiscard]] std::string local_authority(const std::string& host, std::uint16_t port);
+
+/// Returns the URL of the first AMQP listener with the default user and virtual host, or an empty
+/// string if there is no listener.
+[[nodiscard]] std::string local_amqp_url(const Application& application);
+
+}  // namespace lvt::broker

@@ -1,0 +1,259 @@
+#include "broker/app/testing/test_dispatcher.h"
+
+#include "broker/app/testing/api_relay.h"
+#include "broker/http/path.h"
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <initializer_list>
+#include <optional>
+#include <stdexcept>
+
+namespace lvt::broker {
+namespace {
+
+namespace json = boost::json;
+
+/// The checks of a call throw this, and the reply is 400.
+struct BadTestCall : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
+enum class TestRoute : std::uint8_t {
+    describe,
+    events,
+    settle,
+    clock,
+    add_fault,
+    faults,
+    release,
+    node,
+    leader,
+    heal,
+    reset,
+    report,
+};
+
+struct TestRouteRow {
+    http::Verb verb;
+    /// A path that ends with a slash is followed by a number.
+    std::string_view path;
+    TestRoute route;
+};
+
+constexpr TestRouteRow kTestRoutes[] = {
+    {http::Verb::get, "/test", TestRoute::describe},
+    {http::Verb::post, "/test/events", TestRoute::events},
+    {http::Verb::post, "/test/settle", TestRoute::settle},
+    {http::Verb::post, "/test/clock", TestRoute::clock},
+    {http::Verb::post, "/test/faults", TestRoute::add_fault},
+    {http::Verb::get, "/test/faults", TestRoute::faults},
+    {http::Verb::del, "/test/faults/", TestRoute::release},
+    {http::Verb::post, "/test/nodes/", TestRoute::node},
+    {http::Verb::post, "/test/leader", TestRoute::leader},
+    {http::Verb::post, "/test/heal", TestRoute::heal},
+    {http::Verb::post, "/test/reset", TestRoute::reset},
+    {http::Verb::get, "/test/report", TestRoute::report},
+    {http::Verb::post, "/test/report", TestRoute::report},
+};
+
+testkit::Answer failed_call(int status, std::string_view error, std::string_view reason) {
+    return {status, {{"error", error}, {"reason", reason}}};
+}
+
+testkit::Answer unavailable(const Error& error) {
+    return failed_call(503, "unavailable", error.message);
+}
+
+http::Response response_of(const testkit::Answer& answer) {
+    return {
+        static_cast<unsigned>(answer.status), {}, "application/json", json::serialize(answer.body)};
+}
+
+json::object parse_call_body(const std::string& text) {
+    if (trimmed(text).empty()) return {};
+    boost::system::error_code error;
+    json::value value = json::parse(text, error);
+    if (error) throw BadTestCall("the body is not JSON: " + error.message());
+    if (!value.is_object()) throw BadTestCall("the body must be a JSON object");
+    return std::move(value.get_object());
+}
+
+void allow_fields(const json::object& body, std::initializer_list<std::string_view> known) {
+    for (const auto& field : body) {
+        const std::string_view key = field.key();
+        if (std::ranges::find(known, key) != known.end()) continue;
+        throw BadTestCall(fmt::format(
+            "unknown field '{}'; this call takes {}",
+            key,
+            known.size() == 0 ? "none" : fmt::format("{}", fmt::join(known, ", "))));
+    }
+}
+
+/// Without a fallback, the field is required.
+std::string string_field(const json::object& body, const char* key, const char* fallback) {
+    const json::value* const value = body.if_contains(key);
+    if (!value && fallback) return fallback;
+    if (!value || !value->is_string()) throw BadTestCall(fmt::format("{}: expected a string", key));
+    return std::string(value->get_string());
+}
+
+std::optional<std::uint64_t> number_in_path(std::string_view text) {
+    std::uint64_t number = 0;
+    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size()) return std::nullopt;
+    return number;
+}
+
+json::object describe_node(const TestNodes& nodes, unsigned index) {
+    const TestNodeStatus status = nodes.status(index);
+    json::object out{
+        {"index", index},
+        {"name", status.name},
+        {"state", status.state},
+        {"isolated", status.isolated},
+        {"amqp_url", status.amqp_url},
+        {"management_url", status.management_url},
+        {"sqs_url", status.sqs_url}};
+    if (!status.failure.empty()) out["failure"] = status.failure;
+    return out;
+}
+
+}  // namespace
+
+http::Response test_error(unsigned status, std::string_view error, std::string_view reason) {
+    return response_of(failed_call(static_cast<int>(status), error, reason));
+}
+
+json::object TestDispatcher::describe() const {
+    const TestNodeStatus first = nodes_.status(0);
+    json::object out{{"amqp_url", first.amqp_url}, {"sqs_url", first.sqs_url}};
+    for (const auto& fact : facts_) out[fact.key()] = fact.value();
+    json::array& all = out["nodes"].emplace_array();
+    for (unsigned i = 0; i < nodes_.size(); ++i) all.push_back(describe_node(nodes_, i));
+    return out;
+}
+
+http::Response TestDispatcher::call(const http::Request& request) {
+    try {
+        return dispatch(request);
+    } catch (const BadTestCall& fault) {
+        return test_error(400, "invalid", fault.what());
+    } catch (const std::exception& failure) {
+        return test_error(500, "internal", failure.what());
+    }
+}
+
+http::Response TestDispatcher::dispatch(const http::Request& request) {
+    const std::string_view target = request.target;
+    if (!target.starts_with('/') ||
+        !std::ranges::all_of(target, [](char one) { return one > ' ' && one <= '~'; }))
+        throw BadTestCall("the path must begin with a slash, and be percent-encoded");
+    if (request.verb == http::Verb::other)
+        return test_error(405, "method_not_allowed", "the method is unknown");
+    const std::string_view path = target.substr(0, target.find('?'));
+    if (path != "/test" && !path.starts_with("/test/")) {
+        if (auto response = relay_to_api(nodes_, request)) return std::move(*response);
+        return test_error(503, "unavailable", "the HTTP API needs a running node");
+    }
+    const auto has_path = [path](const TestRouteRow& row) {
+        return row.path.ends_with('/') ? path.starts_with(row.path) : path == row.path;
+    };
+    const auto* const row = std::ranges::find_if(kTestRoutes, [&](const TestRouteRow& one) {
+        return one.verb == request.verb && has_path(one);
+    });
+    if (row == std::end(kTestRoutes)) {
+        if (std::ranges::none_of(kTestRoutes, has_path))
+            return test_error(404, "not_found", fmt::format("there is no route {}", path));
+        return test_error(405, "method_not_allowed", fmt::format("{} takes another method", path));
+    }
+    if (path != target) throw BadTestCall("the arguments of a call belong in its JSON body");
+    const std::string operand(path.substr(row->path.size()));
+    const json::object body = parse_call_body(request.body);
+    switch (row->route) {
+        case TestRoute::describe:
+            return response_of({200, describe()});
+        case TestRoute::events:
+            return response_of(kit_.events(body));
+        case TestRoute::settle:
+            return response_of(kit_.settle(body));
+        case TestRoute::clock:
+            return response_of(kit_.clock(body));
+        case TestRoute::add_fault:
+            return response_of(kit_.add_fault(body));
+        case TestRoute::faults:
+            return response_of(kit_.faults());
+        case TestRoute::release:
+            if (const auto id = number_in_path(operand))
+                return response_of(kit_.release_fault(*id));
+            return test_error(404, "not_found", fmt::format("there is no rule '{}'", operand));
+        case TestRoute::node:
+            return response_of(change_node(operand, body));
+        case TestRoute::leader:
+            return response_of(find_leader(body));
+        case TestRoute::report:
+            return response_of(kit_.report(body));
+        case TestRoute::heal:
+        case TestRoute::reset:
+            break;
+    }
+    allow_fields(body, {});
+    if (row->route == TestRoute::reset) return response_of(reset());
+    const Result<void> healed = nodes_.heal();
+    return response_of(healed.has_error() ? unavailable(healed.error()) : testkit::Answer{});
+}
+
+testkit::Answer TestDispatcher::change_node(const std::string& index, const json::object& body) {
+    const std::optional<std::uint64_t> number = number_in_path(index);
+    if (!number || *number >= nodes_.size())
+        return failed_call(
+            404,
+            "not_found",
+            fmt::format("there is no node '{}'; the last one is {}", index, nodes_.size() - 1));
+    const auto node = static_cast<unsigned>(*number);
+    allow_fields(body, {"do"});
+    const std::string action = string_field(body, "do", "");
+    if (action == "stop" || action == "crash") {
+        nodes_.stop(node, action == "crash");
+    } else if (action == "start") {
+        if (const Result<void> started = nodes_.start(node); started.has_error())
+            return unavailable(started.error());
+    } else if (action == "isolate") {
+        if (nodes_.size() == 1) throw BadTestCall("isolate needs a cluster: set `nodes` to 3");
+        nodes_.isolate(node);
+    } else {
+        throw BadTestCall(
+            fmt::format("do: expected stop, crash, start or isolate, got '{}'", action));
+    }
+    return {200, describe_node(nodes_, node)};
+}
+
+testkit::Answer TestDispatcher::find_leader(const json::object& body) {
+    constexpr std::int64_t kDayMs = 86'400'000;
+    allow_fields(body, {"queue", "vhost", "timeout_ms"});
+    const std::string queue = string_field(body, "queue", nullptr);
+    const std::string vhost =
+        string_field(body, "vhost", nodes_.config().default_user.vhost.c_str());
+    std::int64_t timeout_ms = 5000;
+    if (const json::value* const value = body.if_contains("timeout_ms"))
+        timeout_ms = value->is_int64() ? value->get_int64() : -1;
+    if (timeout_ms < 0 || timeout_ms > kDayMs)
+        throw BadTestCall(fmt::format("timeout_ms: expected an integer from 0 to {}", kDayMs));
+    const auto leader = nodes_.leader_of(vhost, queue, Milliseconds(timeout_ms));
+    if (leader.has_error()) return failed_call(404, "not_found", leader.error().message);
+    if (*leader) return {200, {{"node", **leader}}};
+    return failed_call(
+        408, "timeout", fmt::format("queue '{}' has no leader after {} ms", queue, timeout_ms));
+}
+
+testkit::Answer TestDispatcher::reset() {
+    if (const Result<void> restored = nodes_.restore(); restored.has_error())
+        return unavailable(restored.error());
+    return kit_.reset();
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,159 @@
+#include "broker/app/testing/test_server.h"
+
+#include "broker/app/embedding.h"
+#include "broker/app/http/http_service.h"
+#include "protocol/base/random.h"
+#include "protocol/base/text.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <future>
+#include <list>
+#include <optional>
+#include <system_error>
+#include <utility>
+
+namespace lvt::broker {
+namespace {
+
+/// Each call in progress has a thread.
+constexpr std::size_t kTestCallsMax = 256;
+
+/// The time that it takes does not depend on where the texts differ.
+bool is_same_token(std::string_view given, std::string_view token) {
+    unsigned difference = given.size() == token.size() ? 0 : 1;
+    for (std::size_t i = 0; i < given.size(); ++i)
+        difference |= static_cast<unsigned char>(given[i] ^ token[i % token.size()]);
+    return difference == 0;
+}
+
+testkit::KitOptions kit_options(const TestSettings& settings) {
+    testkit::KitOptions options;
+    if (settings.record_bytes != 0) options.record_bytes_max = settings.record_bytes;
+    return options;
+}
+
+}  // namespace
+
+class TestServer::Parts final : public http::Handler {
+public:
+    Parts(const TestSettings& settings, LogSink& log)
+        : log_(log), token_(settings.token), kit_(kit_options(settings)), nodes_(kit_, log) {
+        SystemRandom random;
+        if (token_.empty()) token_ = fmt::format("{:016x}{:016x}", random.next(), random.next());
+    }
+    ~Parts() override {
+        if (service_) service_->stop();
+        kit_.close();
+        nodes_.close();
+        // This ends the calls that wait for a node's HTTP API.
+        for (unsigned i = 0; i < nodes_.size(); ++i) nodes_.stop(i, true);
+        calls_.clear();
+    }
+    Parts(const Parts&) = delete;
+    Parts& operator=(const Parts&) = delete;
+
+    Result<void> open(const TestSettings& settings, const ListenAddress& address) {
+        LVT_TRY(nodes_.open(settings, address.host));
+        const Config& config = nodes_.config();
+        auto service = HttpService::bind(
+            {config, loop_, clock_, log_}, {"test", address, std::nullopt, config.tls, false});
+        if (service.has_error()) return std::move(service).error();
+        service_ = std::move(*service);
+        const std::uint16_t port = service_->all().front()->port();
+        dispatcher_.emplace(
+            kit_,
+            nodes_,
+            boost::json::object{
+                {"http_url", "http://" + local_authority(address.host, port)},
+                {"token", token_},
+                {"user", config.default_user.name},
+                {"password", config.default_user.password},
+                {"vhost", config.default_user.vhost},
+                {"like", settings.like}});
+        http::ServerOptions options;
+        // A test that waits in a debugger keeps its connection.
+        options.header_timeout = std::chrono::hours(24);
+        service_->add_server(options, *this);
+        service_->start("test", [this](const Error& error) {
+            log_.log(LogLevel::critical, "the test kit's server stops: {}", error.message);
+        });
+        return {};
+    }
+
+    TestDispatcher& dispatcher() { return *dispatcher_; }
+
+    void admit(http::Request head, std::function<void()> proceed, http::Respond refuse) override {
+        auto refusal = check_access(head);
+        if (!refusal) return proceed();
+        refuse([refusal = std::move(*refusal)] { return refusal; });
+    }
+
+    void handle(http::Request request, http::Respond respond) override {
+        const auto reply = [respond](http::Response response) {
+            respond([response = std::move(response)]() mutable { return std::move(response); });
+        };
+        if (auto refusal = check_access(request)) return reply(std::move(*refusal));
+        calls_.remove_if([](const std::future<void>& call) {
+            return call.wait_for(Milliseconds(0)) == std::future_status::ready;
+        });
+        if (calls_.size() >= kTestCallsMax)
+            return reply(test_error(503, "unavailable", "too many calls are waiting"));
+        try {
+            calls_.push_back(
+                std::async(std::launch::async, [this, reply, request = std::move(request)] {
+                    reply(dispatcher_->call(request));
+                }));
+        } catch (const std::system_error& failure) {
+            reply(test_error(503, "unavailable", failure.what()));
+        }
+    }
+
+private:
+    /// Returns the refusal, or else removes the token from the request.
+    std::optional<http::Response> check_access(http::Request& request) const {
+        if (!request.header("origin").empty() || !request.header("sec-fetch-site").empty())
+            return test_error(403, "forbidden", "the test kit refuses requests from browser pages");
+        const std::string_view header = request.header("authorization");
+        const std::string_view scheme = header.substr(0, header.find(' '));
+        // The node's HTTP API checks the password.
+        if (equal_ignoring_case(scheme, "Basic") && request.target.starts_with("/api/"))
+            return std::nullopt;
+        if (!equal_ignoring_case(scheme, "Bearer") ||
+            !is_same_token(trimmed(header.substr(scheme.size())), token_))
+            return test_error(
+                401, "not_authorized", "send the token as 'Authorization: Bearer TOKEN'");
+        std::erase_if(request.headers, [](const auto& one) {
+            return equal_ignoring_case(one.first, "authorization");
+        });
+        return std::nullopt;
+    }
+
+    LogSink& log_;
+    SystemClock clock_;
+    std::string token_;
+    testkit::Kit kit_;
+    TestNodes nodes_;
+    std::optional<TestDispatcher> dispatcher_;
+    EventLoop loop_;
+    std::unique_ptr<HttpService> service_;
+    /// The server's thread owns the list. Destroying a call waits for its end.
+    std::list<std::future<void>> calls_;
+};
+
+Result<std::unique_ptr<TestServer>> TestServer::start(const TestSettings& settings, LogSink& log) {
+    const Result<ListenAddress> address = check_test_settings(settings);
+    if (address.has_error()) return address.error();
+    auto parts = std::make_unique<Parts>(settings, log);
+    LVT_TRY(parts->open(settings, *address));
+    return std::unique_ptr<TestServer>(new TestServer(std::move(parts)));
+}
+
+TestServer::TestServer(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+
+TestServer::~TestServer() = default;
+
+TestDispatcher& TestServer::dispatcher() { return parts_->dispatcher(); }
+
+}  // namespace lvt::broker

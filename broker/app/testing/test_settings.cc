@@ -1,0 +1,139 @@
+#include "broker/app/testing/test_settings.h"
+
+#include "broker/config/load/load_config.h"
+#include "broker/config/values.h"
+#include "broker/net/io/socket_address.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+namespace {
+
+constexpr const char* kTestHost = "127.0.0.1";
+
+template <class... Args>
+Error wrong_setting(fmt::format_string<Args...> format, Args&&... args) {
+    return {ErrorKind::invalid, fmt::format(format, std::forward<Args>(args)...)};
+}
+
+/// Returns the defaults of the profile, which a file and single keys override.
+std::vector<Setting> profile_settings(const TestSettings& settings, unsigned node) {
+    std::vector<Setting> out;
+    const auto add = [&](const char* key, std::string value) {
+        out.push_back({key, std::move(value), "test broker"});
+    };
+    if (settings.nodes > 1) add("node_name", fmt::format("rabbit@node{}", node));
+    if (!settings.listen.empty()) add("loopback_users.guest", "false");
+    if (settings.like == "leveret") return out;
+    if (settings.like != "rabbitmq") add("rabbitmq_compatibility", settings.like);
+    add("poison.max_returns", "0");
+    add("delivery_slow_start.enabled", "false");
+    add("publisher_nack_timeout", "0");
+    add("close_barrier.enabled", "false");
+    add("consumer_timeout", "1800000");
+    return out;
+}
+
+void add_peers(ConfigSources& sources, unsigned node, const TestPeers& peers) {
+    sources.set.emplace_back("cluster.listener", host_and_port(kTestHost, peers.ports[node]));
+    sources.set.emplace_back("cluster.secret", peers.secret);
+    sources.set.emplace_back("cluster_formation.peer_discovery_backend", "classic_config");
+    sources.set.emplace_back(
+        "cluster_formation.target_cluster_size_hint", std::to_string(peers.ports.size()));
+    for (std::size_t i = 0; i < peers.ports.size(); ++i)
+        sources.set.emplace_back(
+            fmt::format("cluster_formation.classic_config.nodes.{}", i + 1),
+            host_and_port(kTestHost, peers.ports[i]));
+}
+
+Result<void> check_confinement(const Config& config) {
+    if (!config.data_dir.empty())
+        return wrong_setting("data_dir: a test broker keeps everything in memory");
+    if (config.cluster_formation.empty()) return {};
+    return wrong_setting(
+        "{}: a test broker joins no cluster; the option `nodes` gives it one of its own",
+        config.cluster_formation.begin()->first);
+}
+
+/// Moves all listeners to `host`. Only the first node gets the ports that the settings name.
+Result<void> place_listeners(Config& config, const std::string& host, unsigned node) {
+    if (config.listeners.empty() && config.tls_listeners.empty())
+        return wrong_setting("listeners.tcp: a test broker needs an AMQP listener");
+    if (!config.management.listener) config.management.listener = {host, 0};
+    if (!config.sqs.listener) config.sqs.listener = {host, 0};
+    for (ListenAddress* const address : client_addresses(config)) {
+        if (address->host != host && address->host != kTestHost && address->host != "::")
+            return wrong_setting(
+                "{}: a test broker listens on {}; name only a port, or use --listen and --token",
+                host_and_port(address->host, address->port),
+                host);
+        address->host = host;
+        if (node > 0) address->port = 0;
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<ListenAddress> check_test_settings(const TestSettings& settings) {
+    const std::string& like = settings.like;
+    if (like != "rabbitmq" && like != "3.13" && like != "4.2" && like != "leveret")
+        return wrong_setting("like: expected rabbitmq, 3.13, 4.2 or leveret, got '{}'", like);
+    if (settings.nodes != 1 && settings.nodes != 3 && settings.nodes != 5)
+        return wrong_setting("nodes: expected 1, 3 or 5, got {}", settings.nodes);
+    if (!std::ranges::all_of(settings.token, [](char one) { return one > ' ' && one <= '~'; }))
+        return wrong_setting("--token: expected printable ASCII characters without spaces");
+    ListenAddress address{kTestHost, 0};
+    if (settings.listen.empty()) return address;
+    if (settings.token.empty()) return wrong_setting("--listen requires --token");
+    for (const std::string& text :
+         {settings.listen, settings.listen + ":0", "[" + settings.listen + "]:0"})
+        if (parse_listen_address(text, address).empty()) return address;
+    return wrong_setting(
+        "--listen: expected a numeric address with an optional port, got '{}'", settings.listen);
+}
+
+Result<Config> test_node_config(
+    const TestSettings& settings, const std::string& host, unsigned node, const TestPeers& peers) {
+    ConfigSources sources;
+    sources.ephemeral = true;
+    sources.image_settings = profile_settings(settings, node);
+    if (!settings.config_file.empty()) sources.files.push_back(settings.config_file);
+    sources.set = settings.set;
+    if (!settings.definitions.empty())
+        sources.set.emplace_back("load_definitions", settings.definitions.string());
+    Result<Config> config = load_config(sources);
+    if (config.has_error()) return config;
+    LVT_TRY(check_confinement(*config));
+    if (!peers.ports.empty()) {
+        add_peers(sources, node, peers);
+        config = load_config(sources);
+        if (config.has_error()) return config;
+    }
+    // The kit sees sockets and queues in one turn only if they share the core's thread.
+    config->io_threads = 0;
+    config->keeps_default_user = true;
+    config->features.timeout_closes_channel = settings.like != "leveret";
+    if (!settings.listen.empty() && !config->sqs.keys_only) config->sqs.accepts_any_key = true;
+    LVT_TRY(place_listeners(*config, host, node));
+    return config;
+}
+
+std::vector<ListenAddress*> client_addresses(Config& config) {
+    std::vector<ListenAddress*> out;
+    for (auto* const list : {&config.listeners, &config.tls_listeners})
+        for (ListenAddress& address : *list) out.push_back(&address);
+    for (auto* const address :
+         {&config.management.listener,
+          &config.management.tls_listener,
+          &config.sqs.listener,
+          &config.sqs.tls_listener,
+          &config.prometheus.listener,
+          &config.prometheus.tls_listener})
+        if (*address) out.push_back(&**address);
+    return out;
+}
+
+}  // namespace lvt::broker

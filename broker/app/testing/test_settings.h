@@ -1,0 +1,48 @@
+// The settings of a test broker, and the configuration that they give each of its nodes.
+#pragma once
+
+#include "broker/config/config.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace lvt::broker {
+
+struct TestSettings {
+    /// The profile is "rabbitmq", "3.13", "4.2" or "leveret".
+    std::string like = "rabbitmq";
+    unsigned nodes = 1;
+    std::filesystem::path definitions;
+    std::filesystem::path config_file;
+    /// These configuration keys override the profile and the file.
+    std::vector<std::pair<std::string, std::string>> set;
+    /// The form is "HOST" or "HOST:PORT". If it is empty, everything listens on loopback.
+    std::string listen;
+    /// If it is empty, the token is random.
+    std::string token;
+    /// This limits the memory of the record. 0 stands for the default.
+    std::size_t record_bytes = 0;
+};
+
+/// Checks the settings other than configuration keys, and returns the address of the kit's own
+/// HTTP server. All other listeners use its host.
+[[nodiscard]] Result<ListenAddress> check_test_settings(const TestSettings& settings);
+
+/// The nodes of a test cluster find each other on loopback. A single node has no ports here.
+struct TestPeers {
+    std::vector<std::uint16_t> ports;
+    std::string secret;
+};
+
+/// Returns the configuration of one node. It has no data directory, and no peers but `peers`.
+[[nodiscard]] Result<Config> test_node_config(
+    const TestSettings& settings, const std::string& host, unsigned node, const TestPeers& peers);
+
+/// Returns the addresses of all listeners for clients.
+[[nodiscard]] std::vector<ListenAddress*> client_addresses(Config& config);
+
+}  // namespace lvt::broker
