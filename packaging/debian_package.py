@@ -1,4 +1,5 @@
-"""Makes the Debian packages leveret, libleveret0 and leveret-dev of a build.
+"""Makes the Debian packages leveret, libleveret0, libleveret-dev and
+leveret-dev of a build.
 
     python3 packaging/debian_package.py DIRECTORY
 """
@@ -21,6 +22,9 @@ from installed import ROOT, build_directory, install, version
 
 DEBIAN = ROOT / "packaging/debian"
 NOBODY = "Local build", "nobody@leveret.example"
+# These files are in libleveret-dev, and so not in leveret-dev.
+C_FILES = ("usr/include/leveret/leveret.h", "usr/lib/libleveret.so",
+           "usr/lib/pkgconfig/leveret.pc")
 BROKER = """\
 Section: net
 Depends: {libraries}, adduser
@@ -38,13 +42,22 @@ Depends: {libraries}
 Description: message broker for AMQP 0-9-1 - shared library
  A whole broker inside a program of any language that calls C.
 """
+C_DEVELOPMENT = """\
+Section: libdevel
+Depends: {shared} (= {version})
+Replaces: leveret-dev (<< {version})
+Breaks: leveret-dev (<< {version})
+Description: message broker for AMQP 0-9-1 - header for C
+ The header leveret/leveret.h and the pkg-config file of the shared library,
+ which runs a broker or a test broker inside a program.
+"""
 DEVELOPMENT = """\
 Section: libdevel
-Depends: {shared} (= {version}), {libraries}
+Depends: libleveret-dev (= {version}), {libraries}
 Description: message broker for AMQP 0-9-1 - libraries for embedding
  A whole broker inside a program, for tests and for programs that bring their
- own. C++ has leveret/broker.h, which CMake finds with find_package(leveret
- CONFIG); leveret/leveret.h is for C and all that calls it.
+ own. It has leveret/broker.h and leveret/testing.h for C++, which CMake finds
+ with find_package(leveret CONFIG).
 """
 
 
@@ -160,8 +173,23 @@ def pack_shared(build: Path, root: Path, output: Path) -> Path:
     return pack(root, package, control, output)
 
 
+def pack_c_development(build: Path, root: Path, output: Path) -> Path:
+    header, link, settings = (root / name for name in C_FILES)
+    header.parent.mkdir(parents=True)
+    settings.parent.mkdir(parents=True)
+    shutil.copy(ROOT / "broker/include/leveret/leveret.h", header)
+    shutil.copy(build / "leveret.pc", settings)
+    link.symlink_to(f"libleveret.so.{interface()}")
+    control = C_DEVELOPMENT.format(shared=f"libleveret{interface()}",
+                                   version=version())
+    return pack(root, "libleveret-dev", control, output)
+
+
 def pack_development(build: Path, root: Path, output: Path) -> Path:
     install(build, "development", root / "usr")
+    for name in C_FILES:
+        (root / name).unlink()
+    (root / C_FILES[-1]).parent.rmdir()
     targets = next(root.rglob("leveret-targets.cmake"))
     text = targets.read_text()
     # Debian 12 has no libraft of this version: the package brings it.
@@ -173,9 +201,8 @@ def pack_development(build: Path, root: Path, output: Path) -> Path:
         place = library.relative_to(root / "usr") / "libraft.a"
         text = text.replace(raft, f"${{_IMPORT_PREFIX}}/{place}")
     targets.write_text(text)
-    control = DEVELOPMENT.format(
-        shared=f"libleveret{interface()}", version=version(),
-        libraries=needed_headers(text))
+    control = DEVELOPMENT.format(version=version(),
+                                 libraries=needed_headers(text))
     return pack(root, "leveret-dev", control, output)
 
 
@@ -183,7 +210,8 @@ def main() -> None:
     output = Path(sys.argv[1])
     output.mkdir(parents=True, exist_ok=True)
     build = build_directory()
-    for make in (pack_broker, pack_shared, pack_development):
+    for make in (pack_broker, pack_shared, pack_c_development,
+                 pack_development):
         with tempfile.TemporaryDirectory() as scratch:
             print(make(build, Path(scratch, "root"), output))
 

@@ -23,6 +23,14 @@ add_library(leveret_app STATIC
     node/condition_timer.cc
     control/control_thread.cc
     node/data_directory.cc
+    embedding.cc
+    testing/api_relay.cc
+    testing/reserved_port.cc
+    testing/test_broker.cc
+    testing/test_dispatcher.cc
+    testing/test_nodes.cc
+    testing/test_server.cc
+    testing/test_settings.cc
     cluster/discovery_thread.cc
     node/startup_definitions.cc
     node/unreplicated_messages.cc
@@ -86,6 +94,10 @@ if(LEVERET_SHARED)
     # Not there where the program alone was built.
     install(TARGETS leveret_c
         LIBRARY OPTIONAL COMPONENT library NAMELINK_COMPONENT development)
+    file(RELATIVE_PATH pkg_config_to_prefix /prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig /prefix)
+    configure_file(cmake/leveret.pc.in ${PROJECT_BINARY_DIR}/leveret.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/leveret.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
 endif()
 
 if(NOT LEVERET_PROGRAM)
@@ -107,7 +119,8 @@ add_executable(leveret
     process/pid_file.cc
     process/rabbitmq_server.cc
     process/serve.cc
-    process/service_manager.cc)
+    process/service_manager.cc
+    process/test_command.cc)
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 target_precompile_headers(leveret REUSE_FROM leveret_common_headers)

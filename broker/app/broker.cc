@@ -2,11 +2,8 @@
 #include "leveret/broker.h"
 
 #include "broker/app/application.h"
+#include "broker/app/embedding.h"
 #include "broker/config/load/load_config.h"
-#include "protocol/base/log_text.h"
-#include "protocol/base/text.h"
-
-#include <fmt/format.h>
 
 #include <condition_variable>
 #include <memory>
@@ -15,35 +12,6 @@
 #include <utility>
 
 namespace leveret {
-
-namespace {
-
-/// Hands the library's lines to the host.
-class HostLogSink final : public lvt::LogSink {
-public:
-    explicit HostLogSink(leveret::LogSink sink) : sink_(std::move(sink)) {}
-
-    void write(lvt::LogLevel level, std::string_view line) override {
-        if (!sink_) return;
-        if (lvt::is_log_text(line, lvt::kLogLineMax))
-            return sink_(static_cast<LogLevel>(level), line);
-        sink_(static_cast<LogLevel>(level), lvt::log_text(line, lvt::kLogLineMax));
-    }
-    bool enabled(lvt::LogLevel) const override { return static_cast<bool>(sink_); }
-
-private:
-    leveret::LogSink sink_;
-};
-
-/// Where a client on this machine connects to that listens on "[::]:5672" or "0.0.0.0:5672".
-std::string reachable(const std::string& name) {
-    const std::size_t colon = name.rfind(':');
-    const std::string host = name.substr(0, colon);
-    if (host == "[::]" || host == "0.0.0.0") return "127.0.0.1" + name.substr(colon);
-    return name;
-}
-
-}  // namespace
 
 namespace {
 
@@ -76,7 +44,7 @@ private:
 }  // namespace
 
 struct Broker::Running {
-    std::unique_ptr<HostLogSink> host_log;
+    std::unique_ptr<lvt::broker::HostLogSink> host_log;
     lvt::SystemClock clock;
     std::unique_ptr<lvt::broker::RecentLog> log;
     std::unique_ptr<lvt::broker::Application> application;
@@ -92,7 +60,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
     if (config.has_error()) return Error{config.error().message};
 
     auto running = std::make_unique<Running>();
-    running->host_log = std::make_unique<HostLogSink>(std::move(options.log));
+    running->host_log = std::make_unique<lvt::broker::HostLogSink>(std::move(options.log));
     running->log = std::make_unique<lvt::broker::RecentLog>(*running->host_log, running->clock);
     lvt::broker::ApplicationOptions application;
     application.config = std::move(*config);
@@ -116,19 +84,7 @@ Broker::Broker(Broker&&) noexcept = default;
 Broker& Broker::operator=(Broker&&) noexcept = default;
 Broker::~Broker() = default;
 
-std::string Broker::amqp_uri() const {
-    const auto& application = *running_->application;
-    if (application.listeners().empty()) return {};
-    const auto& user = application.config().default_user;
-    const auto& listener = *application.listeners().front();
-    return fmt::format(
-        "{}://{}:{}@{}/{}",
-        listener.tls() ? "amqps" : "amqp",
-        lvt::percent_encoded(user.name, "~"),
-        lvt::percent_encoded(user.password, "~"),
-        reachable(listener.name()),
-        lvt::percent_encoded(user.vhost, "~"));
-}
+std::string Broker::amqp_uri() const { return lvt::broker::local_amqp_url(*running_->application); }
 
 std::uint16_t Broker::port() const {
     const auto& listeners = running_->application->listeners();

@@ -15,7 +15,8 @@
 
 struct leveret_broker {
     template <class Started>
-    explicit leveret_broker(Started started) : url(started.amqp_uri()), broker(std::move(started)) {}
+    explicit leveret_broker(Started started)
+        : url(started.amqp_uri()), broker(std::move(started)) {}
 
     std::string url;
     std::variant<leveret::Broker, leveret::TestBroker> broker;

@@ -35,6 +35,7 @@ set(quick
     test_sqs.BesideAmqp.test_from_boto3_to_pika
     test_sqs.Boto3.test_messages
     test_streams.Clients.test_offsets_and_filters_are_exact_after_a_burst
+    test_test_broker.Guards.test_serve_has_no_kit
     test_tls.Tls.test_messages_of_all_sizes_go_both_ways)
 
 # These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.

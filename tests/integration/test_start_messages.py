@@ -111,12 +111,13 @@ class StartMessagesTest(unittest.TestCase):
                 if line.startswith("Server startup complete"):
                     break
             process.kill()
-            first, second, *_ = process.stderr.readlines()
+            first, second, *rest = process.stderr.readlines()
         self.assertRegex(first, r"\[info\] leveret [\d.]+; data directory: "
                          f"{self.data}; configuration files: {conf}\n")
         self.assertIn(
             f"[warning] {conf}:1: data_dir has no effect: environment "
             "LEVERET_DATA_DIR overrides it\n", second)
+        self.assertIn(f"config file(s) : {conf}\n", "".join(rest))
 
 
 if __name__ == "__main__":

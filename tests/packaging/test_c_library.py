@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -10,7 +12,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from install_page import blocks
+from install_page import ROOT, blocks
 
 PACKAGES = Path(os.environ["PACKAGES"])
 IN_C = """
@@ -26,12 +28,47 @@ int main(void) {
     leveret_broker* other = leveret_start(NULL, NULL, 0);
     if (!one || !other || !strcmp(leveret_url(one), leveret_url(other)))
         return 3;
+    if (leveret_call(one, "POST", "/test/reset", NULL, NULL) != 404) return 4;
+    if (leveret_test_start("nodes = many", NULL, 0)) return 5;
     leveret_stop(one);
     leveret_stop(other);
     leveret_stop(NULL);
     return puts(error) < 0;
 }
 """
+# This program prints the status and the reply of each call that replaces STEPS.
+PLAYER = """
+#include <leveret/leveret.h>
+#include <stdio.h>
+
+static leveret_broker* broker;
+
+static void restart(void) {
+    leveret_stop(broker);
+    broker = leveret_test_start("like = rabbitmq", NULL, 0);
+}
+
+static void call(const char* method, const char* path, const char* body) {
+    char* answer;
+    const int status = leveret_call(broker, method, path, body, &answer);
+    printf("%d %s\\n", status, answer);
+    leveret_free(answer);
+}
+
+int main(void) {
+    STEPS
+    leveret_stop(broker);
+    return 0;
+}
+"""
+
+
+def matches(value: object, pattern: object) -> bool:
+    if isinstance(value, dict) and isinstance(pattern, dict):
+        return all(key in value and matches(value[key], pattern[key]) for key in pattern)
+    if isinstance(value, list) and isinstance(pattern, list):
+        return len(value) == len(pattern) and all(map(matches, value, pattern))
+    return value == pattern
 
 
 class CLibraryTest(unittest.TestCase):
@@ -41,7 +78,7 @@ class CLibraryTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.directory = Path(tempfile.mkdtemp(prefix="leveret-c-"))
         cls.addClassCleanup(shutil.rmtree, cls.directory)
-        for name in ("libleveret0_*.deb", "leveret-dev_*.deb"):
+        for name in ("libleveret0_*.deb", "libleveret-dev_*.deb"):
             package, = PACKAGES.glob(name)
             subprocess.run(["dpkg-deb", "-x", package, cls.directory],
                            check=True)
@@ -50,7 +87,8 @@ class CLibraryTest(unittest.TestCase):
         done = subprocess.run(
             command, cwd=self.directory, text=True, check=False,
             env={**os.environ,
-                 "LD_LIBRARY_PATH": str(self.directory / "usr/lib")},
+                 "LD_LIBRARY_PATH": str(self.directory / "usr/lib"),
+                 "PKG_CONFIG_PATH": str(self.directory / "usr/lib/pkgconfig")},
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         assert done.returncode == 0, f"exit {done.returncode}\n{done.stdout}"
         return done.stdout
@@ -65,7 +103,8 @@ class CLibraryTest(unittest.TestCase):
         (self.directory / "a.c").write_text(program)
         self.run_command(
             "gcc", "-std=c11", "-Wall", "-Wextra", "-Wpedantic", "-Werror",
-            "-Iusr/include", "a.c", "-o", "a", "-Lusr/lib", "-lleveret",
+            "a.c", "-o", "a",
+            *self.run_command("pkg-config", "--cflags", "--libs", "leveret").split(),
             # What the library needs is found where its package says.
             "-Wl,--allow-shlib-undefined")
         return self.run_command("./a")
@@ -74,6 +113,27 @@ class CLibraryTest(unittest.TestCase):
         program, = blocks("C, Go, Rust and others", "c")
         self.assertRegex(self.run_c(program),
                          r"^amqp://guest:guest@127\.0\.0\.1:\d+/%2F\n$")
+
+    def test_the_example_of_the_test_kit(self) -> None:
+        page = (ROOT / "docs/testing.md").read_text()
+        program, = re.findall(r"^```c\n(.*?)^```$", page, re.M | re.S)
+        self.run_c(program)
+
+    def test_the_shared_scenarios(self) -> None:
+        steps, lines = [], []
+        for scenario in json.loads((ROOT / "tests/kit/scenarios.json").read_bytes()):
+            lines.append("restart();")
+            for step in scenario["steps"]:
+                words = *step["call"].split(), json.dumps(step.get("body", {}))
+                lines.append(f"call({', '.join(map(json.dumps, words))});")
+                steps.append(step)
+        replies = self.run_c(PLAYER.replace("STEPS", "\n".join(lines))).split("\n")[:-1]
+        for step, reply in zip(steps, replies, strict=True):
+            status, _, text = reply.partition(" ")
+            self.assertEqual("error" in step, int(status) >= 400, (step, reply))
+            self.assertIn(step.get("error", ""), text)
+            if "reply" in step:
+                self.assertTrue(matches(json.loads(text), step["reply"]), (step, reply))
 
     def test_from_c(self) -> None:
         self.assertIn("unknown key 'heartbaet'", self.run_c(IN_C))

@@ -3,9 +3,11 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace lvt::broker {
@@ -23,6 +25,8 @@ struct Options {
     bool until_input_ends = false;
     std::vector<std::string> set;
     std::string formatter = "table";
+    std::string definitions;
+    TestArguments test;
 };
 
 void add_config_options(CLI::App& command, Options& options) {
@@ -49,6 +53,24 @@ void add_serve_options(CLI::App& serve, Options& options) {
         "--until-stdin-ends",
         options.until_input_ends,
         "stop when standard input ends, so that the broker does not outlive its parent");
+}
+
+void add_test_options(CLI::App& test, Options& options) {
+    TestSettings& settings = options.test.settings;
+    test.footer("After --, it runs a command with AMQP_URL set, and returns its exit code.");
+    test.add_option("--like", settings.like, "behave like rabbitmq, 3.13, 4.2 or leveret");
+    test.add_option("--nodes", settings.nodes, "1, 3 or 5 nodes, all in this process");
+    test.add_option("--definitions", options.definitions, "file to import before clients connect");
+    test.add_option("--config", options.file, "configuration file; by default none is read");
+    test.add_option("--set", options.set, "KEY=VALUE as in the configuration file; repeatable")
+        ->allow_extra_args(false);
+    test.add_option("--listen", settings.listen, "HOST[:PORT] instead of loopback; needs a token");
+    test.add_option("--token", settings.token, "the token for calls, instead of a random one");
+    test.add_option("--record-bytes", settings.record_bytes, "memory for the record of events")
+        ->check(CLI::PositiveNumber);
+    test.add_flag("--log", options.test.log, "write the broker's log to standard error");
+    test.add_flag(
+        "--until-stdin-ends", options.test.until_input_ends, "also stop when standard input ends");
 }
 
 /// Returns nothing if a --set is not KEY=VALUE.
@@ -93,6 +115,18 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
         ->check(CLI::IsMember({"table", "json"}));
     CLI::App* const doctor = app.add_subcommand("doctor", "check whether a broker can start here");
     add_config_options(*doctor, options);
+    CLI::App* const test = app.add_subcommand("test", "run a broker for tests, with the test kit");
+    add_test_options(*test, options);
+    if (argc > 1 && std::string_view(argv[1]) == "test") {
+        const char* const* const end = argv + argc;
+        const char* const* const dashes = std::find(argv, end, std::string_view("--"));
+        if (dashes + 1 == end) {
+            fmt::print(stderr, "leveret: a command must follow --\n");
+            return kUsageExitCode;
+        }
+        if (dashes != end) options.test.command.assign(dashes + 1, end);
+        argc = static_cast<int>(dashes - argv);
+    }
     app.add_subcommand("ctl", "inspect or control a running broker; see leveret ctl --help");
     app.add_subcommand("bench", "benchmark an AMQP broker; see leveret bench --help");
     try {
@@ -102,6 +136,12 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     }
     std::optional<ConfigArguments> arguments = config_arguments(options);
     if (!arguments) return kConfigExitCode;
+    if (test->parsed()) {
+        options.test.settings.definitions = options.definitions;
+        options.test.settings.config_file = options.file;
+        options.test.settings.set = std::move(arguments->set);
+        return CommandLine{CommandLine::Verb::test, {}, false, std::move(options.test)};
+    }
     const CommandLine::Verb verb = config->parsed()   ? CommandLine::Verb::config
                                    : doctor->parsed() ? CommandLine::Verb::doctor
                                                       : CommandLine::Verb::serve;

@@ -1,19 +1,21 @@
-// Parses the command line of `leveret serve`, `config` and `doctor`.
+// Parses the command line of `leveret serve`, `config`, `doctor` and `test`.
 #pragma once
 
 #include "broker/app/process/serve.h"
+#include "broker/app/process/test_command.h"
 
 #include <variant>
 
 namespace lvt::broker {
 
 struct CommandLine {
-    enum class Verb { serve, config, doctor };
+    enum class Verb { serve, config, doctor, test };
 
     Verb verb = Verb::serve;
     ConfigArguments arguments;
     /// `config` prints JSON.
     bool json = false;
+    TestArguments test = {};
 };
 
 /// argv[0] is the program. If there is nothing to run (--help, or an invalid option), it prints the

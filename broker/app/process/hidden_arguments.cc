@@ -13,7 +13,7 @@ constexpr std::string_view kSecretWords[] = {"pass", "secret", "token", "cookie"
 constexpr std::string_view kPasswordVerbs[] = {
     "add_user", "change_password", "authenticate_user", "add_sqs_key"};
 /// Behind these the first one is.
-constexpr std::string_view kSecretFollows[] = {"hash_password", "-setcookie"};
+constexpr std::string_view kSecretFollows[] = {"hash_password", "-setcookie", "--token"};
 
 void hide(char* from, char* to) { std::fill(from, to, 'x'); }
 

@@ -4,6 +4,7 @@
 #include "broker/app/process/hidden_arguments.h"
 #include "broker/app/process/rabbitmq_server.h"
 #include "broker/app/process/serve.h"
+#include "broker/app/process/test_command.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
@@ -48,7 +49,8 @@ int run(int argc, char** argv) {
     // These have command lines of their own.
     const std::string_view verb = argc > 1 ? argv[1] : "";
     if (verb == "ctl") return lvt::broker::run_ctl(argc - 1, argv + 1);
-    lvt::broker::raise_open_files_max();
+    // The command of `leveret test` must inherit the original limit.
+    if (verb != "test") lvt::broker::raise_open_files_max();
     if (verb == "bench") return lvt::broker::run_bench(argc - 1, argv + 1);
 
     const auto parsed = lvt::broker::parse_command_line(argc, argv);
@@ -58,6 +60,8 @@ int run(int argc, char** argv) {
     if (line.arguments.isolated) ::clearenv();
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
+    if (line.verb == lvt::broker::CommandLine::Verb::test)
+        return lvt::broker::run_test_command(line.test);
     // Large blocks of memory (bodies, pages, buffers of a burst) go back to the system when they are freed, however many there were before.
     ::mallopt(M_MMAP_THRESHOLD, kMappedFrom);
     ::mallopt(M_TRIM_THRESHOLD, kTrimmedFrom);

@@ -151,6 +151,9 @@ int run_serve(const ConfigArguments& arguments) {
     RecentLog recent_log(**log, clock);
     describe(*config, recent_log);
     for (const std::string& line : config->warnings) recent_log.write(LogLevel::warning, line);
+    // The tests of Testcontainers' modules look for this line of RabbitMQ's log.
+    for (const std::filesystem::path& file : config->files)
+        recent_log.log(LogLevel::info, "config file(s) : {}", file.string());
 
     const PidFile pid_file(config->pid_file, recent_log);
     MainLoop main_loop(

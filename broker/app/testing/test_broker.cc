@@ -21,8 +21,16 @@ namespace json = boost::json;
 
 /// The order is that of Fault.
 constexpr std::array<const char*, 10> kFaultActions{
-    "nack", "lose_confirm", "lose_ack", "close", "cut",
-    "silence", "refuse", "hold", "block", "cancel"};
+    "nack",
+    "lose_confirm",
+    "lose_ack",
+    "close",
+    "cut",
+    "silence",
+    "refuse",
+    "hold",
+    "block",
+    "cancel"};
 
 /// Returns an empty string if the object has no such string.
 std::string text_at(const json::object& object, const char* key) {
@@ -56,7 +64,8 @@ Event parse_event(const json::object& object) {
     event.routing_key = text_at(object, "routing_key");
     event.queue = text_at(object, "queue");
     if (const json::value* const queues = object.if_contains("queues"))
-        for (const json::value& one : queues->as_array()) event.queues.emplace_back(one.as_string());
+        for (const json::value& one : queues->as_array())
+            event.queues.emplace_back(one.as_string());
     event.body = text_at(object, "body");
     if (text_at(object, "body_encoding") == "base64")
         event.body = lvt::base64_decoded(event.body).value_or("");

@@ -35,6 +35,21 @@ leveret_broker* leveret_start(const char* settings, char* error, size_t error_si
  * settings leave no listener. The string is valid until leveret_stop(). */
 const char* leveret_url(const leveret_broker* broker);
 
+/* Starts a test broker (docs/testing.md), and otherwise works like leveret_start(). Besides
+ * configuration keys, `settings` may have like, nodes, definitions and record_bytes. A data
+ * directory and peer discovery are refused. */
+leveret_broker* leveret_test_start(const char* settings, char* error, size_t error_size);
+
+/* Makes a call of docs/testing-protocol.md, such as POST /test/settle, or of the HTTP API, and
+ * returns its HTTP status. `json` may be NULL. Unless `answer` is NULL, it receives the reply, which
+ * the caller passes to leveret_free(). A broker from leveret_start() replies 404 to every call.
+ * All calls must have returned before leveret_stop(). */
+int leveret_call(
+    leveret_broker* broker, const char* method, const char* path, const char* json, char** answer);
+
+/* Frees an answer of leveret_call(). NULL is allowed. */
+void leveret_free(char* answer);
+
 /* Closes all connections, makes everything durable, and frees the broker. NULL is allowed. */
 void leveret_stop(leveret_broker* broker);
 

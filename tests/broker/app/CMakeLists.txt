@@ -8,8 +8,11 @@ leveret_test(leveret_app_test
         cluster/discovery_thread_test.cc
         node/node_reset_test.cc
         node/resource_watch_test.cc
-    LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery
+        test_broker_test.cc
+    LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery Boost::json
     LABELS concurrent)
+target_compile_definitions(leveret_app_test PRIVATE
+    KIT_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/kit/scenarios.json")
 
 leveret_test(replica_guard_test
     SOURCES

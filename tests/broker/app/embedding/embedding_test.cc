@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
 #include <leveret/broker.h>
+#include <leveret/testing.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -45,6 +46,12 @@ TEST(EmbeddedBrokerSettings, WrongOnesAreRefusedInWords) {
     const auto broker = leveret::Broker::start(options);
     ASSERT_FALSE(broker.has_value());
     EXPECT_NE(broker.error().message.find("channel_max"), std::string::npos);
+}
+
+TEST(EmbeddedTestBroker, RecordsAPublish) {
+    auto mq = leveret::TestBroker::start({}).value();
+    EXPECT_FALSE(mq.publish("amq.direct", "nowhere", "1"));
+    EXPECT_EQ(mq.events({.kind = "publish"}).size(), 1U);
 }
 
 }  // namespace
