@@ -1,7 +1,7 @@
 #include "broker/app/testing/test_dispatcher.h"
 
 #include "broker/app/testing/api_relay.h"
-#include "broker/http/path.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -61,12 +61,8 @@ constexpr TestRouteRow kTestRoutes[] = {
     {http::Verb::post, "/test/report", TestRoute::report},
 };
 
-testkit::Answer failed_call(int status, std::string_view error, std::string_view reason) {
-    return {status, {{"error", error}, {"reason", reason}}};
-}
-
 testkit::Answer unavailable(const Error& error) {
-    return failed_call(503, "unavailable", error.message);
+    return testkit::Answer::failure(503, "unavailable", error.message);
 }
 
 http::Response response_of(const testkit::Answer& answer) {
@@ -126,7 +122,7 @@ json::object describe_node(const TestNodes& nodes, unsigned index) {
 }  // namespace
 
 http::Response test_error(unsigned status, std::string_view error, std::string_view reason) {
-    return response_of(failed_call(static_cast<int>(status), error, reason));
+    return response_of(testkit::Answer::failure(static_cast<int>(status), error, reason));
 }
 
 json::object TestDispatcher::describe() const {
@@ -210,7 +206,7 @@ http::Response TestDispatcher::dispatch(const http::Request& request) {
 testkit::Answer TestDispatcher::change_node(const std::string& index, const json::object& body) {
     const std::optional<std::uint64_t> number = number_in_path(index);
     if (!number || *number >= nodes_.size())
-        return failed_call(
+        return testkit::Answer::failure(
             404,
             "not_found",
             fmt::format("there is no node '{}'; the last one is {}", index, nodes_.size() - 1));
@@ -244,10 +240,11 @@ testkit::Answer TestDispatcher::find_leader(const json::object& body) {
     if (timeout_ms < 0 || timeout_ms > kDayMs)
         throw BadTestCall(fmt::format("timeout_ms: expected an integer from 0 to {}", kDayMs));
     const auto leader = nodes_.leader_of(vhost, queue, Milliseconds(timeout_ms));
-    if (leader.has_error()) return failed_call(404, "not_found", leader.error().message);
+    if (leader.has_error())
+        return testkit::Answer::failure(404, "not_found", leader.error().message);
     if (*leader) return {200, {{"node", **leader}}};
-    return failed_call(
-        408, "timeout", fmt::format("queue '{}' has no leader after {} ms", queue, timeout_ms));
+    return testkit::Answer::timeout(
+        fmt::format("queue '{}' has no leader after {} ms", queue, timeout_ms));
 }
 
 testkit::Answer TestDispatcher::reset() {
