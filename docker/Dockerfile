@@ -28,7 +28,7 @@ COPY --from=build /src/build/release/bin/leveret /usr/local/bin/leveret
 COPY docker/entrypoint /usr/local/bin/docker-entrypoint.sh
 COPY docker/image.conf /usr/local/share/leveret/image.conf
 # Under RabbitMQ's names, and where its images and Debian's package have them.
-RUN for name in rabbitmqctl rabbitmq-diagnostics rabbitmq-plugins rabbitmq-queues rabbitmq-server rabbitmq-upgrade; do \
+RUN for name in rabbitmqctl rabbitmq-diagnostics rabbitmq-plugins rabbitmq-queues rabbitmq-server rabbitmq-streams rabbitmq-upgrade; do \
         ln -s leveret /usr/local/bin/$name && ln -s /usr/local/bin/leveret /usr/sbin/$name; done \
     && ln -s /usr/local/bin /opt/rabbitmq/sbin && ln -s /usr/local/bin /usr/lib/rabbitmq/bin \
     && ln -s /usr/local/bin/docker-entrypoint.sh /docker-entrypoint.sh

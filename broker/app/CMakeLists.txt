@@ -48,6 +48,7 @@ add_library(leveret_app STATIC
     control/quorum_control.cc
     control/replica_control.cc
     control/replica_requests.cc
+    control/stream_control.cc
     node/durable_storage.cc
     node/resource_watch.cc
     cluster/shard_founding.cc

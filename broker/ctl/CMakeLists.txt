@@ -27,6 +27,7 @@ leveret_library(leveret_ctl COLD
         route_verb.cc
         run_ctl.cc
         script_verbs.cc
+        stream_verbs.cc
         target_node.cc
         verb.cc
         wait_verbs.cc

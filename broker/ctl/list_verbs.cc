@@ -126,7 +126,9 @@ constexpr std::string_view kConsumerColumns[] = {
     "prefetch_count",
     "active",
     "arguments",
-    "activity_status"};
+    "activity_status",
+    "offset",
+    "offset_lag"};
 
 constexpr std::string_view kQueueOptions[] = {"online", "offline", "local"};
 

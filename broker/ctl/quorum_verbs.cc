@@ -28,7 +28,7 @@ constexpr std::string_view kChangeColumns[] = {"vhost", "name", "size", "result"
 constexpr std::string_view kPatternOptions[] = {"vhost-pattern", "queue-pattern"};
 constexpr std::string_view kGrowOptions[] = {"vhost-pattern", "queue-pattern", "errors-only"};
 constexpr std::string_view kShrinkOptions[] = {"errors-only"};
-constexpr std::string_view kRebalanced[] = {"all", "classic", "quorum"};
+constexpr std::string_view kRebalanced[] = {"all", "classic", "quorum", "stream"};
 
 int not_understood(VerbContext& context) {
     return complain(context, {"the broker's answer is not understood", kExitSoftware});
@@ -101,7 +101,8 @@ int run_rebalance(VerbContext& context) {
     if (std::ranges::find(kRebalanced, type) == std::end(kRebalanced))
         return complain(
             context,
-            {fmt::format("type {} is not supported. Try one of all, classic, quorum.", type),
+            {fmt::format(
+                 "type {} is not supported. Try one of all, classic, quorum, stream.", type),
              kExitUnavailable});
     context.banner(fmt::format("Re-balancing leaders of {} queues...", type));
     json::object args{{"type", type}};
@@ -246,7 +247,8 @@ constexpr Verb kQuorumVerbs[] = {
      .run = run_quorum_peek,
      .check = check_position},
     {.name = "rebalance",
-     .usage = "< all | classic | quorum > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
+     .usage = "< all | classic | quorum | stream > [--vhost-pattern <pattern>] [--queue-pattern "
+              "<pattern>]",
      .help = "Re-balances leaders of replicated queues across up-and-running cluster nodes",
      .args_min = 1,
      .args_max = 1,

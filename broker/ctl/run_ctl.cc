@@ -199,7 +199,7 @@ int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, 
 bool acts_as_ctl(const char* argv0) {
     const std::string name = std::filesystem::path{argv0}.filename().string();
     return name == "rabbitmqctl" || name == "rabbitmq-diagnostics" || name == "rabbitmq-plugins" ||
-           name == "rabbitmq-queues" || name == "rabbitmq-upgrade";
+           name == "rabbitmq-queues" || name == "rabbitmq-streams" || name == "rabbitmq-upgrade";
 }
 
 int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& err) {

@@ -212,12 +212,13 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
      "users are those of the broker itself"},
     {"shovel_status restart_shovel delete_shovel federation_status restart_federation_link",
      "there are no shovels and federation links"},
-    {"stream_status coordinator_status add_replica delete_replica restart_stream "
-     "set_stream_retention_policy add_super_stream delete_super_stream reset_offset "
-     "activate_stream_consumer list_stream_connections list_stream_consumers "
-     "list_stream_publishers list_stream_consumer_groups list_stream_group_consumers "
-     "list_stream_tracking",
-     "there are no streams"},
+    {"coordinator_status restart_stream",
+     "streams have no processes of their own: 'quorum_status' shows a stream's replicas, and "
+     "'rebalance stream' moves leaders"},
+    {"set_stream_retention_policy", "use 'set_policy' with the key max-age"},
+    {"activate_stream_consumer list_stream_connections list_stream_consumers "
+     "list_stream_publishers list_stream_consumer_groups list_stream_group_consumers",
+     "there is no stream protocol: 'list_consumers' has the columns offset and offset_lag"},
     {"list_amqp10_connections list_mqtt_connections list_web_mqtt_connections "
      "list_stomp_connections decommission_mqtt_node",
      "clients speak AMQP 0-9-1 alone"},

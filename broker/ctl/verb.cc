@@ -224,6 +224,7 @@ std::span<const Verb> verbs() {
               encryption_verbs(),
               eval_verbs(),
               script_verbs(),
+              stream_verbs(),
               quorum_verbs()})
             gathered.insert(gathered.end(), part.begin(), part.end());
         return gathered;

@@ -84,6 +84,7 @@ struct Verb {
 [[nodiscard]] std::span<const Verb> route_verbs();
 [[nodiscard]] std::span<const Verb> message_verbs();
 [[nodiscard]] std::span<const Verb> quorum_verbs();
+[[nodiscard]] std::span<const Verb> stream_verbs();
 [[nodiscard]] std::span<const Verb> diagnostic_verbs();
 [[nodiscard]] std::span<const Verb> encryption_verbs();
 [[nodiscard]] std::span<const Verb> eval_verbs();

@@ -1,5 +1,9 @@
 #include "broker/metrics/object_metrics.h"
 
+#include "broker/core/queue/stream_log.h"
+
+#include <algorithm>
+
 namespace lvt::broker {
 
 namespace {
@@ -162,6 +166,36 @@ constexpr ObjectMetric<QueueEntry> kQueueMetrics[] = {
      [](const QueueEntry& q) { return contents_of(q).stats.deliveries.get_empty; }},
 };
 
+std::uint64_t max_offset_lag(const Queue& queue) {
+    std::uint64_t lag = 0;
+    for (const Consumer* const consumer : queue.consumers.all())
+        if (consumer->cursor) lag = std::max(lag, consumer->cursor->lag(*queue.stream));
+    return lag;
+}
+
+constexpr ObjectMetric<Queue> kStreamMetrics[] = {
+    {kQueue,
+     "stream_segments",
+     kGauge,
+     "Segments of a stream",
+     [](const Queue& q) { return std::uint64_t{q.stream->record().segments().size()}; }},
+    {kQueue,
+     "stream_first_offset",
+     kGauge,
+     "Offset of the oldest message of a stream",
+     [](const Queue& q) { return q.stream->first_offset(); }},
+    {kQueue,
+     "stream_next_offset",
+     kGauge,
+     "Offset that the next message of a stream gets",
+     [](const Queue& q) { return q.stream->next_offset(); }},
+    {"stream_consumer_metrics",
+     "stream_consumer_max_offset_lag",
+     kGauge,
+     "Highest consumer offset lag",
+     max_offset_lag},
+};
+
 const ExchangeStats& stats(const MeasuredExchange& e) {
     return e.exchange ? e.exchange->stats : e.vhost.default_exchange_stats;
 }
@@ -320,6 +354,7 @@ constexpr ObjectMetric<SessionState> kConnectionMetrics[] = {
 }  // namespace
 
 std::span<const ObjectMetric<QueueEntry>> queue_metrics() { return kQueueMetrics; }
+std::span<const ObjectMetric<Queue>> stream_metrics() { return kStreamMetrics; }
 std::span<const ObjectMetric<MeasuredExchange>> exchange_metrics() { return kExchangeMetrics; }
 std::span<const ObjectMetric<ChannelState>> channel_metrics() { return kChannelMetrics; }
 std::span<const ObjectMetric<SessionState>> connection_metrics() { return kConnectionMetrics; }

@@ -26,6 +26,8 @@ struct MeasuredExchange {
 };
 
 std::span<const ObjectMetric<QueueEntry>> queue_metrics();
+/// These require a stream that this node owns or leads.
+std::span<const ObjectMetric<Queue>> stream_metrics();
 std::span<const ObjectMetric<MeasuredExchange>> exchange_metrics();
 std::span<const ObjectMetric<ChannelState>> channel_metrics();
 std::span<const ObjectMetric<SessionState>> connection_metrics();

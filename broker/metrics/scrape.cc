@@ -49,6 +49,7 @@ public:
           skipped_(skipped),
           left_(count),
           queues_(begin(queue_metrics())),
+          streams_(begin(stream_metrics())),
           exchanges_(begin(exchange_metrics())),
           channels_(begin(channel_metrics())),
           connections_(begin(connection_metrics())) {
@@ -68,13 +69,13 @@ public:
     }
 
     bool empty() const {
-        return queues_.empty() && exchanges_.empty() && channels_.empty() && connections_.empty() &&
-               logs_.empty() && !unconfirmed_;
+        return queues_.empty() && streams_.empty() && exchanges_.empty() && channels_.empty() &&
+               connections_.empty() && logs_.empty() && !unconfirmed_;
     }
     ObjectWalk::What what() const {
         return {
             !channels_.empty() || !connections_.empty() || unconfirmed_,
-            !queues_.empty() || !logs_.empty(),
+            !queues_.empty() || !streams_.empty() || !logs_.empty(),
             !exchanges_.empty(),
             scrape_.request_.vhosts};
     }
@@ -90,6 +91,7 @@ public:
     void queue(QueueEntry& queue) {
         const std::string labels = label("vhost", queue.vhost->name()) + label("queue", queue.name);
         add(queues_, queue, labels);
+        if (contents_of(queue).stream) add(streams_, contents_of(queue), labels);
         const auto shard = shards_.find(queue.home);
         if (shard == shards_.end()) return;
         for (const auto& [family, metric] : logs_)
@@ -139,6 +141,7 @@ private:
     std::size_t skipped_;
     std::size_t left_;
     Families<QueueEntry> queues_;
+    Families<Queue> streams_;
     Families<MeasuredExchange> exchanges_;
     Families<ChannelState> channels_;
     Families<SessionState> connections_;

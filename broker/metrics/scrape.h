@@ -60,7 +60,7 @@ struct ToldCounters {
     }
 
 private:
-    std::array<std::uint64_t, 18> told_{};
+    std::array<std::uint64_t, 26> told_{};
 };
 
 class Scrape {

@@ -12,8 +12,8 @@ constexpr auto kGlobalGauge = MetricType::gauge;
 
 std::string global_protocol_label() { return label("protocol", "amqp091"); }
 
-const char* type_name(std::size_t type) {
-    return type == 0 ? "rabbit_classic_queue" : "rabbit_quorum_queue";
+std::string type_name(std::size_t type) {
+    return fmt::format("rabbit_{}_queue", queue_type_name(static_cast<QueueType>(type)));
 }
 
 }  // namespace

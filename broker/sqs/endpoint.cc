@@ -171,11 +171,16 @@ bool Endpoint::may(ByteView user, Right right, ByteView queue) const {
             broker::has_right(topology, user, *vhost, right, "amq.default"));
 }
 
-/// Exclusive, transient and auto-delete queues are invisible to SQS clients.
+/// Streams and exclusive, transient or auto-delete queues are invisible to SQS clients.
+bool Endpoint::is_visible(const broker::QueueEntry& queue) {
+    return queue.persistent && !queue.auto_delete &&
+           queue.settings.type != broker::QueueType::stream;
+}
+
 const broker::QueueEntry* Endpoint::find(ByteView queue) const {
     const broker::VirtualHost* const vhost = parts_.core.topology().find_vhost(parts_.vhost);
     const broker::QueueEntry* const found = vhost ? vhost->find_queue(queue) : nullptr;
-    return found && found->persistent && !found->auto_delete ? found : nullptr;
+    return found && is_visible(*found) ? found : nullptr;
 }
 
 const broker::QueueEntry* Endpoint::find(

@@ -139,6 +139,7 @@ private:
     /// lacks the permission.
     const broker::QueueEntry* find(
         const Caller& caller, const Bytes& queue, Right right, const Done& done) const;
+    static bool is_visible(const broker::QueueEntry& queue);
     const broker::QueueEntry* find(ByteView queue) const;
     bool may(ByteView user, Right right, ByteView queue) const;
     /// Returns whether a memory or disk alarm is known to be on.

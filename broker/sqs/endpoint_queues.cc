@@ -127,8 +127,11 @@ void Endpoint::declare(const Caller& caller, const CreateQueue& action, const Do
     method.queue = action.queue;
     method.durable = true;
     const Bytes& type = parts_.core.topology().definitions(parts_.vhost).default_queue_type;
-    // A quorum queue would requeue messages at its tail, which breaks the FIFO order.
-    if (is_fifo(action.queue) && (!type.empty() || parts_.core.features().quorum_by_default))
+    const auto& features = parts_.core.features();
+    // A quorum queue would requeue messages at its tail, which breaks the FIFO order. A stream
+    // cannot delete a message.
+    if ((is_fifo(action.queue) && (!type.empty() || features.quorum_by_default)) ||
+        (type.empty() ? features.stream_by_default : type == "stream"))
         method.arguments.add_string("x-queue-type", "classic");
     std::vector<amqp::Method> methods;
     methods.emplace_back(std::move(method));
@@ -326,8 +329,7 @@ void Endpoint::for_each_queue(ByteView from, Visit&& visit) const {
     const auto& queues = vhost->queues();
     for (auto one = queues.lower_bound(from); one != queues.end(); ++one) {
         const broker::QueueEntry& queue = *one->second;
-        if (queue.persistent && !queue.auto_delete && is_queue_name(queue.name) && !visit(queue))
-            return;
+        if (is_visible(queue) && is_queue_name(queue.name) && !visit(queue)) return;
     }
 }
 

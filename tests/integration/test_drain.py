@@ -169,7 +169,6 @@ class Moving(BrokerCase):
         )
 
     def test_streams_and_lost_brokers_are_told(self):
-        # It cannot be declared, but comes with definitions.
         stream = {
             "name": "log",
             "vhost": "/",

@@ -14,6 +14,7 @@
 #include "broker/app/control/quorum_control.h"
 #include "broker/app/control/recovery_control.h"
 #include "broker/app/control/replica_control.h"
+#include "broker/app/control/stream_control.h"
 #include "broker/app/node/node_reset.h"
 #include "broker/ctl/control_server.h"
 #include "broker/management/json/global_parameters.h"
@@ -73,6 +74,9 @@ constexpr std::string_view kForMembers[] = {
     "resume_queue",
     "message_size_stats",
     "quorum_status",
+    "stream_status",
+    "list_stream_tracking",
+    "reset_offset",
     "peek",
     "shard_status",
     "hand_over_shard",
@@ -105,6 +109,7 @@ public:
           lists_(core, thread.loop(), pids_, hooks.members),
           quorum_(core, thread, hooks.members, config.node_name),
           replicas_(core, thread, config.node_name, cluster_status_),
+          streams_(core, thread, hooks.members, config.node_name),
           stop_check_(core, thread.loop(), hooks.members, config.replicate),
           recovery_(
               core, thread.loop(), clock, config.data_dir, log,
@@ -134,6 +139,7 @@ public:
             backup_.operate(verb, args, done) || parameters_.operate(verb, args, done) ||
             quorum_.operate(verb, args, done) || replicas_.operate(verb, args, done))
             return;
+        if (streams_.operate(verb, args, done)) return;
         if (recovery_.operate(verb, args, done)) return;
         if (verb == "quorum_critical") return quorum_critical(std::move(done));
         if (verb == "leaderless_queues") return done(leaderless(args));
@@ -344,6 +350,7 @@ private:
     ListControl lists_;
     QuorumControl quorum_;
     ReplicaControl replicas_;
+    StreamControl streams_;
     StopCheck stop_check_;
     RecoveryControl recovery_;
     OperateControl operate_;

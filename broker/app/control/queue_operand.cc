@@ -30,7 +30,7 @@ const QueueEntry* queue_argument(const Topology& topology, const json::object& a
 }
 
 bool has_quorum(const QueueEntry& queue) {
-    return queue.replicated || queue.settings.type == QueueType::quorum;
+    return queue.replicated || queue.settings.type != QueueType::classic;
 }
 
 Result<QueueChoice> choice_argument(const json::object& args) {
@@ -38,6 +38,7 @@ Result<QueueChoice> choice_argument(const json::object& args) {
     const Bytes type = text_argument(args, "type");
     if (type == "classic") out.type = QueueType::classic;
     if (type == "quorum") out.type = QueueType::quorum;
+    if (type == "stream") out.type = QueueType::stream;
     Result<std::optional<Regex>> vhosts = pattern_argument(args, "vhost_pattern");
     if (vhosts.has_error()) return std::move(vhosts).error();
     Result<std::optional<Regex>> queues = pattern_argument(args, "queue_pattern");

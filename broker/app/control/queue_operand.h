@@ -14,7 +14,7 @@ namespace lvt::broker {
 Bytes text_argument(const boost::json::object& args, std::string_view key);
 /// Returns null if the queue does not exist.
 const QueueEntry* queue_argument(const Topology& topology, const boost::json::object& args);
-/// Returns whether the queue is a quorum queue or is replicated.
+/// Returns whether the queue is a quorum queue, a stream or replicated.
 bool has_quorum(const QueueEntry& queue);
 /// Reads "type", "vhost_pattern" and "queue_pattern". Fails with `invalid` for a malformed pattern.
 Result<QueueChoice> choice_argument(const boost::json::object& args);

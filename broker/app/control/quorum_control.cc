@@ -84,21 +84,30 @@ json::array leader_table(
     struct Led {
         std::uint64_t quorum = 0;
         std::uint64_t classic = 0;
+        std::uint64_t streams = 0;
     };
     std::map<std::string, Led> by_node;
+    bool has_streams = false;
     topology.for_each_entry([&](const QueueEntry& queue) {
         if (!choice.has(queue) || queue.delays_for || queue.server == NodeId{}) return;
         const ShardPlace::Member* const leader = queue.shard->find(queue.server);
         if (!leader) return;
         Led& led = by_node[leader->id == topology.node() ? node : leader->name];
-        ++(queue.settings.type == QueueType::quorum ? led.quorum : led.classic);
+        const QueueType type = queue.settings.type;
+        has_streams = has_streams || type == QueueType::stream;
+        ++(type == QueueType::quorum   ? led.quorum
+           : type == QueueType::stream ? led.streams
+                                       : led.classic);
     });
     json::array out;
-    for (auto one = by_node.rbegin(); one != by_node.rend(); ++one)
+    for (auto one = by_node.rbegin(); one != by_node.rend(); ++one) {
         out.push_back(json::array{
             json::array{"Node name", json::value(one->first)},
             json::array{"Number of quorum queues", one->second.quorum},
             json::array{"Number of replicated classic queues", one->second.classic}});
+        if (has_streams)
+            out.back().get_array().push_back(json::array{"Number of streams", one->second.streams});
+    }
     return out;
 }
 

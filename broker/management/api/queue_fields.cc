@@ -1,4 +1,5 @@
 // Fields of queues, exchanges and bindings.
+#include "broker/core/queue/stream_log.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/http/path.h"
 #include "broker/management/api/fields.h"
@@ -147,6 +148,9 @@ void put_oldest_age(json::object& out, const QueueEntry& q, const Context& c) {
     contents_of(q).order.head().for_each_first([&](const Message& first) {
         since = std::min(since.value_or(first.published_at_ms()), first.published_at_ms());
     });
+    if (const StreamLog* const log = contents_of(q).stream.get();
+        log && !log->record().segments().empty())
+        since = log->record().segments().front().first_ms;
     const auto now = static_cast<std::uint64_t>(c.stats.now.wall.count());
     json::value& age = out["oldest_message_age"] = nullptr;
     if (since) age = (now - std::min(now, *since)) / 1000;
@@ -158,7 +162,7 @@ constexpr std::array<std::string_view, 7> kOfDown{
 
 /// This node serves it, and may be one of several that keep it.
 void put_members(json::object& out, const QueueEntry& q, const Context& c) {
-    if (q.settings.type != QueueType::quorum && !q.replicated) return;
+    if (q.settings.type == QueueType::classic && !q.replicated) return;
     out["leader"] = c.pids.node;
     out["members"] = member_names(q, c.pids, false);
     out["online"] = member_names(q, c.pids, true);
@@ -168,6 +172,16 @@ void put_members(json::object& out, const QueueEntry& q, const Context& c) {
     const PendingDeadLetters* const held = contents_of(q).pending_dead_letters.get();
     out["messages_dlx"] = held ? held->size() : 0;
     out["message_bytes_dlx"] = held ? held->body_bytes() : 0;
+}
+
+void put_stream(json::object& out, const QueueEntry& q, const Context& c) {
+    const StreamLog* const log = contents_of(q).stream.get();
+    if (!log) return;
+    out["first_offset"] = log->first_offset();
+    out["next_offset"] = log->next_offset();
+    out["segments"] = log->record().segments().size();
+    // The leader reads for all consumers, wherever they are connected.
+    out["readers"].emplace_object()[c.pids.node] = contents_of(q).consumers.size();
 }
 
 /// Tools that know mirrored queues ask for these.
@@ -248,6 +262,7 @@ constexpr Field<QueueEntry> kQueueFields[] = {
              out["messages_delayed"] = held ? held->delayed_count() : 0;
      }},
     {"leader members online open_files messages_dlx message_bytes_dlx", put_members},
+    {"first_offset next_offset segments readers", put_stream},
     {"messages messages_details messages_ready messages_ready_details messages_unacknowledged "
      "messages_unacknowledged_details",
      [](json::object& out, const QueueEntry& q, const Context& c) {

@@ -1,5 +1,6 @@
 // Fields of connections, channels and consumers.
 #include "broker/core/api/guest.h"
+#include "broker/core/queue/stream_log.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/json/json_values.h"
@@ -234,6 +235,13 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
     {"messages_unacknowledged",
      [](json::object& out, const ConsumerRow& r, const Context&) {
          out["messages_unacknowledged"] = r.consumer.unacked.count();
+     }},
+    {"offset offset_lag",
+     [](json::object& out, const ConsumerRow& r, const Context&) {
+         const StreamLog* const log = contents_of(r.queue).stream.get();
+         if (!log || !r.consumer.cursor) return;
+         out["offset"] = r.consumer.cursor->offset();
+         out["offset_lag"] = r.consumer.cursor->lag(*log);
      }},
     // How long it has had the oldest of them.
     {"unacknowledged_ms",

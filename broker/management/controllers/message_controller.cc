@@ -1,5 +1,5 @@
-// The endpoints for a queue's messages: peek, move, pause and tail. Requests are forwarded to the
-// node that has the queue.
+// The endpoints for a queue's messages: peek, move, pause, tail and a stream's remembered offsets.
+// Requests are forwarded to the node that has the queue.
 #include "broker/core/context/permission_check.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/message_preview.h"
@@ -121,13 +121,18 @@ void peek(const CallPtr& call) {
     const auto count = number_or(call, "count", kPeekedByDefault);
     const auto from = count ? number_or(call, "from", 0) : std::nullopt;
     const auto truncate = from ? number_or(call, "truncate", ~std::uint64_t{0}) : std::nullopt;
-    if (!truncate) return;
+    const auto time = truncate ? number_or(call, "from_time", 0) : std::nullopt;
+    if (!time) return;
+    const QueueEntry* const queue = call->find_vhost()->find_queue(call->names[1]);
+    if (*time > 0 && queue->settings.type != QueueType::stream)
+        return call->bad_request("only streams can be read from a time");
     PeekMessages request{
         call->vhost,
         call->names[1],
         std::min(*count, kPeekedMax),
         *from,
         call->text_field("search").value_or("")};
+    request.from_time_ms = *time;
     call->administer(std::move(request), [call, most = *truncate](const AdminReply& reply) {
         respond_with_previews(call, reply, most);
     });
@@ -204,12 +209,20 @@ void tail(const CallPtr& call) {
         [call](const AdminReply& reply) { respond_with_previews(call, reply, ~std::uint64_t{0}); });
 }
 
+void forget_offset(const CallPtr& call) {
+    if (!is_for_here(call, Right::read)) return;
+    call->administer(
+        ForgetStreamOffset{call->vhost, call->names[1], call->names[2]},
+        [call](const AdminReply&) { call->done(204); });
+}
+
 constexpr Endpoint kMessageEndpoints[] = {
     {Verb::post, "/queues/{vhost}/{queue}/peek", Access::vhost, peek},
     {Verb::post, "/queues/{vhost}/{queue}/move", Access::vhost, move},
     {Verb::put, "/queues/{vhost}/{queue}/pause", Access::vhost, pause},
     {Verb::del, "/queues/{vhost}/{queue}/pause", Access::vhost, resume},
     {Verb::get, "/queues/{vhost}/{queue}/tail", Access::vhost, tail},
+    {Verb::del, "/queues/{vhost}/{queue}/offsets/{name}", Access::vhost, forget_offset},
 };
 
 }  // namespace

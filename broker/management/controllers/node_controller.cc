@@ -118,7 +118,10 @@ json::object overview_json(const CallPtr& call) {
              {"basic", json::array{600, 3600}},
              {"detailed", json::array{600}}}},
         {"exchange_types", exchange_types()},
-        {"default_queue_type", call->api.core.features().quorum_by_default ? "quorum" : "classic"},
+        {"default_queue_type",
+         call->api.core.features().quorum_by_default   ? "quorum"
+         : call->api.core.features().stream_by_default ? "stream"
+                                                       : "classic"},
         {"product_version", options.version},
         {"product_name", options.product},
         {"rabbitmq_version", options.version},

@@ -3,6 +3,7 @@
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
+#include "broker/management/views/stream_facts.h"
 
 namespace lvt::broker {
 
@@ -40,6 +41,8 @@ void get_queue(const CallPtr& call) {
     for (const Consumer* const consumer : contents_of(*queue).consumers.all())
         consumers.push_back(all.object(ConsumerRow{*queue, *consumer}, context));
     out["consumer_details"] = std::move(consumers);
+    if (const StreamLog* const log = contents_of(*queue).stream.get())
+        out["stored_offsets"] = stored_offsets(*log);
     out["deliveries"] = json::array();
     out["incoming"] = json::array();
     call->object(std::move(out));

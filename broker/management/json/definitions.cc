@@ -355,10 +355,9 @@ private:
             command.arguments.add_string("x-queue-type", type);
         const auto wanted = command.arguments.find("x-queue-type");
         const Bytes word(wanted ? wanted->string().value_or("") : "classic");
-        if (word != "classic" && word != "quorum")
+        if (word != "classic" && word != "quorum" && word != "stream")
             note(fmt::format(
-                "queue '{}' in vhost '{}' is a {}, which is not here: it is a classic queue, whose "
-                "messages go when they are consumed",
+                "queue '{}' in vhost '{}' has the unknown type '{}', so it is a classic queue",
                 command.name,
                 command.vhost,
                 word));

@@ -10,7 +10,7 @@
 namespace lvt::broker {
 
 struct QueueChoice {
-    /// If it is empty, both types match.
+    /// If it is empty, all types match.
     std::optional<QueueType> type;
     /// A pattern may match anywhere in the name. Without a pattern, every name matches.
     std::optional<Regex> vhosts;

@@ -175,11 +175,11 @@ constexpr Column<QueueEntry> kQueueColumns[] = {
      }},
     {"type",
      [](const QueueEntry& q, const Context&) -> json::value {
-         return q.settings.type == QueueType::classic ? "classic" : "quorum";
+         return json::string(queue_type_name(q.settings.type));
      }},
     {"leader",
      [](const QueueEntry& q, const Context& c) -> json::value {
-         const bool has_members = q.settings.type == QueueType::quorum || q.replicated;
+         const bool has_members = q.settings.type != QueueType::classic || q.replicated;
          return json::string(has_members ? c.pids.node : "");
      }},
     {"members", nodes<false>},

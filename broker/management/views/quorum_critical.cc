@@ -14,7 +14,7 @@ namespace lvt::broker {
 boost::json::object describe_queue(const QueueEntry& queue) {
     const Bytes& vhost = queue.vhost->name();
     const bool delays = queue.delays_for != nullptr;
-    const char* const type = queue.settings.type == QueueType::quorum ? "quorum" : "classic";
+    const std::string_view type = queue_type_name(queue.settings.type);
     return {
         {"name", json_text(queue.name)},
         {"readable_name",

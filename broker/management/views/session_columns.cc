@@ -1,5 +1,6 @@
 // Columns of connections, channels and consumers.
 #include "broker/core/api/tls_peer.h"
+#include "broker/core/queue/stream_log.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/listing_columns.h"
@@ -207,6 +208,16 @@ constexpr Column<ConsumerRow> kConsumerColumns[] = {
     {"arguments",
      [](const ConsumerRow& r, const Context&) -> json::value {
          return json_table(r.consumer.arguments);
+     }},
+    {"offset",
+     [](const ConsumerRow& r, const Context&) -> json::value {
+         return r.consumer.cursor ? json::value(r.consumer.cursor->offset()) : json::string();
+     }},
+    {"offset_lag",
+     [](const ConsumerRow& r, const Context&) -> json::value {
+         const StreamLog* const log = contents_of(r.queue).stream.get();
+         if (!log || !r.consumer.cursor) return "";
+         return r.consumer.cursor->lag(*log);
      }},
 };
 

@@ -74,8 +74,9 @@ TEST_F(QuorumVerbs, TablesHaveBoxes) {
         R"({"node":"rabbit@h","result":"ok","value":[[["Node name","rq3@h"],)"
         R"(["Number of quorum queues",6],["Number of replicated classic queues",0]]]})"
         "\n");
-    EXPECT_EQ(ask({"rebalance", "stream"}), 69);
-    EXPECT_EQ(err(), "Error:\ntype stream is not supported. Try one of all, classic, quorum.\n");
+    EXPECT_EQ(ask({"rebalance", "log"}), 69);
+    EXPECT_EQ(
+        err(), "Error:\ntype log is not supported. Try one of all, classic, quorum, stream.\n");
 }
 
 TEST_F(QuorumVerbs, Peek) {

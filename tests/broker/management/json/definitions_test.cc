@@ -158,18 +158,17 @@ TEST(Definitions, ParametersOfShovelsAndFederationsAreKeptAndExported) {
     EXPECT_TRUE(written.at("global_parameters").as_array().empty());
 }
 
-TEST(Definitions, AStreamSaysWhatItBecomes) {
+TEST(Definitions, AQueueOfAnUnknownTypeSaysWhatItBecomes) {
     Topology topology;
     const ReadDefinitions definitions = load(
         topology,
-        R"({"vhosts": [{"name": "/"}], "queues": [{"vhost": "/", "name": "a", "type": "stream"},
-            {"vhost": "/", "name": "b", "type": "quorum"},
-            {"vhost": "/", "name": "c", "arguments": {"x-queue-type": "stream"}}]})");
+        R"({"vhosts": [{"name": "/"}], "queues": [{"vhost": "/", "name": "a", "type": "log"},
+            {"vhost": "/", "name": "b", "type": "stream"},
+            {"vhost": "/", "name": "c", "arguments": {"x-queue-type": "log"}}]})");
     ASSERT_EQ(definitions.ignored.size(), 2u);
     EXPECT_EQ(
         definitions.ignored[0],
-        "definitions: queue 'a' in vhost '/' is a stream, which is not here: it is a classic "
-        "queue, whose messages go when they are consumed");
+        "definitions: queue 'a' in vhost '/' has the unknown type 'log', so it is a classic queue");
     EXPECT_EQ(topology.find_vhost("/")->find_queue("c")->settings.type, QueueType::classic);
 }
 
