@@ -109,7 +109,7 @@ void Streams::run(Queue& queue) {
     while (queue.consumers.has_credit(consumer)) {
         QueuedMessage* const entry = reader_.find_next(queue, cursor);
         if (!entry) return;
-        const DeliveryIndex index = add_stream_unacked(consumer, entry->seq, core_.now.monotonic);
+        const DeliveryIndex index = add_stream_unacked(consumer, entry->seq, core_.elapsed());
         MessagePtr message = reader_.take(queue, cursor, *entry);
         ConsumerRound::charge(consumer, *message);
         count_consumed(queue, channel, false, false);
@@ -161,7 +161,7 @@ void Streams::watch_acks(Queue& queue, const Consumer& consumer) {
     const std::optional<Milliseconds> timeout = queue_limits_.ack_timeout(queue);
     if (!oldest || !timeout) return;
     const Milliseconds due = oldest->handed_out_at + *timeout;
-    if (due > core_.now.monotonic) return queue_limits_.arm(queue, due);
+    if (due > core_.elapsed()) return queue_limits_.arm_elapsed(queue, due);
     overdue_.emplace_back(key_of(*consumer.channel), *timeout);
 }
 
