@@ -181,6 +181,10 @@ class Tools(StreamCase):
         self.done(400, "POST", f"{QUEUE}/move", {"all": True, "to": "classic"})
         self.assertIn("of a classic queue", self.ctl("stream_status", "classic", code=69))
         self.assertEqual(30, self.get(QUEUE)["messages"])
+        after = self.get(f"{QUEUE}/tail")["next"]
+        append(self.connect(), [30])
+        self.assertEqual([(30, "30")], [(one["position"], one["payload"]) for one in
+                                        self.get(f"{QUEUE}/tail?after={after}")["messages"]])
 
     def test_super_streams(self):
         self.ctl("add_super_stream", "inv", "--binding-keys", "eu, us", "--max-age", "P1DT10M30S",

@@ -32,7 +32,8 @@ export function Messages({query, ...props}) {
   const isTail = query.get('messages') === 'tail';
   const field = html`<${Search} label=${isTail ? 'Show those with' : 'Find text'} value=${search}
     onChange=${(/** @type {string} */ text) => change({find: text})}/>`;
-  return isTail ? html`<${Tail} at=${props.at} search=${search}>${field}<//>`
+  return isTail
+    ? html`<${Tail} at=${props.at} search=${search} isStream=${props.isStream}>${field}<//>`
     : html`${props.isStream && html`<${Start} query=${query}/>`}
       <${Browse} ...${props} search=${search} offset=${Number(query.get('offset')) || 0}
         time=${Date.parse(query.get('time') ?? '') || 0}>${field}<//>`;

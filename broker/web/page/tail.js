@@ -24,16 +24,17 @@ const has = ({payload, exchange, routing_key: key, properties}, text) =>
 
 /**
  * `children`: the field of the text to search for.
- * @param {{at: string, search: string, children: unknown}} props
+ * @param {{at: string, search: string, isStream: boolean, children: unknown}} props
  */
-export function Tail({at, search, children}) {
+export function Tail({at, search, isStream, children}) {
   const came = useRef(/** @type {Came} */ ({messages: [], count: 0, missed: 0, next: 0}));
   const [held, setHeld] = useState(/** @type {Came | null} */ (null));
   const {value, refusal} = usePolled(async signal => {
     const before = came.current;
     const {messages, next} = await ask(`${at}/tail?after=${before.next}`, {signal});
     // Positions count messages; from the first answer on none may be left out.
-    const first = messages[0]?.position ?? next + 1;
+    // Those of a stream are offsets, which start at 0 instead of 1.
+    const first = messages.length ? messages[0].position + Number(isStream) : next + 1;
     const missed = before.next ? Math.max(0, first - before.next - 1) : 0;
     came.current = {
       messages: [...messages.reverse(), ...before.messages].slice(0, KEPT),
@@ -42,7 +43,7 @@ export function Tail({at, search, children}) {
       next,
     };
     return came.current;
-  }, [at], 1);
+  }, [at, isStream], 1);
   const now = held ?? value;
   const messages = now?.messages.filter(one => has(one, search)) ?? [];
   const news = (value?.count ?? 0) - (now?.count ?? 0);
@@ -57,5 +58,6 @@ export function Tail({at, search, children}) {
       <button aria-pressed=${held !== null} onClick=${() => setHeld(held ? null : came.current)}>
         ${held ? `Resume${news ? ` (${number(news)} new)` : ''}` : 'Hold'}</button></div>
     <ol class="messages">${messages.map(one => html`
-      <${Message} key=${one.position} at=${at} message=${one} exact=${true}/>`)}</ol>`;
+      <${Message} key=${one.position} at=${at} message=${one} exact=${true}
+        offset=${isStream ? one.position : undefined}/>`)}</ol>`;
 }
