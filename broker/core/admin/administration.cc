@@ -4,6 +4,7 @@
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definition_check.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
@@ -11,7 +12,9 @@
 #include "broker/core/replication/shards.h"
 #include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/replicate_parameter.h"
+#include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/vhost_parameter.h"
 
 namespace lvt::broker {
@@ -76,6 +79,8 @@ std::optional<AdminReply> refuse_proposal(
     if (Bytes missing = missing_support(topology, command); !missing.empty())
         return AdminReply{AdminOutcome::invalid, std::move(missing)};
     const auto* const policy = std::get_if<PutPolicy>(&command);
+    if (Bytes fault = policy ? fault_in_max_age(*policy) : ""; !fault.empty())
+        return AdminReply{AdminOutcome::invalid, std::move(fault)};
     if (policy && !topology.compatibility().accepts_mirroring_policies) {
         if (Bytes fault = fault_in_mirroring(*policy); !fault.empty())
             return AdminReply{AdminOutcome::invalid, std::move(fault)};
@@ -114,6 +119,7 @@ void Administration::place_queue(MetadataCommand& command) {
     put->uid = {};
     put->exclusive = false;
     if (put->wants_default_type) give_default_type(*put, core_.topology, core_.options.features);
+    put->is_stream = declared_type(put->arguments) == QueueType::stream;
     put->home = placement_for(core_, *put);
 }
 
@@ -126,6 +132,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
     add_vhost_defaults(core_.topology, rules.vhost_defaults, core_.random, request.commands);
     add_deleted_access_keys(core_.topology, request.commands);
     if (request.is_import) {
+        adjust_link_records(core_.topology, true, request.commands);
         imports_.push_back(std::make_unique<Import>(core_.topology, id, std::move(request)));
         if (is_too_early) imports_.back()->reply().passed_over.emplace_back(kTooEarly);
         return;
@@ -143,6 +150,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
         added > 0 && fits.has_error())
         return answer(id, {AdminOutcome::invalid, fits.error().text, 0});
     add_deleted_parameters(core_.topology, request.commands);
+    adjust_link_records(core_.topology, false, request.commands);
     for (MetadataCommand& command : request.commands) place_queue(command);
     if (core_.clustered()) {
         (void)changes_.propose(request, Proposal::AnswerAdmin{id, {}});
@@ -206,6 +214,9 @@ Queue* Administration::queue_here(AdminId id, ByteView vhost, ByteView name) {
 void Administration::administer(AdminId id, PurgeQueue& request) {
     Queue* const queue = queue_here(id, request.vhost, request.queue);
     if (!queue) return;
+    if (queue->stream)
+        return answer(
+            id, {AdminOutcome::invalid, not_for_streams("queue.purge", queue->entry).text, 0});
     const bool persistent = queue->persistent;
     AdminReply reply{AdminOutcome::done, {}, dispatcher_.purge(*queue)};
     if (persistent) return answer_when_durable(id, std::move(reply));
