@@ -1,4 +1,5 @@
 // The endpoint's actions on messages: send, receive, delete and change visibility.
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/local/amqp_call.h"
 #include "broker/sqs/endpoint.h"
@@ -266,11 +267,11 @@ void Endpoint::publish_fifo(
     std::uint64_t number = 0;
     if (!queue.here) {
         number = publisher_.publish(std::move(message), std::move(ended));
-    } else if (message->exchange().empty()) {
+    } else if (message->exchange().empty() || delay_queue_beside(queue, message->exchange())) {
         number = publisher_.publish_once(
             {queue.uid, std::move(message), id}, in_leadership(queue.name, std::move(ended)));
     } else {
-        // A delayed message goes to another queue first. Its ID is stored when it has arrived.
+        // The message waits in another log first. Its ID is stored when it has arrived there.
         number = publisher_.publish(std::move(message), [=, this](PublishEnd end) {
             if (end != PublishEnd::durable) return ended(end);
             publisher_.publish_once(

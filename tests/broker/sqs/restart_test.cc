@@ -60,6 +60,26 @@ TEST_P(DeduplicationRestartTest, AnIdOutlivesItsMessageAndTheProcessForFiveMinut
     EXPECT_EQ(stored_ids(), 0u);
 }
 
+TEST_P(DeduplicationRestartTest, ADelayedMessageAndItsIdShareTheirFirstCommit) {
+    create("q.fifo", {{"FifoQueue", "true"}, {"DelaySeconds", "5"}});
+    send_once("first");
+    put("SendMessage",
+        {{"QueueUrl", "q.fifo"},
+         {"MessageBody", "m"},
+         {"MessageGroupId", "g"},
+         {"MessageDeduplicationId", "a"}});
+    for (; !work_.empty(); work_.pop_front()) {
+        work_.front()();
+        end_turn();
+    }
+    store_.sync();
+    kill();
+    EXPECT_EQ(counts("q.fifo"), "0 0 2");
+    send_once("a");
+    advance(6s);
+    EXPECT_EQ(counts("q.fifo"), "2 0 0");
+}
+
 INSTANTIATE_TEST_SUITE_P(Journals, DeduplicationRestartTest, testing::Values(0, 2000));
 
 TEST_F(RestartTest, AMessageInFlightIsInvisibleUntilItsTime) {
