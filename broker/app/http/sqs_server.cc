@@ -33,7 +33,7 @@ Result<std::unique_ptr<SqsServer>> SqsServer::bind(Parts parts) {
 
 SqsServer::SqsServer(Parts parts) : parts_(parts) {}
 
-SqsServer::~SqsServer() { stop(); }
+SqsServer::~SqsServer() = default;
 
 void SqsServer::open(
     std::function<bool()> accepts_clients, std::function<void(std::size_t)> on_request) {
