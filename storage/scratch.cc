@@ -96,10 +96,8 @@ void Scratch::serve_take(PageId id, std::unique_lock<std::mutex>& lock) {
     } else if (const auto found = places_.extract(id)) {
         const Place place = found.mapped();
         Result<Bytes> bytes = read_page(place);
-        if (bytes.has_error())
-            fail(std::move(bytes).error());
-        else
-            events_.on_page({id, std::move(*bytes)});
+        if (bytes.has_error()) log_.log(LogLevel::error, "{}", bytes.error().message);
+        events_.on_page({id, bytes.has_value() ? std::move(*bytes) : Bytes()});
         give_space_back(place);
     }
     lock.lock();
@@ -145,12 +143,10 @@ Result<Bytes> Scratch::read_page(const Place& place) {
     const Result<std::size_t> got = file_->read(place.offset, bytes.data(), place.size);
     if (got.has_error()) return got.error();
     if (*got == place.size && crc32c(0, bytes) == place.crc) return bytes;
-    // The kind is not `corrupt`, because no durable data is damaged and a restart is the repair.
     return Error{
-        ErrorKind::io,
+        ErrorKind::corrupt,
         fmt::format(
-            "{} is damaged: the page at offset {} {}. Check the disk and start the broker again: "
-            "persistent messages in durable queues do not depend on this file",
+            "{} is damaged: the page at offset {} {}",
             path_.string(),
             place.offset,
             *got < place.size ? "is truncated" : "has a wrong checksum")};

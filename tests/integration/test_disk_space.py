@@ -5,6 +5,8 @@ import os
 import shutil
 import subprocess
 
+import pika
+
 import leveret_broker
 import raw_amqp
 import small_volume
@@ -66,7 +68,7 @@ class Scratch(BrokerCase):
     durable = True
     settings = ("vm_memory_high_watermark.absolute=200MB",)
 
-    def test_a_damaged_page_is_not_delivered_and_a_restart_has_every_message(self):
+    def test_a_damaged_page_stops_only_its_queue_and_a_restart_has_every_message(self):
         bodies = random_bodies(400)
         publish(self.broker, bodies)
         scratch = self.broker.data_dir / "scratch"
@@ -76,11 +78,17 @@ class Scratch(BrokerCase):
             byte = os.pread(file.fileno(), 1, MB)[0]
             os.pwrite(file.fileno(), bytes([byte ^ 1]), MB)
         received = set()
-        with self.assertRaises((AssertionError, OSError)):
-            for body in consume(self.broker, len(bodies)):
-                received.add(body)
-        self.assertNotEqual(0, self.broker.process.wait())
-        self.assertIn("has a wrong checksum", self.broker.log_text())
+        with pika.BlockingConnection(pika.URLParameters(self.broker.url)) as connection:
+            channel = connection.channel()
+            with self.assertRaisesRegex(pika.exceptions.ChannelClosed, "damaged messages"):
+                while body := channel.basic_get("q", auto_ack=True)[2]:
+                    received.add(body)
+            self.assertIn("has a wrong checksum", self.broker.log_text())
+            channel = connection.channel()
+            channel.queue_declare("other", durable=True)
+            channel.basic_publish("", "other", b"works")
+            self.assertEqual(b"works", channel.basic_get("other", auto_ack=True)[2])
+        self.broker.stop()
         self.broker.start()
         raw = raw_amqp.RawConnection(self.broker.host_port)
         left = raw.message_count("q")

@@ -33,15 +33,6 @@ protected:
         EXPECT_FALSE(failure) << failure.value_or(Error{}).message;
     }
 
-    /// Requests a page, and returns the text of the fatal error that must come in its place.
-    std::string take_damaged(std::uint64_t id) {
-        scratch.take(PageId(id));
-        std::unique_lock lock(mutex);
-        changed.wait(lock, [&] { return failure || pages.contains(PageId(id)); });
-        EXPECT_FALSE(pages.contains(PageId(id)));
-        return std::exchange(failure, std::nullopt).value_or(Error{}).message;
-    }
-
     Bytes take(std::uint64_t id) {
         scratch.take(PageId(id));
         std::unique_lock lock(mutex);
@@ -81,14 +72,14 @@ TEST_F(ScratchTest, APageWithAFlippedBitIsNotReturned) {
     fs.flip("/d/scratch", 1999);
     EXPECT_EQ(take(1), Bytes(1000, 'a'));
     EXPECT_EQ(take(3), Bytes(1000, 'a'));
-    EXPECT_NE(take_damaged(2).find("offset 1000 has a wrong checksum"), std::string::npos);
+    EXPECT_EQ(take(2), "");
 }
 
 TEST_F(ScratchTest, ATruncatedPageIsNotReturned) {
     scratch.write(PageId(1), Bytes(1000, '\0'));
     wait_until_settled(1000);
     ASSERT_TRUE(fs.open("/d/scratch", OpenMode::existing).value()->truncate(999).has_value());
-    EXPECT_NE(take_damaged(1).find("is truncated"), std::string::npos);
+    EXPECT_EQ(take(1), "");
 }
 
 TEST_F(ScratchTest, AnEmptyFileGoesAtTheEnd) {

@@ -38,9 +38,10 @@ std::vector<std::string> StorageWatch::problems() const {
         const Queue* const queue = core_.topology().find_queue(uid);
         if (!queue || !queue->is_damaged() || problems.size() >= kDamagedQueuesNamedMax) continue;
         problems.push_back(fmt::format(
-            "queue '{}' in vhost '{}' is stopped by damaged messages",
+            "queue '{}' in vhost '{}' is stopped by damaged messages{}",
             queue->entry.name,
-            queue->entry.vhost->name()));
+            queue->entry.vhost->name(),
+            queue->has_damaged_page ? " in the scratch file; restart the broker" : ""));
     }
     if (const std::string damage = store_.health().damage; !damage.empty())
         problems.push_back("stored data is damaged: " + damage);

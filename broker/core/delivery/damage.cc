@@ -16,6 +16,12 @@ std::string cause_of_damage(const LoadedBatch& batch, storage::Seq seq) {
     return stored->message.error().message;
 }
 
+void add_finding(CoreContext& core, const QueueEntry& queue, const std::string& text) {
+    if (queue.replicated && core.findings.damaged_replica.empty())
+        core.findings.damaged_replica = text;
+    core.findings.damaged_queues.insert(queue.uid);
+}
+
 }  // namespace
 
 std::vector<storage::Seq> find_unreadable(
@@ -48,9 +54,7 @@ void note_damage(
         queue.vhost->name(),
         seq,
         cause_of_damage(batch, seq));
-    if (queue.replicated && core.findings.damaged_replica.empty())
-        core.findings.damaged_replica = text;
-    core.findings.damaged_queues.insert(queue.uid);
+    add_finding(core, queue, text);
     Queue* const here = queue.here.get();
     const bool is_known = here && here->is_damaged();
     if (here) here->damaged_at = is_known ? std::min(here->damaged_at, seq) : seq;
@@ -62,6 +66,20 @@ void note_damage(
         queue.replicated ? "Another replica has to supply it"
                          : "The queue delivers nothing from there on until 'leveret ctl "
                            "discard_damaged_messages' discards what is lost");
+}
+
+void note_damaged_page(CoreContext& core, Queue& queue) {
+    const std::string text = fmt::format(
+        "queue '{}' in vhost '{}' cannot read its messages from the scratch file",
+        queue.entry.name,
+        queue.entry.vhost->name());
+    add_finding(core, queue.entry, text);
+    queue.has_damaged_page = true;
+    core.log.log(
+        LogLevel::critical,
+        "{}. The queue delivers nothing from there on until it is purged, fails over, or the "
+        "broker restarts. Persistent messages in durable queues do not depend on that file",
+        text);
 }
 
 }  // namespace lvt::broker

@@ -218,6 +218,7 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     }
     paging_.drop_pages(queue);
     queue.loading.reset();
+    queue.has_damaged_page = false;
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
     return queue.order.purge();

@@ -284,7 +284,7 @@ void Paging::read_ahead(Queue& queue) {
 }
 
 void Paging::load_page(Queue& queue, std::optional<storage::PageId> page) {
-    if (queue.loading || !page) return;
+    if (queue.loading || !page || queue.has_damaged_page) return;
     queue.loading = page;
     loading_[*page] = queue.uid;
     core_.output.store.push_back(TakePageRequest{*page});
@@ -302,7 +302,9 @@ Queue* Paging::on_page(LoadedPage page) {
     Queue* const queue = loading ? core_.topology.find_queue(loading.mapped()) : nullptr;
     if (!queue) return nullptr;
     queue->loading.reset();
-    if (look) {
+    if (page.entries.empty()) {
+        note_damaged_page(core_, *queue);
+    } else if (look) {
         look.mapped()->entries = page.entries;
         put_page(page.id, page_of(std::move(page.entries)));
     } else if (chosen) {

@@ -114,13 +114,16 @@ struct Queue {
     bool is_settled(storage::Seq seq) const {
         return changes.is_settled(seq) || record.settled().contains(seq);
     }
-    /// Returns true if one of its ready messages cannot be read from the store.
+    /// Returns true if one of its ready messages cannot be read from disk.
     bool is_damaged() const {
+        if (has_damaged_page) return true;
         const ColdRange& cold = order.cold();
         return cold.from <= damaged_at && damaged_at < cold.to && !is_settled(damaged_at);
     }
     /// Returns true if that message is the next one that would have to be read.
-    bool is_stopped() const { return damaged_at == order.cold().from && is_damaged(); }
+    bool is_stopped() const {
+        return has_damaged_page || (damaged_at == order.cold().from && is_damaged());
+    }
     void count_unacked(const Message& message) {
         ++unacked;
         unacked_body_bytes += message.body().size();
@@ -193,6 +196,8 @@ struct Queue {
     Milliseconds fresh_since{0};
     /// A read of its cold messages is under way.
     bool reading = false;
+    /// One of its pages in the scratch file cannot be read.
+    bool has_damaged_page = false;
     /// The first stored message that was found to be unreadable, or 0.
     storage::Seq damaged_at = 0;
     /// The page that is on its way back.
