@@ -186,7 +186,7 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
      "members are known by their ids: change node_name and restart the node"},
     {"update_cluster_nodes", "members learn each other's new addresses by themselves"},
     {"force_standalone_khepri_boot",
-     "a minority never serves: restore a backup to run one node on its own"},
+     "a minority never accepts writes: restore a backup to run one node on its own"},
     {"metadata_store_status schema_info",
      "there is neither Khepri nor Mnesia: 'cluster_status' shows the members and the leader"},
     {"sync_queue cancel_sync_queue force_checkpoint "
@@ -212,15 +212,16 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
      "users are those of the broker itself"},
     {"shovel_status restart_shovel delete_shovel federation_status restart_federation_link",
      "there are no shovels and federation links"},
-    {"stream_status coordinator_status add_replica delete_replica restart_stream "
-     "set_stream_retention_policy add_super_stream delete_super_stream reset_offset "
-     "activate_stream_consumer list_stream_connections list_stream_consumers "
-     "list_stream_publishers list_stream_consumer_groups list_stream_group_consumers "
-     "list_stream_tracking",
-     "there are no streams"},
+    {"coordinator_status restart_stream",
+     "streams have no processes of their own: 'quorum_status' shows a stream's replicas, and "
+     "'rebalance stream' moves leaders"},
+    {"set_stream_retention_policy", "use 'set_policy' with the key max-age"},
+    {"activate_stream_consumer list_stream_connections list_stream_consumers "
+     "list_stream_publishers list_stream_consumer_groups list_stream_group_consumers",
+     "there is no stream protocol: 'list_consumers' has the columns offset and offset_lag"},
     {"list_amqp10_connections list_mqtt_connections list_web_mqtt_connections "
      "list_stomp_connections decommission_mqtt_node",
-     "clients speak AMQP 0-9-1 alone"},
+     "clients speak only AMQP 0-9-1"},
     {"consistent_hash_exchange_ring_state", "'route' shows where a routing key leads"},
 };
 

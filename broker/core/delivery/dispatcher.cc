@@ -36,6 +36,7 @@ void Dispatcher::run(Queue& queue) {
     if (!std::exchange(queue.listed_to_run, false))
         queue.fresh_since = core_.turn_began.value_or(core_.clock.at(core_.now));
     if (!queue.needs_limit_checks) return deliver(queue);
+    if (queue.stream) return listener_.on_stream_due(queue);
     if (core_.clock.is_held()) return;
     ++runs_;
     if (queue.delayed) {
@@ -135,7 +136,7 @@ void Dispatcher::open(Queue& queue) {
         if (was_delivered) [[unlikely]]
             log_redelivery(queue, entry);
         index = consumer.unacked.push(
-            {std::move(entry), queue.uid, 0, ordinal, core_.now.monotonic, was_delivered});
+            {std::move(entry), queue.uid, 0, ordinal, core_.elapsed(), was_delivered});
     }
     core_.effects(session.lane)
         .emplace_back(Deliver{
@@ -217,6 +218,7 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     }
     paging_.drop_pages(queue);
     queue.loading.reset();
+    queue.has_damaged_page = false;
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
     return queue.order.purge();

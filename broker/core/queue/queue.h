@@ -18,6 +18,7 @@
 #include "broker/core/queue/queue_order.h"
 #include "broker/core/queue/queue_record.h"
 #include "broker/core/queue/reserved_messages.h"
+#include "broker/core/queue/stream_log.h"
 #include "broker/core/queue/ttl_history.h"
 
 #include <algorithm>
@@ -86,7 +87,20 @@ struct Queue {
     /// Its commit is durable.
     void apply(storage::Lsn lsn, const QueueLogEntry& committed);
     /// Makes the order anew of what the record says: all that lives is in the store.
-    void restore();
+    /// `now_ms` is the message clock, which only a stream needs.
+    void restore(std::uint64_t now_ms = 0);
+    /// Updates a stream's `order` and `persistents`, which statistics and commits read.
+    void count_stream() {
+        const ColdRange all = stream->range();
+        order.count_as_cold(all);
+        persistents = {all.count, all.bytes, all.body_bytes};
+    }
+    /// Returns the seq below which a stream's messages survive every crash and failover.
+    storage::Seq committed_end() const {
+        if (stream->is_in_memory) return stream->end();
+        return entry.replicated ? std::max(raft_committed_end, record.next_seq())
+                                : record.next_seq();
+    }
     /// Ready messages that were handed out before.
     SeqSet returned() const;
     /// All that clients have had and the record does not know to be settled: returned, in hand, or settled just now.
@@ -100,13 +114,16 @@ struct Queue {
     bool is_settled(storage::Seq seq) const {
         return changes.is_settled(seq) || record.settled().contains(seq);
     }
-    /// Returns true if one of its ready messages cannot be read from the store.
+    /// Returns true if one of its ready messages cannot be read from disk.
     bool is_damaged() const {
+        if (has_damaged_page) return true;
         const ColdRange& cold = order.cold();
         return cold.from <= damaged_at && damaged_at < cold.to && !is_settled(damaged_at);
     }
     /// Returns true if that message is the next one that would have to be read.
-    bool is_stopped() const { return damaged_at == order.cold().from && is_damaged(); }
+    bool is_stopped() const {
+        return has_damaged_page || (damaged_at == order.cold().from && is_damaged());
+    }
     void count_unacked(const Message& message) {
         ++unacked;
         unacked_body_bytes += message.body().size();
@@ -138,6 +155,7 @@ struct Queue {
     /// Null: none. They count as unacked.
     std::unique_ptr<ReservedMessages> held;
     /// As these, of consumers that come from another node. Until this time nothing is handed out while some are to be read.
+    /// Their reservations end at monotonic times.
     std::unique_ptr<ReservedMessages> claimed;
     Milliseconds claims_until{0};
     /// A commit is to say that messages may be handed out: after a crash they are flagged redelivered.
@@ -158,7 +176,7 @@ struct Queue {
     Bytes maker;
     /// Its overflow is one of the reject-publish kinds.
     bool refuses_when_full = false;
-    /// Monotonic: the last declare, get or consumer; for x-expires.
+    /// This is CoreContext::elapsed() at the last declare, get or consumer, for x-expires.
     Milliseconds last_used{0};
     /// What is armed for it.
     std::optional<Milliseconds> timer_at;
@@ -178,6 +196,8 @@ struct Queue {
     Milliseconds fresh_since{0};
     /// A read of its cold messages is under way.
     bool reading = false;
+    /// One of its pages in the scratch file cannot be read.
+    bool has_damaged_page = false;
     /// The first stored message that was found to be unreadable, or 0.
     storage::Seq damaged_at = 0;
     /// The page that is on its way back.
@@ -190,6 +210,8 @@ struct Queue {
 
     /// It is the delay queue of an exchange.
     std::unique_ptr<DelayedMessages> delayed;
+    /// It is null unless the queue is a stream.
+    std::unique_ptr<StreamLog> stream;
 };
 
 /// For listings: an empty queue where its messages are at another node.

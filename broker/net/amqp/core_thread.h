@@ -4,6 +4,7 @@
 
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
+#include "broker/net/amqp/turn_tap.h"
 #include "broker/net/io/event_loop.h"
 #include "storage/durable_store.h"
 
@@ -47,6 +48,9 @@ public:
     EventLoop& loop() { return loop_; }
     /// Before start(); a broker in memory has none.
     void set_store(storage::DurableStore& store) { store_ = &store; }
+    /// Must be called before start(), and only by the test kit.
+    void set_tap(TurnTap& tap) { tap_ = &tap; }
+    TurnTap* tap() const { return tap_; }
     /// In the order of their index, before start().
     void add_lane(LaneListener& lane);
     /// A lane behind all others, before start(): it has no sockets. `give` takes its effects on the core's thread, within a turn: it
@@ -77,6 +81,11 @@ public:
     void set_on_relayed(std::function<void(const Relayed&)> handle) {
         on_relayed_ = std::move(handle);
     }
+    /// Before start(): `handle` runs within each turn that changes the topology, and must not call
+    /// the core.
+    void set_on_topology_change(std::function<void()> handle) {
+        on_topology_change_ = std::move(handle);
+    }
     /// Any thread: commands of an inner lane, a turn of their own.
     void submit_inner(std::size_t inner_lane, CommandBatch batch);
     /// For DurableStore::start(). They post; after the loop has ended they do nothing.
@@ -89,6 +98,8 @@ public:
 
     /// Any thread. The call is a turn of its own.
     void call(std::function<void(Core&, Time)> action);
+    /// Does the same at once. Only the core's thread may call it, between two turns.
+    void run_turn(const std::function<void(Core&, Time)>& action);
 
     /// Any thread. `done` is called on the core's thread, after a turn; not at all where the loop ends before.
     void administer(AdminRequest request, std::function<void(AdminReply)> done);
@@ -124,6 +135,9 @@ private:
         bool scheduled = false;
     };
 
+    void apply(LaneIndex lane, CommandBatch& batch, Time now) {
+        tap_ ? tap_->apply(lane, batch, now) : core_.apply(lane, batch, now);
+    }
     void serve_lane(LaneIndex lane);
     void serve_store();
     void on_timer();
@@ -136,6 +150,7 @@ private:
 
     Core& core_;
     storage::DurableStore* store_ = nullptr;
+    TurnTap* tap_ = nullptr;
     const Clock& clock_;
     FatalHandler on_fatal_;
     EventLoop loop_;
@@ -145,6 +160,8 @@ private:
     std::vector<std::function<void(EffectBatch&)>> inner_lanes_;
     std::function<void(std::uint64_t)> on_growth_;
     std::function<void(const Relayed&)> on_relayed_;
+    std::function<void()> on_topology_change_;
+    std::uint64_t topology_epoch_ = 0;
     std::optional<ClusterSink> cluster_;
     std::vector<std::unique_ptr<Mailbox>> mailboxes_;
     std::vector<CommandBatch>
