@@ -78,6 +78,8 @@ struct CoreContext {
     BrokerStats stats;
     /// The queues count here the memory of the messages that wait for a delayed retry.
     std::uint64_t retry_bytes = 0;
+    /// The streams count here the memory of their newest messages.
+    std::uint64_t stream_bytes = 0;
     StorageFindings findings;
     Topology topology;
     EventLog events{topology};

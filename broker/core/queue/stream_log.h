@@ -7,6 +7,7 @@
 #include "broker/core/api/queue_settings.h"
 #include "broker/core/api/stream_place.h"
 #include "broker/core/queue/cold_messages.h"
+#include "broker/core/queue/memory_share.h"
 #include "broker/core/queue/page_codec.h"
 #include "broker/core/queue/resident_bytes.h"
 #include "broker/core/queue/stream_record.h"
@@ -64,6 +65,8 @@ public:
     std::uint64_t last_ticket = 0;
     /// The broker has no store, so all messages stay in memory and need no commit.
     bool is_in_memory = false;
+    /// This is resident_bytes() after the stream's last run, as a part of that of all streams.
+    MemoryShare kept;
 
 private:
     StreamRecord record_;

@@ -17,7 +17,8 @@ using storage::Seq;
 
 namespace {
 
-/// A stream keeps at most this many stored bytes in memory for consumers that lag.
+/// A stream keeps at most this many stored bytes in memory for consumers that lag. All streams
+/// together keep at most half of what queues may.
 constexpr std::uint64_t kLaggingBytesMax = 4 * 1024 * 1024;
 
 amqp::AmqpResult<void> check_stream_consumer(
@@ -92,8 +93,8 @@ void Streams::run(Queue& queue) {
     for (const Consumer* const consumer : queue.consumers.all()) {
         StreamCursor& cursor = *consumer->cursor;
         if (cursor.wanted != 0 && (!reads || cursor.last_read < reads->last_read)) reads = &cursor;
-        if (cursor.place.next >= queue.stream->resident_from())
-            needed = std::min(needed, cursor.place.next);
+        // A reader that catches up from the store must find the newest messages in memory.
+        needed = std::min(needed, cursor.place.next);
         remember(queue, *consumer);
         watch_acks(queue, *consumer);
     }
@@ -184,9 +185,12 @@ void Streams::fail_overdue() {
 void Streams::free_memory(Queue& queue, Seq needed) {
     StreamLog& log = *queue.stream;
     const Seq stored_end = queue.record.next_seq();
-    const bool is_short = core_.topology.resident_bytes() > core_.options.resident_bytes_max / 2;
+    log.kept.clear();
+    const std::uint64_t budget = core_.options.resident_bytes_max / 2;
+    const std::uint64_t left = budget - std::min(budget, core_.stream_bytes);
     log.evict_below(std::min(needed, stored_end));
-    log.evict_below(stored_end, is_short ? 0 : kLaggingBytesMax);
+    log.evict_below(stored_end, std::min(left, kLaggingBytesMax));
+    log.kept.add(core_.stream_bytes, log.resident_bytes());
     // A shard's entries reach the record a little after they are committed, and nothing reports it.
     if (queue.entry.replicated && stored_end < queue.committed_end())
         queue_limits_.arm(queue, core_.now.monotonic + core_.options.state_interval);
