@@ -179,7 +179,10 @@ void Application::forget_others(const std::vector<cluster::NodeId>& members) {
             gone.insert(queue.home);
     });
     for (const cluster::NodeId node : gone) {
-        log_.log(LogLevel::info, "cluster: queues of node {} go with it", to_text(node));
+        log_.log(
+            LogLevel::info,
+            "cluster: the queues of the removed node {} are deleted",
+            to_text(node));
         core_thread_->administer(
             ChangeDefinitions{{ForgetNode{node}}, {}}, [](const AdminReply&) {});
     }

@@ -57,7 +57,7 @@ void Application::on_question(
         case InquiryKind::http:
             if (auto request = decode_member_request(question.text))
                 return management_->answer_member(std::move(*request), tell);
-            return tell(400, "the request makes no sense");
+            return tell(400, "the request is malformed");
         case InquiryKind::links:
             return core_thread_->loop().post(
                 [this, tell] { tell(0, encode_link_statuses(links_->local())); });

@@ -156,7 +156,7 @@ void Application::stop_gracefully() {
         });
     }
     if (changed_.wait_for(lock, kStopLimit, over)) return;
-    log_.log(LogLevel::error, "the core has not come to its end; the stop is not a clean one");
+    log_.log(LogLevel::error, "the core has not stopped in time, so the shutdown is not clean");
 }
 
 }  // namespace lvt::broker

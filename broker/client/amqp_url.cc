@@ -52,7 +52,7 @@ Result<void> take_address(ByteView text, AmqpUrl& url) {
     if (host_end == ByteView::npos) return {};
     ByteView port = text.substr(bracketed ? host_end + 1 : host_end);
     if (port.empty()) return {};
-    if (!port.starts_with(':')) return invalid("something behind ']'", text);
+    if (!port.starts_with(':')) return invalid("something after ']'", text);
     port.remove_prefix(1);
     // Without the host, as in "amqp://user:password", the port would be the password.
     if (!take_number(port, url.port) || url.port == 0) return invalid("bad port", host);

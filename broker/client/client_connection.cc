@@ -144,7 +144,7 @@ Result<void> ClientConnection::send(ByteView octets, const std::atomic<bool>* ab
         if (*sent)
             octets.remove_prefix(**sent);
         else if (abandon && *abandon)
-            return Error{ErrorKind::io, "the server does not read any more"};
+            return Error{ErrorKind::io, "the server has stopped reading"};
     }
     return {};
 }

@@ -20,7 +20,9 @@ Error tls_error(ByteView what) {
     const unsigned long code = ERR_get_error();
     const char* const reason = code ? ERR_reason_error_string(code) : nullptr;
     ERR_clear_error();
-    return {ErrorKind::io, fmt::format("{}: {}", what, reason ? reason : "the server has gone")};
+    return {
+        ErrorKind::io,
+        fmt::format("{}: {}", what, reason ? reason : "the server has disconnected")};
 }
 
 bool is_address(const Bytes& host) {

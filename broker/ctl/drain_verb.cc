@@ -71,7 +71,7 @@ public:
             std::max<std::uint64_t>(1, static_cast<std::uint64_t>((now - begun_at_).count()));
         out_ << (terminal_ ? "\r" : "")
              << fmt::format(
-                    "{}: {} moved, {} a second, {} left",
+                    "{}: {} moved, {} per second, {} left",
                     queue_,
                     counts.moved,
                     counts.moved * 1000 / ms,
@@ -170,7 +170,7 @@ public:
                 progress_.end_line();
                 context_.err << fmt::format(
                     "Error:\n{}\nWhat was not confirmed here is still in the old broker. Run the "
-                    "same command again to go on.\n",
+                    "same command again to continue.\n",
                     outcome.error().message);
                 print();
                 return kExitUnavailable;
@@ -182,7 +182,7 @@ public:
         if (settled && connections_.close_there().has_value()) record_.clear();
         print();
         if (stopped()) {
-            context_.err << "Stopped. Run the same command again to go on.\n";
+            context_.err << "Stopped. Run the same command again to continue.\n";
             return caught_signal != 0 ? kExitSignal + caught_signal : kExitTimeout;
         }
         return left_behind_ ? kExitUnavailable : 0;
@@ -212,8 +212,8 @@ private:
             note(
                 queue,
                 fmt::format(
-                    "{} other consumers take messages of it in the old broker; what they give back "
-                    "stays there until the next drain",
+                    "{} other consumers read it in the old broker; what they requeue stays there "
+                    "until the next drain",
                     outcome->consumers_there));
         return outcome;
     }

@@ -55,8 +55,8 @@ Transfer::Events QueueMove::transfer_events() {
     const auto on_refused = [this](Transfer::Refusal, const CarriedMessage&) {
         if (!connections_.here().blocked_reason().empty()) return refuse(alarm_reason());
         refuse(
-            "the queue is full here (max-length or max-length-bytes); raise the limit, or let "
-            "consumers take messages");
+            "the queue is full here (max-length or max-length-bytes); raise the limit, or consume "
+            "some messages");
     };
     return {fail, fail, on_refused, [this](std::uint64_t count) { on_moved(count); }};
 }
@@ -145,7 +145,7 @@ void QueueMove::refuse(std::string reason) {
 
 std::string QueueMove::alarm_reason() const {
     return fmt::format(
-        "this broker takes no messages: {}; free memory or disk space, or raise the watermark",
+        "this broker blocks publishers: {}; free memory or disk space, or raise the watermark",
         connections_.here().blocked_reason());
 }
 

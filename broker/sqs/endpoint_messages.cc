@@ -293,7 +293,8 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
     if (!queue) return;
     if (contents_of(*queue).has_exclusive_consumer)
         return answer(
-            done, ApiError{ErrorCode::access_denied, "A client of AMQP has the queue for itself."});
+            done,
+            ApiError{ErrorCode::access_denied, "An AMQP client has exclusive use of the queue."});
     const QueueNotes notes = notes_of(action.queue);
     Receive receive;
     receive.messages_max = action.messages_max;

@@ -171,7 +171,7 @@ std::optional<ApiError> Endpoint::fault_of_redrive(
     else if (is_fifo(target) != is_fifo(queue))
         reason = "Dead-letter queue must be same type of queue as the source.";
     else if (!lets_redrive(notes_of(target), queue))
-        reason = "The RedriveAllowPolicy of the dead letter target does not let this queue.";
+        reason = "The RedriveAllowPolicy of the dead letter target does not allow this queue.";
     if (!reason) return std::nullopt;
     return ApiError{
         ErrorCode::invalid_parameter_value,

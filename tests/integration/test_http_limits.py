@@ -164,7 +164,7 @@ class NestingTest(ManagementCase):
     def test_a_long_key_inside_a_table_is_refused(self):
         arguments = {"arguments": {"a": {"k" * 256: 1}}}
         answer = self.done(400, "PUT", "/queues/%2F/q", arguments)
-        self.assertIn("a key is longer than 255 octets",
+        self.assertIn("a key is longer than 255 bytes",
                       answer.json["reason"])
 
 

@@ -60,7 +60,7 @@ class StopTest(DiscoveryCase):
         except subprocess.TimeoutExpired:
             self.fail(f"it does not stop:\n{node.log()}")
         self.assertEqual(0, code, node.log())
-        self.assertNotIn("the stop is not a clean one", node.log())
+        self.assertNotIn("the shutdown is not clean", node.log())
 
     def stop_while_asking(self, mechanism, label, *settings):
         names = SilentNames(self.network)

@@ -84,7 +84,7 @@ Result<amqp::Table> table_of(const json::value& value) {
     Bytes entries;
     if (!append_entries(entries, *object, 1))
         return Error{
-            ErrorKind::invalid, fmt::format("a key is longer than {} octets", kTableKeyBytesMax)};
+            ErrorKind::invalid, fmt::format("a key is longer than {} bytes", kTableKeyBytesMax)};
     auto table = amqp::Table::decode(entries);
     if (table.has_error()) return Error{ErrorKind::invalid, table.error().text};
     return std::move(*table);

@@ -292,7 +292,7 @@ Result<bool> PeerBatchReader::next(PeerItem& item) {
     prefetch_ahead(archive.rest(), rest_.size() - archive.rest().size());
     rest_ = archive.rest();
     if (!is_known || !archive.ok())
-        return Error{ErrorKind::corrupt, fmt::format("an item of type {} makes no sense", type)};
+        return Error{ErrorKind::corrupt, fmt::format("an item of type {} is malformed", type)};
     return true;
 }
 

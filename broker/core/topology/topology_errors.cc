@@ -50,8 +50,7 @@ AmqpError no_leader_error(const QueueEntry& queue) {
     return {
         ReplyCode::not_found,
         fmt::format(
-            "queue '{}' in vhost '{}' is not served: too few of the nodes that keep it can be "
-            "reached",
+            "queue '{}' in vhost '{}' has no leader: a majority of its replicas is unreachable",
             queue.name,
             queue.vhost->name())};
 }
