@@ -130,7 +130,7 @@ target_precompile_headers(leveret REUSE_FROM leveret_common_headers)
 leveret_cold(leveret)
 target_link_libraries(leveret PRIVATE
     leveret_app leveret_net leveret_ctl leveret_config leveret_spdlog leveret_load leveret_command_lines
-    Boost::json leveret_warnings)
+    leveret_warnings)
 
 # find_package(leveret CONFIG), from an install prefix and from this build tree.
 include(CMakePackageConfigHelpers)

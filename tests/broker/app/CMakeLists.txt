@@ -9,7 +9,7 @@ leveret_test(leveret_app_test
         node/node_reset_test.cc
         node/resource_watch_test.cc
         test_broker_test.cc
-    LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery Boost::json
+    LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery
     LABELS concurrent)
 target_compile_definitions(leveret_app_test PRIVATE
     KIT_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/kit/scenarios.json")
