@@ -65,7 +65,7 @@ class Moving(ShovelCase):
     def test_delete_after(self):
         self.declare("in", "out")
         publish(self.channel, "in", numbered(0, 9))
-        for limit, left in ((0, 9), (2, 7), (3, 4), ("queue-length", 0)):
+        for limit, left in ((0, 9), (2, 7), (2, 5), ("queue-length", 0)):
             self.shovel(src_delete_after=limit, src_prefetch_count=2)
             self.wait(lambda: self.get("/parameters/shovel") == [])
             self.assertEqual((left, 9 - left), (self.ready("in"), self.ready("out")))

@@ -20,8 +20,6 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::size_t kClientReadBytes = 128 * 1024;
-/// A larger write buffer is freed when it is empty.
-constexpr std::size_t kIdleOutputBytes = 4 * 1024;
 
 bool would_block() { return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR; }
 
@@ -161,7 +159,6 @@ void ClientSocket::flush() {
         socket_->wait_writable(shared_from_this());
     }
     if (size > 0) on_written();
-    if (output_.empty() && output_.capacity() > kIdleOutputBytes) output_.shrink_to_fit();
 }
 
 void ClientSocket::break_later(std::string reason) {

@@ -35,6 +35,9 @@ protected:
 
     bool is_paused() const { return paused_; }
     bool is_connected() const { return phase_ == Phase::open; }
+    void free_idle_output() {
+        if (output_.empty()) output_.shrink_to_fit();
+    }
     /// Reports on_broken() from the loop.
     void break_later(std::string reason);
 

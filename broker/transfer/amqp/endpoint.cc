@@ -198,6 +198,7 @@ private:
     void on_tick() {
         const auto self = shared_from_this();
         const Milliseconds time = now();
+        free_idle_output();
         if (is_paused()) heard_at_ = waiting_since_ = time;
         const Milliseconds timeout =
             phase_ == Phase::opening ? Milliseconds(uri_.url.connection_timeout_ms) : kReplyTimeout;

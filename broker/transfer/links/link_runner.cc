@@ -154,7 +154,10 @@ void LinkRunner::start(Entry& entry, Time now) {
         std::make_shared<LinkContext>(LinkContext{endpoints_, status, progress, {}, {}});
     entry.context->finish = [this, &entry] {
         entry.report.finished = true;
-        parts_.core_loop.post(parts_.on_finished);
+        loop_.post([this] {
+            tick();
+            parts_.core_loop.post(parts_.on_finished);
+        });
     };
     entry.context->ask_core = [this, alive = std::weak_ptr(entry.context)](auto read) {
         parts_.core_loop.post(

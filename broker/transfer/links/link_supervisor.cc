@@ -9,6 +9,7 @@
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
+#include <future>
 
 namespace lvt::broker {
 
@@ -16,6 +17,7 @@ namespace {
 
 constexpr Milliseconds kPlanInterval{100};
 constexpr Milliseconds kSaveInterval{1000};
+constexpr Milliseconds kLastSaveTimeout{1000};
 
 using LinkCommands = std::vector<MetadataCommand>;
 
@@ -163,18 +165,30 @@ public:
         lock.unlock();
         if (!runner) return;
         runner->stop();
-        parts.thread.loop().post([this, reports = runner->reports()] {
+        const auto saved = std::make_shared<std::promise<void>>();
+        const std::future<void> done = saved->get_future();
+        parts.thread.loop().post([this, saved, reports = runner->reports()] {
             LinkCommands commands;
             if (members().has_majority) record(reports, sorted_plans(), true, commands);
-            write(std::move(commands));
+            if (commands.empty()) return saved->set_value();
+            parts.thread.administer(
+                ChangeDefinitions{std::move(commands)},
+                [saved](const AdminReply&) { saved->set_value(); });
         });
+        done.wait_for(kLastSaveTimeout);
     }
 
-    /// The settings include the restart record, so that a new one restarts the link.
+    /// The records become part of the plans. So a link restarts with a new restart record, and
+    /// starts afresh if its parameter was deleted and set again since the last plan.
     std::vector<LinkPlan> sorted_plans() const {
         std::vector<LinkPlan> plans = parts.plan();
-        for (LinkPlan& plan : plans)
-            plan.settings += '\0' + stored(topology(), LinkRecord::restart, plan.id);
+        for (LinkPlan& plan : plans) {
+            for (const VhostParameter& one : plan.parameters)
+                plan.source +=
+                    ' ' +
+                    stored(topology(), LinkRecord::started, {one.component, one.vhost, one.name});
+            plan.settings += plan.source + ' ' + stored(topology(), LinkRecord::restart, plan.id);
+        }
         std::ranges::sort(plans, {}, &LinkPlan::id);
         return plans;
     }
