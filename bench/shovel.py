@@ -27,7 +27,7 @@ GOAL = 5
 BATCH = 1000
 
 
-class ShovellingRabbitMq(peers.RabbitMq):
+class ShovellingRabbitMq(peers.RabbitMq):  # type: ignore[misc]  # peers has no annotations.
     def __init__(self, server: str, http_port: int) -> None:
         super().__init__(server=server)
         self.http_port = http_port
@@ -88,7 +88,8 @@ def measure(make: Callable[[int], peers.OwnBroker], count: int, size: int) -> tu
         while watcher.message_count("out") < count:
             time.sleep(0.01)
         seconds = time.monotonic() - began
-        return (count - first) / seconds, (cpu_s(brokers) - cpu_before) * 1e6 / count
+        cpu_us = (cpu_s(brokers) - cpu_before) * 1e6 / count
+    return (count - first) / seconds, cpu_us
 
 
 def main() -> None:

@@ -223,8 +223,9 @@ class Restarts(ShovelCase):
     def test_an_offset_header_in_a_queue_is_only_content(self):
         self.declare("in", "out")
         self.shovel()
+        properties = pika.BasicProperties(headers={"x-stream-offset": 7})
         for body in "ab":
-            publish(self.channel, "in", [body], pika.BasicProperties(headers={"x-stream-offset": 7}))
+            publish(self.channel, "in", [body], properties)
             self.assertEqual([body], bodies(self.channel, "out", 1))
             self.wait(lambda: self.status().get("forwarded") == 1)
             self.restart()
@@ -254,7 +255,7 @@ class Restarts(ShovelCase):
         self.restart()
         self.await_running()
 
-    def test_an_alarm_blocks_the_link_and_loses_nothing(self):
+    def test_a_suspended_or_alarmed_destination_loses_nothing(self):
         other = leveret_broker.Broker(self.directory / "other").start()
         self.addCleanup(self.end_broker, other)
         self.declare("in")
