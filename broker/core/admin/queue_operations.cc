@@ -65,9 +65,11 @@ void QueueOperations::administer(AdminId id, const TailQueue& request) {
     if (!queue->tail) queue->tail = std::make_unique<MessageTail>();
     queue->tail->asked(core_.now.monotonic);
     queue_limits_.arm(*queue, queue->tail->end());
+    MessagePreviews seen = queue->tail->messages(request.after, queue->order.next_seq());
+    // The positions of a stream's messages are offsets, as when it is browsed.
+    for (MessagePreview& one : seen.messages) one.position -= queue->stream ? 1 : 0;
     AdminReply reply;
-    reply.seen = std::make_shared<const MessagePreviews>(
-        queue->tail->messages(request.after, queue->order.next_seq()));
+    reply.seen = std::make_shared<const MessagePreviews>(std::move(seen));
     administration_.answer(id, std::move(reply));
 }
 
