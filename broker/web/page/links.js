@@ -1,14 +1,14 @@
 // Shovels and federation links, with their state, rate and last error.
 
 import {html} from './libraries.js';
-import {may, ask, usePolled} from './api.js';
+import {ask, usePolled} from './api.js';
 import {moment, number, rate} from './format.js';
 import {loadLinks} from './link_rows.js';
 import {Trouble, act} from './parts.js';
 
 /** @import {Link} from './link_rows.js' */
 
-/** @param {{link: Link, onRestart?: (link: Link) => void}} props */
+/** @param {{link: Link, onRestart: (link: Link) => void}} props */
 function Row({link, onRestart}) {
   const action = link.state === 'stopped' ? 'Start' : 'Restart';
   return html`<tr>
@@ -21,12 +21,11 @@ function Row({link, onRestart}) {
     <td class="wide">${number(link.forwarded)}</td>
     <td class="text loose ${link.broken ? 'bad' : 'dim'}"
       title=${link.errorAt ? moment(link.errorAt) : undefined}>${link.error}</td>
-    <td>${onRestart && html`<button class="quiet" aria-label=${`${action} ${link.name}`}
-      onClick=${() => onRestart(link)}>${action}</button>`}</td></tr>`;
+    <td><button class="quiet" aria-label=${`${action} ${link.name}`}
+      onClick=${() => onRestart(link)}>${action}</button></td></tr>`;
 }
 
-/** @param {import('./main.js').ScreenProps} props */
-export function Links({user}) {
+export function Links() {
   const {value: links, refusal, refresh} = usePolled(loadLinks, [], 2);
   /** @param {Link} link */
   const restart = async link => {
@@ -44,6 +43,6 @@ export function Links({user}) {
           <th scope="col" class="wide">Forwarded</th><th scope="col" class="text">Last error</th>
           <th><span class="unseen">Restart</span></th></tr></thead>
         <tbody>${links?.map(one => html`<${Row} key=${one.key} link=${one}
-          onRestart=${may(user, 'policymaker') ? restart : undefined}/>`)}</tbody></table>`}
+          onRestart=${restart}/>`)}</tbody></table>`}
     </section>`;
 }
