@@ -46,10 +46,10 @@ void Application::make_link_supervisor() {
     LinkSupervisor::Parts parts{*core_, *core_thread_, clock_, log_, config.node_name};
     parts.held_bytes_max = config.memory_limit_bytes / kLinkMemoryDivisor;
     parts.plan = [this, &config] {
-        const std::string& name = config.server.cluster_name;
         return plan_links(
             {core_->topology(),
-             cluster_name(core_->topology(), name.empty() ? config.node_name : name),
+             advertised_cluster_name(
+                 core_->topology(), config.server.cluster_name, config.node_name),
              config.features.shovels_predeclared});
     };
     parts.is_serving = [this] { return accepting_; };

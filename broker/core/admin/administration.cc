@@ -127,7 +127,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
     add_vhost_defaults(core_.topology, rules.vhost_defaults, core_.random, request.commands);
     add_deleted_access_keys(core_.topology, request.commands);
     if (request.is_import) {
-        adjust_link_records(core_.topology, true, request.commands);
+        adjust_link_records(core_.topology, core_.options.node_name, true, request.commands);
         imports_.push_back(std::make_unique<Import>(core_.topology, id, std::move(request)));
         if (is_too_early) imports_.back()->reply().passed_over.emplace_back(kTooEarly);
         return;
@@ -145,7 +145,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
         added > 0 && fits.has_error())
         return answer(id, {AdminOutcome::invalid, fits.error().text, 0});
     add_deleted_parameters(core_.topology, request.commands);
-    adjust_link_records(core_.topology, false, request.commands);
+    adjust_link_records(core_.topology, core_.options.node_name, false, request.commands);
     for (MetadataCommand& command : request.commands) place_queue(command);
     if (core_.clustered()) {
         (void)changes_.propose(request, Proposal::AnswerAdmin{id, {}});

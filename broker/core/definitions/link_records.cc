@@ -2,6 +2,7 @@
 
 #include "broker/core/topology/topology.h"
 
+#include <algorithm>
 #include <set>
 
 namespace lvt::broker {
@@ -17,6 +18,20 @@ void for_each_with_prefix(const Topology& topology, ByteView prefix, const Visit
     const auto& all = topology.global_parameters();
     for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
         visit(at->first, at->second);
+}
+
+void add_default_cluster_name(
+    const Topology& topology, const Bytes& node_name, std::vector<MetadataCommand>& commands) {
+    const Bytes started = Bytes(kLinkRecordPrefix) + static_cast<char>(LinkRecord::started);
+    const Bytes component = '\0' + Bytes(kUpstreamComponent) + '\0';
+    const auto starts_upstream = [&](const MetadataCommand& command) {
+        const auto* const put = std::get_if<PutGlobalParameter>(&command);
+        return put && put->name.starts_with(started) && put->name.find(component) != Bytes::npos;
+    };
+    if (!topology.global_parameters().contains(kDefaultClusterName) &&
+        std::ranges::any_of(commands, starts_upstream))
+        commands.emplace(
+            commands.begin(), PutGlobalParameter{Bytes(kDefaultClusterName), node_name});
 }
 
 }  // namespace
@@ -53,7 +68,8 @@ void for_each_parameter(
 }
 
 void adjust_link_records(
-    const Topology& topology, bool is_import, std::vector<MetadataCommand>& commands) {
+    const Topology& topology, const Bytes& node_name, bool is_import,
+    std::vector<MetadataCommand>& commands) {
     const auto& all = topology.global_parameters();
     std::set<Bytes> stay_stopped;
     std::set<Bytes> deleted;
@@ -76,6 +92,7 @@ void adjust_link_records(
     });
     for (const Bytes& name : deleted)
         if (all.contains(name)) commands.emplace_back(DeleteGlobalParameter{name});
+    add_default_cluster_name(topology, node_name, commands);
 }
 
 }  // namespace lvt::broker

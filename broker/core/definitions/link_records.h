@@ -20,6 +20,10 @@ inline constexpr ByteView kShovelComponent = "shovel";
 inline constexpr ByteView kUpstreamComponent = "federation-upstream";
 inline constexpr ByteView kLinkRecordPrefix("\0link\0", 6);
 
+/// This hidden parameter holds the name of the node on which the first upstream was started.
+/// Federation needs one name for all nodes, and uses this unless the cluster has been named.
+inline constexpr ByteView kDefaultClusterName("\0default_cluster_name", 21);
+
 /// The values are frozen. `started` belongs to a parameter, and the others to a link.
 enum class LinkRecord : char { started = 's', owner = 'o', restart = 'r', progress = 'p' };
 
@@ -37,7 +41,9 @@ void for_each_parameter(
 
 /// Completes a change of definitions. A deleted parameter loses its records. An import does not
 /// start a stopped parameter that it leaves unchanged, since it may be repeated at every start.
+/// The first upstream that starts makes `node_name` the kDefaultClusterName.
 void adjust_link_records(
-    const Topology& topology, bool is_import, std::vector<MetadataCommand>& commands);
+    const Topology& topology, const Bytes& node_name, bool is_import,
+    std::vector<MetadataCommand>& commands);
 
 }  // namespace lvt::broker

@@ -21,5 +21,9 @@ inline constexpr std::string_view kClusterNameParameter = "cluster_name";
 
 /// What administrators have set, or what the configuration says.
 [[nodiscard]] Bytes cluster_name(const Topology& topology, std::string_view configured);
+/// Returns the name that AMQP clients are told and that federation links use. `configured` is
+/// empty or `node_name` if the configuration has no name.
+[[nodiscard]] Bytes advertised_cluster_name(
+    const Topology& topology, std::string_view configured, std::string_view node_name);
 
 }  // namespace lvt::broker
