@@ -17,6 +17,7 @@ leveret_library(leveret_ctl COLD
         drain_verb.cc
         encryption_verbs.cc
         eval_verb.cc
+        link_verbs.cc
         list_verbs.cc
         message_verbs.cc
         node_status.cc

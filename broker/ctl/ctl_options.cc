@@ -71,6 +71,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"-d,--duration", "duration", true},
     {"--wait", "wait", false},
     {"--no-wait", "no-wait", false},
+    {"--only-down", "only-down", false},
     {"--opt-in,--experimental", "opt-in", false},
 };
 

@@ -210,8 +210,6 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"autocomplete", "the package installs completions for bash and zsh"},
     {"clear_auth_backend_cache add_uaa_key add_signing_key",
      "users are those of the broker itself"},
-    {"shovel_status restart_shovel delete_shovel federation_status restart_federation_link",
-     "there are no shovels and federation links"},
     {"stream_status coordinator_status add_replica delete_replica restart_stream "
      "set_stream_retention_policy add_super_stream delete_super_stream reset_offset "
      "activate_stream_consumer list_stream_connections list_stream_consumers "

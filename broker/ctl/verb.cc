@@ -219,6 +219,7 @@ std::span<const Verb> verbs() {
               deprecated_verbs(),
               drain_verbs(),
               route_verbs(),
+              link_verbs(),
               message_verbs(),
               diagnostic_verbs(),
               encryption_verbs(),

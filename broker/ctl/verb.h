@@ -82,6 +82,7 @@ struct Verb {
 [[nodiscard]] std::span<const Verb> deprecated_verbs();
 [[nodiscard]] std::span<const Verb> drain_verbs();
 [[nodiscard]] std::span<const Verb> route_verbs();
+[[nodiscard]] std::span<const Verb> link_verbs();
 [[nodiscard]] std::span<const Verb> message_verbs();
 [[nodiscard]] std::span<const Verb> quorum_verbs();
 [[nodiscard]] std::span<const Verb> diagnostic_verbs();

@@ -3,8 +3,8 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 # Definitions in RabbitMQ's JSON form.
 leveret_library(leveret_definitions COLD CORE_HEADERS
-    SOURCES json/definitions.cc json/global_parameters.cc json/json_file.cc json/json_values.cc json/table_json.cc json/write_definitions.cc
-    LIBRARIES leveret_core leveret_auth Boost::json)
+    SOURCES json/definitions.cc json/global_parameters.cc json/json_file.cc json/json_values.cc json/link_parameters.cc json/table_json.cc json/write_definitions.cc
+    LIBRARIES leveret_core leveret_auth leveret_transfer Boost::json)
 
 # The web page becomes part of the binary.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -37,6 +37,8 @@ leveret_library(leveret_management COLD CORE_HEADERS
         api/http_login.cc
         views/deprecated_report.cc
         views/leader_balance.cc
+        controllers/link_controller.cc
+        views/link_rows.cc
         controllers/log_controller.cc
         api/management_api.cc
         views/members.cc

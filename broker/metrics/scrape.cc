@@ -165,6 +165,7 @@ Scrape::Scrape(
         add_alarms();
         add_totals();
         add_global();
+        add_link_metrics(out_, facts_.links, request_.kind == ScrapeRequest::Kind::per_object);
     }
     if (request_.kind == ScrapeRequest::Kind::aggregated) {
         add_sums();

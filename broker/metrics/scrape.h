@@ -9,6 +9,7 @@
 #include "broker/core/api/core_options.h"
 #include "broker/core/core.h"
 #include "broker/metrics/exposition.h"
+#include "broker/metrics/link_metrics.h"
 
 #include <algorithm>
 #include <array>
@@ -41,6 +42,8 @@ struct ScrapeFacts {
     std::string cluster_id;
     /// Other members that do not answer.
     std::uint64_t unreachable_peers = 0;
+    /// Each link of a cluster is reported by one node.
+    std::vector<ScrapedLink> links;
 };
 
 struct ScrapeRequest {

@@ -7,6 +7,11 @@ leveret_library(leveret_transfer
         amqp/link_uri.cc
         amqp/transfer.cc
     COLD_SOURCES
+        federation/exchange_link.cc
+        federation/federation.cc
+        federation/hops.cc
+        federation/queue_link.cc
+        federation/upstream.cc
         link_kinds.cc
         links/bridge.cc
         links/link_runner.cc

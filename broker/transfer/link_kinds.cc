@@ -1,6 +1,8 @@
 #include "broker/transfer/link_kinds.h"
 
 #include "broker/core/definitions/link_records.h"
+#include "broker/transfer/federation/federation.h"
+#include "broker/transfer/federation/upstream.h"
 #include "broker/transfer/shovel/shovel.h"
 
 namespace lvt::broker {
@@ -8,13 +10,17 @@ namespace lvt::broker {
 std::vector<LinkPlan> plan_links(const LinkPlanning& planning) {
     std::vector<LinkPlan> plans;
     plan_shovels(planning, plans);
+    plan_federation(planning, plans);
     return plans;
 }
 
 std::optional<ParameterCheck> check_link_parameter(
     const VhostParameter& parameter, const boost::json::value& value) {
     if (parameter.component == kShovelComponent) return check_shovel(parameter, value);
-    return std::nullopt;
+    if (parameter.component == kUpstreamSetComponent) return check_upstream_set(parameter, value);
+    if (parameter.component != kUpstreamComponent) return std::nullopt;
+    Upstream upstream;
+    return read_upstream(parameter, value, upstream);
 }
 
 }  // namespace lvt::broker

@@ -7,6 +7,7 @@
 #include "broker/app/control/cluster_control.h"
 #include "broker/app/control/damage_control.h"
 #include "broker/app/control/diagnostic_control.h"
+#include "broker/app/control/link_control.h"
 #include "broker/app/control/list_control.h"
 #include "broker/app/control/operate_control.h"
 #include "broker/app/control/parameter_control.h"
@@ -100,6 +101,7 @@ public:
           rotate_logs_(std::move(hooks.rotate_logs)),
           is_booting_(std::move(hooks.is_booting)),
           suspend_listeners_(std::move(hooks.suspend_listeners)),
+          links_(*hooks.links),
           diagnostics_(core, log, hooks.members),
           pids_(PidNames::of_process(config.node_name, clock.now().wall)),
           lists_(core, thread.loop(), pids_, hooks.members),
@@ -134,7 +136,7 @@ public:
             backup_.operate(verb, args, done) || parameters_.operate(verb, args, done) ||
             quorum_.operate(verb, args, done) || replicas_.operate(verb, args, done))
             return;
-        if (recovery_.operate(verb, args, done)) return;
+        if (recovery_.operate(verb, args, done) || operate_links(links_, verb, args, done)) return;
         if (verb == "quorum_critical") return quorum_critical(std::move(done));
         if (verb == "leaderless_queues") return done(leaderless(args));
         if (diagnostics_.operate(verb, args, done)) return;
@@ -339,6 +341,7 @@ private:
     std::function<void()> rotate_logs_;
     std::function<bool()> is_booting_;
     std::function<Result<void>(bool)> suspend_listeners_;
+    LinkSupervisor& links_;
     DiagnosticControl diagnostics_;
     const PidNames pids_;
     ListControl lists_;

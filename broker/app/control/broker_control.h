@@ -24,6 +24,8 @@
 
 namespace lvt::broker {
 
+class LinkSupervisor;
+
 /// What control asks of the application, on the core's thread.
 struct ControlHooks {
     std::function<void()> on_stop_requested;
@@ -57,6 +59,7 @@ struct ControlHooks {
     std::function<void()> on_damage_discarded;
     /// Closes the AMQP listeners or opens them again. Open connections are not affected.
     std::function<Result<void>(bool suspended)> suspend_listeners;
+    LinkSupervisor* links = nullptr;
 };
 
 class BrokerControl {

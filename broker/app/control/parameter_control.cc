@@ -1,10 +1,12 @@
 #include "broker/app/control/parameter_control.h"
 
+#include "broker/client/uri_secrets.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/json/definitions.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
+#include "broker/management/json/link_parameters.h"
 #include "broker/management/views/feature_flags.h"
 
 #include <boost/json/array.hpp>
@@ -26,14 +28,8 @@ constexpr int kDataFault = 65;
 constexpr int kRefused = 69;
 constexpr auto kParameterPresent = ChangeDefinitions::Require::present;
 
-/// These are the components of RabbitMQ and its plugins, whether they are implemented here or not.
-constexpr std::string_view kComponents[] = {
-    "vhost-limits",
-    "operator_policy",
-    "shovel",
-    "federation",
-    "federation-upstream",
-    "federation-upstream-set"};
+/// These are RabbitMQ's components, apart from those that define links.
+constexpr std::string_view kComponents[] = {"vhost-limits", "operator_policy", "federation"};
 
 std::vector<std::string> words_of(const json::object& args) {
     std::vector<std::string> out;
@@ -110,7 +106,7 @@ bool ParameterControl::list(
         for (const json::value& one : definitions.at("parameters").as_array()) {
             json::object row = one.as_object();
             if (row.at("vhost") != json::value(json_text(vhost))) continue;
-            row["value"] = json::serialize(row.at("value"));
+            row["value"] = hide_passwords(json::serialize(row.at("value")));
             rows.push_back(std::move(row));
         }
     } else {
@@ -132,11 +128,21 @@ void ParameterControl::set_global(
         done);
 }
 
-/// Sets the parameter by importing it, so it accepts whatever a definitions file may contain.
+/// Imports all parameters but those of links, so it accepts what a definitions file may contain.
 void ParameterControl::set(
     const Bytes& vhost, const Words& words, const ControlHandler::Done& done) {
     Result<json::value> value = value_of_text(words[2]);
     if (value.has_error()) return done(ControlAnswer::refusal(value.error().message, kRefused));
+    const Topology& topology = core_.topology();
+    if (auto link = change_link_parameter({vhost, words[0], words[1]}, *value, &topology)) {
+        const std::string& fault = link->fault.empty() ? link->unsupported : link->fault;
+        if (!fault.empty())
+            return done(ControlAnswer::refusal("Validation failed\n\n" + fault + "\n", kRefused));
+        if (!topology.find_vhost(vhost))
+            return done(ControlAnswer::refusal(
+                fmt::format("Virtual host '{}' does not exist", vhost), kDataFault));
+        return send(std::move(link->commands), ChangeDefinitions::Require::nothing, done);
+    }
     const json::object parameter{
         {"component", json_text(words[0])},
         {"name", json_text(words[1])},

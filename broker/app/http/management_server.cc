@@ -135,7 +135,8 @@ void ManagementServer::open(ResourceWatch& watch, Hooks hooks) {
             },
             hooks_.members,
             hooks_.operate_replicas,
-            std::bind_front(&StopCheck::run, stop_check_.get())},
+            std::bind_front(&StopCheck::run, stop_check_.get()),
+            *hooks_.links},
         all_endpoints());
     http::ServerOptions options;
     options.body_bytes_max = parts_.config.management.body_bytes_max;

@@ -21,6 +21,7 @@
 namespace lvt::broker {
 
 class AmqpCaller;
+class LinkSupervisor;
 class ManagementApi;
 class RecentLog;
 class SkewWatch;
@@ -65,6 +66,7 @@ public:
         std::function<void(NodeFacts&)> add_storage_problems;
         std::function<bool()> listeners_suspended;
         ReplicaRequests operate_replicas;
+        LinkSupervisor* links = nullptr;
     };
 
     /// Binds where the configuration says so. The error's text names the key.

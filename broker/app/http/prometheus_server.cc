@@ -7,7 +7,9 @@
 #include "broker/http/server.h"
 #include "broker/management/api/http_login.h"
 #include "broker/management/json/global_parameters.h"
+#include "broker/management/views/link_rows.h"
 #include "broker/metrics/scrape.h"
+#include "broker/transfer/links/link_supervisor.h"
 
 #include <algorithm>
 #include <atomic>
@@ -166,6 +168,14 @@ private:
         facts.disk_free_limit_bytes = parts_.watch.disk_free_limit_bytes();
         facts.alarm = parts_.watch.alarm();
         facts.cluster_name = cluster_name(parts_.core.topology(), facts.cluster_name);
+        for (LinkStatus& link : parts_.links.local())
+            facts.links.push_back(
+                {is_shovel(link),
+                 std::string(link.state == LinkState::blocked ? "blocked" : link_state_name(link)),
+                 link.id.vhost,
+                 is_shovel(link) ? link.id.name : link.details["id"],
+                 link.forwarded,
+                 link.pending});
         auto scrape = std::make_unique<Scrape>(
             parts_.core,
             request,

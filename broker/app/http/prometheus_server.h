@@ -21,6 +21,7 @@ class MemoryBudget;
 
 namespace lvt::broker {
 
+class LinkSupervisor;
 struct ClusterStatus;
 
 class PrometheusServer {
@@ -38,6 +39,7 @@ public:
         PidNames pids;
         /// Any thread. Nothing where there is no cluster.
         std::function<std::optional<ClusterStatus>()> cluster;
+        const LinkSupervisor& links;
     };
 
     /// Binds where the configuration says so. The error's text names the key.

@@ -24,6 +24,7 @@
 
 namespace lvt::broker {
 
+class LinkSupervisor;
 struct MemberFacts;
 
 struct ListeningAt {
@@ -123,6 +124,7 @@ struct Api {
     /// Lists the queues that would be unavailable without this node, given the cluster's members.
     std::function<void(std::vector<MemberFacts>, std::function<void(boost::json::array)>)>
         critical_queues;
+    LinkSupervisor& links;
     /// Over HTTP.
     std::shared_ptr<AuthAttempts> attempts = std::make_shared<AuthAttempts>();
     /// What the core had counted of AMQP when it was last to be forgotten.

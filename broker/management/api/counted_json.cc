@@ -77,13 +77,12 @@ std::uint64_t definitions_memory_max(std::uint64_t total_bytes) {
 
 Result<ReadDefinitions> read_definitions_within(
     std::uint64_t memory_max, std::string_view text, std::string_view vhost, Random& random,
-    const PasswordRule& passwords) {
+    const PasswordRule& passwords, ImportScope scope) {
     http::MemoryBudget budget(memory_max, {});
     const auto memory = std::make_shared<http::MemoryShare>(&budget);
     memory->add_anyway(text.size());
     try {
-        return read_definitions(
-            text, vhost, random, passwords, ImportScope::broker, counted_storage(memory));
+        return read_definitions(text, vhost, random, passwords, scope, counted_storage(memory));
     } catch (const JsonBudgetExceeded&) {
         return Error{
             ErrorKind::invalid,

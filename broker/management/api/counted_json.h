@@ -51,6 +51,6 @@ struct RequestJson {
 /// Works like read_definitions(), but also fails with `invalid` above `memory_max` bytes.
 [[nodiscard]] Result<ReadDefinitions> read_definitions_within(
     std::uint64_t memory_max, std::string_view text, std::string_view vhost, Random& random,
-    const PasswordRule& passwords);
+    const PasswordRule& passwords, ImportScope scope = ImportScope::broker);
 
 }  // namespace lvt::broker

@@ -14,6 +14,7 @@ std::span<const Endpoint> deprecated_endpoints();
 std::span<const Endpoint> exchange_endpoints();
 std::span<const Endpoint> global_parameter_endpoints();
 std::span<const Endpoint> health_endpoints();
+std::span<const Endpoint> link_endpoints();
 std::span<const Endpoint> log_endpoints();
 std::span<const Endpoint> node_endpoints();
 std::span<const Endpoint> permission_endpoints();
@@ -31,6 +32,7 @@ inline std::vector<std::span<const Endpoint>> all_endpoints() {
         node_endpoints(),
         health_endpoints(),
         deprecated_endpoints(),
+        link_endpoints(),
         log_endpoints(),
         replica_endpoints(),
         queue_endpoints(),

@@ -388,9 +388,6 @@ void get_effective_config(const CallPtr& call) {
     });
 }
 
-/// The broker runs no shovels and no federation links.
-void list_links(const CallPtr& call) { call->list({}); }
-
 void list_extensions(const CallPtr& call) {
     call->value(json::array{json::object{{"javascript", "dispatcher.js"}}});
 }
@@ -471,10 +468,6 @@ constexpr Endpoint kNodeEndpoints[] = {
     {Verb::get, "/nodes/{node}/memory/ets/{filter}", Access::monitor, get_ets_memory},
     {Verb::get, "/nodes/{node}/memory/ets/relative/{filter}", Access::monitor, get_ets_memory},
     {Verb::get, "/config/effective", Access::administrator, get_effective_config},
-    {Verb::get, "/shovels", Access::monitor, list_links},
-    {Verb::get, "/shovels/{vhost}", Access::monitor, list_links},
-    {Verb::get, "/federation-links", Access::monitor, list_links},
-    {Verb::get, "/federation-links/{vhost}", Access::monitor, list_links},
     {Verb::get, "/version", Access::open, get_version},
     {Verb::get, "/extensions", Access::manager, list_extensions},
     {Verb::get, "/auth", Access::open, get_auth},

@@ -3,9 +3,9 @@
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
+#include "broker/management/json/link_parameters.h"
 #include "broker/management/json/table_json.h"
 
-#include <boost/json/parse.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -137,9 +137,8 @@ std::vector<json::object> parameters(const Call& call, std::string_view componen
         if (!kept || (!component.empty() && kept->component != component)) continue;
         if (is_restricted(call, kept->component)) continue;
         if (std::ranges::find(vhosts, kept->vhost) == vhosts.end()) continue;
-        boost::system::error_code error;
         rows.push_back(
-            parameter_json(kept->component, kept->vhost, kept->name, json::parse(value, error)));
+            parameter_json(kept->component, kept->vhost, kept->name, shown_parameter(value)));
     }
     return rows;
 }
@@ -152,6 +151,20 @@ void get_parameter(const CallPtr& call) {
     for (json::object& row : parameters(*call, call->names[0]))
         if (row.at("name").get_string() == call->names[2]) return call->object(std::move(row));
     call->not_found();
+}
+
+void put_link_parameter(
+    const CallPtr& call, const VhostParameter& parameter, LinkParameterChange change) {
+    if (!change.fault.empty()) return refuse_policy(call, change.fault);
+    if (!change.unsupported.empty()) return refuse_policy(call, change.unsupported);
+    for (const Bytes& vhost : change.local_vhosts) {
+        if (call->may_enter(vhost)) continue;
+        return refuse_policy(
+            call,
+            fmt::format("user \"{}\" may not connect to vhost \"{}\"", call->visitor.name, vhost));
+    }
+    const auto& stored = call->api.core.topology().global_parameters();
+    call->put(std::move(change.commands), stored.contains(global_name(parameter).value_or("")));
 }
 
 void put_parameter(const CallPtr& call) {
@@ -170,6 +183,9 @@ void put_parameter(const CallPtr& call) {
         const bool existed = !call->api.core.topology().definitions(call->vhost).limits.empty();
         return call->put({std::move(put)}, existed);
     }
+    const VhostParameter parameter{call->vhost, component, call->names[2]};
+    if (auto change = change_link_parameter(parameter, value, &call->api.core.topology()))
+        return put_link_parameter(call, parameter, std::move(*change));
     call->bad_request(fmt::format("Validation failed\n\ncomponent {} not found\n", component));
 }
 

@@ -5,6 +5,7 @@
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/json/json_file.h"
+#include "broker/management/json/link_parameters.h"
 #include "broker/management/json/table_json.h"
 #include "protocol/base/log_text.h"
 
@@ -140,7 +141,7 @@ public:
         : file_(file), vhost_(vhost), scope_(scope), random_(random), passwords_(passwords) {}
 
     ReadDefinitions read() {
-        if (scope_ == ImportScope::broker)
+        if (scope_ != ImportScope::vhost)
             read_access();
         else
             pass_over_access();
@@ -213,7 +214,7 @@ private:
     void ignore(std::string_view what) { note(fmt::format("ignored {}", what)); }
     Bytes vhost_of(const Item& item) {
         Bytes named = item.text_or("vhost", vhost_);
-        if (scope_ == ImportScope::broker || named == vhost_) return named;
+        if (scope_ != ImportScope::vhost || named == vhost_) return named;
         ++moved_[std::move(named)];
         return vhost_;
     }
@@ -312,13 +313,25 @@ private:
             stored_parameter(item, component);
     }
 
-    /// The SQS endpoint reads its parameters itself. All others belong to absent plugins.
+    void link_parameter(const Item& item, LinkParameterChange change) {
+        if (!change.fault.empty() && scope_ != ImportScope::startup)
+            throw Fault{fmt::format("{}: {}", item.where(), change.fault)};
+        const std::string& obstacle = change.fault.empty() ? change.unsupported : change.fault;
+        if (!obstacle.empty())
+            note(fmt::format(
+                "parameter '{}' is kept, but cannot run: {}", item.text("name"), obstacle));
+        for (MetadataCommand& command : change.commands) add(std::move(command));
+    }
+
+    /// Links and the SQS endpoint read their parameters. All others belong to absent plugins.
     void stored_parameter(const Item& item, const Bytes& component) {
         const VhostParameter parameter{vhost_of(item), component, item.text("name")};
         const json::value* const value = item.fields().if_contains("value");
         if (!value) throw Fault{item.where() + ": field 'value' is missing"};
         auto name = global_name(parameter);
         if (!name) return ignore(fmt::format("parameter '{}' of {}", parameter.name, component));
+        if (auto change = change_link_parameter(parameter, *value, nullptr))
+            return link_parameter(item, std::move(*change));
         if (component != kAccessKeyComponent && component != kSqsQueueComponent)
             note(fmt::format(
                 "parameter '{}' of {} is kept, but does nothing here", parameter.name, component));

@@ -30,6 +30,9 @@ enum class ImportScope : unsigned char {
     broker,
     /// One virtual host: all goes there, whatever virtual host it names. Users, permissions and virtual hosts are passed over.
     vhost,
+    /// This is like `broker`, but an invalid shovel or upstream is kept with a warning. Earlier
+    /// versions accepted it, and it must not keep the broker from starting.
+    startup,
 };
 
 /// `vhost`: where things belong that name no virtual host (the form that is exported for a single one). `random`: for the salts of
