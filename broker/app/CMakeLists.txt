@@ -38,6 +38,7 @@ add_library(leveret_app STATIC
     control/owner_request.cc
     http/http_service.cc
     control/diagnostic_control.cc
+    control/link_control.cc
     control/list_control.cc
     node/node_memory.cc
     node/node_reset.cc

@@ -84,8 +84,6 @@ SessionOptions session_options(const Config& config) {
     options.compatibility = config.compatibility;
     options.anonymous_user = config.anonymous_user;
     options.anonymous_password = config.anonymous_password;
-    options.cluster_name =
-        config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
     options.channel_max = config.channel_max;
     options.consumers_per_channel_max = config.rules.limits.consumers_per_channel;
     options.frame_max = config.frame_max;
@@ -195,9 +193,13 @@ Result<void> Application::build() {
              members(),
              [this](NodeFacts& facts) { add_storage_problems(facts); },
              [this] { return suspended_; },
-             make_replica_requests(*core_, *core_thread_, members(), config.node_name, [this] {
-                 return cluster_status();
-             })});
+             make_replica_requests(
+                 *core_,
+                 *core_thread_,
+                 members(),
+                 config.node_name,
+                 [this] { return cluster_status(); }),
+             links_.get()});
         const auto on_sqs_request = [this](std::size_t bytes) {
             watch_->wake();
             watch_->count_read(bytes);
@@ -319,8 +321,6 @@ void Application::make_lanes() {
         LaneOptions options = lane_options(config, i);
         options.session.bodies = bodies_.get();
         report_errors_to_kit(options.session);
-        options.session.cluster_name =
-            cluster_name(core_->topology(), options.session.cluster_name);
         options.on_read = [this](std::size_t bytes) { watch_->count_read(bytes); };
         lanes_.push_back(std::make_unique<Lane>(
             std::move(options), *core_thread_, message_clock(), log_, [this](Error error) {
@@ -358,7 +358,8 @@ Result<void> Application::open_control() {
             options_.rotate_logs,
             [this] { return definitions_ == Definitions::importing || !definition_files_.empty(); },
             [this] { accept_lost_messages(); },
-            [this](bool suspended) { return suspend_listeners(suspended); }});
+            [this](bool suspended) { return suspend_listeners(suspended); },
+            links_.get()});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);
     return {};
@@ -405,7 +406,8 @@ void Application::run() {
          log_,
          control_ ? control_->pids()
                   : PidNames::of_process(options_.config.node_name, clock_.now().wall),
-         [this] { return cluster_status(); }},
+         [this] { return cluster_status(); },
+         *links_},
         [this](Error error) { fail(std::move(error)); });
 }
 
@@ -448,6 +450,9 @@ void Application::take_owner(OwnedFd socket) {
 
 void Application::hand_over(Arrival&& arrival) {
     if (!accepting_) return;
+    const Config& config = options_.config;
+    lanes_[next_lane_]->advertise(
+        advertised_cluster_name(core_->topology(), config.server.cluster_name, config.node_name));
     lanes_[next_lane_]->adopt(std::move(arrival));
     next_lane_ = (next_lane_ + 1) % lanes_.size();
 }
