@@ -42,9 +42,9 @@ def client_of(broker):
     )
 
 
-def shown_json(word):
+def shown_json(word, page="docs/sqs.md"):
     """Returns the manual's JSON block that contains the word."""
-    blocks = manual_blocks.blocks("json", of=ROOT / "docs/sqs.md")
+    blocks = manual_blocks.blocks("json", of=ROOT / page)
     (text,) = [one.text for one in blocks if word in one.text]
     return text
 
@@ -195,7 +195,8 @@ class Scale(SqsCase):
         )
 
     def test_backend(self):
-        here = shown_json("partitions").replace("9324", str(self.sqs_port))
+        shown = shown_json("partitions", "docs/scale.md")
+        here = shown.replace("9324", str(self.sqs_port))
         (self.directory / "endpoints.json").write_text(here)
         self.enterContext(
             unittest.mock.patch.dict(
