@@ -137,7 +137,8 @@ void Application::hand_over_shards(const std::vector<PeerFacts>& peers) {
         next_handover_ = now + std::chrono::seconds(2);
         log_.log(
             LogLevel::warning,
-            "cluster: this node hands the leadership of shard {:016x} to node {:016x}, because {}",
+            "cluster: this node transfers the leadership of shard {:016x} to node {:016x}, because "
+            "{}",
             shard.shard.value(),
             leader->value(),
             reason);

@@ -15,13 +15,13 @@ constexpr std::string_view kFormat = "the log's format is fixed";
 constexpr std::string_view kRotation = "files are opened again on SIGHUP: let logrotate turn them";
 constexpr std::string_view kCategory = "only connections have a level of their own";
 constexpr std::string_view kPasswords = "passwords are kept as salted SHA-256";
-constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are served without what this is about";
-constexpr std::string_view kAmqp10 = "listeners speak AMQP 0-9-1 alone";
+constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are offered without this feature";
+constexpr std::string_view kAmqp10 = "listeners speak only AMQP 0-9-1";
 constexpr std::string_view kLinks = "shovels and federation links are set up by their parameters";
 constexpr std::string_view kCompression = "the HTTP API compresses if the client accepts gzip";
 constexpr std::string_view kReplicas = "a queue has three replicas, and lost ones are replaced";
 constexpr std::string_view kPartitions =
-    "a minority never serves, so there is no strategy to choose";
+    "a minority never accepts writes, so there is no strategy to choose";
 
 constexpr IdleKey kIdle[] = {
     {"num_acceptors.tcp", kAcceptors},
@@ -43,8 +43,8 @@ constexpr IdleKey kIdle[] = {
     {"session_max_per_connection", kAmqp10},
     {"link_max_per_session", kAmqp10},
     {"ssl_options", "set the options one by one"},
-    {"ssl_options.dh", "keys are agreed on elliptic curves"},
-    {"ssl_options.dhfile", "keys are agreed on elliptic curves"},
+    {"ssl_options.dh", "the key exchange uses elliptic curves"},
+    {"ssl_options.dhfile", "the key exchange uses elliptic curves"},
     {"ssl_options.client_renegotiation", kTlsAlways},
     {"ssl_options.secure_renegotiate", kTlsAlways},
     {"ssl_options.honor_ecc_order", kTlsAlways},
@@ -141,7 +141,7 @@ constexpr IdleKey kIdle[] = {
     {"message_interceptors.*", "only timestamps and the routing node are added to messages"},
     {"metadata_store.*", kStore},
     {"prevent_startup_if_node_was_reset", "a node that was reset starts blank"},
-    {"consumer_disconnected_timeout", "consumers of a lost node are gone at once"},
+    {"consumer_disconnected_timeout", "consumers of a lost node are cancelled at once"},
     {"channel_interceptor.*", "nothing is intercepted"},
     {"http_dispatch.access_log_dir", kOutputs},
     {"amqp_client.*", kLinks},
@@ -195,7 +195,7 @@ constexpr LaterPart kLater[] = {
     {"the rest of the HTTP API", "the web page has no OAuth 2 login", kManagement},
     {"the rest of clustering", "cluster_formation.* forms clusters", kClustering},
     {kOtherDefinitions, "only load_definitions is imported", kDefinitions},
-    {"any other protocol", "listeners speak AMQP 0-9-1 alone", kProtocols},
+    {"any other protocol", "listeners speak only AMQP 0-9-1", kProtocols},
     {"any other authentication", "users are those of the broker itself", kAuthentication},
 };
 

@@ -233,7 +233,7 @@ TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
     EXPECT_EQ(
         shown(config.warnings[1]),
         "DIR/r.conf:1: mqtt.listeners.tcp.1 (and 1 more): any other protocol comes with a later "
-        "version: listeners speak AMQP 0-9-1 alone");
+        "version: listeners speak only AMQP 0-9-1");
     EXPECT_EQ(config.heartbeat_s, 7);
 }
 
