@@ -24,8 +24,6 @@ KEYS = {"vhosts": ("name",), "users": ("name",), "permissions": ("vhost", "user"
         "parameters": ("vhost", "component", "name"), "policies": ("vhost", "name"),
         "exchanges": ("vhost", "name"), "queues": ("vhost", "name"),
         "bindings": ("vhost", "source", "destination", "routing_key")}
-# Leveret has no federation, and says so when it leaves this policy out.
-LOST = {("policies", "downstream", "federate")}
 # Every cluster has its own.
 LOCAL = {("global_parameters", "internal_cluster_id")}
 
@@ -41,7 +39,7 @@ def differences(before, after):
     """Returns a line for each object of `before` that `after` lacks or has in another form."""
     first, second = objects(before), objects(after)
     return [f"{key}: {one} became {second.get(key)}" for key, one in first.items()
-            if key not in LOST and second.get(key) != one]
+            if second.get(key) != one]
 
 
 def import_and_export(broker, definitions, is_complete):
@@ -90,9 +88,9 @@ def main():
     if "--record" in sys.argv:
         RECORDING.write_text(json.dumps(first, indent=1, sort_keys=True) + "\n")
     last = through_rabbitmq(through_leveret(first),
-                            lambda export: objects(first).keys() - LOST <= objects(export).keys())
+                            lambda export: objects(first).keys() <= objects(export).keys())
     wrong = differences(first, last)
-    print("\n".join(wrong) or f"all {len(objects(first)) - len(LOST)} objects came back unchanged")
+    print("\n".join(wrong) or f"all {len(objects(first))} objects came back unchanged")
     return 1 if wrong else 0
 
 

@@ -53,17 +53,17 @@ class NodeVerbs(AdminCase):
         self.refused(69, "set_global_parameter", "mine", "{a}")
 
     def test_parameters_of_what_is_not_here_are_kept(self):
-        done = self.run_ctl("set_parameter", "shovel", "s", '{"a": 1}')
+        done = self.run_ctl("set_parameter", "federation", "s", '{"a": 1}')
         self.assertEqual(0, done.returncode, done.stderr)
         self.assertIn("Warning: ", done.stderr)
         self.assertIn("does nothing here", done.stderr)
-        self.assertEqual([{"component": "shovel", "name": "s",
+        self.assertEqual([{"component": "federation", "name": "s",
                            "value": '{"a":1}'}], self.rows("list_parameters"))
         self.assertEqual(["cluster_name"], [
             row["name"] for row in self.rows("list_global_parameters")])
-        self.ctl("clear_parameter", "shovel", "s")
+        self.ctl("clear_parameter", "federation", "s")
         self.assertEqual([], self.rows("list_parameters"))
-        self.refused(69, "clear_parameter", "shovel", "s")
+        self.refused(69, "clear_parameter", "federation", "s")
 
     def test_the_log_follows_its_level(self):
         def connect():

@@ -114,8 +114,8 @@ class ImportOverHttp(ManagementCase):
 
     def test_parameters_of_shovels_are_kept(self):
         shovel = {"vhost": "/", "component": "shovel", "name": "drain",
-                  "value": {"src-uri": "amqp://127.0.0.1:5673"}}
-        self.done(200, "POST", "/definitions", {"parameters": [shovel]})
+                  "value": {"src-uri": "amqp://", "src-queue": "q", "dest-uri": "amqp://"}}
+        self.done(204, "POST", "/definitions", {"parameters": [shovel]})
         self.assertEqual([shovel], self.get("/definitions")["parameters"])
         self.assertEqual([shovel], self.get("/parameters/shovel/%2F"))
         names = [one["name"] for one in self.get("/global-parameters")]

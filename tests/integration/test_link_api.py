@@ -63,7 +63,8 @@ class Links(unittest.TestCase):
                 ({"federation-upstream": "a", "federation-upstream-set": "b"}, "together"),
                 ({"federation-upstream": 1}, "1 is not a valid federation upstream name"),
                 ({"federation-upstream-pattern": "("}, "not a valid federation upstream pattern")):
-            self.refused(reason, "PUT", "/policies/%2F/p", {"pattern": "", "definition": definition})
+            self.refused(reason, "PUT", "/policies/%2F/p",
+                         {"pattern": "", "definition": definition})
 
     def test_access(self):
         self.peer.new_vhost("closed")
@@ -135,7 +136,8 @@ class Links(unittest.TestCase):
         row, = json.loads(peer.ctl("shovel_status", "--formatter", "json"))
         self.assertEqual(("s", "running", "in", "q", 1), tuple(row[column] for column in (
             "name", "state", "source_queue", "destination_queue", "forwarded")))
-        self.assertEqual(f"{link['id']}\n", peer.ctl("-s", "federation_status", "--only-down", "id"))
+        self.assertEqual(f"{link['id']}\n",
+                         peer.ctl("-s", "federation_status", "--only-down", "id"))
         address = f"http://127.0.0.1:{peer.broker.ports['prometheus']}/metrics/per-object"
         with urllib.request.urlopen(address) as answer:
             lines = answer.read().decode().splitlines()

@@ -635,8 +635,8 @@ class Administration(ManagementCase):
         self.done(204, "PUT", "/user-limits/guest/max-channels", {"value": 5})
         self.assertEqual([{"user": "guest", "value": {"max-channels": 5}}],
                          self.get("/user-limits"))
-        self.refused(400, "bad_request", "Validation failed\n\ncomponent shovel not found\n",
-                     "PUT", "/parameters/shovel/%2F/s", {"value": {}})
+        self.refused(400, "bad_request", "Validation failed\n\ncomponent other not found\n",
+                     "PUT", "/parameters/other/%2F/s", {"value": {}})
 
     def test_global_parameters(self):
         value = {"value": {"a": [1, None]}}

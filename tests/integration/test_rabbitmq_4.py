@@ -41,15 +41,12 @@ class Case(ManagementCase):
 class Definitions(Case):
     def test_an_export_of_4_2_5_is_imported_and_exported_again(self):
         export = json.loads(EXPORT.read_text())
-        warnings = self.done(200, "POST", "/definitions", export).json["warnings"]
-        for line in warnings:
-            self.assertRegex(line, "federat|shovel")
+        self.done(204, "POST", "/definitions", export)
         self.restart()
         again = self.get("/definitions")
         for kind in ("exchanges", "queues", "bindings", "policies", "parameters",
                      "topic_permissions"):
-            wanted = [one for one in export[kind]
-                      if "federat" not in json.dumps(one) and one.get("name") != "amq.rabbitmq.log"]
+            wanted = [one for one in export[kind] if one.get("name") != "amq.rabbitmq.log"]
             self.assertTrue(wanted, kind)
             for one in wanted:
                 self.assertIn(one, [{key: ours.get(key) for key in one} for ours in again[kind]])

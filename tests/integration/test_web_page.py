@@ -429,6 +429,25 @@ class Clients(PageCase):
         self.has_no_errors()
 
 
+class Links(PageCase):
+    def test_show_their_state_and_a_broken_one_needs_attention(self):
+        self.queue("in", b"1", b"2")
+        self.done(201, "PUT", "/parameters/shovel/%2F/" + quoted(HOSTILE), {"value": {
+            "src-uri": "amqp://", "src-queue": "in", "dest-uri": "amqp://", "dest-queue": "out"}})
+        self.done(201, "PUT", "/policies/%2F/p",
+                  {"pattern": "^amq.topic$", "definition": {"federation-upstream": "central"}})
+        self.open()
+        page = self.browser
+        page.reads("this federated exchange fails: upstream 'central' is not defined")
+        page.click("amq.topic from central")
+        page.reads(HOSTILE)
+        page.reads("in → out")
+        page.reads("running")
+        page.click("Restart")
+        page.reads("The link amq.topic from central is starting.")
+        self.has_no_errors()
+
+
 class Settings(PageCase):
     def test_users_are_made_changed_and_deleted(self):
         self.open("#/users")

@@ -138,18 +138,14 @@ TEST(Definitions, ABackupOfAllGoesIntoOneVirtualHostWithoutItsUsers) {
 
 TEST(Definitions, ParametersOfShovelsAndFederationsAreKeptAndExported) {
     const std::string parameters =
-        R"([{"component":"shovel","name":"drain","value":{"src-uri":"amqp://h","src-queue":"jobs"},)"
+        R"([{"component":"shovel","name":"drain","value":{"src-uri":"amqp://u:p@h",)"
+        R"("dest-uri":"amqp://","src-queue":"jobs"},)"
         R"("vhost":"/"},{"component":"federation-upstream-set","name":"all","value":)"
         R"([{"upstream":"a"}],"vhost":"/"}])";
     Topology topology;
     const ReadDefinitions definitions =
         load(topology, R"({"vhosts": [{"name": "/"}], "parameters": )" + parameters + "}");
-    EXPECT_EQ(
-        definitions.ignored,
-        (std::vector<std::string>{
-            "definitions: parameter 'drain' of shovel is kept, but does nothing here",
-            "definitions: parameter 'all' of federation-upstream-set is kept, but does nothing "
-            "here"}));
+    EXPECT_TRUE(definitions.ignored.empty());
     const auto written = write_definitions(topology.durable_commands(), "3.13.7");
     // In the order of components.
     auto wanted = boost::json::parse(parameters).as_array();
