@@ -90,6 +90,14 @@ void adjust_link_records(
         const auto* const put = std::get_if<PutGlobalParameter>(&command);
         return put && stay_stopped.contains(put->name);
     });
+    // A new record gets a value that tells it from a deleted one of the same name.
+    const Bytes started = Bytes(kLinkRecordPrefix) + static_cast<char>(LinkRecord::started);
+    for (MetadataCommand& command : commands) {
+        auto* const put = std::get_if<PutGlobalParameter>(&command);
+        if (!put || !put->name.starts_with(started)) continue;
+        const auto old = all.find(put->name);
+        put->value = old == all.end() ? std::to_string(topology.epoch()) : old->second;
+    }
     for (const Bytes& name : deleted)
         if (all.contains(name)) commands.emplace_back(DeleteGlobalParameter{name});
     add_default_cluster_name(topology, node_name, commands);

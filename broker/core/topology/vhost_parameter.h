@@ -1,5 +1,5 @@
-// VhostParameter: a parameter of a virtual host. Those of RabbitMQ features that Leveret lacks,
-// such as shovels and federation, are only stored and exported.
+// VhostParameter: a parameter of a virtual host, such as a shovel. Those of components that
+// Leveret does not know are only stored and exported.
 //
 // Each is stored and replicated as a global parameter, under a name that no user can choose:
 //   0 "parameter" 0 VIRTUAL HOST 0 COMPONENT 0 NAME
