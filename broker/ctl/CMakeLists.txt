@@ -17,6 +17,7 @@ leveret_library(leveret_ctl COLD
         drain_verb.cc
         encryption_verbs.cc
         eval_verb.cc
+        link_verbs.cc
         list_verbs.cc
         message_verbs.cc
         node_status.cc
@@ -27,6 +28,7 @@ leveret_library(leveret_ctl COLD
         route_verb.cc
         run_ctl.cc
         script_verbs.cc
+        stream_verbs.cc
         target_node.cc
         verb.cc
         wait_verbs.cc

@@ -219,11 +219,13 @@ std::span<const Verb> verbs() {
               deprecated_verbs(),
               drain_verbs(),
               route_verbs(),
+              link_verbs(),
               message_verbs(),
               diagnostic_verbs(),
               encryption_verbs(),
               eval_verbs(),
               script_verbs(),
+              stream_verbs(),
               quorum_verbs()})
             gathered.insert(gathered.end(), part.begin(), part.end());
         return gathered;
