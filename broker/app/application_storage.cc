@@ -147,6 +147,11 @@ void Application::hand_over_shards(const std::vector<PeerFacts>& peers) {
 }
 
 void Application::check_message_clock() {
+    // The nodes of a test kit share one clock.
+    if (options_.kit) {
+        clock_is_set_ = true;
+        return;
+    }
     const std::vector<PeerFacts> peers = peer_facts(cluster_->status());
     const bool hears_a_clock = std::ranges::any_of(peers, [](const PeerFacts& peer) {
         return peer.running && peer.facts && peer.facts->message_clock_ms != 0;

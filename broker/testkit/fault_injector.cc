@@ -268,6 +268,8 @@ void FaultInjector::filter(Victim& victim, LaneEffect& effect, broker::EffectBat
     if (std::holds_alternative<broker::SessionFailed>(effect) &&
         (!victim.silenced_by.empty() || !victim.held_commands.empty()))
         cut(victim);
+    // A publish that fails has no confirm to lose, and the connection must still end.
+    if (victim.is_doomed && std::holds_alternative<broker::ChannelFailed>(effect)) cut(victim);
     const ChannelId channel = channel_of(effect);
     const auto* const deliver = std::get_if<broker::Deliver>(&effect);
     Target target;

@@ -100,7 +100,7 @@ private:
     void describe(
         const Client& client, const ClientChannel& channel, const broker::LaneCommand& command,
         Trigger& trigger, Target& target) const;
-    /// Applies the rule for `now` with that ID, or all that also concern a new connection for 0.
+    /// Applies this rule for `now`. With an ID of 0, it applies those that block new connections.
     void fire_now(Client& client, const Fault& fault);
 
     broker::Core& core_;

@@ -1,7 +1,7 @@
 // Kit: the record, settle, clock and faults of one test broker or test cluster.
 //
 // It outlives the nodes, so its state survives their crashes and restarts. A node takes part if its
-// ApplicationOptions::kit points here. docs/internals/test-kit.md describes requests and answers.
+// ApplicationOptions::kit points here. docs/testing-protocol.md describes requests and answers.
 #pragma once
 
 #include "broker/testkit/answer.h"

@@ -13,6 +13,7 @@ set(quick
     test_ctl.Operations.test_purge_and_delete
     test_definitions.LoadedAtTheStart.test_files_build_on_those_before_them
     test_formation.FormationTest.test_three_blank_nodes_are_one_cluster
+    test_kit_record.Clock.test_one_call_plays_five_retries
     test_kombu.Kombu.test_producer_and_consumer
     test_kombu.PyAmqp.test_confirmed_publish
     test_management.Access.test_permissions_hold
@@ -42,13 +43,14 @@ set(quick
 set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_message_nor_the_queue$")
 
 # A case belongs to each area whose pattern matches the name of its file, or else to `other`.
-set(areas amqp cluster config ctl docs management metrics net sqs storage web)
+set(areas amqp cluster config ctl docs kit management metrics net sqs storage web)
 set(amqp_files "amqp|celery|kombu|overrun|pika|scale|streams")
 set(cluster_files
     "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|process_limits|start|stop")
 set(ctl_files "backup|ctl|drain|operate|queue_tools")
 set(docs_files "docs|manual")
+set(kit_files "kit|test_broker")
 set(management_files "definitions|http|management|queue_messages")
 set(metrics_files "prometheus")
 set(net_files "access|connection|doors|tls")

@@ -6,10 +6,8 @@ from urllib.parse import urlsplit
 import pika
 from pika.exceptions import AMQPError
 
-from kit_case import KitCase
+from kit_case import LONG_MS, KitCase
 from raw_amqp import RawConnection, entry, long_string
-
-LONG_MS = 60_000
 
 
 class PrimitivesCase(KitCase):

@@ -8,11 +8,11 @@ from contextlib import contextmanager
 import pika
 from pika.exceptions import ChannelClosedByBroker, UnroutableError
 
+from kit_case import PERSISTENT
 from kit_primitives import PrimitivesCase
 from raw_amqp import method, publish_bytes
 
 MINUTE_MS = 60_000
-PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
 
 @contextmanager

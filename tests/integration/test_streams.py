@@ -3,7 +3,6 @@
 import datetime
 import json
 import subprocess
-import time
 import urllib.request
 from pathlib import Path
 
@@ -13,6 +12,7 @@ from pika.exceptions import ChannelClosedByBroker
 import leveret_broker
 import released
 from cluster_nodes import await_true
+from kit_primitives import PrimitivesCase
 from leveret_broker import LEVERET, needs_own_broker
 from management_api import ManagementCase
 from stream_clients import STREAM, TRACKED, Reader, append, declare
@@ -60,16 +60,6 @@ class Clients(StreamCase):
         with self.assertRaisesRegex(ChannelClosedByBroker, "406.*first.*last.*next"):
             Reader(connection, "FIRST")
 
-    def test_a_timestamp_selects_what_arrived_from_then_on(self):
-        connection = self.filled(5)
-        second = int(time.time()) + 1
-        time.sleep(max(0, second + 0.05 - time.time()))
-        append(connection, range(5, 8))
-        moment = datetime.datetime.fromtimestamp(second, datetime.timezone.utc)
-        self.assertEqual([5, 6, 7], Reader(connection, moment).numbers(3))
-        found = self.done(200, "POST", f"{QUEUE}/peek", {"from_time": second * 1000}).json
-        self.assertEqual([5, 6, 7], [one["position"] for one in found["messages"]])
-
     def test_kombu_reads_as_oslo_messaging_does_for_a_stream_fanout(self):
         exchange = kombu.Exchange("topic_fanout", "fanout", durable=True)
         stream = kombu.Queue("topic_fanout", exchange, durable=True,
@@ -108,6 +98,21 @@ class Clients(StreamCase):
             reader = Reader(connection, "first", TRACKED, tag="billing")
             self.assertEqual(list(range(20, end + 1)), reader.numbers(end + 1 - 20))
             self.assertEqual([0], Reader(connection, "first").numbers(1))
+
+
+class Timestamps(PrimitivesCase):
+    def test_a_timestamp_selects_what_arrived_from_then_on(self):
+        connection = self.connect()
+        declare(connection)
+        now_ms = self.freeze()
+        append(connection, range(5))
+        second = now_ms // 1000 + 1
+        self.advance(second * 1000 - now_ms)
+        append(connection, range(5, 8))
+        moment = datetime.datetime.fromtimestamp(second, datetime.timezone.utc)
+        self.assertEqual([5, 6, 7], Reader(connection, moment).numbers(3))
+        found = self.post(f"/api{QUEUE}/peek", from_time=second * 1000)
+        self.assertEqual([5, 6, 7], [one["position"] for one in found["messages"]])
 
 
 class Retention(StreamCase):
