@@ -157,15 +157,15 @@ void Endpoint::on_effects(broker::EffectBatch& batch) {
 }
 
 void Endpoint::on_timer() {
-    if (lease_timetable_.next()) lease_timetable_.run(message_clock_.now().monotonic);
-    if (timetable_.next()) timetable_.run(parts_.clock.now().monotonic);
+    if (parts_.observer) kit_timetable_.run(message_clock_.now().monotonic);
+    timetable_.run(parts_.clock.now().monotonic);
     session_.flush();
 }
 
 std::optional<Milliseconds> Endpoint::next_deadline() const {
-    std::optional<Milliseconds> lease = lease_timetable_.next();
+    std::optional<Milliseconds> lease = kit_timetable_.next();
     if (!lease) return timetable_.next();
-    if (parts_.observer) *lease += parts_.clock.now().monotonic - message_clock_.now().monotonic;
+    *lease += parts_.clock.now().monotonic - message_clock_.now().monotonic;
     return std::min(*lease, timetable_.next().value_or(*lease));
 }
 

@@ -62,7 +62,7 @@ public:
     /// Returns a monotonic time.
     std::optional<Milliseconds> next_deadline() const;
     /// Returns the next end of a lease or of a deduplication ID, on LeaseObserver::message_clock().
-    std::optional<Milliseconds> next_message_deadline() const { return lease_timetable_.next(); }
+    std::optional<Milliseconds> next_message_deadline() const { return kit_timetable_.next(); }
     /// Forgets the deduplication IDs of all FIFO queues, for the test kit's reset.
     void forget_sends();
 
@@ -157,8 +157,9 @@ private:
     const EndpointParts parts_;
     const Clock& message_clock_ = parts_.observer ? parts_.observer->message_clock() : parts_.clock;
     Timetable timetable_;
-    /// Its times are those of message_clock_.
-    Timetable lease_timetable_;
+    /// It has the times of the observer's clock, and stays empty without an observer.
+    Timetable kit_timetable_;
+    Timetable& lease_timetable_ = parts_.observer ? kit_timetable_ : timetable_;
     CoreSession session_;
     Publisher publisher_{session_};
     InFlightMemory in_flight_{parts_.in_flight_bytes_max, 0};
