@@ -143,7 +143,7 @@ write_basic_package_version_file(
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake COMPATIBILITY SameMinorVersion)
 set(exported
     leveret_app leveret_testkit leveret_management leveret_sqs leveret_local leveret_definitions leveret_metrics leveret_http
-    leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_client leveret_config leveret_auth leveret_core leveret_core_types
+    leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
     leveret_session leveret_cluster_node leveret_raft leveret_transport leveret_discovery leveret_rocks_store leveret_storage leveret_protocol
     leveret_warnings)
 install(TARGETS leveret RUNTIME COMPONENT runtime)
