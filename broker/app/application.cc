@@ -450,9 +450,7 @@ void Application::take_owner(OwnedFd socket) {
 
 void Application::hand_over(Arrival&& arrival) {
     if (!accepting_) return;
-    const Config& config = options_.config;
-    lanes_[next_lane_]->advertise(
-        advertised_cluster_name(core_->topology(), config.server.cluster_name, config.node_name));
+    lanes_[next_lane_]->advertise(advertised_cluster_name(core_->topology(), options_.config));
     lanes_[next_lane_]->adopt(std::move(arrival));
     next_lane_ = (next_lane_ + 1) % lanes_.size();
 }

@@ -48,8 +48,7 @@ void Application::make_link_supervisor() {
     parts.plan = [this, &config] {
         return plan_links(
             {core_->topology(),
-             advertised_cluster_name(
-                 core_->topology(), config.server.cluster_name, config.node_name),
+             advertised_cluster_name(core_->topology(), config),
              config.features.shovels_predeclared});
     };
     parts.is_serving = [this] { return accepting_; };

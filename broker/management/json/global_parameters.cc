@@ -1,8 +1,11 @@
 #include "broker/management/json/global_parameters.h"
 
+#include "broker/config/config.h"
 #include "broker/core/definitions/link_records.h"
 
 #include <boost/json/parse.hpp>
+
+#include <algorithm>
 
 namespace lvt::broker {
 
@@ -15,12 +18,16 @@ Bytes cluster_name(const Topology& topology, std::string_view configured) {
     return Bytes(value.get_string());
 }
 
-Bytes advertised_cluster_name(
-    const Topology& topology, std::string_view configured, std::string_view node_name) {
-    if (!configured.empty() && configured != node_name) return cluster_name(topology, configured);
+Bytes advertised_cluster_name(const Topology& topology, const Config& config) {
+    const std::string& configured = config.server.cluster_name;
+    const auto is_default_name = [](const Setting& one) {
+        return one.key == "cluster_name" && one.source == "default";
+    };
     const auto shared = topology.global_parameters().find(kDefaultClusterName);
-    const bool is_set = shared != topology.global_parameters().end();
-    return cluster_name(topology, is_set ? std::string_view(shared->second) : node_name);
+    if (shared != topology.global_parameters().end() &&
+        (configured.empty() || std::ranges::any_of(config.settings, is_default_name)))
+        return cluster_name(topology, shared->second);
+    return cluster_name(topology, configured.empty() ? config.node_name : configured);
 }
 
 }  // namespace lvt::broker

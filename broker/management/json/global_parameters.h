@@ -7,6 +7,8 @@
 
 namespace lvt::broker {
 
+struct Config;
+
 /// Of the broker's own parameters, which nobody is shown; they begin with a zero, and stand before all others.
 inline bool is_of_broker(ByteView parameter) { return parameter.starts_with('\0'); }
 /// Calls visit(name, value) for those that users have set.
@@ -21,9 +23,8 @@ inline constexpr std::string_view kClusterNameParameter = "cluster_name";
 
 /// What administrators have set, or what the configuration says.
 [[nodiscard]] Bytes cluster_name(const Topology& topology, std::string_view configured);
-/// Returns the name that AMQP clients are told and that federation links use. `configured` is
-/// empty or `node_name` if the configuration has no name.
-[[nodiscard]] Bytes advertised_cluster_name(
-    const Topology& topology, std::string_view configured, std::string_view node_name);
+/// Returns the name that AMQP clients are told and that federation links use. It is the same on
+/// all nodes once an upstream has started, even if the cluster has not been named.
+[[nodiscard]] Bytes advertised_cluster_name(const Topology& topology, const Config& config);
 
 }  // namespace lvt::broker
