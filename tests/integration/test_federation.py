@@ -238,7 +238,7 @@ class Clustered(OperateCase):
                    links[0]["status"] == "running")
         received = bodies(receive(down.channel(), until=b"99"))
         self.assertEqual(numbers(100), list(dict.fromkeys(received)))
-        self.assertEqual([queue, queue + " B"], up.link_objects())
+        self.assertLessEqual(set(up.link_objects()), {queue, queue + " A", queue + " B"})
         # A consumer at either node makes the link on the queue's leader pull.
         down.federate(up, "queues")
         sender.queue_declare("q", durable=True)

@@ -4,7 +4,8 @@ import json
 import tempfile
 import unittest
 import urllib.request
-from pathlib import Path
+
+import pika
 
 import released
 from leveret_broker import LEVERET, main, needs_own_broker
@@ -161,13 +162,26 @@ class Links(unittest.TestCase):
 
 @needs_own_broker
 class Upgrade(unittest.TestCase):
-    def test_federation_stays_stopped_until_it_is_started(self):
+    def setUp(self):
         scratch = tempfile.TemporaryDirectory(prefix="leveret-upgrade-")
         self.addCleanup(scratch.cleanup)
-        old = released.Release("e45d485").binary(scratch.name)
-        if not old:
+        self.old = released.Release("e45d485").binary(scratch.name)
+        if not self.old:
             self.skipTest("this machine cannot run the released binary")
-        file = Path(scratch.name) / "definitions.json"
+
+    def test_an_upstream_without_the_exchange_type_gets_a_fanout(self):
+        up, down = Leveret(self, "up", binary=str(self.old)), Leveret(self, "down")
+        channel = down.subscribe("k")
+        down.federate(up, "exchanges")
+        self.assertNotIn("last_error", down.await_link(status="running"))
+        sender = up.channel()
+        travelled = pika.BasicProperties(headers={"x-received-from": [{"cluster-name": "far"}]})
+        sender.basic_publish("x", "k", b"no hop left", travelled)
+        sender.basic_publish("x", "k", b"fresh")
+        self.assertEqual([b"fresh"], bodies(receive(channel, 1)))
+
+    def test_federation_stays_stopped_until_it_is_started(self):
+        file = self.old.with_name("definitions.json")
         file.write_text(json.dumps({
             "vhosts": [{"name": "/"}],
             "users": [{"name": "guest", "password": "guest", "tags": "administrator"}],
@@ -178,7 +192,7 @@ class Upgrade(unittest.TestCase):
                 {"component": "shovel", "name": "wrong", "value": {}}],
             "policies": [{"name": "p", "pattern": "^x$",
                           "definition": {"federation-upstream": "up"}}]}))
-        peer = Leveret(self, "one", f"load_definitions={file}", binary=str(old))
+        peer = Leveret(self, "one", f"load_definitions={file}", binary=str(self.old))
         peer.subscribe("k")
         peer.broker.stop()
         peer.broker.binary = LEVERET

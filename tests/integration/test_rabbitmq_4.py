@@ -53,7 +53,10 @@ class Definitions(Case):
         self.assertEqual(50, self.get("/queues/shop/orders")["delivery_limit"])
         self.assertTrue(self.get("/vhosts/shop")["protected_from_deletion"])
         self.add_user("late")
-        self.assertEqual("late", self.connect().channel().basic_get("audit")[1].headers["name"])
+        # The imported links log in too, which is also an event about a user.
+        channel = self.connect().channel()
+        events = iter(lambda: channel.basic_get("audit")[1], None)
+        self.assertIn("late", [event.headers["name"] for event in events])
 
     def test_null_stands_for_an_absent_field(self):
         self.done(204, "POST", "/definitions", {

@@ -23,8 +23,8 @@ const common = row => ({
  * @param {string | undefined} uri
  */
 function place(name, uri) {
-  const isLocal = !uri || uri === 'amqp://';
-  return [name, !isLocal && `at ${uri}`].filter(Boolean).join(' ');
+  const broker = uri?.replace(/^amqps?:\/\//, '').replace(/\/%2F$/i, '');
+  return [name, broker && `at ${broker}`].filter(Boolean).join(' ');
 }
 
 /**
