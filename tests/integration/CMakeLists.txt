@@ -44,14 +44,14 @@ set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_mess
 
 # A case belongs to each area whose pattern matches the name of its file, or else to `other`.
 set(areas amqp cluster config ctl docs kit management metrics net sqs storage web)
-set(amqp_files "amqp|celery|kombu|overrun|pika|scale|streams")
+set(amqp_files "amqp|celery|federation|kombu|overrun|pika|scale|streams")
 set(cluster_files
     "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|process_limits|start|stop")
 set(ctl_files "backup|ctl|drain|operate|queue_tools")
 set(docs_files "docs|manual")
 set(kit_files "kit|test_broker")
-set(management_files "definitions|http|management|queue_messages")
+set(management_files "definitions|http|link_api|management|queue_messages")
 set(metrics_files "prometheus")
 set(net_files "access|connection|doors|tls")
 set(sqs_files "sqs")
