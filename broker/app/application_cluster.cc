@@ -8,6 +8,7 @@
 #include "broker/app/http/management_server.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
+#include "broker/transfer/links/link_supervisor.h"
 #include "cluster/node/peer.h"
 
 #include <algorithm>
@@ -108,6 +109,7 @@ void Application::start_cluster() {
             broadcast_facts(false);
             founding_->look();
             failures_->check_links();
+            links_->check();
             if (joined_) replacement_->check();
             open_if_ready();
         });
@@ -177,7 +179,10 @@ void Application::forget_others(const std::vector<cluster::NodeId>& members) {
             gone.insert(queue.home);
     });
     for (const cluster::NodeId node : gone) {
-        log_.log(LogLevel::info, "cluster: queues of node {} go with it", to_text(node));
+        log_.log(
+            LogLevel::info,
+            "cluster: the queues of the removed node {} are deleted",
+            to_text(node));
         core_thread_->administer(
             ChangeDefinitions{{ForgetNode{node}}, {}}, [](const AdminReply&) {});
     }

@@ -143,11 +143,9 @@ int no_node(std::ostream& err, const CtlOptions& options, const Error& error) {
     }
     err << fmt::format(
         "Error: unable to perform an operation on node '{}'. Please see diagnostics information "
-        "and suggestions below.\n\n"
-        " * no broker answers: {}\n"
-        " * start it, or say where its data is: --data-dir, LEVERET_DATA_DIR or "
-        "RABBITMQ_MNESIA_BASE\n"
-        " * only root and the broker's own user may ask it\n",
+        "and suggestions below.\n\n * no broker answers: {}\n * start it, or name its data "
+        "directory: --data-dir, LEVERET_DATA_DIR or RABBITMQ_MNESIA_BASE\n * only root and the "
+        "broker's own user may control it\n",
         options.node,
         error.message);
     return kExitUnavailable;
@@ -199,7 +197,7 @@ int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, 
 bool acts_as_ctl(const char* argv0) {
     const std::string name = std::filesystem::path{argv0}.filename().string();
     return name == "rabbitmqctl" || name == "rabbitmq-diagnostics" || name == "rabbitmq-plugins" ||
-           name == "rabbitmq-queues" || name == "rabbitmq-upgrade";
+           name == "rabbitmq-queues" || name == "rabbitmq-streams" || name == "rabbitmq-upgrade";
 }
 
 int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& err) {

@@ -157,7 +157,31 @@ void Endpoint::on_effects(broker::EffectBatch& batch) {
 }
 
 void Endpoint::on_timer() {
+    if (parts_.observer) kit_timetable_.run(message_clock_.now().monotonic);
     timetable_.run(parts_.clock.now().monotonic);
+    session_.flush();
+}
+
+std::optional<Milliseconds> Endpoint::next_deadline() const {
+    std::optional<Milliseconds> lease = kit_timetable_.next();
+    if (!lease) return timetable_.next();
+    *lease += parts_.clock.now().monotonic - message_clock_.now().monotonic;
+    return std::min(*lease, timetable_.next().value_or(*lease));
+}
+
+void Endpoint::forget_sends(const broker::QueueEntry& queue) {
+    if (!is_fifo(queue.name)) return;
+    sent_.remove_all_of(queue);
+    if (!queue.here) return;
+    publisher_.publish_once(
+        {.queue = queue.uid, .forget_through = sent_.next_sequence_number(queue)},
+        [](PublishEnd) {});
+}
+
+void Endpoint::forget_sends() {
+    parts_.core.topology().for_each_entry([&](const broker::QueueEntry& queue) {
+        if (find(queue.name) == &queue) forget_sends(queue);
+    });
     session_.flush();
 }
 
@@ -171,11 +195,16 @@ bool Endpoint::may(ByteView user, Right right, ByteView queue) const {
             broker::has_right(topology, user, *vhost, right, "amq.default"));
 }
 
-/// Exclusive, transient and auto-delete queues are invisible to SQS clients.
+/// Streams and exclusive, transient or auto-delete queues are invisible to SQS clients.
+bool Endpoint::is_visible(const broker::QueueEntry& queue) {
+    return queue.persistent && !queue.auto_delete &&
+           queue.settings.type != broker::QueueType::stream;
+}
+
 const broker::QueueEntry* Endpoint::find(ByteView queue) const {
     const broker::VirtualHost* const vhost = parts_.core.topology().find_vhost(parts_.vhost);
     const broker::QueueEntry* const found = vhost ? vhost->find_queue(queue) : nullptr;
-    return found && found->persistent && !found->auto_delete ? found : nullptr;
+    return found && is_visible(*found) ? found : nullptr;
 }
 
 const broker::QueueEntry* Endpoint::find(
@@ -202,7 +231,7 @@ QueueNotes Endpoint::notes_of(ByteView queue) const {
 }
 
 std::int64_t Endpoint::wall_s() const {
-    return std::chrono::duration_cast<std::chrono::seconds>(parts_.clock.now().wall).count();
+    return std::chrono::duration_cast<std::chrono::seconds>(message_clock_.now().wall).count();
 }
 
 LeasedQueue& Endpoint::leased(const Bytes& queue) {
@@ -219,6 +248,9 @@ LeasedQueue& Endpoint::leased(const Bytes& queue) {
         session_,
         timetable_,
         parts_.clock,
+        lease_timetable_,
+        message_clock_,
+        parts_.observer,
         parts_.random,
         in_flight_,
         lapsed_,

@@ -56,14 +56,14 @@ class StartMessagesTest(unittest.TestCase):
             large.truncate(200_000_000)  # holds nothing on the disk
         settings = ("--set", f"load_definitions={file}", "--set",
                     "total_memory_available_override_value=64MB")
-        self.assertIn(f"load_definitions: {file}: a file of 200000000 octets, "
-                      "above the limit of 16000000 octets",
+        self.assertIn(f"load_definitions: {file}: a file of 200000000 bytes, "
+                      "above the limit of 16000000 bytes",
                       self.refused(*settings))
         file.write_text('{"a":[' + "0," * 3_000_000 + "0]}")
         self.assertIn(f"{file}: takes more than 32000000 bytes of memory",
                       self.refused(*settings))
         self.assertIn("/dev/zero: a device with more than the limit of "
-                      "16000000 octets", self.refused(
+                      "16000000 bytes", self.refused(
                           *settings, "--set", "load_definitions=/dev/zero"))
 
     def test_definitions_from_a_pipe(self):
@@ -111,12 +111,13 @@ class StartMessagesTest(unittest.TestCase):
                 if line.startswith("Server startup complete"):
                     break
             process.kill()
-            first, second, *_ = process.stderr.readlines()
+            first, second, *rest = process.stderr.readlines()
         self.assertRegex(first, r"\[info\] leveret [\d.]+; data directory: "
                          f"{self.data}; configuration files: {conf}\n")
         self.assertIn(
             f"[warning] {conf}:1: data_dir has no effect: environment "
             "LEVERET_DATA_DIR overrides it\n", second)
+        self.assertIn(f"config file(s) : {conf}\n", "".join(rest))
 
 
 if __name__ == "__main__":

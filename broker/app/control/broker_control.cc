@@ -7,6 +7,7 @@
 #include "broker/app/control/cluster_control.h"
 #include "broker/app/control/damage_control.h"
 #include "broker/app/control/diagnostic_control.h"
+#include "broker/app/control/link_control.h"
 #include "broker/app/control/list_control.h"
 #include "broker/app/control/operate_control.h"
 #include "broker/app/control/parameter_control.h"
@@ -14,6 +15,7 @@
 #include "broker/app/control/quorum_control.h"
 #include "broker/app/control/recovery_control.h"
 #include "broker/app/control/replica_control.h"
+#include "broker/app/control/stream_control.h"
 #include "broker/app/node/node_reset.h"
 #include "broker/ctl/control_server.h"
 #include "broker/management/json/global_parameters.h"
@@ -73,6 +75,9 @@ constexpr std::string_view kForMembers[] = {
     "resume_queue",
     "message_size_stats",
     "quorum_status",
+    "stream_status",
+    "list_stream_tracking",
+    "reset_offset",
     "peek",
     "shard_status",
     "hand_over_shard",
@@ -100,11 +105,13 @@ public:
           rotate_logs_(std::move(hooks.rotate_logs)),
           is_booting_(std::move(hooks.is_booting)),
           suspend_listeners_(std::move(hooks.suspend_listeners)),
+          links_(*hooks.links),
           diagnostics_(core, log, hooks.members),
           pids_(PidNames::of_process(config.node_name, clock.now().wall)),
           lists_(core, thread.loop(), pids_, hooks.members),
           quorum_(core, thread, hooks.members, config.node_name),
           replicas_(core, thread, config.node_name, cluster_status_),
+          streams_(core, thread, hooks.members, config.node_name),
           stop_check_(core, thread.loop(), hooks.members, config.replicate),
           recovery_(
               core, thread.loop(), clock, config.data_dir, log,
@@ -134,7 +141,8 @@ public:
             backup_.operate(verb, args, done) || parameters_.operate(verb, args, done) ||
             quorum_.operate(verb, args, done) || replicas_.operate(verb, args, done))
             return;
-        if (recovery_.operate(verb, args, done)) return;
+        if (streams_.operate(verb, args, done)) return;
+        if (recovery_.operate(verb, args, done) || operate_links(links_, verb, args, done)) return;
         if (verb == "quorum_critical") return quorum_critical(std::move(done));
         if (verb == "leaderless_queues") return done(leaderless(args));
         if (diagnostics_.operate(verb, args, done)) return;
@@ -150,7 +158,7 @@ public:
         json::value asked = json::parse(question, error);
         json::object* const request = error ? nullptr : asked.if_object();
         const json::value* const verb = request ? request->if_contains("verb") : nullptr;
-        if (!verb || !verb->is_string()) return tell(kData, "the request makes no sense");
+        if (!verb || !verb->is_string()) return tell(kData, "the request is malformed");
         const std::string name(verb->get_string());
         if (std::ranges::find(kForMembers, name) == std::end(kForMembers))
             return tell(kUsage, fmt::format("'{}' is not for members", name));
@@ -179,7 +187,7 @@ public:
 private:
     ControlAnswer change_log(const std::string& verb, const json::object& args) const {
         if (!set_log_level_ || !rotate_logs_)
-            return ControlAnswer::refusal("the log belongs to the program around it", kNotHere);
+            return ControlAnswer::refusal("the embedding program controls the log", kNotHere);
         if (verb == "rotate_logs") {
             rotate_logs_();
             return {true, {}, 0};
@@ -339,11 +347,13 @@ private:
     std::function<void()> rotate_logs_;
     std::function<bool()> is_booting_;
     std::function<Result<void>(bool)> suspend_listeners_;
+    LinkSupervisor& links_;
     DiagnosticControl diagnostics_;
     const PidNames pids_;
     ListControl lists_;
     QuorumControl quorum_;
     ReplicaControl replicas_;
+    StreamControl streams_;
     StopCheck stop_check_;
     RecoveryControl recovery_;
     OperateControl operate_;

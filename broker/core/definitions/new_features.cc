@@ -1,5 +1,6 @@
 #include "broker/core/definitions/new_features.h"
 
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/queue_arguments.h"
 
@@ -28,10 +29,15 @@ Bytes new_feature_of(const MetadataCommand& command) {
         if (type && *type > ExchangeType::random)
             return fmt::format(
                 "exchange '{}' of type {}", exchange->name, exchange_type_name(*type));
+    } else if (const auto* const queue = std::get_if<PutQueue>(&command)) {
+        if (declared_type(queue->arguments) == QueueType::stream)
+            return fmt::format("stream '{}' in vhost '{}'", queue->name, queue->vhost);
     } else if (const auto* const binding = std::get_if<PutBinding>(&command)) {
         if (binding->source == kEventExchange)
             return fmt::format("a binding to {}", kEventExchange);
     } else if (const auto* const parameter = std::get_if<PutGlobalParameter>(&command)) {
+        if (parameter->name.starts_with(kLinkRecordPrefix))
+            return "starting a shovel or a federation link";
         if (const auto vhost = protected_vhost(parameter->name))
             return fmt::format("the deletion protection of virtual host '{}'", *vhost);
     }

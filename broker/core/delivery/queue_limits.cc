@@ -56,8 +56,10 @@ bool keeps_too_many(const Queue& queue) {
 }  // namespace
 
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
-    const bool is_like = like && like->arguments == entry.arguments && like->policy == entry.policy;
-    entry.settings = is_like ? like->settings : make_queue_settings(entry.arguments, entry.policy);
+    const bool is_like = like && like->arguments == entry.arguments &&
+                         like->policy == entry.policy && like->is_stream == entry.is_stream;
+    entry.settings = is_like ? like->settings
+                             : make_queue_settings(entry.arguments, entry.policy, entry.is_stream);
     QueueSettings& settings = entry.settings;
     const Compatibility& compatibility = core_.options.compatibility;
     const bool is_quorum = settings.type == QueueType::quorum;
@@ -68,6 +70,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
     if (!entry.here) return;
     Queue& queue = *entry.here;
+    if (queue.stream) queue.stream->is_in_memory = !core_.commits.enabled();
     if (is_quorum && compatibility.quorum_queues_have_priorities)
         queue.order.use_quorum_priorities();
     queue.consumers.set_active_by_priority(
@@ -81,7 +84,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
 }
 
 void QueueLimits::restore(Queue& queue) {
-    queue.restore();
+    queue.restore(core_.wall_ms());
     if (!queue.record.deduplication().ids().empty()) arm_deduplication(queue);
     queue.held = ReservedMessages::find(
         queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
@@ -90,16 +93,15 @@ void QueueLimits::restore(Queue& queue) {
     paging_.request_page_in(queue, true);
 }
 
-std::optional<Milliseconds> QueueLimits::release_held(
-    Queue& queue, std::unique_ptr<ReservedMessages>& held) {
-    std::vector<QueuedMessage> due = held->take_due(core_.wall_ms());
+void QueueLimits::release_held(
+    Queue& queue, std::unique_ptr<ReservedMessages>& held, std::uint64_t now_ms) {
+    std::vector<QueuedMessage> due = held->take_due(now_ms);
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
     if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::broker);
     if (const auto end = held->next_end())
-        return core_.now.monotonic +
-               Milliseconds(static_cast<std::int64_t>(*end - core_.wall_ms()));
-    held.reset();
-    return std::nullopt;
+        arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*end - now_ms)));
+    else
+        held.reset();
 }
 
 std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
@@ -111,7 +113,7 @@ std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
 
 void QueueLimits::touch(Queue& queue) {
     if (!queue.entry.settings.expires_ms) return;
-    queue.last_used = core_.now.monotonic;
+    queue.last_used = core_.elapsed();
     arm(queue, core_.now.monotonic + Milliseconds(*queue.entry.settings.expires_ms));
 }
 
@@ -163,7 +165,7 @@ bool QueueLimits::end_turn(Queue& queue) {
         arm(queue, core_.now.monotonic + Milliseconds(wait));
     }
     if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
-        arm(queue, *queue.pending_dead_letters->next_try());
+        arm_elapsed(queue, *queue.pending_dead_letters->next_try());
     if (next && !keeps_too_many(queue)) {
         const std::uint64_t now = core_.wall_ms();
         arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*next - now)));
@@ -200,6 +202,15 @@ void QueueLimits::disarm(Queue& queue) {
     if (queue.timer_at) timers_.erase({*queue.timer_at, queue.uid});
 }
 
+void QueueLimits::make_timers_due() {
+    for (const auto& [when, uid] : std::exchange(timers_, {})) {
+        Queue* const queue = core_.topology.find_queue(uid);
+        if (!queue) continue;
+        queue->timer_at.reset();
+        arm(*queue, core_.now.monotonic);
+    }
+}
+
 std::vector<storage::QueueUid> QueueLimits::run_timers() {
     std::vector<storage::QueueUid> unused;
     while (!timers_.empty() && timers_.begin()->first <= core_.now.monotonic) {
@@ -210,11 +221,12 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
-            if (end <= core_.now.monotonic) {
+            if (end <= core_.elapsed()) {
+                if (core_.observer && !queue->entry.going) core_.observer->on_unused(queue->entry);
                 unused.push_back(queue->uid);
                 continue;
             }
-            arm(*queue, end);
+            arm_elapsed(*queue, end);
         }
         if (queue->pending_dead_letters) dead_letters_.try_again(*queue);
         expire_deduplication(*queue);
@@ -224,12 +236,11 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             else
                 arm(*queue, queue->tail->end());
         }
-        for (std::unique_ptr<ReservedMessages>* const held : {&queue->held, &queue->claimed}) {
-            const auto next = *held ? release_held(*queue, *held) : std::nullopt;
-            if (next) arm(*queue, *next);
-        }
-        if (const auto timeout = ack_timeout(*queue)) {
-            if (const auto next = requeue_.requeue_overdue(*queue, *timeout)) arm(*queue, *next);
+        if (queue->held) release_held(*queue, queue->held, core_.wall_ms());
+        if (queue->claimed) release_held(*queue, queue->claimed, core_.monotonic_ms());
+        if (const auto timeout = queue->stream ? std::nullopt : ack_timeout(*queue)) {
+            if (const auto next = requeue_.requeue_overdue(*queue, *timeout))
+                arm_elapsed(*queue, *next);
         }
         core_.list_to_run(*queue);
     }
@@ -237,14 +248,14 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
 }
 
 bool QueueLimits::reserve(Queue& queue, const std::vector<ClaimedMessage>& messages) {
-    if (messages.empty()) return true;
+    if (messages.empty() || queue.stream) return true;
     if (!queue.claimed) {
         queue.claimed = std::make_unique<ReservedMessages>();
         queue.claims_until = core_.now.monotonic + kClaimReadTime;
         arm(queue, core_.now.monotonic + kClaimTimeout);
     }
     const std::uint64_t until_ms =
-        core_.wall_ms() + static_cast<std::uint64_t>(kClaimTimeout.count());
+        core_.monotonic_ms() + static_cast<std::uint64_t>(kClaimTimeout.count());
     const ColdRange cold = queue.order.cold();
     for (const ClaimedMessage& one : messages) {
         const bool is_known =

@@ -50,8 +50,7 @@ AmqpError no_leader_error(const QueueEntry& queue) {
     return {
         ReplyCode::not_found,
         fmt::format(
-            "queue '{}' in vhost '{}' is not served: too few of the nodes that keep it can be "
-            "reached",
+            "queue '{}' in vhost '{}' has no leader: a majority of its replicas is unreachable",
             queue.name,
             queue.vhost->name())};
 }
@@ -60,6 +59,16 @@ Bytes without_line_ends(ByteView name) {
     Bytes out(name);
     std::erase_if(out, [](char c) { return c == '\r' || c == '\n'; });
     return out;
+}
+
+amqp::AmqpError not_for_streams(ByteView method, const QueueEntry& stream) {
+    return {
+        amqp::ReplyCode::not_implemented,
+        fmt::format(
+            "{} not supported by stream queues queue '{}' in vhost '{}'",
+            method,
+            stream.name,
+            stream.vhost->name())};
 }
 
 }  // namespace lvt::broker

@@ -1,5 +1,5 @@
-// The endpoints for a queue's messages: peek, move, pause and tail. Requests are forwarded to the
-// node that has the queue.
+// The endpoints for a queue's messages: peek, move, pause, tail and a stream's remembered offsets.
+// Requests are forwarded to the node that has the queue.
 #include "broker/core/context/permission_check.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/message_preview.h"
@@ -39,7 +39,7 @@ bool is_for_here(const CallPtr& call, Right right) {
     if (call->api.members.is_here(*queue) || !call->is_of_all()) return true;
     call->ask_members(queue->server, [call](std::vector<MemberSaid> replies) {
         if (replies.empty() || !replies.front().told)
-            return call->fail(503, "service_unavailable", "the node that has the queue is away");
+            return call->fail(503, "service_unavailable", "the queue's node is down");
         call->pass_on(std::move(*replies.front().told));
     });
     return false;
@@ -121,13 +121,18 @@ void peek(const CallPtr& call) {
     const auto count = number_or(call, "count", kPeekedByDefault);
     const auto from = count ? number_or(call, "from", 0) : std::nullopt;
     const auto truncate = from ? number_or(call, "truncate", ~std::uint64_t{0}) : std::nullopt;
-    if (!truncate) return;
+    const auto time = truncate ? number_or(call, "from_time", 0) : std::nullopt;
+    if (!time) return;
+    const QueueEntry* const queue = call->find_vhost()->find_queue(call->names[1]);
+    if (*time > 0 && queue->settings.type != QueueType::stream)
+        return call->bad_request("only streams can be read from a time");
     PeekMessages request{
         call->vhost,
         call->names[1],
         std::min(*count, kPeekedMax),
         *from,
         call->text_field("search").value_or("")};
+    request.from_time_ms = *time;
     call->administer(std::move(request), [call, most = *truncate](const AdminReply& reply) {
         respond_with_previews(call, reply, most);
     });
@@ -159,7 +164,8 @@ void move(const CallPtr& call) {
     const bool all = call->flag_field("all").value_or(false);
     const bool counted = call->body.contains("count");
     if (all + counted + call->body.contains("positions") != 1)
-        return call->bad_request("one of positions, count and all says which messages go");
+        return call->bad_request(
+            "exactly one of positions, count and all must select the messages");
     if (!read_positions(call, request)) return;
     const auto count = number_or(call, "count", ~std::uint64_t{0});
     if (!count) return;
@@ -168,7 +174,8 @@ void move(const CallPtr& call) {
     const bool back = call->flag_field("where_it_died").value_or(false);
     const bool drop = call->flag_field("drop").value_or(false);
     if (to.has_value() + back + drop != 1)
-        return call->bad_request("one of to, where_it_died and drop says where they go");
+        return call->bad_request(
+            "exactly one of to, where_it_died and drop must name the destination");
     request.target = to.value_or("");
     request.to = back   ? MoveMessages::To::where_it_died
                  : drop ? MoveMessages::To::nowhere
@@ -204,12 +211,20 @@ void tail(const CallPtr& call) {
         [call](const AdminReply& reply) { respond_with_previews(call, reply, ~std::uint64_t{0}); });
 }
 
+void forget_offset(const CallPtr& call) {
+    if (!is_for_here(call, Right::read)) return;
+    call->administer(
+        ForgetStreamOffset{call->vhost, call->names[1], call->names[2]},
+        [call](const AdminReply&) { call->done(204); });
+}
+
 constexpr Endpoint kMessageEndpoints[] = {
     {Verb::post, "/queues/{vhost}/{queue}/peek", Access::vhost, peek},
     {Verb::post, "/queues/{vhost}/{queue}/move", Access::vhost, move},
     {Verb::put, "/queues/{vhost}/{queue}/pause", Access::vhost, pause},
     {Verb::del, "/queues/{vhost}/{queue}/pause", Access::vhost, resume},
     {Verb::get, "/queues/{vhost}/{queue}/tail", Access::vhost, tail},
+    {Verb::del, "/queues/{vhost}/{queue}/offsets/{name}", Access::vhost, forget_offset},
 };
 
 }  // namespace

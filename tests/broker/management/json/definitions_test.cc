@@ -138,18 +138,14 @@ TEST(Definitions, ABackupOfAllGoesIntoOneVirtualHostWithoutItsUsers) {
 
 TEST(Definitions, ParametersOfShovelsAndFederationsAreKeptAndExported) {
     const std::string parameters =
-        R"([{"component":"shovel","name":"drain","value":{"src-uri":"amqp://h","src-queue":"jobs"},)"
+        R"([{"component":"shovel","name":"drain","value":{"src-uri":"amqp://u:p@h",)"
+        R"("dest-uri":"amqp://","src-queue":"jobs"},)"
         R"("vhost":"/"},{"component":"federation-upstream-set","name":"all","value":)"
         R"([{"upstream":"a"}],"vhost":"/"}])";
     Topology topology;
     const ReadDefinitions definitions =
         load(topology, R"({"vhosts": [{"name": "/"}], "parameters": )" + parameters + "}");
-    EXPECT_EQ(
-        definitions.ignored,
-        (std::vector<std::string>{
-            "definitions: parameter 'drain' of shovel is kept, but does nothing here",
-            "definitions: parameter 'all' of federation-upstream-set is kept, but does nothing "
-            "here"}));
+    EXPECT_TRUE(definitions.ignored.empty());
     const auto written = write_definitions(topology.durable_commands(), "3.13.7");
     // In the order of components.
     auto wanted = boost::json::parse(parameters).as_array();
@@ -158,18 +154,17 @@ TEST(Definitions, ParametersOfShovelsAndFederationsAreKeptAndExported) {
     EXPECT_TRUE(written.at("global_parameters").as_array().empty());
 }
 
-TEST(Definitions, AStreamSaysWhatItBecomes) {
+TEST(Definitions, AQueueOfAnUnknownTypeSaysWhatItBecomes) {
     Topology topology;
     const ReadDefinitions definitions = load(
         topology,
-        R"({"vhosts": [{"name": "/"}], "queues": [{"vhost": "/", "name": "a", "type": "stream"},
-            {"vhost": "/", "name": "b", "type": "quorum"},
-            {"vhost": "/", "name": "c", "arguments": {"x-queue-type": "stream"}}]})");
+        R"({"vhosts": [{"name": "/"}], "queues": [{"vhost": "/", "name": "a", "type": "log"},
+            {"vhost": "/", "name": "b", "type": "stream"},
+            {"vhost": "/", "name": "c", "arguments": {"x-queue-type": "log"}}]})");
     ASSERT_EQ(definitions.ignored.size(), 2u);
     EXPECT_EQ(
         definitions.ignored[0],
-        "definitions: queue 'a' in vhost '/' is a stream, which is not here: it is a classic "
-        "queue, whose messages go when they are consumed");
+        "definitions: queue 'a' in vhost '/' has the unknown type 'log', so it is a classic queue");
     EXPECT_EQ(topology.find_vhost("/")->find_queue("c")->settings.type, QueueType::classic);
 }
 

@@ -1,0 +1,106 @@
+#include "broker/core/definitions/link_records.h"
+
+#include "broker/core/topology/topology.h"
+
+#include <algorithm>
+#include <set>
+
+namespace lvt::broker {
+
+namespace {
+
+Bytes record_of_parameter(LinkRecord type, const VhostParameter& parameter) {
+    return link_record_name(type, parameter.vhost, parameter.component, parameter.name);
+}
+
+template <class Visit>
+void for_each_with_prefix(const Topology& topology, ByteView prefix, const Visit& visit) {
+    const auto& all = topology.global_parameters();
+    for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
+        visit(at->first, at->second);
+}
+
+void add_default_cluster_name(
+    const Topology& topology, const Bytes& node_name, std::vector<MetadataCommand>& commands) {
+    const Bytes started = Bytes(kLinkRecordPrefix) + static_cast<char>(LinkRecord::started);
+    const Bytes component = '\0' + Bytes(kUpstreamComponent) + '\0';
+    const auto starts_upstream = [&](const MetadataCommand& command) {
+        const auto* const put = std::get_if<PutGlobalParameter>(&command);
+        return put && put->name.starts_with(started) && put->name.find(component) != Bytes::npos;
+    };
+    if (!topology.global_parameters().contains(kDefaultClusterName) &&
+        std::ranges::any_of(commands, starts_upstream))
+        commands.emplace(
+            commands.begin(), PutGlobalParameter{Bytes(kDefaultClusterName), node_name});
+}
+
+}  // namespace
+
+Bytes link_record_name(LinkRecord type, ByteView vhost, ByteView kind, ByteView name) {
+    Bytes out = Bytes(kLinkRecordPrefix) + static_cast<char>(type);
+    return out.append(vhost).append(1, '\0').append(kind).append(1, '\0').append(name);
+}
+
+PutGlobalParameter start_command(const VhostParameter& parameter) {
+    return {record_of_parameter(LinkRecord::started, parameter), "true"};
+}
+
+bool is_started(const Topology& topology, const VhostParameter& parameter) {
+    return topology.global_parameters().contains(start_command(parameter).name);
+}
+
+bool has_link_records(const Topology& topology) {
+    const auto first = topology.global_parameters().lower_bound(kLinkRecordPrefix);
+    return first != topology.global_parameters().end() &&
+           first->first.starts_with(kLinkRecordPrefix);
+}
+
+void for_each_parameter(
+    const Topology& topology, ByteView component,
+    const std::function<void(const VhostParameter&, const Bytes&)>& visit) {
+    for (const auto& entry : topology.vhosts()) {
+        const auto prefix = global_name({entry.first, Bytes(component), {}});
+        if (!prefix) continue;
+        for_each_with_prefix(topology, *prefix, [&](const Bytes& name, const Bytes& value) {
+            visit({entry.first, Bytes(component), name.substr(prefix->size())}, value);
+        });
+    }
+}
+
+void adjust_link_records(
+    const Topology& topology, const Bytes& node_name, bool is_import,
+    std::vector<MetadataCommand>& commands) {
+    const auto& all = topology.global_parameters();
+    std::set<Bytes> stay_stopped;
+    std::set<Bytes> deleted;
+    for (const MetadataCommand& command : commands) {
+        if (const auto* const put = std::get_if<PutGlobalParameter>(&command); put && is_import) {
+            const auto parameter = vhost_parameter(put->name);
+            const auto old = all.find(put->name);
+            if (parameter && old != all.end() && old->second == put->value)
+                stay_stopped.insert(start_command(*parameter).name);
+        } else if (const auto* const gone = std::get_if<DeleteGlobalParameter>(&command)) {
+            const auto parameter = vhost_parameter(gone->name);
+            if (!parameter) continue;
+            for (const LinkRecord type : {LinkRecord::started, LinkRecord::progress})
+                deleted.insert(record_of_parameter(type, *parameter));
+        }
+    }
+    std::erase_if(commands, [&](const MetadataCommand& command) {
+        const auto* const put = std::get_if<PutGlobalParameter>(&command);
+        return put && stay_stopped.contains(put->name);
+    });
+    // A new record gets a value that tells it from a deleted one of the same name.
+    const Bytes started = Bytes(kLinkRecordPrefix) + static_cast<char>(LinkRecord::started);
+    for (MetadataCommand& command : commands) {
+        auto* const put = std::get_if<PutGlobalParameter>(&command);
+        if (!put || !put->name.starts_with(started)) continue;
+        const auto old = all.find(put->name);
+        put->value = old == all.end() ? std::to_string(topology.epoch()) : old->second;
+    }
+    for (const Bytes& name : deleted)
+        if (all.contains(name)) commands.emplace_back(DeleteGlobalParameter{name});
+    add_default_cluster_name(topology, node_name, commands);
+}
+
+}  // namespace lvt::broker
