@@ -3,6 +3,8 @@ add_library(leveret_app STATIC
     control/admin_control.cc
     application.cc
     application_cluster.cc
+    application_links.cc
+    application_kit.cc
     application_listeners.cc
     application_members.cc
     application_stop.cc
@@ -23,6 +25,14 @@ add_library(leveret_app STATIC
     node/condition_timer.cc
     control/control_thread.cc
     node/data_directory.cc
+    embedding.cc
+    testing/api_relay.cc
+    testing/reserved_port.cc
+    testing/test_broker.cc
+    testing/test_dispatcher.cc
+    testing/test_nodes.cc
+    testing/test_server.cc
+    testing/test_settings.cc
     cluster/discovery_thread.cc
     node/startup_definitions.cc
     node/unreplicated_messages.cc
@@ -36,7 +46,9 @@ add_library(leveret_app STATIC
     control/owner_request.cc
     http/http_service.cc
     control/diagnostic_control.cc
+    control/link_control.cc
     control/list_control.cc
+    node/node_memory.cc
     node/node_reset.cc
     http/management_server.cc
     control/operate_control.cc
@@ -47,6 +59,7 @@ add_library(leveret_app STATIC
     control/quorum_control.cc
     control/replica_control.cc
     control/replica_requests.cc
+    control/stream_control.cc
     node/durable_storage.cc
     node/resource_watch.cc
     cluster/shard_founding.cc
@@ -65,9 +78,9 @@ target_include_directories(leveret_app PUBLIC
 target_compile_features(leveret_app PUBLIC cxx_std_20)
 # Private: whoever embeds the broker sees neither Boost nor RocksDB.
 target_link_libraries(leveret_app PRIVATE
-    leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
+    leveret_testkit leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
     leveret_session leveret_cluster_node leveret_transport leveret_discovery
-    leveret_rocks_store leveret_warnings)
+    leveret_transfer leveret_rocks_store leveret_warnings)
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
 target_precompile_headers(leveret_app REUSE_FROM leveret_core_headers)
 leveret_cold(leveret_app)
@@ -85,6 +98,10 @@ if(LEVERET_SHARED)
     # Not there where the program alone was built.
     install(TARGETS leveret_c
         LIBRARY OPTIONAL COMPONENT library NAMELINK_COMPONENT development)
+    file(RELATIVE_PATH pkg_config_to_prefix /prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig /prefix)
+    configure_file(cmake/leveret.pc.in ${PROJECT_BINARY_DIR}/leveret.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/leveret.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
 endif()
 
 if(NOT LEVERET_PROGRAM)
@@ -106,7 +123,8 @@ add_executable(leveret
     process/pid_file.cc
     process/rabbitmq_server.cc
     process/serve.cc
-    process/service_manager.cc)
+    process/service_manager.cc
+    process/test_command.cc)
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 target_precompile_headers(leveret REUSE_FROM leveret_common_headers)
@@ -124,8 +142,8 @@ configure_package_config_file(
 write_basic_package_version_file(
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake COMPATIBILITY SameMinorVersion)
 set(exported
-    leveret_app leveret_management leveret_sqs leveret_local leveret_definitions leveret_metrics leveret_http
-    leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_client leveret_config leveret_auth leveret_core leveret_core_types
+    leveret_app leveret_testkit leveret_management leveret_sqs leveret_local leveret_definitions leveret_metrics leveret_http
+    leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
     leveret_session leveret_cluster_node leveret_raft leveret_transport leveret_discovery leveret_rocks_store leveret_storage leveret_protocol
     leveret_warnings)
 install(TARGETS leveret RUNTIME COMPONENT runtime)

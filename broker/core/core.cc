@@ -122,6 +122,8 @@ void CoreState::administer(AdminId id, AdminRequest& request, Time now) {
                 administration_.administer(id, one);
             else if constexpr (requires { operations_.administer(id, one); })
                 operations_.administer(id, one);
+            else if constexpr (requires { reset_.administer(id, one); })
+                reset_.administer(id, one);
         },
         request);
 }
@@ -198,6 +200,7 @@ void CoreState::on_timer(Time now) {
     for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
     }
+    requeue_.close_overdue_channels(sessions_);
     flow_control_.nack_overdue();
     changes_.fail_overdue_proposals();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
@@ -226,6 +229,7 @@ TurnOutput& CoreState::end_turn(Time now) {
             build_commit();
     } while (core_.waiters.run_due(core_.commits, *this) ||
              (!core_.to_run.empty() && dispatcher_.turn_has_room()));
+    streams_.close_overdue();
     if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
     dispatcher_.begin_turn();
     flow_control_.end_turn();

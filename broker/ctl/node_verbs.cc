@@ -1,10 +1,12 @@
 // Verbs about runtime parameters, feature flags, the log, upgrades, and a report of everything.
 #include "broker/auth/password_hash.h"
+#include "broker/client/uri_secrets.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/random.h"
 
 #include <boost/json/array.hpp>
+#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
@@ -29,6 +31,16 @@ boost::system::result<json::value, ControlFailure> ask_as_given(VerbContext& con
         context.timeout(kDefaultTimeout));
 }
 
+/// Returns a parameter's JSON as it was typed, unless it has a password. JSON may escape any
+/// character, so the passwords are searched in its canonical form.
+std::string shown_value(const std::string& typed) {
+    boost::system::error_code error;
+    const json::value value = json::parse(typed, error);
+    const std::string canonical = error ? typed : json::serialize(value);
+    const std::string hidden = hide_passwords(canonical);
+    return hidden == canonical ? typed : hidden;
+}
+
 std::string parameter_banner(const CtlOptions& options) {
     const std::string& verb = options.verb;
     const std::vector<std::string>& args = options.args;
@@ -43,7 +55,7 @@ std::string parameter_banner(const CtlOptions& options) {
             "Setting runtime parameter \"{}\" for component \"{}\" to \"{}\" in vhost \"{}\" ...",
             args[1],
             args[0],
-            args[2],
+            shown_value(args[2]),
             options.vhost);
     return fmt::format(
         "Clearing runtime parameter \"{}\" for component \"{}\" on vhost \"{}\" ...",
@@ -74,7 +86,7 @@ int run_parameter_list(VerbContext& context) {
     const auto answer = ask_as_given(context);
     if (answer.has_error()) return complain(context, answer.error());
     const json::array* const rows = answer->if_array();
-    if (!rows) return complain(context, {"the broker's answer is not understood", kExitSoftware});
+    if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
     print_rows(context.out, *rows, columns_of(*find_verb(verb), context.options), context.options);
     return 0;
 }
@@ -267,7 +279,7 @@ constexpr Verb kNodeVerbs[] = {
      .run = run_set_log_level,
      .without_app = true},
     {.name = "rotate_logs",
-     .help = "Opens the log's file again, after it was renamed",
+     .help = "Reopens the log file after a rotation",
      .run = run_rotate_logs,
      .without_app = true},
     {.name = "hash_password",
@@ -282,7 +294,7 @@ constexpr Verb kNodeVerbs[] = {
      .run = run_report,
      .check = check_report},
     {.name = kMaintenanceVerb,
-     .help = "Puts the node in maintenance mode: nobody is served (`rabbitmq-upgrade drain`)",
+     .help = "Puts the node in maintenance mode, without clients (`rabbitmq-upgrade drain`)",
      .run = run_maintenance},
     {.name = "revive",
      .help = "Puts the node out of maintenance and into regular operating mode",

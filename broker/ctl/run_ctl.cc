@@ -1,5 +1,6 @@
 #include "broker/ctl/run_ctl.h"
 
+#include "broker/client/uri_secrets.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/plugin_verbs.h"
 #include "broker/ctl/target_node.h"
@@ -45,7 +46,7 @@ void print_usage_of(std::ostream& out, const std::string& program, const Verb& v
 int usage_error(
     std::ostream& err, const CtlOptions& options, const Verb& verb, const ArgumentFault& fault) {
     err << "Error (argument validation): " << fault.text << "\nArguments given:\n\t"
-        << options.command_line << '\n';
+        << hide_passwords(options.command_line) << '\n';
     print_usage_of(err, options.program, verb);
     return fault.exit_code;
 }
@@ -129,7 +130,7 @@ int app_is(std::string_view state, std::ostream& err, const CtlOptions& options,
         running ? "stopped" : "running",
         running ? "Stop" : "Start",
         running ? "stop" : "start",
-        options.command_line);
+        hide_passwords(options.command_line));
     print_usage_of(err, options.program, verb);
     return kExitUsage;
 }
@@ -142,11 +143,9 @@ int no_node(std::ostream& err, const CtlOptions& options, const Error& error) {
     }
     err << fmt::format(
         "Error: unable to perform an operation on node '{}'. Please see diagnostics information "
-        "and suggestions below.\n\n"
-        " * no broker answers: {}\n"
-        " * start it, or say where its data is: --data-dir, LEVERET_DATA_DIR or "
-        "RABBITMQ_MNESIA_BASE\n"
-        " * only root and the broker's own user may ask it\n",
+        "and suggestions below.\n\n * no broker answers: {}\n * start it, or name its data "
+        "directory: --data-dir, LEVERET_DATA_DIR or RABBITMQ_MNESIA_BASE\n * only root and the "
+        "broker's own user may control it\n",
         options.node,
         error.message);
     return kExitUnavailable;
@@ -198,7 +197,7 @@ int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, 
 bool acts_as_ctl(const char* argv0) {
     const std::string name = std::filesystem::path{argv0}.filename().string();
     return name == "rabbitmqctl" || name == "rabbitmq-diagnostics" || name == "rabbitmq-plugins" ||
-           name == "rabbitmq-queues" || name == "rabbitmq-upgrade";
+           name == "rabbitmq-queues" || name == "rabbitmq-streams" || name == "rabbitmq-upgrade";
 }
 
 int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& err) {

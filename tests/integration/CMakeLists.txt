@@ -13,6 +13,7 @@ set(quick
     test_ctl.Operations.test_purge_and_delete
     test_definitions.LoadedAtTheStart.test_files_build_on_those_before_them
     test_formation.FormationTest.test_three_blank_nodes_are_one_cluster
+    test_kit_record.Clock.test_one_call_plays_five_retries
     test_kombu.Kombu.test_producer_and_consumer
     test_kombu.PyAmqp.test_confirmed_publish
     test_management.Access.test_permissions_hold
@@ -34,20 +35,23 @@ set(quick
     test_scale.Scale.test_failed_message_comes_back
     test_sqs.BesideAmqp.test_from_boto3_to_pika
     test_sqs.Boto3.test_messages
+    test_streams.Clients.test_offsets_and_filters_are_exact_after_a_burst
+    test_test_broker.Guards.test_serve_has_no_kit
     test_tls.Tls.test_messages_of_all_sizes_go_both_ways)
 
 # These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.
 set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_message_nor_the_queue$")
 
 # A case belongs to each area whose pattern matches the name of its file, or else to `other`.
-set(areas amqp cluster config ctl docs management metrics net sqs storage web)
-set(amqp_files "amqp|celery|kombu|overrun|pika|scale")
+set(areas amqp cluster config ctl docs kit management metrics net sqs storage web)
+set(amqp_files "amqp|celery|federation|kombu|overrun|pika|scale|streams")
 set(cluster_files
     "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|process_limits|start|stop")
 set(ctl_files "backup|ctl|drain|operate|queue_tools")
 set(docs_files "docs|manual")
-set(management_files "definitions|http|management|queue_messages")
+set(kit_files "kit|test_broker")
+set(management_files "definitions|http|link_api|management|queue_messages")
 set(metrics_files "prometheus")
 set(net_files "access|connection|doors|tls")
 set(sqs_files "sqs")

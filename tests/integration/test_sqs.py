@@ -42,9 +42,9 @@ def client_of(broker):
     )
 
 
-def shown_json(word):
+def shown_json(word, page="docs/sqs.md"):
     """Returns the manual's JSON block that contains the word."""
-    blocks = manual_blocks.blocks("json", of=ROOT / "docs/sqs.md")
+    blocks = manual_blocks.blocks("json", of=ROOT / page)
     (text,) = [one.text for one in blocks if word in one.text]
     return text
 
@@ -195,7 +195,8 @@ class Scale(SqsCase):
         )
 
     def test_backend(self):
-        here = shown_json("partitions").replace("9324", str(self.sqs_port))
+        shown = shown_json("partitions", "docs/scale.md")
+        here = shown.replace("9324", str(self.sqs_port))
         (self.directory / "endpoints.json").write_text(here)
         self.enterContext(
             unittest.mock.patch.dict(
@@ -253,6 +254,21 @@ class BesideAmqp(SqsCase):
                 properties.delivery_mode,
             ),
         )
+
+    def test_streams_are_invisible(self):
+        self.broker.stop()
+        self.broker.data_dir = self.directory / "data"
+        self.broker.settings.append("default_queue_type=stream")
+        self.broker.start()
+        sqs = self.boto()
+        channel = self.channel()
+        channel.queue_declare("log", durable=True)
+        url = sqs.create_queue(QueueName="orders")["QueueUrl"]
+        self.assertEqual([url], sqs.list_queues()["QueueUrls"])
+        for call in (sqs.get_queue_url, sqs.create_queue):
+            self.assertRaises(botocore.exceptions.ClientError, call, QueueName="log")
+        sqs.send_message(QueueUrl=url, MessageBody="hello")
+        self.assertEqual(b"hello", channel.basic_get("orders")[2])
 
     def test_from_pika_to_boto3(self):
         channel = self.channel()

@@ -17,18 +17,19 @@ from house_rules import files_below, without_comments_and_strings
 
 # The lowest layer comes first. "." stands for the files of the folder itself.
 LAYERS = {
-    "broker/core": "message api queue topology commit peer context delivery replication remote "
-                   "definitions methods failover admin .",
-    "broker/app": "node cluster http control . process",
+    "broker/core": "message api queue topology commit peer context delivery stream replication "
+                   "remote definitions methods failover admin .",
+    "broker/app": "node cluster http control . testing process",
     "broker/config": "host . syntax keys load",
     "broker/management": "json views api controllers",
     "broker/net": "io tls accept amqp peer",
     "broker/sqs": "wire auth queues .",
+    "broker/transfer": "amqp links shovel federation .",
 }
 FOLDER_FILES_MAX = 44
 
 # A lower layer defines each of these interfaces, and a higher one implements it.
-CALLBACKS = {"LaneListener", "ListedConnection",
+CALLBACKS = {"LaneListener", "Link", "ListedConnection",
              "MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
              "ShardLog", "SocketEvents", "WaiterListener"}
 # A lower layer holds pointers to these classes, and never follows them.

@@ -33,7 +33,7 @@ Result<std::unique_ptr<SqsServer>> SqsServer::bind(Parts parts) {
 
 SqsServer::SqsServer(Parts parts) : parts_(parts) {}
 
-SqsServer::~SqsServer() { stop(); }
+SqsServer::~SqsServer() = default;
 
 void SqsServer::open(
     std::function<bool()> accepts_clients, std::function<void(std::size_t)> on_request) {
@@ -64,7 +64,8 @@ void SqsServer::open(
             thread.call([peer, bytes = std::move(bytes)](Core& core, Time) mutable {
                 core.relay(peer, std::move(bytes));
             });
-        }});
+        },
+        parts_.observer});
     thread.set_on_relayed([this](const Relayed& relayed) {
         endpoint_->on_relayed(relayed);
         arm();

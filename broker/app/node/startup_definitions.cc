@@ -42,7 +42,7 @@ void keep_default_user(const Config& config, Random& random, ReadDefinitions& de
     const bool named = std::ranges::any_of(config.settings, [](const Setting& one) {
         return (one.key == "default_user" || one.key == "default_pass") && one.source != "default";
     });
-    if (!config.definitions_are_unnamed || !named) return;
+    if (!config.keeps_default_user && (!config.definitions_are_unnamed || !named)) return;
     const DefaultUser& user = config.default_user;
     for (MetadataCommand& command : definitions.commands) {
         auto* const put = std::get_if<PutUser>(&command);
@@ -77,7 +77,8 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
         // A password hash with a fixed salt is a SHA-256 digest. The chain covers all files.
         if (config.definitions_skip_if_unchanged)
             digest = hash_password(digest.append(hash_password(*text, "file")), "list");
-        auto definitions = read_definitions_within(memory, *text, "/", random, passwords);
+        auto definitions =
+            read_definitions_within(memory, *text, "/", random, passwords, ImportScope::startup);
         if (definitions.has_error())
             return Error{
                 ErrorKind::invalid,

@@ -140,8 +140,6 @@ Result<Config> load_process_config(const ConfigArguments& arguments) {
 int run_serve(const ConfigArguments& arguments) {
     if (arguments.until_input_ends && ::fcntl(STDIN_FILENO, F_GETFD) < 0)
         return complain({ErrorKind::invalid, "--until-stdin-ends: standard input is not open"});
-    // Peer discovery and the notification of systemd read the environment themselves.
-    if (arguments.isolated) ::clearenv();
     Background background;
     if (arguments.detached)
         if (const std::optional<int> code = background.begin()) return *code;
@@ -153,6 +151,9 @@ int run_serve(const ConfigArguments& arguments) {
     RecentLog recent_log(**log, clock);
     describe(*config, recent_log);
     for (const std::string& line : config->warnings) recent_log.write(LogLevel::warning, line);
+    // The tests of Testcontainers' modules look for this line of RabbitMQ's log.
+    for (const std::filesystem::path& file : config->files)
+        recent_log.log(LogLevel::info, "config file(s) : {}", file.string());
 
     const PidFile pid_file(config->pid_file, recent_log);
     MainLoop main_loop(

@@ -71,6 +71,9 @@ struct PeekMessages {
     storage::Seq from = 0;
     /// A part of their body, routing key or properties; empty: all match.
     Bytes search;
+    /// A stream skips what arrived before this time, in milliseconds since 1970. Its positions are
+    /// offsets.
+    std::uint64_t from_time_ms = 0;
 };
 
 /// Sends ready messages elsewhere: each is settled when it is on disk there. `count` went, `left` did not, for the reason in `text`.
@@ -102,6 +105,13 @@ struct TailQueue {
     storage::Seq after = 0;
 };
 
+/// Makes a stream forget the offset that it remembers under a name. not_found.
+struct ForgetStreamOffset {
+    Bytes vhost;
+    Bytes queue;
+    Bytes name;
+};
+
 /// Another node is to serve the shard's queues. not_found: this one does not serve them, or the other one cannot.
 struct HandOverShard {
     cluster::NodeId shard;
@@ -125,11 +135,15 @@ struct RestoreMessages {
     Bytes payload;
 };
 
+/// Drops all messages of this node's queues, including delayed and unacknowledged ones. `left`
+/// counts the queues that wait for the store, and need the request again.
+struct EmptyQueues {};
+
 /// One alternative for each kind of request; CoreState::administer has an overload for each.
 using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
     MoveMessages, PauseQueue, TailQueue, HandOverShard, DiscardDamaged, RestoreMessages,
-    ShortenShardLog>;
+    ShortenShardLog, ForgetStreamOffset, EmptyQueues>;
 
 struct MessagePreviews;
 

@@ -145,19 +145,6 @@ void CommitBuilder::add_lease(
         queue.changes.note_counts(part);
 }
 
-void CommitBuilder::add_deduplication_id(
-    Queue& queue, const DeduplicationId& id, Milliseconds deadline) {
-    for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(id))
-        queue.changes.note_counts(part);
-    add_dirty(queue, deadline);
-}
-
-void CommitBuilder::forget_deduplication_ids(
-    Queue& queue, std::uint64_t through, Milliseconds deadline) {
-    queue.changes.note_counts(DeduplicationRecord::forget_through(through));
-    add_dirty(queue, deadline);
-}
-
 void CommitBuilder::add_dirty(Queue& queue, Milliseconds deadline) {
     if (queue.changes.set_listed(true)) return;
     make_at(deadline);
@@ -380,7 +367,8 @@ void CommitBuilder::write_changes(
                  static_cast<std::uint32_t>(left >> 32),
                  static_cast<std::uint32_t>(left)});
     }
-    for (const QueueChanges::Counts& counts : queue.changes.take_counts()) {
+    const auto all = queue.stream ? queue.stream->take_changes() : queue.changes.take_counts();
+    for (const QueueChanges::Counts& counts : all) {
         if (!queue.is_settled(LeaseRecord::message_of(counts.seq)))
             count({queue.uid, counts.seq, counts.delivery_count, counts.return_count});
     }
@@ -397,6 +385,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     for (Pending& pending : pending_) {
         const std::uint64_t written = next++;
         if (!find_live_targets(pending, queues)) continue;
+        if (!attached_ids_.empty()) write_attached_ids(log, written, nullptr);
         for (;;) {
             const auto first = std::ranges::find_if(live_targets_, [&](const Target& target) {
                 return shard_of(target) != cluster::NodeId{};
@@ -407,13 +396,16 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
                 live_targets_.begin(), live_targets_.end(), [&](const Target& target) {
                     return shard_of(target) != shard;
                 });
-            write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
+            storage::RecordWriter& record =
+                write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
+            if (!attached_ids_.empty()) write_attached_ids(log, next, &record);
             ++replicated;
             live_targets_.erase(of_shard, live_targets_.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
         pending.target_count = static_cast<std::uint32_t>(live_targets_.size());
     }
+    write_attached_ids(log, messages_added_, nullptr);
     if (!pending_.empty()) feeds_shards_ = 2 * replicated > pending_.size();
     std::erase_if(dirty_.queues, [&](Queue* queue) {
         if (!queue->entry.replicated) return false;
@@ -424,7 +416,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     });
 }
 
-void CommitBuilder::write_to_shard(
+storage::RecordWriter& CommitBuilder::write_to_shard(
     ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
     std::span<const Target> targets) {
     const Message& message = *pending.message;
@@ -432,7 +424,8 @@ void CommitBuilder::write_to_shard(
     const std::uint32_t parts = body_id ? storage::pieces_of(content_bytes(message)) : 0;
     if (parts <= kPiecesOfEntry) {
         storage::RecordWriter& record = log.writer(shard, written);
-        return write_whole(record, message, targets, header_of(pending), body_id);
+        write_whole(record, message, targets, header_of(pending), body_id);
+        return record;
     }
     const auto kept = std::make_shared<const std::vector<Target>>(targets.begin(), targets.end());
     for (std::uint32_t first = 0; first < parts; first += kPiecesOfEntry) {
@@ -444,7 +437,9 @@ void CommitBuilder::write_to_shard(
                     write_piece(record, *held, *kept, body_id, part);
             });
     }
-    write_message(log.writer(shard, written), message, targets, header_of(pending), body_id);
+    storage::RecordWriter& record = log.writer(shard, written);
+    write_message(record, message, targets, header_of(pending), body_id);
+    return record;
 }
 
 void CommitBuilder::add_agreed(ByteView payload, std::vector<QueueLogEntry> said) {
@@ -486,8 +481,7 @@ void CommitBuilder::on_durable(Lsn lsn, const Topology& topology, std::vector<St
             else if (QueueRecord* const replica = topology.find_record(uid))
                 replica->apply(commit.last, entry);
             QueueEntry* const known = queue ? &queue->entry : topology.find_entry(uid);
-            if (!known || !known->unreclaimed) continue;
-            if (const auto floor = known->take_reclaimable())
+            if (const auto floor = known ? known->take_reclaimable() : std::nullopt)
                 out.emplace_back(ReclaimRequest{uid, *floor});
         }
         for (const NoteApplied& mark : commit.marks) recorded_[mark.origin] = mark.number;

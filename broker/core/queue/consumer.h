@@ -8,12 +8,14 @@
 #include "storage/types.h"
 
 #include <limits>
+#include <memory>
 
 namespace lvt::broker {
 
 struct ChannelState;
 struct Queue;
 class QueueMachine;
+struct StreamCursor;
 
 /// A message in a queue, ready or in hand.
 struct QueuedMessage {
@@ -34,7 +36,7 @@ struct Unacked {
     DeliveryIndex index = 0;
     /// Counts the hand-outs of the channel: tells what was later.
     std::uint64_t ordinal = 0;
-    /// Monotonic.
+    /// This is a time of CoreContext::elapsed().
     Milliseconds handed_out_at{0};
     /// `delivered` as it was before this hand-out, for taking it back.
     bool was_delivered = false;
@@ -208,6 +210,8 @@ struct Consumer {
     /// Octets that all clients have in hand. Where they are too many, who has kUnackedFree messages or more gets nothing.
     Credit* all_unacked;
     UnackedList unacked;
+    /// It is null unless the queue is a stream, whose entries in `unacked` have only a seq.
+    std::shared_ptr<StreamCursor> cursor;
     ConsumerState state = ConsumerState::cancelled;
     /// It goes together with others: see QueueMachine::remove_leaving().
     bool leaving = false;

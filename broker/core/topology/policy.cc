@@ -27,12 +27,10 @@ Bytes unknown_entries(const std::vector<amqp::TableView::Entry>& entries) {
 bool applies_to(const Policy& policy, PolicySubject subject, const Compatibility& compatibility) {
     const ByteView scope = policy.apply_to;
     if (subject == PolicySubject::exchange) return scope == "all" || scope == "exchanges";
-    const bool classic = subject == PolicySubject::classic_queue;
-    if (scope != "all" && scope != "queues" &&
-        scope != (classic ? "classic_queues" : "quorum_queues")) {
+    constexpr ByteView kScopes[] = {"classic_queues", "quorum_queues", "streams"};
+    if (scope != "all" && scope != "queues" && scope != kScopes[static_cast<int>(subject)])
         return false;
-    }
-    const QueueType type = classic ? QueueType::classic : QueueType::quorum;
+    const auto type = static_cast<QueueType>(subject);
     for (const auto& [name, value] : policy.definition.view()) {
         if (name == "queue-leader-locator" && compatibility.locator_policies_match_classic_queues)
             continue;
@@ -40,6 +38,22 @@ bool applies_to(const Policy& policy, PolicySubject subject, const Compatibility
         if (key && !contains(key->policy.types, type)) return false;
     }
     return true;
+}
+
+/// Checks what the table of keys cannot express. Requires that each value has the right type.
+Bytes fault_in_federation(const amqp::Table& definition) {
+    int keys = 0;
+    for (const auto& entry : definition.view()) keys += entry.first.starts_with("federation-");
+    if (keys > 1) {
+        return "cannot specify federation-upstream, federation-upstream-set or "
+               "federation-upstream-pattern together";
+    }
+    const auto pattern = definition.find("federation-upstream-pattern");
+    if (!pattern) return {};
+    const auto regex = PermissionPattern::parse_new(pattern->string().value_or(""));
+    if (regex.has_value()) return {};
+    return fmt::format(
+        "{} is not a valid federation upstream pattern: {}", term(*pattern), regex.error().message);
 }
 
 }  // namespace
@@ -137,8 +151,15 @@ Bytes fault_in_policy(const PutPolicy& command) {
         if (fault.empty() && !rule.value.allows(entry.second))
             fault = fmt::format("{} is not a valid {}", term(entry.second), rule.what);
     }
-    if (!fault.empty() || unknown.empty()) return fault;
+    if (!fault.empty()) return fault;
+    if (unknown.empty()) return fault_in_federation(command.definition);
     return unknown_entries(unknown) + " are not recognised policy settings";
+}
+
+Bytes fault_in_max_age(const PutPolicy& command) {
+    const auto age = command.definition.find("max-age");
+    if (!age || !age->string() || parse_age(*age->string())) return {};
+    return fmt::format("{} is not a valid max age", term(*age));
 }
 
 Bytes fault_in_mirroring(const PutPolicy& command) {

@@ -3,6 +3,7 @@
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
+#include "broker/management/views/stream_facts.h"
 
 namespace lvt::broker {
 
@@ -35,11 +36,13 @@ void get_queue(const CallPtr& call) {
         return get_from_home(call, queue->server);
     json::object out = row_object(*call, *queue);
     json::array consumers;
-    const ColumnContext context{call->api.pids, StatsView::of(call->query, call->api.clock.now())};
+    const ColumnContext context = column_context(*call);
     const FieldChoice<ConsumerRow> all{Shape(http::Query())};
     for (const Consumer* const consumer : contents_of(*queue).consumers.all())
         consumers.push_back(all.object(ConsumerRow{*queue, *consumer}, context));
     out["consumer_details"] = std::move(consumers);
+    if (const StreamLog* const log = contents_of(*queue).stream.get())
+        out["stored_offsets"] = stored_offsets(*log);
     out["deliveries"] = json::array();
     out["incoming"] = json::array();
     call->object(std::move(out));

@@ -1,6 +1,11 @@
 #include "broker/management/json/global_parameters.h"
 
+#include "broker/config/config.h"
+#include "broker/core/definitions/link_records.h"
+
 #include <boost/json/parse.hpp>
+
+#include <algorithm>
 
 namespace lvt::broker {
 
@@ -11,6 +16,18 @@ Bytes cluster_name(const Topology& topology, std::string_view configured) {
     const boost::json::value value = boost::json::parse(found->second, error);
     if (error || !value.is_string()) return Bytes(configured);
     return Bytes(value.get_string());
+}
+
+Bytes advertised_cluster_name(const Topology& topology, const Config& config) {
+    const std::string& configured = config.server.cluster_name;
+    const auto is_default_name = [](const Setting& one) {
+        return one.key == "cluster_name" && one.source == "default";
+    };
+    const auto shared = topology.global_parameters().find(kDefaultClusterName);
+    if (shared != topology.global_parameters().end() &&
+        (configured.empty() || std::ranges::any_of(config.settings, is_default_name)))
+        return cluster_name(topology, shared->second);
+    return cluster_name(topology, configured.empty() ? config.node_name : configured);
 }
 
 }  // namespace lvt::broker

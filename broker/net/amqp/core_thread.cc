@@ -1,5 +1,6 @@
 #include "broker/net/amqp/core_thread.h"
 
+#include "broker/core/topology/topology.h"
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
@@ -54,11 +55,13 @@ void CoreThread::stop_and_join() {
 }
 
 void CoreThread::call(std::function<void(Core&, Time)> action) {
-    loop_.post([this, action = std::move(action)] {
-        const Time now = clock_.now();
-        action(core_, now);
-        end_of_turn(now);
-    });
+    loop_.post([this, action = std::move(action)] { run_turn(action); });
+}
+
+void CoreThread::run_turn(const std::function<void(Core&, Time)>& action) {
+    const Time now = clock_.now();
+    action(core_, now);
+    end_of_turn(now);
 }
 
 void CoreThread::submit_inner(std::size_t inner_lane, CommandBatch batch) {
@@ -68,7 +71,7 @@ void CoreThread::submit_inner(std::size_t inner_lane, CommandBatch batch) {
         const Time now = clock_.now();
         if (const std::uint64_t bytes = published_bytes(*shared); bytes > 0 && on_growth_)
             on_growth_(bytes);
-        core_.apply(index_of_inner(inner_lane), *shared, now);
+        apply(index_of_inner(inner_lane), *shared, now);
         end_of_turn(now);
     });
 }
@@ -128,7 +131,7 @@ void CoreThread::serve_lane(LaneIndex lane) {
 }
 
 void CoreThread::exchange(LaneIndex lane, CommandBatch& batch, Time now) {
-    core_.apply(lane, batch, now);
+    apply(lane, batch, now);
     batch.clear();
     carry_out(now);
 }
@@ -153,6 +156,7 @@ void CoreThread::end_of_turn(Time now) {
 
 void CoreThread::carry_out(Time now) {
     TurnOutput& output = core_.end_turn(now);
+    if (tap_) tap_->on_output(output);
     for (StoreRequest& request : output.store) {
         if (const auto* const append = std::get_if<AppendRequest>(&request))
             output.grown_bytes += append->record.size();
@@ -170,6 +174,9 @@ void CoreThread::carry_out(Time now) {
     }
     if (output.grown_bytes > 0 && on_growth_) on_growth_(output.grown_bytes);
     output.clear();
+    const std::uint64_t epoch = core_.topology().epoch();
+    if (std::exchange(topology_epoch_, epoch) != epoch && on_topology_change_)
+        on_topology_change_();
     read_bytes_max_.store(core_.read_bytes_max(), std::memory_order_relaxed);
     if (const auto deadline = core_.next_deadline()) timer_.arm_at_latest(*deadline, now.monotonic);
     if (stop_done_ && core_.stopped()) {

@@ -57,6 +57,8 @@ public:
     /// Any thread: open sockets and sessions that are not done yet.
     std::size_t connection_count() const { return connections_.load(std::memory_order_relaxed); }
 
+    /// Sets the cluster name that later connections are told. Only the core's thread may call it.
+    void advertise(const Bytes& cluster_name);
     /// Core's thread: the connection is its own from here on.
     void adopt(Arrival&& arrival);
     /// Core's thread: what a turn produced for this lane; the batch is empty afterwards.
@@ -81,7 +83,12 @@ public:
     /// Lane's thread. Every event source ends here: commands to the core, effects to the sessions, output to the sockets.
     void end_of_turn(Time now) override;
 
+    /// Only the lane's thread may call these. A driver is null if its connection has ended.
+    ConnectionDriver* find(SessionId session);
+    const std::vector<std::shared_ptr<ConnectionDriver>>& drivers() const { return drivers_; }
+
 private:
+    void encode_greetings();
     void touch_all();
     void notify_if_empty();
 
@@ -104,9 +111,10 @@ private:
     void release(ConnectionDriver& driver);
     void schedule(ConnectionDriver& driver, Time now);
     void on_timer();
-    ConnectionDriver* find(SessionId session);
 
     LaneOptions options_;
+    /// This copy of the session options' cluster name belongs to the core's thread.
+    Bytes advertised_ = options_.session.cluster_name;
     CoreThread& core_;
     const Clock& clock_;
     LogSink& log_;

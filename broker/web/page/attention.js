@@ -91,9 +91,10 @@ function ofQueue(queue) {
     return say('down', true, ' is unavailable: its node is down, or its replicas have no leader.');
   const wait = waiting === 1 ? '1 message waits' : `${number(waiting)} messages wait`;
   if (queue.paused) return say('paused', false, `: its deliveries are paused. ${wait}.`);
-  if (!waiting) return [];
+  // A stream keeps the messages that its consumers have read.
+  if (!waiting || queue.type === 'stream') return [];
   if (!queue.consumers) {
-    return say('alone', false, `: ${wait} and nobody consumes.`);
+    return say('alone', false, `: ${wait} and there is no consumer.`);
   }
   const growth = queue.messages_details?.avg_rate ?? 0;
   const taken = queue.message_stats?.deliver_get_details?.avg_rate ?? 0;
@@ -104,17 +105,30 @@ function ofQueue(queue) {
 }
 
 /**
- * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
- * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
- *          replicas?: Api.ReplicaGroup[]}} facts
+ * Describes a shovel or federation link that moves no messages.
+ * @param {import('./link_rows.js').Link} link
  * @returns {Sentence[]}
  */
-export function sentencesOf({nodes, queues, consumers, replicas = []}) {
+function ofLink({key, kind, name, state, broken, error}) {
+  if (!broken && state !== 'stopped') return [];
+  const text = broken ? `fails: ${error}` : 'is stopped until an operator starts it.';
+  return [{key, bad: broken, subject: name, text: `: this ${kind} ${text}`, href: '#/links'}];
+}
+
+/**
+ * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
+ * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
+ *          replicas?: Api.ReplicaGroup[], links?: import('./link_rows.js').Link[]}} facts
+ * @returns {Sentence[]}
+ */
+export function sentencesOf({nodes, queues, consumers, replicas = [], links = []}) {
   const ready = new Map(queues.map(one => [path(one.vhost, one.name), one.messages_ready]));
   const all = [
     ...nodes.flatMap(ofNode),
     ...replicas.flatMap(ofReplicas),
-    ...consumers.flatMap(one => ofConsumer(one, ready.get(path(one.queue.vhost, one.queue.name)))),
+    ...links.flatMap(ofLink),
+    ...consumers.flatMap(one =>
+      ofConsumer(one, one.offset_lag ?? ready.get(path(one.queue.vhost, one.queue.name)))),
     ...queues.flatMap(ofQueue),
   ];
   return [...all.filter(one => one.bad), ...all.filter(one => !one.bad)];

@@ -27,6 +27,7 @@ const TABS = [
   {name: 'queues', label: 'Queues'},
   {name: 'exchanges', label: 'Routes'},
   {name: 'connections', label: 'Clients'},
+  {name: 'links', label: 'Links', tag: 'monitoring'},
   {name: 'nodes', label: 'Nodes', tag: 'monitoring'},
   {name: 'log', label: 'Log', tag: 'administrator'},
 ];
@@ -36,6 +37,7 @@ const FILES = {
   clients: () => import('./clients.js'),
   definitions: () => import('./definitions.js'),
   feature_flags: () => import('./feature_flags.js'),
+  links: () => import('./links.js'),
   log: () => import('./log.js'),
   nodes: () => import('./nodes.js'),
   policies: () => import('./policies.js'),
@@ -59,6 +61,9 @@ function placeOf([first, ...names]) {
     exchanges: ['routes', names.length < 2 ? 'Routes' : 'Exchange'],
     connections: ['clients', names.length ? 'Client' : 'Clients'],
     channels: ['clients', 'Clients'],
+    links: ['links', 'Links'],
+    shovels: ['links', 'Links'],
+    federation: ['links', 'Links'],
     nodes: ['nodes', 'Nodes'],
     log: ['log', 'Log'],
     users: names.length ? ['user', 'User'] : ['users', 'Users'],
@@ -92,8 +97,8 @@ function Loaded({place: [file, part], ...props}) {
   }, []);
   if (module) return html`<${module[part]} ...${props}/>`;
   return failed && html`<section class="card"><h1>This screen cannot be loaded</h1>
-    <p>The broker is away, or has been upgraded since the page was opened.</p>
-    <button class="main" onClick=${() => location.reload()}>Load the page anew</button></section>`;
+    <p>The broker is unreachable, or has been upgraded since the page was opened.</p>
+    <button class="main" onClick=${() => location.reload()}>Reload the page</button></section>`;
 }
 
 const Missing = () => html`<section class="card"><h1>There is no such page</h1>

@@ -65,6 +65,7 @@ export type Consumer = {
     {name: string, connection_name: string, user: string, user_provided_name?: string},
   ack_required: boolean, activity_status: string, prefetch_count: number,
   messages_unacknowledged: number, unacknowledged_ms: number,
+  offset?: number, offset_lag?: number,
 };
 
 export type Queue = {
@@ -76,7 +77,12 @@ export type Queue = {
   leader?: string, members?: string[], online?: string[],
   messages: number, messages_ready: number, messages_unacknowledged: number,
   oldest_message_age?: number | null, message_stats?: Counters,
+  first_offset?: number, next_offset?: number, message_bytes?: number,
+  stored_offsets?: StoredOffset[],
 } & Counters;
+
+/** A stream remembers under this name where the next consumer starts. */
+export type StoredOffset = {name: string, offset: number, offset_lag: number};
 
 export type Message = {
   position: number, exchange: string, routing_key: string,
@@ -105,6 +111,24 @@ export type Policy = {
   name: string, vhost: string, pattern: string, 'apply-to': string, priority: number,
   definition: Table,
 };
+
+/** Shovels and federation links share these fields. A stopped link has no `node`. */
+export type LinkCounters = {
+  vhost: string, node?: string, forwarded?: number, forwarded_details?: Details,
+  last_error?: string, last_error_at?: number,
+};
+
+export type Shovel = {
+  name: string, state: string, reason?: string,
+  src_uri?: string, src_queue?: string, src_exchange?: string,
+  dest_uri?: string, dest_queue?: string, dest_exchange?: string,
+} & LinkCounters;
+
+export type FederationLink = {
+  id: string, type: 'exchange' | 'queue', upstream: string, status: string, error?: string,
+  uri?: string, exchange?: string, upstream_exchange?: string,
+  queue?: string, upstream_queue?: string,
+} & LinkCounters;
 
 export type Account = {
   name: string, tags: string[], limits: Record<string, number>,
