@@ -1,23 +1,14 @@
 #!/usr/bin/python3
-"""What a replicated queue costs, and what its clients see when its node dies.
+"""Measures what a replicated queue costs, and what its clients see in a failover.
 
-    bench/replicated.py [--rounds 10] [--turns 5] [--rabbitmq]
-                        [--data-dir DIR] [--leveret PATH] [--single PATH]
+Three nodes on this machine share a queue, and a single node is the reference.
 
-Three nodes of this machine keep a queue. First `leveret bench` uses it at the
-node that serves it, and a broker of its own (`--single`: another binary) in
-turn: rates, CPU of all nodes a message, octets that they write to the disk a
-message, and the time until a lonely publish is confirmed. Then a client at one
-node publishes with a confirm for each message, and one at another node
-consumes, while the node that serves the queue gets SIGKILL: the longest wait
-for a confirm, and the longest pause of deliveries, in each round. Then the
-same with SIGSTOP: the node hangs. Before all that, one message stays
-unacknowledged while 40,000 of 32 KB pass: what each node has on disk then.
-
-`--rabbitmq` does all of it with three nodes of the installed RabbitMQ and a
-quorum queue, too. `--data-dir` is where all data lies. All nodes share one
-disk; in a tmpfs (/dev/shm) none waits for the others, and no octets count as
-written.
+1. One message stays unacknowledged while 40,000 of 32 KB pass. The result is each node's disk use.
+2. `leveret bench` loads the queue at its leader. The results are the rate, the CPU time and the
+   bytes written per message by all nodes, and the latency of a confirm.
+3. A client at one follower publishes with a confirm for each message, and one at the other
+   consumes, while the leader gets SIGKILL or SIGSTOP. The results are the longest wait for a
+   confirm and the longest pause of deliveries.
 """
 
 from __future__ import annotations
@@ -82,7 +73,7 @@ def bench(leveret: str, nodes: Any, options: list[str]) -> Any:
 class Figures(NamedTuple):
     rate: float
     cpu_us: float
-    octets: float
+    written: float
     confirm_us: float
 
 
@@ -113,8 +104,8 @@ def compare(options: argparse.Namespace, contenders: list[Any],
         confirm = statistics.median(
             turn[place].confirm_us / turn[0].confirm_us for turn in turns)
         print(f"{name:30} {nodes.name:10} {own.rate:8.0f}/s ({rate:.2f} x), "
-              f"{own.cpu_us:7.2f} us CPU a message, "
-              f"{own.octets:6.0f} octets written, "
+              f"{own.cpu_us:7.2f} us CPU per message, "
+              f"{own.written:6.0f} bytes written, "
               f"confirm p50 {own.confirm_us:.0f} us ({confirm:.2f} x)",
               flush=True)
 
@@ -214,8 +205,10 @@ def main() -> None:
     default = str(HERE.parent / "build/release/bin/leveret")
     parser.add_argument("--leveret", default=default)
     parser.add_argument("--single", default=default)
-    parser.add_argument("--rabbitmq", action="store_true")
-    parser.add_argument("--data-dir", type=Path)
+    parser.add_argument("--against", metavar="PATH", help="adds a cluster of another build")
+    parser.add_argument("--rabbitmq", nargs="?", const="/usr/lib/rabbitmq/bin", metavar="DIR",
+                        help="adds a quorum queue; DIR is a conda prefix, by default Debian's")
+    parser.add_argument("--data-dir", type=Path, help="/dev/shm excludes the disk")
     options = parser.parse_args()
     os.environ["LEVERET"] = options.leveret
     # They read LEVERET.
@@ -226,8 +219,11 @@ def main() -> None:
         contenders: list[Any] = [
             SingleNode(Path(scratch, "alone"), options.single),
             LeveretNodes(Path(scratch), options.leveret)]
+        if options.against:
+            Path(scratch, "other").mkdir()
+            contenders.append(LeveretNodes(Path(scratch, "other"), options.against, "other"))
         if options.rabbitmq:
-            contenders.append(RabbitMqNodes(Path(scratch)))
+            contenders.append(RabbitMqNodes(Path(scratch), options.rabbitmq))
         try:
             for nodes in contenders:
                 nodes.start()

@@ -83,12 +83,13 @@ class SingleNode(Nodes):
 
 
 class LeveretNodes(Nodes):
-    name = "replicated"
-
-    def __init__(self, scratch: Path, binary: str) -> None:
+    def __init__(self, scratch: Path, binary: str, name: str = "replicated") -> None:
+        self.name = name
         self.cluster = cluster_nodes.Cluster(
             scratch, 3, hint=3, replicate="durable")
         self.binary = binary
+        for node in self.cluster.nodes:
+            node.binary = binary
 
     def start(self) -> None:
         self.cluster.start()
@@ -134,8 +135,8 @@ class LeveretNodes(Nodes):
 class RabbitMqNode(peers.RabbitMq):  # type: ignore[misc]
     """It comes back to its own folder."""
 
-    def __init__(self, folder: Path, epmd_port: int, first: str) -> None:
-        super().__init__()
+    def __init__(self, folder: Path, epmd_port: int, first: str, server: str) -> None:
+        super().__init__(server=server)
         self.folder = folder
         self.port = peers.free_port()
         self.tls_settings: dict[str, str] = {}
@@ -170,13 +171,16 @@ class RabbitMqNodes(Nodes):
     # Who hangs is missed after 6 to 10 s.
     patience_s = {signal.SIGKILL: 4, signal.SIGSTOP: 15}
 
-    def __init__(self, scratch: Path) -> None:
+    def __init__(self, scratch: Path, place_of_server: str) -> None:
+        server = peers.rabbitmq_server_in(place_of_server)
+        if not server:
+            sys.exit(f"there is no rabbitmq-server in {place_of_server}")
         epmd_port = peers.free_port()
         self.nodes: list[RabbitMqNode] = []
         for place in range(3):
             first = self.nodes[0].node_name if self.nodes else ""
             self.nodes.append(
-                RabbitMqNode(scratch / f"rabbitmq{place}", epmd_port, first))
+                RabbitMqNode(scratch / f"rabbitmq{place}", epmd_port, first, server))
 
     def start(self) -> None:
         # The others join the first one.
