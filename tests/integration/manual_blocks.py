@@ -161,14 +161,20 @@ def fault_of(block):
                           capture_output=True, check=False)
     if done.returncode != 0:
         return done.stderr
-    for line in block.text.split("\n"):
-        words = shlex.split(re.sub(r"\$\([^)]*\)", "said", line),
-                            comments=True)
+    line = ""
+    for part in block.text.split("\n"):
+        line += part + "\n"
+        try:
+            words = shlex.split(re.sub(r"\$\([^)]*\)", "said", line),
+                                comments=True)
+        except ValueError:
+            continue  # A quoted argument continues on the next line.
         while words and re.fullmatch(r"\w+=.*", words[0]):
             words.pop(0)
         fault = fault_of_words(words)
         if fault:
             return f"{line}: {fault}"
+        line = ""
     return None
 
 

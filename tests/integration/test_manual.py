@@ -30,13 +30,10 @@ def in_backticks(*pages):
 
 
 def shown_python(page):
-    """Runs the page's Python blocks, with fixtures as plain functions."""
+    """Runs the page's Python blocks, and returns them as a module."""
     module = types.ModuleType("shown")
-    pytest = types.ModuleType("pytest")
-    pytest.fixture = lambda function=None, **_: function or pytest.fixture
-    with mock.patch.dict(sys.modules, pytest=pytest):
-        for block in blocks("python", of=page):
-            exec(block.text, vars(module))
+    for block in blocks("python", of=page):
+        exec(block.text, vars(module))
     return module
 
 
@@ -121,16 +118,17 @@ class ManualTest(unittest.TestCase):
             shown_python(DOCS / "streams.md").replay(broker.url)
         shown.assert_called_once_with(0, b"order 17 is paid")
 
-    def test_pytest_fixture(self):
-        """It also serves the README's test."""
-        os.environ["LEVERET"] = LEVERET
-        fixture = shown_python(DOCS / "embedding.md").amqp_url()
-        url = next(fixture)
-        shown_python(ROOT / "README.md").test_order_is_queued(url)
-        with self.assertRaises(StopIteration):
-            next(fixture)
-        with self.assertRaises(pika.exceptions.AMQPConnectionError):
-            pika.BlockingConnection(pika.URLParameters(url))
+    def test_the_readmes_test_passes(self):
+        """The Python package comes from the tree, with the binary under test."""
+        shown, = blocks("python", of=ROOT / "README.md")
+        (self.directory / "test_readme.py").write_text(shown.text)
+        done = subprocess.run(
+            [sys.executable, "-B", "-c",
+             "import staged_package, pytest; staged_package.stage(); pytest.main(['-q'])"],
+            env={**os.environ, "LEVERET": os.path.abspath(LEVERET),
+                 "PYTHONPATH": str(ROOT / "tests/kit")},
+            cwd=self.directory, capture_output=True, text=True, check=False, timeout=120)
+        self.assertRegex(done.stdout + done.stderr, r"\n1 passed")
 
     def test_code(self):
         """The compiler understands it. Embedding itself is tested by
@@ -195,7 +193,7 @@ class ManualTest(unittest.TestCase):
         table = (ROOT / "broker/core/topology/queue_arguments.cc").read_text()
         names = set(re.findall(r'\{\.name = "([\w-]+)"', table))
         self.assertGreater(len(names), 20)
-        shown = in_backticks(DOCS / "queues-and-policies.md")
+        shown = in_backticks(DOCS / "queues-and-policies.md", DOCS / "streams.md")
         self.assertEqual(set(), {name for name in names - shown
                                  if not name.startswith("ha-")})
 
