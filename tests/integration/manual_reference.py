@@ -20,8 +20,8 @@ MARK = re.compile(
 WHO = {
     "open": "none; no login",
     "manager": "`management`",
-    "vhost": "`management`, in the virtual host",
-    "visible_vhost": "`management`, in the virtual host",
+    "vhost": r"`management`\*",
+    "visible_vhost": r"`management`\*",
     "policymaker": "`policymaker`",
     "monitor": "`monitoring`",
     "administrator": "`administrator`",
@@ -53,17 +53,23 @@ def routes():
 
 
 def route_rows(old):
-    words = dict(re.findall(r"^\| `([^`]+)` \|.*\| ([^|]*?) ?\|$", old, re.M))
-    yield "| path below `/api` | methods | required tag | notes |"
-    yield "|---|---|---|---|"
-    paths = {}
+    """Paths with the same methods, tags and note share a row."""
+    notes = {path: note for cell, note in re.findall(
+        r"^\| (`[^|]+`) \|.*\| ([^|]*?) ?\|$", old, re.M)
+        for path in re.findall(r"`([^`]+)`", cell)}
+    paths, rows = {}, {}
     for (path, who), verbs in sorted(routes().items()):
         paths.setdefault(path, {})[who] = " ".join(verbs)
     for path, access in paths.items():
-        tags = [who if len(access) == 1 else f"{verbs}: {who}"
-                for who, verbs in access.items()]
-        yield (f"| `{path}` | {' '.join(access.values())} | "
-               f"{'; '.join(tags)} | {words.get(path, '')} |")
+        tags = "; ".join(who if len(access) == 1 else f"{verbs}: {who}"
+                         for who, verbs in access.items())
+        note = notes.get(path) or "as in RabbitMQ"
+        rows.setdefault(f"{' '.join(access.values())} | {tags} | {note}",
+                        []).append(f"`{path}`")
+    yield "| paths below `/api` | methods | required tag | notes |"
+    yield "|---|---|---|---|"
+    for rest, names in rows.items():
+        yield f"| {' '.join(names)} | {rest} |"
 
 
 def idle_keys():
@@ -175,10 +181,14 @@ class Metrics:
 
 
 def metric_rows(families):
-    yield "| metric | type | meaning |"
-    yield "|---|---|---|"
+    """A row names the type only where the metric's name does not imply it."""
+    yield "| metric | meaning |"
+    yield "|---|---|"
     for name, kind, words in families:
-        yield f"| `{name}` | {kind} | {words} |"
+        implied = "counter" if name.endswith("_total") else "gauge"
+        words = words.removeprefix("Total number of ")
+        mark = "" if kind == implied else f" ({kind})"
+        yield f"| `{name}`{mark} | {words[0].upper()}{words[1:]} |"
 
 
 def group_rows(groups):
