@@ -52,7 +52,7 @@ def make_package(output: Path) -> Path:
                 shutil.copy(source, target)
         fill(target)
         (target / "package.json").write_text(description())
-        with tarfile.open(package, "w:gz") as packed:
+        with tarfile.open(package, "w:gz", compresslevel=6) as packed:
             packed.add(target, "package")
     return package
 
