@@ -3,6 +3,7 @@
 'use strict';
 
 const { KitError, KitProcess } = require('./kit_process.js');
+const { fromProtocol, parseEvent, parseMessage, toProtocol } = require('./kit_values.js');
 
 /** @import * as Api from './index.d.ts' */
 
@@ -13,55 +14,11 @@ const asyncDispose = Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
 /** @type {Record<string, number>} */
 const MILLISECONDS = { days: 864e5, hours: 36e5, minutes: 6e4, seconds: 1e3, milliseconds: 1 };
 
-/**
- * Returns a copy whose keys are renamed. Nested objects, such as headers, keep theirs.
- * @param {object} fields
- * @param {(key: string) => string} rename
- * @returns {any}
- */
-function withKeys(fields, rename) {
-    return Object.fromEntries(Object.entries(fields).map(([key, value]) => [rename(key), value]));
-}
-
-/** @param {object} fields */
-function toProtocol(fields) {
-    return withKeys(fields, key => key === 'timeout' ?
-        'timeout_ms' : key.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`));
-}
-
-/** @param {object} fields */
-function fromProtocol(fields) {
-    return withKeys(fields, key => key.replace(/_(.)/g, (_, letter) => letter.toUpperCase()));
-}
-
-/**
- * @param {any} fields
- * @param {string} key The body's name: `payload` in the HTTP API, and `body` in an event.
- * @returns {Api.Message}
- */
-function parseMessage(fields, key) {
-    const encoding = fields[`${key}_encoding`] === 'base64' ? 'base64' : 'utf8';
-    const body = Buffer.from(fields[key], encoding);
-    const properties = fromProtocol(fields.properties);
-    const message = {
-        exchange: fields.exchange, routingKey: fields.routing_key, body, text: body.toString(),
-        properties, headers: { ...properties.headers },
-    };
-    // The getter is not enumerable, so that a body that is not JSON can be printed and compared.
-    return /** @type {any} */ (
-        Object.defineProperty(message, 'json', { get: () => JSON.parse(message.text) }));
-}
-
-/**
- * @param {any} fields An event in the format of the kit's protocol.
- * @returns {Api.Event}
- */
-function parseEvent(fields) {
-    const event = fromProtocol(fields);
-    if ('body' in fields) event.message = parseMessage(fields, 'body');
-    for (const key of ['body', 'bodyEncoding', 'properties']) delete event[key];
-    return event;
-}
+/** The HTTP API ignores any other property, which would hide a mistyped name. */
+const PROPERTIES = [
+    'content_type', 'content_encoding', 'headers', 'delivery_mode', 'priority', 'correlation_id',
+    'reply_to', 'expiration', 'message_id', 'timestamp', 'type', 'user_id', 'app_id', 'cluster_id',
+];
 
 /**
  * @param {InstanceType<typeof KitProcess>} kit
@@ -116,12 +73,17 @@ class TestBroker {
 
     /** @type {Api.TestBroker['publish']} */
     async publish(exchange, routingKey, body = '', properties = {}) {
+        const given = toProtocol(properties);
+        const unknown = Object.keys(given).find(key => !PROPERTIES.includes(key));
+        if (unknown) throw new TypeError(`unknown property '${unknown}'`);
         const raw = typeof body === 'string' || ArrayBuffer.isView(body);
-        const data = Buffer.from(raw ? /** @type {any} */ (body) : JSON.stringify(body));
+        const data = ArrayBuffer.isView(body) ?
+            Buffer.from(body.buffer, body.byteOffset, body.byteLength) :
+            Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));
         const defaults = { delivery_mode: 2, content_type: raw ? undefined : 'application/json' };
         const name = encodeURIComponent(exchange || 'amq.default');
         const reply = await this.call('POST', `/api/exchanges/${this.#vhost}/${name}/publish`, {
-            routing_key: routingKey, properties: { ...defaults, ...toProtocol(properties) },
+            routing_key: routingKey, properties: { ...defaults, ...given },
             payload: data.toString('base64'), payload_encoding: 'base64',
         });
         return reply.routed;
@@ -148,6 +110,9 @@ class TestBroker {
 
     /** @type {Api.TestBroker['published']} */
     async published(name, filter = {}) {
+        if (name !== undefined && filter.count) {
+            throw new TypeError("published() does not wait for a name; use expect('publish', ...)");
+        }
         const messages = (await this.events('publish', filter)).flatMap(one => one.message ?? []);
         return messages.filter(({ exchange, routingKey }) =>
             [undefined, exchange, exchange || routingKey].includes(name));

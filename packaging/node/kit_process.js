@@ -6,8 +6,12 @@ const { once } = require('node:events');
 const http = require('node:http');
 const readline = require('node:readline');
 const { text } = require('node:stream/consumers');
+const { setTimeout: delay } = require('node:timers/promises');
 
 const { binary, hold } = require('./child.js');
+
+/** The end of the process's standard error is kept, up to this many characters. */
+const ERRORS_LENGTH_MAX = 4096;
 
 class KitError extends Error {
     /**
@@ -18,6 +22,15 @@ class KitError extends Error {
         super(reason);
         this.name = 'KitError';
         this.code = code;
+    }
+}
+
+/** @param {string} content */
+function parse(content) {
+    try {
+        return JSON.parse(content);
+    } catch {
+        return content || undefined;
     }
 }
 
@@ -33,7 +46,7 @@ class KitProcess {
             { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
         this._child.stderr.setEncoding('utf8').on('data', (/** @type {string} */ output) => {
             if (options.includes('--log')) process.stderr.write(output);
-            if (!this.description) this._errors += output;
+            this._errors = (this._errors + output).slice(-ERRORS_LENGTH_MAX);
         });
         this._gone = once(this._child, 'close');
         this._gone.catch(() => {}); // started() reports the error.
@@ -52,7 +65,7 @@ class KitProcess {
     }
 
     /**
-     * Resolves with the parsed reply, or with undefined if it is empty.
+     * Resolves with the parsed reply, with its text if it is not JSON, or with undefined.
      * @param {string} method
      * @param {string} path
      * @param {unknown} [body]
@@ -73,12 +86,24 @@ class KitProcess {
             [response] = await once(request, 'response');
             content = await text(response);
         } catch (error) {
-            throw new KitError(`the test broker does not reply: ${error}`, 'unavailable');
+            throw new KitError(await this._explain(error), 'unavailable');
         }
-        const reply = content ? JSON.parse(content) : undefined;
+        const reply = parse(content);
         if (response.statusCode < 400) return reply;
-        throw new KitError(reply?.reason ?? `${method} ${path}: status ${response.statusCode}`,
-            reply?.error ?? '');
+        // The kit's reasons are complete. Those of the HTTP API can be as short as "Not Found".
+        const reason = reply?.reason ?? `status ${response.statusCode}`;
+        throw new KitError(path.startsWith('/test') ? reason : `${method} ${path}: ${reason}`,
+            response.statusCode === 404 ? 'not_found' : reply?.error ?? '');
+    }
+
+    /**
+     * Says why a call got no reply. If the process has ended, this includes its last output.
+     * @param {unknown} error
+     */
+    async _explain(error) {
+        const ended = await Promise.race([this._gone, delay(1000)]);
+        if (!ended) return `the test broker does not reply: ${error}`;
+        return `the test broker has ended with status ${ended[0] ?? ended[1]}\n${this._errors}`;
     }
 
     /** Resolves when the process has ended. */

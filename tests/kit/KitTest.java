@@ -2,9 +2,13 @@ package leveret;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.rabbitmq.client.Channel;
+import com.rabbitmq.client.Connection;
+import com.rabbitmq.client.ConnectionFactory;
 import java.io.IOException;
 import java.net.URI;
 import java.net.URLDecoder;
@@ -32,6 +36,7 @@ class KitTest {
     static Leveret shared = Leveret.perClass(new Options().set("default_vhost", "a b"));
     /** Spring reads the properties before JUnit calls the extension. */
     static final Map<String, String> SPRING = shared.springProperties();
+    static final Settling PATIENT = new Settling().timeout(Duration.ofMinutes(1));
 
     final Map<String, Fault> faults = new HashMap<>();
 
@@ -68,6 +73,61 @@ class KitTest {
         TestBroker mq = new TestBroker(new Options().set("heartbaet", 1));
         assertTrue(assertThrows(IllegalStateException.class, mq::url).getMessage()
             .contains("heartbaet"));
+    }
+
+    @Test
+    void aMistakeIsNamed() {
+        KitError error = assertThrows(KitError.class, () -> shared.messages("jbos"));
+        assertEquals("not_found", error.code());
+        assertTrue(error.getMessage().contains("jbos"));
+        assertThrows(IllegalArgumentException.class,
+            () -> shared.publish("", "jobs", new byte[0], Map.of("messageId", "1")));
+    }
+
+    @Test
+    void aLostAckIsRedeliveredToAClientThatRecovers() throws Exception {
+        ConnectionFactory factory = new ConnectionFactory();
+        factory.setUri(shared.url());
+        factory.setNetworkRecoveryInterval(10);
+        try (Connection connection = factory.newConnection()) {
+            Channel channel = connection.createChannel();
+            channel.queueDeclare("work", true, false, false, null);
+            channel.basicConsume("work", false,
+                (tag, got) -> channel.basicAck(got.getEnvelope().getDeliveryTag(), false),
+                tag -> {});
+            shared.fault(Rule.of("lose_ack").queue("work"));
+            shared.publish("", "work", "1");
+            shared.settle(PATIENT.empty("work"));
+            assertEquals(List.of(false, true),
+                shared.events(Filter.kind("deliver")).stream().map(Event::redelivered).toList());
+        }
+    }
+
+    @Test
+    void anAutomaticAckMustBeIgnoredOnPurpose() throws Exception {
+        ConnectionFactory factory = new ConnectionFactory();
+        factory.setUri(shared.url());
+        try (Connection connection = factory.newConnection()) {
+            Channel channel = connection.createChannel();
+            String queue = channel.queueDeclare().getQueue();
+            channel.basicConsume(queue, true, (tag, got) -> {}, tag -> {});
+            shared.publish("", queue, "1");
+            assertEquals("auto_ack", assertThrows(KitError.class, shared::settle).code());
+            shared.advanceAndSettle(Duration.ofMinutes(5), PATIENT.ignoreAutoAck());
+        }
+    }
+
+    @Test
+    void aQueueOutlivesTheCrashOfItsLeader() {
+        try (TestBroker mq = new TestBroker(new Options().nodes(3))) {
+            assertEquals(3, mq.urls().size());
+            mq.call("PUT", "/api/queues/%2F/jobs", Map.of("durable", true));
+            mq.publish("", "jobs", "1");
+            Node first = mq.leaderOf("jobs", Duration.ofMinutes(1));
+            first.crash();
+            assertNotEquals(first.index(), mq.leaderOf("jobs", Duration.ofMinutes(1)).index());
+            assertEquals("1", mq.messages("jobs").get(0).text());
+        }
     }
 
     @Test

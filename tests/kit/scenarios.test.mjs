@@ -97,7 +97,20 @@ test('options reach the broker, and objects are sent as JSON', async context => 
     assert.deepEqual(await mq.published('other'), []);
     await assert.rejects(mq.advance({ minute: 5 }), /not a duration: 5 minute/);
     await assert.rejects(leveret.test({ settings: { heartbaet: 1 } }), /heartbaet/);
+    await assert.rejects(mq.publish('', 'jobs', '1', { persistent: true }), /persistent/);
+    await assert.rejects(mq.messages('jbos'), { code: 'not_found', message: /jbos/ });
+    await mq.publish('', 'view', new DataView(Uint8Array.of(48, 49, 50).buffer, 1));
+    assert.equal((await mq.published('view'))[0].text, '12');
 });
+
+test('a queue outlives the crash of its leader', () => leveret.test({ nodes: 3 }, async mq => {
+    await mq.define({ queues: [{ vhost: '/', name: 'jobs', durable: true }] });
+    await mq.publish('', 'jobs', '1');
+    const first = await mq.leaderOf('jobs', { timeout: 60_000 });
+    await first.crash();
+    assert.notEqual(await mq.leaderOf('jobs', { timeout: 60_000 }), first);
+    assert.deepEqual((await mq.messages('jobs')).map(message => message.text), ['1']);
+}));
 
 test('disposal fails if a rule never fired, and still ends the broker', async () => {
     const mq = await leveret.test();

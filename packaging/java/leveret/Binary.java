@@ -1,5 +1,6 @@
 package leveret;
 
+import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -58,7 +59,17 @@ final class Binary {
         if (own.isAbsolute() && (own.toFile().mkdirs() || Files.isWritable(own))) {
             return own;
         }
-        return Files.createTempDirectory("leveret");
+        Path temporary = Files.createTempDirectory("leveret");
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> delete(temporary.toFile())));
+        return temporary;
+    }
+
+    private static void delete(File file) {
+        File[] children = file.listFiles();
+        if (children != null) {
+            List.of(children).forEach(Binary::delete);
+        }
+        file.delete();
     }
 
     private static InputStream resource(String name) throws IOException {

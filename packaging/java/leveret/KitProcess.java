@@ -13,11 +13,13 @@ import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 
 /** The process {@code leveret test}, and calls of its JSON protocol. It ends with the JVM. */
 final class KitProcess {
     private final Process process;
     final Map<String, Object> description;
+    private String lastOutput = "";
 
     KitProcess(List<String> options) throws IOException {
         List<String> command = new ArrayList<>(List.of(Binary.path().toString(), "test"));
@@ -37,7 +39,7 @@ final class KitProcess {
         }
     }
 
-    /** Returns the parsed reply, or null if it is empty. A null body is not sent. */
+    /** Returns the parsed reply, its text if it is not JSON, or null. A null body is not sent. */
     Object call(String method, String path, Object body) {
         byte[] data = body == null ? new byte[0] : Json.write(body).getBytes(UTF_8);
         try {
@@ -48,16 +50,17 @@ final class KitProcess {
                      status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
                 text = content == null ? "" : new String(content.readAllBytes(), UTF_8);
             }
-            Object reply = text.isEmpty() ? null : Json.parse(text);
+            Object reply = parse(text);
             if (status < 400) {
                 return reply;
             }
             Map<String, Object> failure = Json.object(reply);
-            throw new KitError(
-                (String) failure.getOrDefault("reason", method + " " + path + ": status " + status),
-                (String) failure.getOrDefault("error", ""));
+            // The kit's reasons are complete. Those of the HTTP API can be just "Not Found".
+            String request = path.startsWith("/test") ? "" : method + " " + path + ": ";
+            throw new KitError(request + failure.getOrDefault("reason", "status " + status),
+                status == 404 ? "not_found" : (String) failure.getOrDefault("error", ""));
         } catch (IOException error) {
-            throw new KitError("the test broker does not reply: " + error, "unavailable");
+            throw new KitError(explain(error), "unavailable");
         }
     }
 
@@ -65,6 +68,27 @@ final class KitProcess {
     void close() {
         process.destroy();
         process.onExit().join();
+    }
+
+    private static Object parse(String text) {
+        try {
+            return Json.parse(text);
+        } catch (IllegalArgumentException notJson) {
+            return text.isEmpty() ? null : text;
+        }
+    }
+
+    /** Says why a call got no reply. If the process has ended, this includes its last output. */
+    private synchronized String explain(IOException error) {
+        if (process.onExit().completeOnTimeout(null, 1, TimeUnit.SECONDS).join() == null) {
+            return "the test broker does not reply: " + error;
+        }
+        try {
+            lastOutput += new String(process.getInputStream().readAllBytes(), UTF_8);
+        } catch (IOException closed) {
+            return "the test broker is closed";
+        }
+        return "the test broker has ended with status " + process.exitValue() + "\n" + lastOutput;
     }
 
     private HttpURLConnection send(String method, String path, byte[] data) throws IOException {

@@ -20,6 +20,12 @@ import java.util.Map;
  * {@link Leveret} adds the extension. A call that fails throws {@link KitError}.
  */
 public class TestBroker implements AutoCloseable {
+    /** The HTTP API ignores any other property, which would hide a mistyped name. */
+    private static final List<String> PROPERTIES = List.of(
+        "content_type", "content_encoding", "headers", "delivery_mode", "priority",
+        "correlation_id", "reply_to", "expiration", "message_id", "timestamp", "type", "user_id",
+        "app_id", "cluster_id");
+
     private final Options options;
     private KitProcess process;
 
@@ -34,6 +40,11 @@ public class TestBroker implements AutoCloseable {
     /** Returns the AMQP URL of the first node, with the default user and virtual host. */
     public String url() {
         return describe("amqp_url");
+    }
+
+    /** Returns the AMQP URLs of all nodes. */
+    public List<String> urls() {
+        return nodes().stream().map(Node::url).collect(toList());
     }
 
     public String httpUrl() {
@@ -51,7 +62,7 @@ public class TestBroker implements AutoCloseable {
     /** Returns the properties that point Spring Boot's AMQP client at this broker. */
     public Map<String, String> springProperties() {
         URI first = URI.create(url());
-        String addresses = nodes().stream().map(node -> URI.create(node.url()))
+        String addresses = urls().stream().map(URI::create)
             .map(uri -> uri.getHost() + ":" + uri.getPort()).collect(joining(","));
         return Map.of(
             "spring.rabbitmq.host", first.getHost(),
@@ -83,6 +94,12 @@ public class TestBroker implements AutoCloseable {
     /** The properties have the HTTP API's names, such as "headers" and "message_id". */
     public boolean publish(
             String exchange, String routingKey, byte[] body, Map<String, ?> properties) {
+        for (String key : properties.keySet()) {
+            if (!PROPERTIES.contains(key)) {
+                throw new IllegalArgumentException(
+                    "unknown property '" + key + "'; there are " + String.join(", ", PROPERTIES));
+            }
+        }
         Map<String, Object> all = new HashMap<>(properties);
         all.putIfAbsent("delivery_mode", 2);
         String path = pathOf("exchanges", exchange.isEmpty() ? "amq.default" : exchange);
@@ -121,12 +138,16 @@ public class TestBroker implements AutoCloseable {
 
     /** Waits up to five seconds until consumers have acknowledged all that they can receive. */
     public void settle() {
-        post("/test/settle", Map.of());
+        settle(new Settling());
     }
 
     /** The queues named by {@code empty} must be empty even if they have no consumer. */
     public void settle(Duration timeout, String... empty) {
-        post("/test/settle", Map.of("timeout_ms", timeout.toMillis(), "empty", List.of(empty)));
+        settle(new Settling().timeout(timeout).empty(empty));
+    }
+
+    public void settle(Settling options) {
+        post("/test/settle", options.fields);
     }
 
     /** Moves the clock of TTLs, delays and other timeouts of messages and queues. */
@@ -136,7 +157,12 @@ public class TestBroker implements AutoCloseable {
 
     /** Moves the clock, and settles before the first deadline on the way and after each one. */
     public void advanceAndSettle(Duration duration) {
-        post("/test/clock", Map.of("advance_ms", duration.toMillis(), "settle", true));
+        advanceAndSettle(duration, new Settling());
+    }
+
+    public void advanceAndSettle(Duration duration, Settling options) {
+        post("/test/clock",
+            options.with("advance_ms", duration.toMillis()).with("settle", true).fields);
     }
 
     /** Stops the clock, so that only {@link #advance} moves it. */

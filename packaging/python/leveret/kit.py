@@ -4,7 +4,7 @@
         place_order(mq.url)
         mq.expect("publish", exchange="orders")
 
-Timeouts are in seconds of real time.
+A duration is a number of seconds or a timedelta. Timeouts are in real time.
 """
 
 from __future__ import annotations
@@ -14,21 +14,30 @@ import json as json_module
 import os
 import sys
 from datetime import timedelta
-from typing import Any, Mapping, Sequence
+from typing import Any, Mapping, Sequence, Union
 from urllib.parse import quote
 
 from .broker import setting_text
 from .events import Event, Message, parse_event, parse_message
 from .kit_process import KitError, KitProcess
 
+Duration = Union[float, timedelta]
+
 _NO_JSON = object()
+# The HTTP API ignores any other property, which would hide a mistyped name.
+_PROPERTIES = ("content_type", "content_encoding", "headers", "delivery_mode", "priority",
+               "correlation_id", "reply_to", "expiration", "message_id", "timestamp", "type",
+               "user_id", "app_id", "cluster_id")
 
 
-def _milliseconds(seconds: float) -> int:
-    return round(seconds * 1000)
+def _milliseconds(duration: Duration) -> int:
+    if not isinstance(duration, timedelta):
+        duration = timedelta(seconds=duration)
+    return round(duration / timedelta(milliseconds=1))
 
 
-def _settle_request(timeout: float, empty: Sequence[str], ignore_auto_ack: bool) -> dict[str, Any]:
+def _settle_request(timeout: Duration, empty: Sequence[str],
+                    ignore_auto_ack: bool) -> dict[str, Any]:
     return {"timeout_ms": _milliseconds(timeout), "ignore_auto_ack": ignore_auto_ack,
             "empty": [empty] if isinstance(empty, str) else list(empty)}
 
@@ -150,6 +159,11 @@ class TestBroker:
         unless `delivery_mode` is 1.
         """
         __tracebackhide__ = True
+        for key in properties:
+            if key not in _PROPERTIES:
+                raise TypeError(f"unknown property {key!r}; there are {', '.join(_PROPERTIES)}")
+        if not isinstance(body, (str, bytes, bytearray, memoryview)):
+            raise TypeError("a body is a string or bytes; pass other values as json=")
         if json is not _NO_JSON:
             if body:
                 raise TypeError("publish() takes either a body or json")
@@ -173,17 +187,19 @@ class TestBroker:
         """Returns the recorded events that match, oldest first.
 
         `where` has fields of Event, such as `queue`, and a list matches any of its values. With
-        `after`, only events with a higher number match.
+        `after`, only events with a higher number match. `count` and `timeout` wait as in expect().
         """
         __tracebackhide__ = True
+        if "timeout" in where:
+            where["timeout_ms"] = _milliseconds(where.pop("timeout"))
         query = where if kind is None else {"kind": kind, **where}
         return [parse_event(one) for one in self.call("POST", "/test/events", query)["events"]]
 
-    def expect(self, kind: str | None = None, count: int = 1, timeout: float = 5,
+    def expect(self, kind: str | None = None, count: int = 1, timeout: Duration = 5,
                **where: Any) -> list[Event]:
         """Waits until `count` events match, past ones included, and returns all that do."""
         __tracebackhide__ = True
-        return self.events(kind, count=count, timeout_ms=_milliseconds(timeout), **where)
+        return self.events(kind, count=count, timeout=timeout, **where)
 
     def published(self, name: str | None = None, **where: Any) -> list[Message]:
         """Returns the messages published so far, oldest first. The filter is that of events().
@@ -191,11 +207,13 @@ class TestBroker:
         `name` is an exchange, or a queue that is addressed through the default exchange.
         """
         __tracebackhide__ = True
+        if name is not None and "count" in where:
+            raise TypeError("published() does not wait for a name; use expect('publish', ...)")
         return [event.message for event in self.events("publish", **where)
                 if event.message and name in (None, event.exchange,
                                               event.exchange or event.routing_key)]
 
-    def settle(self, timeout: float = 5, *, empty: Sequence[str] = (),
+    def settle(self, timeout: Duration = 5, *, empty: Sequence[str] = (),
                ignore_auto_ack: bool = False) -> None:
         """Waits until consumers have acknowledged everything that they can receive.
 
@@ -205,16 +223,16 @@ class TestBroker:
         __tracebackhide__ = True
         self.call("POST", "/test/settle", _settle_request(timeout, empty, ignore_auto_ack))
 
-    def advance(self, duration: timedelta = timedelta(), *, settle: bool = False,
-                timeout: float = 5, empty: Sequence[str] = (), ignore_auto_ack: bool = False,
+    def advance(self, duration: Duration = 0, *, settle: bool = False,
+                timeout: Duration = 5, empty: Sequence[str] = (), ignore_auto_ack: bool = False,
                 **units: float) -> None:
         """Moves the clock by `duration` plus `units`, which are timedelta's, such as `minutes`.
 
         With `settle`, it settles before the first deadline on the way and after each one.
         """
         __tracebackhide__ = True
-        seconds = (duration + timedelta(**units)).total_seconds()
-        self.call("POST", "/test/clock", {"advance_ms": _milliseconds(seconds), "settle": settle,
+        total = _milliseconds(duration) + _milliseconds(timedelta(**units))
+        self.call("POST", "/test/clock", {"advance_ms": total, "settle": settle,
                                           **_settle_request(timeout, empty, ignore_auto_ack)})
 
     def freeze(self, frozen: bool = True) -> None:
@@ -234,7 +252,7 @@ class TestBroker:
         """Returns a node. The first has the index 0."""
         return self.nodes[index]
 
-    def leader_of(self, queue: str, timeout: float = 5) -> Node:
+    def leader_of(self, queue: str, timeout: Duration = 5) -> Node:
         """Waits until a reachable node leads or owns the queue, and returns that node."""
         __tracebackhide__ = True
         query = {"queue": queue, "timeout_ms": _milliseconds(timeout)}
@@ -304,6 +322,7 @@ class TestBroker:
                 self.verify()
                 passed = True
         finally:
-            if not passed and issubclass(failure or KitError, Exception):
+            # A failure of pytest.raises() or pytest.fail() is not an Exception.
+            if not passed and failure not in (KeyboardInterrupt, GeneratorExit):
                 print(self.report(), file=sys.stderr)
             self.close()

@@ -22,6 +22,22 @@ class KitError(AssertionError):
         self.code = code
 
 
+def _parse(text: bytes) -> Any:
+    try:
+        return json.loads(text)
+    except ValueError:
+        return text.decode(errors="replace") or None
+
+
+def _failure(request: str, status: int, text: bytes) -> KitError:
+    """The kit's reasons are complete. Those of the HTTP API can be as short as "Not Found"."""
+    reply = _parse(text)
+    fields = reply if isinstance(reply, dict) else {}
+    reason = fields.get("reason", f"status {status}")
+    return KitError(reason if " /test" in request else f"{request}: {reason}",
+                    "not_found" if status == 404 else fields.get("error", ""))
+
+
 class KitProcess:
     """Runs from the constructor's return until close(), or until this process ends.
 
@@ -31,6 +47,7 @@ class KitProcess:
     def __init__(self, options: Sequence[str]) -> None:
         self.closed = False
         self._owner = os.getpid()
+        self._last_output = ""
         # The new session keeps Ctrl-C in a debugger from ending the broker.
         self._process = subprocess.Popen(
             [binary(), "test", *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -43,7 +60,7 @@ class KitProcess:
         atexit.register(self.close)
 
     def call(self, method: str, path: str, body: object = None) -> Any:
-        """Returns the parsed reply, or None if it is empty. Raises KitError."""
+        """Returns the parsed reply, its text if it is not JSON, or None. Raises KitError."""
         __tracebackhide__ = True
         if self.closed:
             raise KitError("the test broker is closed", "unavailable")
@@ -56,13 +73,10 @@ class KitProcess:
                 with connection.getresponse() as response:
                     status, text = response.status, response.read()
         except (OSError, http.client.HTTPException) as error:
-            raise KitError(f"the test broker does not reply: {error}", "unavailable") from None
-        reply = json.loads(text) if text else None
+            raise KitError(self._explain(error), "unavailable") from None
         if status >= 400:
-            failure = reply or {}
-            raise KitError(failure.get("reason", f"{method} {path}: status {status}"),
-                           failure.get("error", ""))
-        return reply
+            raise _failure(f"{method} {path}", status, text)
+        return _parse(text)
 
     def close(self) -> None:
         """Returns when the process has ended. A forked child leaves it running."""
@@ -75,6 +89,16 @@ class KitProcess:
         self._process.poll()
         assert self._process.stdout
         self._process.stdout.close()
+
+    def _explain(self, error: Exception) -> str:
+        """Says why a call got no reply. If the process has ended, this includes its last output."""
+        assert self._process.stdout
+        if os.getpid() == self._owner and not self.closed:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                status = self._process.wait(1)
+                self._last_output += self._process.stdout.read().decode(errors="replace")
+                return f"the test broker has ended with status {status}\n{self._last_output}"
+        return f"the test broker does not reply: {error}"
 
     def _read_description(self) -> dict[str, Any]:
         assert self._process.stdout
