@@ -12,7 +12,11 @@ import sys
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from pathlib import Path
+
+import pika
+import pytest
 
 from staged_package import EXAMPLE, ROOT, stage
 
@@ -111,6 +115,7 @@ class Plugin(unittest.TestCase):
 class WithoutPytest(unittest.TestCase):
     def test_a_block_reports_an_exception_or_an_unfired_rule(self):
         for action, failure in ((lambda mq: 1 / 0, ZeroDivisionError),
+                                (lambda mq: pytest.fail(), pytest.fail.Exception),
                                 (lambda mq: mq.fault("nack"), leveret.KitError)):
             with contextlib.redirect_stderr(io.StringIO()) as printed, self.assertRaises(failure):
                 with leveret.test() as mq:
@@ -124,6 +129,41 @@ class WithoutPytest(unittest.TestCase):
             leveret.test(settings={"heartbaet": 1})
         with self.assertRaisesRegex(RuntimeError, "missing.json"):
             leveret.test(definitions=Path("missing.json"))
+
+    def test_the_report_of_the_manual(self):
+        with leveret.test() as mq:
+            parameters = pika.URLParameters(mq.url)
+            parameters.client_properties = {"connection_name": "checkout"}
+            with pika.BlockingConnection(parameters) as connection:
+                channel = connection.channel()
+                channel.exchange_declare("orders")
+                channel.queue_declare("orders")
+                channel.queue_bind("orders", "orders", "created")
+                channel.basic_publish("orders", "craeted", b'{"id": 1}')
+                self.assertEqual(shown("text"), [mq.report()])
+
+    def test_a_mistake_is_named(self):
+        with leveret.test() as mq:
+            with self.assertRaisesRegex(leveret.KitError, "/api/queues/%2F/jbos/") as caught:
+                mq.messages("jbos")
+            self.assertEqual("not_found", caught.exception.code)
+            self.assertRaisesRegex(TypeError, "contenttype", mq.publish, "", "k", contenttype="a")
+            self.assertRaisesRegex(TypeError, "json=", mq.publish, "", "k", {"id": 1})
+            self.assertRaisesRegex(TypeError, "expect", mq.published, "orders", count=1)
+
+    def test_a_duration_is_seconds_or_a_timedelta(self):
+        with leveret.test() as mq:
+            mq.freeze()
+            before = mq.call("POST", "/test/clock")["now_ms"]
+            mq.advance(1.5, minutes=1)
+            mq.advance(timedelta(hours=1), settle=True, timeout=timedelta(minutes=1))
+            self.assertEqual(3_661_500, mq.call("POST", "/test/clock")["now_ms"] - before)
+
+    def test_a_call_says_that_the_process_has_ended(self):
+        with contextlib.closing(leveret.test()) as mq:
+            mq._process._process.kill()
+            mq._process._process.wait()
+            self.assertRaisesRegex(leveret.KitError, "ended with status -9", mq.settle)
 
     def test_threads_share_a_broker_that_outlives_its_own_thread(self):
         with ThreadPoolExecutor() as pool:
