@@ -48,9 +48,8 @@ PendingWork CoreState::pending_work() const {
                         !core_.awaiting_leader.empty();
     for (const auto& [id, peer] : peers_.all()) {
         if (!peer->up) continue;
-        out.streams[id] = {peer->batches_sent, peer->batches_received};
-        if (!peer->held.empty() || !peer->awaited.empty() || !peer->moves.empty())
-            out.tasks.push_back(fmt::format("exchanges messages with {}", peer->name));
+        const bool is_busy = !peer->held.empty() || !peer->awaited.empty() || !peer->moves.empty();
+        out.streams[id] = {peer->batches_sent, peer->batches_received, is_busy};
     }
     return out;
 }

@@ -113,6 +113,8 @@ public:
     bool wants(const Deliver& delivery) const;
     /// Gives it a tag. Requires wants().
     void encode(const Deliver& delivery);
+    /// See Connection::skip_delivery(). Requires wants().
+    bool skip(const Deliver& delivery);
     void on_got_message(const GotMessage& got);
     void on_return(const ReturnMessage& returned);
     void on_confirm(const Confirm& confirm);

@@ -176,6 +176,15 @@ void Channel::encode(const Deliver& delivery) {
     }
 }
 
+bool Channel::skip(const Deliver& delivery) {
+    if (delivery.no_ack) return true;
+    LaneConsumer& to = *consumer(delivery.slot);
+    if (delivery.index != to.encoded) return false;
+    ++to.encoded;
+    ++to.settled;
+    return true;
+}
+
 void Channel::on_got_message(const GotMessage& got) {
     // After a close what is still on its way is taken back.
     if (state_ != State::open) return;

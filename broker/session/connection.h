@@ -95,6 +95,9 @@ public:
     /// Closes the channel with this error, or the connection if the number is 0.
     void close_with(ChannelId channel, const amqp::AmqpError& error);
     void cancel_consumer(ChannelId channel, const Bytes& tag);
+    /// Treats a delivery that the connection has not been given as sent and settled. Returns false,
+    /// and does nothing, if it is unwanted or an earlier one still waits for the socket.
+    bool skip_delivery(const Deliver& delivery);
     bool is_closing_by_client() const { return state_ == State::closing_by_client; }
     /// Returns true if only a part of a frame or of a message has arrived.
     bool has_partial_input() const;

@@ -79,6 +79,13 @@ void Connection::cancel_consumer(ChannelId id, const Bytes& tag) {
     if (channel && channel->state() == Channel::State::open) channel->cancel_by_broker(tag);
 }
 
+bool Connection::skip_delivery(const Deliver& delivery) {
+    Channel* const channel = running() ? hearing_channel(delivery.channel) : nullptr;
+    if (!channel || !channel->wants(delivery) || !channel->skip(delivery)) return false;
+    session_.pending.count_taken(delivery);
+    return true;
+}
+
 bool Connection::has_partial_input() const {
     bool partial = mid_frame_;
     channels_.for_each([&](const Channel& channel) { partial = partial || channel.in_content(); });

@@ -73,6 +73,11 @@ Bytes fields_text(const json::object& fields) {
     return out;
 }
 
+bool Event::is_unrouted() const {
+    const json::value* const queues = fields.if_contains("queues");
+    return queues && queues->get_array().empty() && !fields.contains("delayed");
+}
+
 json::object Event::to_json() const {
     json::object out = fields;
     out["number"] = number;
@@ -101,14 +106,12 @@ Bytes Event::to_text() const {
         if (message->body().size() > body_bytes_max) body += "...";
         shown["body"] = std::move(body);
     }
-    const json::value* const queues = fields.if_contains("queues");
-    const bool is_lost = queues && queues->get_array().empty() && !fields.contains("delayed");
     return fmt::format(
         "#{} {}{}{}",
         number,
         ByteView(fields.at("kind").get_string()),
         fields_text(shown),
-        is_lost ? "  <- routed to no queue" : "");
+        is_unrouted() ? "  <- routed to no queue" : "");
 }
 
 EventFilter::EventFilter(Request& request) {

@@ -20,6 +20,8 @@ struct Event {
     /// It is null if the event has no message.
     broker::MessagePtr message;
 
+    /// Returns true if the message was routed to no queue.
+    bool is_unrouted() const;
     boost::json::object to_json() const;
     /// Returns one line for people, with the beginning of the body.
     Bytes to_text() const;

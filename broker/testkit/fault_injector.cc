@@ -85,6 +85,12 @@ void FaultInjector::take(Victim& victim, LaneCommand& command, Time now) {
         if (std::holds_alternative<broker::OpenChannel>(command))
             std::erase_if(victim.confirms, [&](auto& one) { return one.first.first == channel; });
         if (victim.doomed_channels.contains(channel)) return;
+        const auto* const publish = std::get_if<broker::Publish>(&command);
+        if (publish && victim.drops_publishes) {
+            if (const std::uint64_t number = publish->publish_seqno)
+                injected_.push_back(broker::Confirm{victim.id, channel, false, number, number});
+            return;
+        }
         auto* const settle = std::get_if<broker::Settle>(&command);
         if (settle && settle->count > 1 &&
             (rules_.wants("basic.ack") || rules_.wants("basic.reject"))) {
@@ -208,6 +214,29 @@ void FaultInjector::release(std::uint64_t rule, Time now) {
         broker::ConnectionDriver* const driver = lane_.find(victim.id);
         if (driver && was_silent && victim.silenced_by.empty()) driver->set_silent(false, now);
     }
+}
+
+void FaultInjector::drop_held(Time now) {
+    for (auto& [slot, victim] : victims_) {
+        victim.drops_publishes = !victim.blocked_by.empty() || !victim.silenced_by.empty();
+        broker::ConnectionDriver* const driver = lane_.find(victim.id);
+        if (!driver) continue;
+        for (auto& [rule, effect] : std::exchange(victim.held_effects, {})) {
+            const auto* const held = std::get_if<broker::Deliver>(&effect);
+            if (!held || !driver->session().skip_delivery(*held)) {
+                victim.held_effects.emplace_back(rule, std::move(effect));
+            } else if (!held->no_ack) {
+                LaneCommand ack = broker::Settle(
+                    victim.id, held->channel, held->slot, broker::Outcome::ack, held->index);
+                pass(kSocketLane, ack, now);
+            }
+        }
+        driver->touch();
+    }
+}
+
+void FaultInjector::accept_publishes() {
+    for (auto& [slot, victim] : victims_) victim.drops_publishes = false;
 }
 
 void FaultInjector::list_held(std::vector<Bytes>& out) {

@@ -28,11 +28,15 @@ public:
         FaultRules& rules)
         : core_(core), thread_(thread), lane_(lane), recorder_(recorder), rules_(rules) {}
 
-    // The following two functions must be called within a turn.
+    // The following three functions must be called within a turn.
 
     /// Applies a rule for `now` to the open connections.
     void fire_now(const Fault& fault);
     void release(std::uint64_t rule, Time now);
+    /// Drops the deliveries that rules hold back, before a reset releases the rules. The publishes
+    /// of blocked and silenced connections are dropped too, until accept_publishes().
+    void drop_held(Time now);
+    void accept_publishes();
     /// Adds a sentence for each connection of which a rule holds something back.
     void list_held(std::vector<Bytes>& out);
 
@@ -49,6 +53,8 @@ private:
         bool is_doomed = false;
         /// Its effects are dropped too.
         bool is_deaf = false;
+        /// Its publishes are confirmed and dropped, because they precede a reset.
+        bool drops_publishes = false;
         std::set<broker::ChannelId> doomed_channels;
         std::set<std::uint64_t> blocked_by;
         std::set<std::uint64_t> silenced_by;

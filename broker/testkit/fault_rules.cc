@@ -160,7 +160,8 @@ json::object FaultRules::Rule::to_json() const {
     return out;
 }
 
-std::optional<Answer> FaultRules::add(const json::object& object, Fault& added, bool& is_for_now) {
+std::optional<Answer> FaultRules::add(
+    const json::object& object, std::size_t nodes, Fault& added, bool& is_for_now) {
     constexpr std::uint64_t count_max = std::numeric_limits<std::uint32_t>::max();
     Request request(object);
     Rule rule;
@@ -170,7 +171,7 @@ std::optional<Answer> FaultRules::add(const json::object& object, Fault& added, 
         return Answer::failure(400, "invalid", reason);
     }
     const auto action = rule.fault.action = static_cast<FaultAction>(name - kActionNames);
-    rule.node = request.number("node", count_max);
+    rule.node = request.number("node", nodes - 1);
     rule.connection = request.text("connection");
     rule.vhost = request.text("vhost");
     rule.exchange = request.text("exchange");

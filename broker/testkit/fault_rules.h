@@ -60,7 +60,8 @@ class FaultRules {
 public:
     /// Returns an error if the request is invalid. Otherwise it sets `added`, and `is_for_now` if
     /// the nodes must apply the rule at once.
-    std::optional<Answer> add(const boost::json::object& request, Fault& added, bool& is_for_now);
+    std::optional<Answer> add(
+        const boost::json::object& request, std::size_t nodes, Fault& added, bool& is_for_now);
     /// Returns true if an active rule has this trigger.
     bool wants(std::string_view on) const;
     /// Counts the match in every rule, and returns the first one that fires.

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <map>
 #include <tuple>
 
 namespace lvt::testkit {
@@ -55,6 +56,26 @@ Bytes report_queues(const std::vector<NodeStatus>& nodes, json::array& out) {
             {"consumers", queue->consumers}});
     }
     return text;
+}
+
+/// Returns the bindings of the exchanges that have routed one of these messages to no queue.
+Bytes report_bindings(Nodes& nodes, const Record::Events& events) {
+    std::map<std::pair<ByteView, ByteView>, std::optional<Bytes>> exchanges;
+    for (const auto& event : events) {
+        if (!event->is_unrouted()) continue;
+        const json::object& fields = event->fields;
+        const json::value* const target = fields.if_contains("dead_letter_exchange");
+        const ByteView name = (target ? *target : fields.at("exchange")).get_string();
+        if (!name.empty()) exchanges.try_emplace({fields.at("vhost").get_string(), name});
+    }
+    nodes.for_each([&](NodeProbe& node) {
+        for (auto& [key, text] : exchanges)
+            if (!text) text = node.describe_bindings(key.first, key.second);
+    });
+    Bytes out;
+    for (const auto& [key, text] : exchanges)
+        out += text.value_or(fmt::format("There is no exchange {}.\n", key.second));
+    return out;
 }
 
 }  // namespace
@@ -118,7 +139,8 @@ Answer Kit::add_fault(const json::object& rule) {
     read_input(*state_);
     Fault fault;
     bool is_for_now = false;
-    if (auto error = state_->rules.add(rule, fault, is_for_now)) return std::move(*error);
+    if (auto error = state_->rules.add(rule, state_->nodes.size(), fault, is_for_now))
+        return std::move(*error);
     if (is_for_now) {
         state_->nodes.for_each([&](NodeProbe& node) { node.fire_now(fault); });
         read_input(*state_);
@@ -140,17 +162,22 @@ Answer Kit::release_fault(std::uint64_t id) {
 
 Answer Kit::reset() {
     const std::vector<std::uint64_t> rules = state_->rules.clear();
-    state_->nodes.for_each([&](NodeProbe& node) {
-        for (const std::uint64_t id : rules) node.release(id);
-    });
-    read_input(*state_);
     const SettleOptions own_work{.includes_clients = false, .timeout = Milliseconds(30'000)};
+    read_input(*state_);
     Answer answer = wait_until_settled(*state_, own_work);
-    // The second pass drops what the first one has requeued, or what was between two nodes.
-    for (int pass = 0; pass < 2 && answer.is_ok(); ++pass) {
+    const auto empty_queues = [&] {
         state_->nodes.for_each([](NodeProbe& node) { node.empty_queues(); });
-        answer = wait_until_settled(*state_, own_work);
+        if (answer.is_ok()) answer = wait_until_settled(*state_, own_work);
+    };
+    if (!rules.empty()) {
+        // A consumer whose deliveries are held must not get the rest of its queue at the release.
+        empty_queues();
+        state_->nodes.for_each([&](NodeProbe& node) { node.discard(rules); });
+        read_input(*state_);
     }
+    empty_queues();
+    // The second pass drops what the first one has requeued, or what was between two nodes.
+    empty_queues();
     state_->record.clear();
     const std::lock_guard lock(state_->clock_mutex);
     state_->clock.set_frozen(false);
@@ -170,7 +197,8 @@ Answer Kit::report(const json::object& object) {
     for (const auto& event : events) text += fmt::format("  {}\n", event->to_text());
     json::array queues;
     const Bytes lines = report_queues(nodes, queues);
-    text += lines.empty() ? "No queues.\n" : "Queues:\n" + lines;
+    if (!nodes.empty()) text += lines.empty() ? "No queues.\n" : "Queues:\n" + lines;
+    if (!nodes.empty()) text += report_bindings(state_->nodes, events);
     Bytes held;
     for (const NodeStatus& node : nodes)
         for (const Bytes& sentence : node.held) held += fmt::format("  {}\n", sentence);
@@ -194,6 +222,11 @@ void Kit::note_node(unsigned node, const char* action) {
         {"node", node},
         {"action", action}};
     state_->record.append(events);
+}
+
+void Kit::note_isolated(unsigned node, bool isolated) {
+    state_->nodes.set_isolated(node, isolated);
+    note_node(node, isolated ? "isolate" : "heal");
 }
 
 void Kit::close() {

@@ -50,6 +50,8 @@ public:
 
     /// Records an event of kind `node`, with an `action` such as "crash".
     void note_node(unsigned node, const char* action);
+    /// Records that the node's links are cut or restored. Settle ignores links that are cut.
+    void note_isolated(unsigned node, bool isolated);
     /// Makes all waiting and later calls fail with `closed`.
     void close();
 

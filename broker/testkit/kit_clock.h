@@ -14,17 +14,17 @@ class KitClock final : public Clock {
 public:
     KitClock() {
         const Time real = system_.now();
-        origin_ = real_origin_ = real.wall - real.monotonic;
+        origin_ = real.wall - real.monotonic;
     }
 
     Time now() const override {
         const std::lock_guard lock(mutex_);
         return read();
     }
-    /// Returns how far the clock is ahead of real time.
+    /// Returns the sum of all advances.
     Milliseconds offset() const {
-        const Time time = now();
-        return time.wall - time.monotonic - real_origin_;
+        const std::lock_guard lock(mutex_);
+        return offset_;
     }
     bool is_frozen() const {
         const std::lock_guard lock(mutex_);
@@ -39,6 +39,7 @@ public:
     void advance(Milliseconds by) {
         const std::lock_guard lock(mutex_);
         (frozen_at_ ? *frozen_at_ : origin_) += by;
+        offset_ += by;
     }
 
 private:
@@ -48,11 +49,11 @@ private:
     }
 
     SystemClock system_;
-    Milliseconds real_origin_{0};
     mutable std::mutex mutex_;
     /// This is the wall time minus the monotonic time, while the clock runs.
     Milliseconds origin_{0};
     std::optional<Milliseconds> frozen_at_;
+    Milliseconds offset_{0};
 };
 
 }  // namespace lvt::testkit

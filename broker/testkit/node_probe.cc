@@ -4,6 +4,7 @@
 #include "broker/core/stream/streams.h"
 #include "broker/core/topology/exchange.h"
 #include "broker/core/topology/topology.h"
+#include "broker/core/topology/virtual_host.h"
 #include "broker/sqs/endpoint.h"
 
 #include <algorithm>
@@ -37,7 +38,15 @@ void NodeProbe::release(std::uint64_t rule) {
     thread_->run_turn([&](broker::Core&, Time now) { injector_->release(rule, now); });
 }
 
+void NodeProbe::discard(const std::vector<std::uint64_t>& rules) {
+    thread_->run_turn([&](broker::Core&, Time now) {
+        injector_->drop_held(now);
+        for (const std::uint64_t rule : rules) injector_->release(rule, now);
+    });
+}
+
 void NodeProbe::empty_queues() {
+    injector_->accept_publishes();
     if (sqs_) sqs_->forget_sends();
     recorder_.forget_deliveries();
     request_empty_queues();
@@ -54,6 +63,23 @@ void NodeProbe::request_empty_queues() {
 bool NodeProbe::has_input() {
     return std::ranges::any_of(
         lane_->drivers(), [](const auto& driver) { return driver && driver->has_input(); });
+}
+
+std::optional<Bytes> NodeProbe::describe_bindings(ByteView vhost, ByteView name) const {
+    constexpr std::size_t shown_max = 20;
+    const broker::VirtualHost* const host = core_.topology().find_vhost(vhost);
+    const broker::Exchange* const exchange = host ? host->find_exchange(name) : nullptr;
+    if (!exchange) return std::nullopt;
+    const std::size_t count = exchange->bindings().size();
+    Bytes text = fmt::format(
+        "Bindings of {} exchange {}:{}\n", exchange->type_name(), name, count == 0 ? " none" : "");
+    std::size_t shown = 0;
+    for (const auto& [key, destination] : exchange->bindings()) {
+        if (shown++ == shown_max) return text + fmt::format("  and {} more\n", count - shown_max);
+        const char* const kind = key.to_queue ? "queue" : "exchange";
+        text += fmt::format("  \"{}\" -> {} {}\n", key.routing_key, kind, key.destination);
+    }
+    return text;
 }
 
 NodeStatus NodeProbe::inspect() {
@@ -90,6 +116,7 @@ void NodeProbe::list_queues(NodeStatus& out) const {
         listed.is_delay_queue = entry.delays_for != nullptr;
         listed.name = entry.delays_for ? entry.delays_for->name() : entry.name;
         listed.is_replicated = entry.replicated;
+        listed.leader = entry.server;
         listed.is_here = entry.here != nullptr;
         if (!entry.here) return;
         const broker::Queue& queue = *entry.here;

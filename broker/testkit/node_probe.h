@@ -23,6 +23,8 @@ struct NodeStatus {
         Bytes name;
         bool is_delay_queue = false;
         bool is_replicated = false;
+        /// This node sends the messages of a replicated queue there.
+        cluster::NodeId leader;
         /// This node has the messages. The fields below are set only then.
         bool is_here = false;
         std::uint64_t ready = 0;
@@ -38,6 +40,7 @@ struct NodeStatus {
     };
 
     unsigned node = 0;
+    bool is_isolated = false;
     /// See Recorder::activity().
     std::uint64_t activity = 0;
     std::uint64_t own_activity = 0;
@@ -74,8 +77,13 @@ public:
     NodeStatus inspect();
     /// Returns true if a socket has input that the node is going to read.
     bool has_input();
+    /// Returns the bindings of the exchange as text, or nothing if there is no such exchange.
+    std::optional<Bytes> describe_bindings(ByteView vhost, ByteView exchange) const;
     void fire_now(const Fault& fault);
     void release(std::uint64_t rule);
+    /// Releases the rules for a reset, and drops the messages that they hold back. Some of those are
+    /// still in sockets, and are dropped until the next empty_queues().
+    void discard(const std::vector<std::uint64_t>& rules);
     /// Starts to drop all messages. It counts as a task of the node until it is durable.
     void empty_queues();
 

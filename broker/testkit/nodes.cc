@@ -19,6 +19,19 @@ std::size_t Nodes::size() const {
     return known_.size();
 }
 
+void Nodes::set_isolated(unsigned node, bool isolated) {
+    const std::lock_guard lock(mutex_);
+    if (isolated)
+        isolated_.insert(node);
+    else
+        isolated_.erase(node);
+}
+
+bool Nodes::is_isolated(unsigned node) const {
+    const std::lock_guard lock(mutex_);
+    return isolated_.contains(node);
+}
+
 void Nodes::for_each(const std::function<void(NodeProbe&)>& action) {
     std::unique_lock lock(mutex_);
     for (auto at = running_.begin(); at != running_.end();) {

@@ -20,6 +20,8 @@ public:
     void detach(const NodeProbe& probe);
     /// Returns the number of nodes that have ever run.
     std::size_t size() const;
+    void set_isolated(unsigned node, bool isolated);
+    bool is_isolated(unsigned node) const;
 
     /// Runs the action on the thread of one node after the other, and waits for it. A node that
     /// stops meanwhile is left out.
@@ -36,6 +38,7 @@ private:
     std::map<std::uint64_t, NodeProbe*> running_;
     std::uint64_t last_key_ = 0;
     std::set<unsigned> known_;
+    std::set<unsigned> isolated_;
     bool closed_ = false;
 };
 

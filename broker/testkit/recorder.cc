@@ -2,6 +2,7 @@
 
 #include "broker/core/context/session_state.h"
 #include "broker/core/message/message_copy.h"
+#include "broker/core/message/reply_to.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
 
@@ -139,7 +140,11 @@ void Recorder::on_published(
     if (std::erase_if(redriven_, [&](const auto& one) { return one.get() == &message; }) > 0)
         return;
     const Client* const client = find(channel.session->lane, channel.session->id);
-    if (client) put_route(add("publish", client, channel.id, copy_for_record(message)), route);
+    if (!client) return;
+    json::object& fields = add("publish", client, channel.id, copy_for_record(message));
+    put_route(fields, route);
+    if (message.exchange().empty() && message.routing_key().starts_with(broker::kReplyToPrefix))
+        fields["queues"].get_array().emplace_back(broker::kReplyTo);
 }
 
 void Recorder::on_discarded(
@@ -166,8 +171,8 @@ void Recorder::on_forwarded(
         put_route(*last, route);
 }
 
-void Recorder::on_unused(const broker::QueueEntry& queue) {
-    add_of_queue("delete", queue, {})["reason"] = "expired";
+void Recorder::on_unused(const broker::QueueEntry& queue, const char* reason) {
+    if (!queue.going) add_of_queue("delete", queue, {})["reason"] = reason;
 }
 
 void Recorder::on_lease(

@@ -65,7 +65,7 @@ public:
     void on_forwarded(
         const broker::QueueEntry& from, const broker::Message& message,
         const broker::Route& route) override;
-    void on_unused(const broker::QueueEntry& queue) override;
+    void on_unused(const broker::QueueEntry& queue, const char* reason) override;
 
     // LeaseObserver
     const Clock& message_clock() const override { return message_clock_; }

@@ -13,31 +13,52 @@ namespace {
 
 using Statuses = std::vector<NodeStatus>;
 
-void list_streams(const Statuses& nodes, std::vector<Bytes>& out) {
+/// Only a heal ends the work on a link that is cut, so it counts as that of a client.
+void list_streams(const Statuses& nodes, const SettleOptions& options, std::vector<Bytes>& out) {
     for (const NodeStatus& from : nodes) {
         for (const auto& stream : from.work.streams) {
             const auto to = std::ranges::find_if(
                 nodes, [&](const NodeStatus& one) { return one.work.node == stream.first; });
-            if (to == nodes.end() || !to->work.streams.contains(from.work.node))
+            if (from.is_isolated || (to != nodes.end() && to->is_isolated)) {
+                if (stream.second.is_busy && options.includes_clients)
+                    out.push_back(fmt::format("node {} waits for a link that is cut", from.node));
+            } else if (to == nodes.end() || !to->work.streams.contains(from.work.node)) {
                 out.push_back(fmt::format("node {} has not noticed a lost link", from.node));
-            else if (to->work.streams.at(from.work.node).received != stream.second.sent)
+            } else if (
+                stream.second.is_busy ||
+                to->work.streams.at(from.work.node).received != stream.second.sent) {
                 out.push_back(fmt::format("node {} sends to node {}", from.node, to->node));
+            }
         }
     }
 }
 
 /// A replicated queue has no timers until it has a leader, which a majority will soon elect.
 void list_elections(const Statuses& nodes, std::size_t cluster_size, std::vector<Bytes>& out) {
-    std::map<std::tuple<ByteView, ByteView, bool>, bool> is_led;
+    const auto linked = std::ranges::count(nodes, false, &NodeStatus::is_isolated);
+    const bool has_majority = 2 * static_cast<std::size_t>(linked) > cluster_size;
+    std::set<std::tuple<ByteView, ByteView, bool, cluster::NodeId>> led;
     for (const NodeStatus& node : nodes) {
-        if (2 * (node.work.streams.size() + 1) <= cluster_size) continue;
         for (const NodeStatus::Queue& queue : node.queues) {
-            if (queue.is_replicated)
-                is_led[{queue.vhost, queue.name, queue.is_delay_queue}] |= queue.is_here;
+            if (queue.is_here && !node.is_isolated)
+                led.emplace(queue.vhost, queue.name, queue.is_delay_queue, node.work.node);
         }
     }
-    for (const auto& [queue, led] : is_led)
-        if (!led) out.push_back(fmt::format("'{}' has no leader", std::get<1>(queue)));
+    std::set<Bytes> sentences;
+    for (const NodeStatus& node : nodes) {
+        for (const NodeStatus::Queue& queue : node.queues) {
+            if (!queue.is_replicated) continue;
+            const cluster::NodeId leader = queue.is_here ? node.work.node : queue.leader;
+            if (node.is_isolated && queue.is_here) {
+                sentences.insert(fmt::format("node {} has not noticed its isolation", node.node));
+            } else if (
+                has_majority && !node.is_isolated &&
+                !led.contains({queue.vhost, queue.name, queue.is_delay_queue, leader})) {
+                sentences.insert(fmt::format("'{}' has no leader", queue.name));
+            }
+        }
+    }
+    out.insert(out.end(), sentences.begin(), sentences.end());
 }
 
 void list_backlogs(const Statuses& nodes, const SettleOptions& options, std::vector<Bytes>& out) {
@@ -77,7 +98,7 @@ std::vector<Bytes> list_busy(KitState& kit, const Statuses& nodes, const SettleO
         for (const Bytes& task : node.work.tasks)
             out.push_back(fmt::format("node {} {}", node.node, task));
     }
-    list_streams(nodes, out);
+    list_streams(nodes, options, out);
     list_elections(nodes, kit.nodes.size(), out);
     return out;
 }
@@ -124,6 +145,7 @@ SettleOptions SettleOptions::read(Request& request) {
 std::vector<NodeStatus> inspect_nodes(KitState& kit) {
     Statuses out;
     kit.nodes.for_each([&](NodeProbe& node) { out.push_back(node.inspect()); });
+    for (NodeStatus& node : out) node.is_isolated = kit.nodes.is_isolated(node.node);
     return out;
 }
 

@@ -152,7 +152,10 @@ bool TestBroker::publish(
         {"properties", json::parse(properties)},
         {"payload", lvt::base64_encoded(body)},
         {"payload_encoding", "base64"}};
-    return running_->ask("POST", path, message).at("routed").as_bool();
+    const Reply reply = call("POST", path, json::serialize(message));
+    if (reply.status == 404) throw std::runtime_error(fmt::format("no exchange '{}'", exchange));
+    if (reply.status != 200) throw std::runtime_error(reason_of(reply));
+    return json::parse(reply.json).at("routed").as_bool();
 }
 
 std::vector<Event> TestBroker::events(const EventFilter& filter) { return expect(filter, 0); }

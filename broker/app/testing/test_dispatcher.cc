@@ -192,7 +192,7 @@ http::Response TestDispatcher::dispatch(const http::Request& request) {
         case TestRoute::leader:
             return response_of(find_leader(body));
         case TestRoute::report:
-            return response_of(kit_.report(body));
+            return response_of(report(body));
         case TestRoute::heal:
         case TestRoute::reset:
             break;
@@ -245,6 +245,22 @@ testkit::Answer TestDispatcher::find_leader(const json::object& body) {
     if (*leader) return {200, {{"node", **leader}}};
     return testkit::Answer::timeout(
         fmt::format("queue '{}' has no leader after {} ms", queue, timeout_ms));
+}
+
+testkit::Answer TestDispatcher::report(const json::object& body) {
+    testkit::Answer answer = kit_.report(body);
+    for (unsigned i = 0; answer.is_ok() && i < nodes_.size(); ++i) {
+        const TestNodeStatus status = nodes_.status(i);
+        if (std::string_view(status.state) == "running" && !status.isolated) continue;
+        answer.body["text"].get_string() += fmt::format(
+            "Node {} is {}{}{}{}.\n",
+            i,
+            status.state,
+            status.isolated ? " and isolated" : "",
+            status.failure.empty() ? "" : ": ",
+            status.failure);
+    }
+    return answer;
 }
 
 testkit::Answer TestDispatcher::reset() {

@@ -35,6 +35,7 @@ private:
     testkit::Answer change_node(const std::string& index, const boost::json::object& body);
     testkit::Answer find_leader(const boost::json::object& body);
     testkit::Answer reset();
+    testkit::Answer report(const boost::json::object& body);
 
     testkit::Kit& kit_;
     TestNodes& nodes_;

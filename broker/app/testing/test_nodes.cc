@@ -174,7 +174,7 @@ void TestNodes::isolate(unsigned index) {
     const std::lock_guard changing(change_mutex_);
     if (const std::lock_guard lock(mutex_); std::exchange(nodes_[index]->status.isolated, true))
         return;
-    kit_.note_node(index, "isolate");
+    kit_.note_isolated(index, true);
     refresh_links();
 }
 
@@ -183,7 +183,7 @@ Result<void> TestNodes::heal() {
         const std::lock_guard changing(change_mutex_);
         if (const std::lock_guard lock(mutex_); !std::exchange(nodes_[i]->status.isolated, false))
             continue;
-        kit_.note_node(i, "heal");
+        kit_.note_isolated(i, false);
         refresh_links();
     }
     return await_ready();

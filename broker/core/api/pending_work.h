@@ -16,6 +16,8 @@ struct PendingWork {
     struct Batches {
         std::uint64_t sent = 0;
         std::uint64_t received = 0;
+        /// This node has messages for the other one, or waits for its reply.
+        bool is_busy = false;
 
         bool operator==(const Batches&) const = default;
     };

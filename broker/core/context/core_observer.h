@@ -22,8 +22,9 @@ public:
     /// A dead letter, or a delayed message that is due, has been routed.
     virtual void on_forwarded(
         const QueueEntry& from, const Message& message, const Route& route) = 0;
-    /// The queue is about to be deleted for its x-expires.
-    virtual void on_unused(const QueueEntry& queue) = 0;
+    /// The broker is about to delete the queue for this reason: "expired", "auto_delete" or
+    /// "exclusive". It may report the queue again while its cluster deletes it.
+    virtual void on_unused(const QueueEntry& queue, const char* reason) = 0;
 
 protected:
     ~CoreObserver() = default;

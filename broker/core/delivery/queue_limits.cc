@@ -222,7 +222,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
             if (end <= core_.elapsed()) {
-                if (core_.observer && !queue->entry.going) core_.observer->on_unused(queue->entry);
+                if (core_.observer) core_.observer->on_unused(queue->entry, "expired");
                 unused.push_back(queue->uid);
                 continue;
             }

@@ -199,6 +199,7 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
     amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
     if (queue && core_.clustered() && is_done_with(*queue) && !queue->entry.going) {
         // The channel waits for the cluster to delete the queue, so the client cannot see it again.
+        if (core_.observer) core_.observer->on_unused(queue->entry, "auto_delete");
         queue->entry.going = true;
         Proposal::Client client;
         client.done = true;
@@ -244,7 +245,10 @@ bool BasicMethods::is_done_with(const Queue& queue) {
 }
 
 void BasicMethods::queue_lost_consumer(Queue& queue) {
-    if (is_done_with(queue)) return changes_.delete_queue(queue.entry);
+    if (is_done_with(queue)) {
+        if (core_.observer) core_.observer->on_unused(queue.entry, "auto_delete");
+        return changes_.delete_queue(queue.entry);
+    }
     queue_limits_.touch(queue);
     core_.list_to_run(queue);
 }

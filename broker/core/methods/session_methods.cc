@@ -180,7 +180,10 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
         if (core_.client_work.is_over()) return yield({command.session, {}});
         core_.client_work.add_method();
         const storage::QueueUid uid = session->exclusive_queues.back();
-        if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
+        if (QueueEntry* const queue = core_.topology.find_entry(uid)) {
+            if (core_.observer) core_.observer->on_unused(*queue, "exclusive");
+            changes_.delete_queue(*queue);
+        }
         // In a cluster the queue is deleted later, and must not refer to the session until then.
         if (QueueEntry* const still = core_.topology.find_entry(uid)) still->owner = nullptr;
         if (!session->exclusive_queues.empty() && session->exclusive_queues.back() == uid)
