@@ -5,6 +5,7 @@
 #include "broker/core/message/reply_to.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
+#include "broker/sqs/endpoint.h"
 
 #include <algorithm>
 
@@ -66,7 +67,9 @@ json::object& Recorder::add(
         if (client->is_amqp() && channel.value() != 0) fields["channel"] = channel.value();
     }
     if (message) {
-        fields["exchange"] = json_text(message->exchange());
+        // Clients of SQS know nothing of the exchange that delays their messages.
+        const bool is_hidden = message->exchange() == sqs::delay_exchange(message->routing_key());
+        fields["exchange"] = json_text(is_hidden ? ByteView() : message->exchange());
         fields["routing_key"] = json_text(message->routing_key());
     }
     return fields;
@@ -137,10 +140,16 @@ void Recorder::add_method(const Place& place, const ClientChannel::Awaited& done
 void Recorder::on_published(
     const broker::ChannelState& channel, const broker::Message& message,
     const broker::Route& route) {
-    if (std::erase_if(redriven_, [&](const auto& one) { return one.get() == &message; }) > 0)
-        return;
     const Client* const client = find(channel.session->lane, channel.session->id);
     if (!client) return;
+    // The core may have rewritten the message's headers, so it is not the same object.
+    const auto redriven = std::ranges::find_if(redriven_, [&](const broker::MessagePtr& one) {
+        return client->is_sqs() && one->route() == message.route() && one->body() == message.body();
+    });
+    if (redriven != redriven_.end()) {
+        redriven_.erase(redriven);
+        return;
+    }
     json::object& fields = add("publish", client, channel.id, copy_for_record(message));
     put_route(fields, route);
     if (message.exchange().empty() && message.routing_key().starts_with(broker::kReplyToPrefix))

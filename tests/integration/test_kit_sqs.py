@@ -46,6 +46,7 @@ class Sqs(PrimitivesCase):
         self.assertEqual(
             "publish delay_end deliver reject deliver reject dead_letter expire drop".split(),
             [event["kind"] for event in self.events(body="poison")])
+        self.assert_has(self.expect("publish"), exchange="", routing_key="q", delayed=True)
 
         for waits in 0, 600_000:
             self.sqs.send_message(QueueUrl=url, MessageBody=f"after {waits}")
@@ -71,7 +72,7 @@ class Sqs(PrimitivesCase):
         send("a")
         self.advance(1)
         send("a")
-        self.assertEqual(["a", "b", "a"], self.bodies("publish"))
+        self.assertEqual(["a", "b", "a"], self.bodies("publish", routing_key="q.fifo"))
 
         self.sqs.send_message(QueueUrl=standard, MessageBody="in flight")
         self.receive(standard)
