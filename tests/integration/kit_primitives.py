@@ -32,11 +32,11 @@ class PrimitivesCase(KitCase):
         self.addCleanup(close)
         return connection
 
-    def raw(self, name="raw", node=0, capabilities=()):
+    def raw(self, name="raw", node=0, capabilities=(), channel=True):
         flags = b"".join(entry(one, b"t", b"\x01") for one in capabilities)
         connection = RawConnection(urlsplit(self.url(node)).netloc.split("@")[1], properties=[
             entry("connection_name", b"S", long_string(name)),
-            entry("capabilities", b"F", long_string(flags))])
+            entry("capabilities", b"F", long_string(flags))], channel=channel)
         connection.socket.settimeout(LONG_MS / 1000)
         self.addCleanup(connection.socket.close)
         return connection

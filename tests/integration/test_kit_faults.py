@@ -168,9 +168,11 @@ class Faults(PrimitivesCase):
     def test_block_lasts_until_a_release_a_reset_or_a_stop(self):
         early = self.raw(capabilities=["connection.blocked"])
         rule = self.fault("block")
-        late = self.raw(capabilities=["connection.blocked"])
+        late = self.raw(capabilities=["connection.blocked"], channel=False)
         for client in early, late:
             client.expect(10, 60)
+        late.call(20, 10, b"\0", 11)
+        for client in early, late:
             client.confirm_select()
             client.send(publish_bytes("", "q", b"1"))
             self.assert_quiet(client)
@@ -193,6 +195,26 @@ class Faults(PrimitivesCase):
         late.send(publish_bytes("", "q", b"3") + method(0, 10, 50, bytes(7)))
         self.assert_busy("blocks a publish")
         self.assertEqual("stopped", self.change(0, "stop"))
+
+    def test_a_reset_drops_what_rules_hold_back(self):
+        consumer, blocked, silent = self.raw(), self.raw("blocked"), self.raw("silent")
+        consumer.qos(1)
+        consumer.consume("q")
+        blocked.confirm_select()
+        self.fault("hold")
+        self.fault("block", connection="blocked")
+        self.fault("silence", connection="silent")
+        self.publish("q", "held", "ready")
+        for client in blocked, silent:
+            client.send(publish_bytes("", "q", b"old"))
+        self.post("/test/reset")
+        blocked.expect(60, 80)
+        for client in blocked, silent:
+            client.send(publish_bytes("", "q", b"new"))
+            delivery = consumer.read_delivery()
+            self.assertEqual(b"new", delivery.body)
+            consumer.ack(delivery.tag)
+        self.settle(empty=["q"])
 
     def test_cancel_leaves_the_queue_and_its_deliveries(self):
         self.publish("q", "1")

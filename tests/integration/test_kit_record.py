@@ -72,7 +72,25 @@ class Record(PrimitivesCase):
         self.assertEqual([events[4]], self.events("publish", queue=queue, message_id="m1"))
         self.assertEqual([events[7]], self.events(["return", "ack"], body="typo"))
         self.assertEqual(events[-1:], self.events(after=events[-2]["number"]))
-        self.assertRegex(self.report()["text"], 'publish .*"craeted".* routed to no queue')
+        text = self.report()["text"]
+        self.assertRegex(text, 'publish .*"craeted".* routed to no queue')
+        self.assertIn(f'Bindings of topic exchange orders:\n  "created" -> queue {queue}', text)
+        self.change(0, "crash")
+        self.assertIn("Node 0 is stopped", self.report()["text"])
+
+    def test_replies_and_queues_that_end_with_their_client(self):
+        connection = self.connect()
+        channel = connection.channel()
+        channel.queue_declare("private", exclusive=True)
+        channel.queue_declare("rpc", auto_delete=True)
+        channel.basic_consume("amq.rabbitmq.reply-to", lambda *_: None, auto_ack=True)
+        channel.basic_publish("", "rpc", b"?", pika.BasicProperties(
+            reply_to="amq.rabbitmq.reply-to"))
+        channel.basic_publish("", next(channel.consume("rpc"))[1].reply_to, b"!")
+        connection.close()
+        self.assertEqual(["!"], self.bodies("publish", queue="amq.rabbitmq.reply-to"))
+        self.assertEqual([("rpc", "auto_delete"), ("private", "exclusive")],
+                         [(event["queue"], event["reason"]) for event in self.events("delete")])
 
     def test_a_transaction_counts_at_its_commit(self):
         self.declare("q")
@@ -109,6 +127,7 @@ class Record(PrimitivesCase):
                 ("faults", {"do": "cut", "on": "basic.pub"}, "unknown trigger"),
                 ("faults", {"do": "nack", "on": "basic.ack"}, "'nack' cannot be done on"),
                 ("faults", {"do": "cut", "exchange": "x"}, "'now' has no exchange"),
+                ("faults", {"do": "cut", "node": 1}, "'node' must be a whole number from 0 to 0"),
                 ("faults", {"do": "close", "code": 200}, "'code' must be one of")):
             self.assertIn("invalid: " + reason, self.refusal("/test/" + path, **body))
 
@@ -229,7 +248,7 @@ class Clock(PrimitivesCase):
         self.advance(20 * MINUTE_MS)
         self.change(0, "start")
         self.assert_has(self.advance(20 * MINUTE_MS - 1), now_ms=now + 40 * MINUTE_MS - 1,
-                        frozen=True)
+                        offset_ms=60 * MINUTE_MS - 1, frozen=True)
         self.assertEqual({"q": 1}, self.ready())
         self.post("/test/clock", freeze=False)
         self.expect("expire")
@@ -294,6 +313,21 @@ class Cluster(PrimitivesCase):
         self.assert_has(self.expect("fault", fault=rule), node=first)
         self.post("/test/reset")
         self.assertEqual({"a": 0, "b": 0, "c": 0}, self.ready())
+
+    def test_settle_and_clock_work_in_a_partition(self):
+        self.freeze()
+        self.declare("due", queue_type="quorum")
+        self.declare("wait", queue_type="quorum", message_ttl=MINUTE_MS, dead_letter_exchange="",
+                     dead_letter_routing_key="due")
+        self.publish("wait", "1")
+        leader = self.post("/test/leader", queue="wait", timeout_ms=MINUTE_MS)["node"]
+        self.change(leader, "isolate")
+        self.advance(MINUTE_MS, settle=True)
+        self.assertEqual({"wait": 0, "due": 1}, self.ready())
+        self.post("/test/heal")
+        self.settle()
+        (event,) = self.events("dead_letter")
+        self.assertNotEqual(leader, event["node"])
 
 
 if __name__ == "__main__":

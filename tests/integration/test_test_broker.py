@@ -255,6 +255,35 @@ class LifeCycle(KitCase):
         self.post("/test/clock", advance_ms=700_000)
         self.assertEqual([], self.drain())
 
+    def test_calls_from_many_threads_meet_crashes(self):
+        self.start()
+        self.fill(0, b"1")
+        message = {"routing_key": "jobs", "properties": {"expiration": "500"}, "payload": "1",
+                   "payload_encoding": "string"}
+        calls = [("/api/exchanges/%2F/amq.default/publish", message),
+                 ("/test/clock", {"advance_ms": 1000, "timeout_ms": LONG_MS}),
+                 ("/test/nodes/0", {"do": "crash"}), ("/test/events", {}), ("/test/report", {}),
+                 ("/test/nodes/0", {"do": "start"}), ("/test/faults", {"do": "block"}),
+                 ("/test/settle", {"timeout_ms": LONG_MS}), ("/test/reset", {})]
+        with ThreadPoolExecutor(6) as pool:
+            for status, reply in pool.map(lambda call: self.ask("POST", *call), calls * 20):
+                self.assertIn(status, (200, 503), reply)
+        self.post("/test/reset")
+        self.fill(0, b"2")
+        self.assertEqual([b"2"], self.drain())
+
+    def test_it_writes_no_file(self):
+        self.start("--set", "vm_memory_high_watermark.absolute=128MiB")
+        self.fill(0, *[bytes(1_000_000)] * 12)
+        self.change(0, "stop")
+        self.change(0, "start")
+        self.assertEqual(12, len(self.drain()))
+        process = Path(f"/proc/{self.process.pid}")
+        self.assertEqual([], [os.readlink(one) for one in (process / "fd").iterdir()
+                              if int(one.name) > 2 and one.is_file()
+                              and not os.readlink(one).startswith(("/proc/", "/sys/"))])
+        self.assertEqual([], list(self.directory.iterdir()))
+
     def test_three_nodes_fail_over(self):
         def leader():
             return self.post("/test/leader", queue="jobs", timeout_ms=LONG_MS)["node"]
