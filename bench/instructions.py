@@ -65,11 +65,13 @@ def main() -> None:
     parser.add_argument("after", nargs="?", default=LEVERET, help=f"the default is {LEVERET}")
     parser.add_argument("--only", type=int, choices=[batch for batch, _ in WORKLOADS],
                         help="runs only the workload with this many messages per round")
+    parser.add_argument("--rounds", type=int, help="the rounds of each short run")
     options = parser.parse_args()
     for batch, rounds in WORKLOADS:
         if options.only not in (None, batch):
             continue
-        before, after = (per_message(one, batch, rounds) for one in (options.before, options.after))
+        before, after = (per_message(one, batch, options.rounds or rounds)
+                         for one in (options.before, options.after))
         print(f"{batch:3} per round: {before:.1f} instructions per message before, "
               f"{after:.1f} after, {after / before - 1:+.2%}", flush=True)
 
