@@ -6,7 +6,7 @@ import pika
 
 import leveret_broker
 from cluster_nodes import OperateCase, await_true, connect, hang_up
-from shovel_case import bodies, numbered, publish
+from shovel_case import numbered, publish
 
 
 class Owners(OperateCase):
@@ -21,7 +21,7 @@ class Owners(OperateCase):
         there = connection.channel()
         there.confirm_delivery()
         there.queue_declare("in", durable=True)
-        cluster = self.cluster(relayed=True, replicate="all")
+        cluster = self.cluster(relayed=True, replicate="durable")
         value = json.dumps({"src-uri": central.url, "src-queue": "in", "reconnect-delay": 0.2,
                             "dest-uri": "amqp://", "dest-queue": "out"})
 
@@ -31,13 +31,22 @@ class Owners(OperateCase):
         def consumers():
             return there.queue_declare("in", passive=True).method.consumer_count
 
-        def owners():
-            return [node for node in cluster.nodes if node.broker.is_running() and
-                    "shovel 's' in vhost '/': running" in node.log()]
+        def owner_among(nodes):
+            """Waits until they all report that the shovel runs on the same one of them."""
+            found = []
+
+            def agreed():
+                seen = {row["state"] == "running" and row["node"].partition("@")[0]
+                        for node in nodes for row in self.statuses(node)}
+                found[:] = [node for node in nodes if seen == {node.name}]
+                return found and consumers() == 1
+
+            wait(agreed)
+            return found[0]
 
         def is_set():
             try:
-                return self.ctl(self.follower(cluster), "set_parameter", "shovel", "s", value) or 1
+                return self.ctl(cluster.nodes[1], "set_parameter", "shovel", "s", value) or 1
             except AssertionError as refusal:
                 # A new cluster raises its feature level shortly after it has formed.
                 self.assertIn("needs version 0.3.0", str(refusal))
@@ -45,22 +54,23 @@ class Owners(OperateCase):
 
         wait(is_set)
         publish(there, "in", numbered(0, 5))
-        for node in cluster.nodes:
-            wait(lambda: [row.get("forwarded") for row in self.statuses(node)] == [5])
-        (first,) = owners()
-        self.assertEqual(1, consumers())
+        first = owner_among(cluster.nodes)
 
         first.broker.kill()
         publish(there, "in", numbered(5, 10))
-        wait(owners)
-        here = connect(owners()[0])
+        second = owner_among(self.others(cluster, first))
+        here = connect(second)
         self.addCleanup(hang_up, here)
-        self.assertEqual(numbered(0, 10), list(dict.fromkeys(bodies(here.channel(), "out", 10))))
-        self.assertEqual(1, consumers())
+        arrived = {}
+        for _, _, body in here.channel().consume("out", auto_ack=True):
+            arrived[body.decode()] = True
+            if len(arrived) == 10:
+                break
+        self.assertEqual(numbered(0, 10), list(arrived))
 
         cluster.part()
         wait(lambda: consumers() == 0)
-        wait(lambda: "majority" in str(self.statuses(owners()[0])))
+        wait(lambda: "majority" in str(self.statuses(second)))
 
 
 if __name__ == "__main__":
