@@ -34,8 +34,8 @@ LinkMembers link_members(const ClusterStatus& status, cluster::NodeId self, bool
         out.members.push_back({peer.id, node->name, linked && accepts});
     }
     const auto voters = std::ranges::count(status.nodes, true, &ClusterStatus::Node::voter);
-    const bool leads_majority = 2 * (linked_voters + 1) > static_cast<std::size_t>(voters);
-    out.has_majority = out.leads ? leads_majority : reaches_leader;
+    out.reaches_voters = 2 * (linked_voters + 1) > static_cast<std::size_t>(voters);
+    out.has_majority = out.leads ? out.reaches_voters : reaches_leader;
     return out;
 }
 

@@ -235,6 +235,8 @@ private:
     }
 
     void on_frame(const amqp::Frame& frame) {
+        // On a slow link, a reply may wait long behind deliveries.
+        if (phase_ != Phase::opening && !counted_) waiting_since_ = heard_at_;
         const auto found = channels_.find(frame.channel);
         if (frame.channel != 0 && found == channels_.end())
             return on_broken("the server uses a channel that is not open");

@@ -21,11 +21,16 @@ std::optional<std::int64_t> stream_offset_of(const CarriedMessage& message) {
     return offset ? offset->integer() : std::nullopt;
 }
 
-amqp::Table with_offset(const amqp::Table& arguments, std::int64_t offset) {
+amqp::Table without_offset(const amqp::Table& arguments) {
     amqp::Table out;
     for (const auto& [name, value] : arguments.view())
         if (name != kOffsetKey) out.add_value(name, value);
-    return out.add_long(kOffsetKey, offset);
+    return out;
+}
+
+bool starts_at_end(const amqp::Table& arguments) {
+    const auto offset = arguments.find(kOffsetKey);
+    return !offset || offset->string() == "next" || offset->string() == "last";
 }
 
 }  // namespace
@@ -59,14 +64,17 @@ void Transfer::attach_source(AmqpEndpoint& source, Subscription subscription) {
 }
 
 void Transfer::fail_source(const EndpointError& error) {
-    // A queue that refuses an offset is no stream, and the headers were mere content.
-    const bool is_queue =
-        tries_offset_ && error.code == 406 && !subscription_.arguments.find(kOffsetKey);
+    // A queue that rejects an offset is no stream, and the headers were mere content. A stream has
+    // other reasons for 406, such as a missing prefetch count, which must not discard the offset.
+    const bool is_queue = tries_offset_ && error.code == 406 &&
+                          error.text.find(kOffsetKey) != std::string::npos &&
+                          !subscription_.arguments.find(kOffsetKey);
     AmqpEndpoint& source = *source_;
     detach_source();
     if (!is_queue) return events_.on_source_failed(error);
     options_.may_be_stream = false;
     progress_.offset.reset();
+    if (progress_.started_at) progress_.started_at = 0;
     for (Held& one : held_) one.offset.reset();
     attach_source(source, subscription_);
 }
@@ -87,10 +95,7 @@ void Transfer::detach_source() {
     const bool stalled = stalled_ || (destination_ && !destination_->blocked_reason().empty());
     // A stream has no delivery limit, so it needs no probe.
     const std::size_t kept = stalled && !progress_.offset ? 1 : 0;
-    for (; held_.size() > kept; held_.pop_back()) {
-        held_bytes_ -= held_.back().bytes;
-        context_.held_bytes -= held_.back().bytes;
-    }
+    for (; held_.size() > kept; held_.pop_back()) release(held_.back());
     if (held_.empty()) {
         refusal_.reset();
         refusal_reported_ = false;
@@ -150,6 +155,10 @@ void Transfer::set_remaining(std::uint64_t count) {
     update_consumer();
 }
 
+void Transfer::rewind() {
+    if (progress_.offset) progress_.offset = 0;
+}
+
 const CarriedMessage* Transfer::first_held() const {
     const auto first =
         std::ranges::find_if(held_, [](const Held& one) { return one.state != State::confirmed; });
@@ -191,17 +200,28 @@ void Transfer::subscribe() {
     consume.consumer_tag = consumer_tag_ =
         subscription_.consumer_tag.empty() ? "transfer" : subscription_.consumer_tag;
     consume.no_ack = options_.ack_mode == AckMode::no_ack;
-    const bool holds_offset = !held_.empty() && held_.back().offset;
-    const auto offset = holds_offset ? *held_.back().offset + 1 : progress_.offset;
-    tries_offset_ = offset.has_value();
-    consume.arguments =
-        offset ? with_offset(subscription_.arguments, *offset) : subscription_.arguments;
+    consume.arguments = consumer_arguments();
     source_->call(
         kTransferChannel, consume, [this, alive = std::weak_ptr(attachment_)](const auto& reply) {
             if (alive.expired() || reply.has_error()) return;
             tries_offset_ = false;
             consuming_ = true;
         });
+}
+
+amqp::Table Transfer::consumer_arguments() {
+    const amqp::Table& given = subscription_.arguments;
+    const bool holds_offset = !held_.empty() && held_.back().offset;
+    const auto offset = holds_offset ? *held_.back().offset + 1 : progress_.offset;
+    const std::int64_t started_at = progress_.started_at.value_or(0);
+    tries_offset_ = offset || started_at > 0;
+    if (offset) return without_offset(given).add_long(kOffsetKey, *offset);
+    if (started_at > 0)
+        return without_offset(given).add_timestamp(
+            kOffsetKey, static_cast<std::uint64_t>(started_at));
+    if (options_.remembers_start && !progress_.started_at && starts_at_end(given))
+        progress_.started_at = context_.clock.now().wall.count() / 1000;
+    return given;
 }
 
 void Transfer::on_delivery(std::uint64_t tag, CarriedMessage&& message) {
@@ -213,6 +233,7 @@ void Transfer::on_delivery(std::uint64_t tag, CarriedMessage&& message) {
     if (options_.may_be_stream) one.offset = stream_offset_of(one.message);
     if (one.offset < 0 || one.offset == INT64_MAX) one.offset.reset();
     if (!progress_.offset) progress_.offset = one.offset;
+    if (progress_.started_at) progress_.started_at = 0;
     if (options_.rewrite && !options_.rewrite(one.message)) one.state = State::confirmed;
     one.bytes = sizeof one + one.message.properties.size() + one.message.body.size();
     held_bytes_ += one.bytes;
@@ -299,21 +320,33 @@ std::uint64_t Transfer::acknowledge() {
     }
     if (last_tag > 0) source_->send(kTransferChannel, amqp::BasicAck{last_tag, true});
     if (!refusal_ || refusal_reported_ || in_flight_ > 0) return moved;
-    // Messages that have overtaken a refused one must not be delivered again meanwhile.
-    for (Held& one : held_)
-        if (one.state == State::confirmed && one.tag > 0)
-            source_->send(kTransferChannel, amqp::BasicAck{std::exchange(one.tag, 0), false});
-    return moved;
+    // Messages that have overtaken a refused one leave now, so that they are not delivered again.
+    // Those of a stream stay, because its position is a single offset.
+    const auto has_left = [](const Held& one) {
+        return one.state == State::confirmed && !one.offset;
+    };
+    for (const Held& one : held_) {
+        if (!has_left(one)) continue;
+        if (one.tag > 0) source_->send(kTransferChannel, amqp::BasicAck{one.tag, false});
+        if (progress_.remaining > 0u) --*progress_.remaining;
+        release(one);
+    }
+    next_ = 0;
+    return moved + std::erase_if(held_, has_left);
 }
 
 void Transfer::drop_first() {
     const Held& first = held_.front();
     if (first.offset) progress_.offset = *first.offset + 1;
     if (!first.is_probe && progress_.remaining > 0u) --*progress_.remaining;
-    held_bytes_ -= first.bytes;
-    context_.held_bytes -= first.bytes;
+    release(first);
     held_.pop_front();
     if (next_ > 0) --next_;
+}
+
+void Transfer::release(const Held& one) {
+    held_bytes_ -= one.bytes;
+    context_.held_bytes -= one.bytes;
 }
 
 }  // namespace lvt::broker

@@ -25,6 +25,9 @@ struct TransferOptions {
     bool mandatory = true;
     /// If deliveries have the header x-stream-offset, a new consumer continues after them.
     bool may_be_stream = true;
+    /// If the first consumer may have started at the end of a stream and has received nothing, a
+    /// new one starts at that consumer's time.
+    bool remembers_start = false;
     /// Changes a message once, before it is published; it keeps exchange and routing key unless
     /// this changes them. If it returns false, the message is acknowledged and not published.
     std::function<bool(CarriedMessage&)> rewrite;
@@ -46,6 +49,9 @@ struct TransferProgress {
     std::optional<std::int64_t> offset;
     /// The transfer ends after this many more messages.
     std::optional<std::uint64_t> remaining;
+    /// This is the first consumer's time in seconds (see TransferOptions::remembers_start). It is 0
+    /// once a delivery or a rejection has shown that it is not needed.
+    std::optional<std::int64_t> started_at;
 
     bool operator==(const TransferProgress&) const = default;
 };
@@ -91,6 +97,8 @@ public:
     void set_prefetch(std::uint16_t prefetch);
     /// Ends the transfer after `count` more messages. Later deliveries stay at the source.
     void set_remaining(std::uint64_t count);
+    /// The source has been created again, so a stream's offsets start at 0. It must be detached.
+    void rewind();
 
     const TransferProgress& progress() const { return progress_; }
     /// Returns whether the source has accepted the consumer, or is attached and not needed.
@@ -119,6 +127,7 @@ private:
     void update_consumer();
     void cancel();
     void subscribe();
+    amqp::Table consumer_arguments();
     void on_delivery(std::uint64_t tag, CarriedMessage&& message);
     void on_return(const CarriedMessage& message);
     void on_confirm(std::uint64_t number, bool multiple, bool accepted);
@@ -127,6 +136,7 @@ private:
     void publish();
     std::uint64_t acknowledge();
     void drop_first();
+    void release(const Held& one);
 
     EndpointContext& context_;
     TransferOptions options_;
@@ -141,7 +151,7 @@ private:
     Bytes consumer_tag_;
     bool consuming_ = false;
     bool cancelling_ = false;
-    /// basic.consume was sent with an offset, and has no reply yet.
+    /// basic.consume was sent with an offset or a time, and has no reply yet.
     bool tries_offset_ = false;
     bool paused_ = false;
 

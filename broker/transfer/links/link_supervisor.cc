@@ -18,6 +18,8 @@ namespace {
 constexpr Milliseconds kPlanInterval{100};
 constexpr Milliseconds kSaveInterval{1000};
 constexpr Milliseconds kLastSaveTimeout{1000};
+/// Links run this long without a leader, so that an election does not restart them.
+constexpr Milliseconds kElectionGrace{5000};
 
 using LinkCommands = std::vector<MetadataCommand>;
 
@@ -53,6 +55,7 @@ Bytes encode_progress(const LinkRunner::Report& report) {
     boost::json::object fields{{"source", report.source}};
     if (report.progress.offset) fields["offset"] = *report.progress.offset;
     if (report.progress.remaining) fields["remaining"] = *report.progress.remaining;
+    if (report.progress.started_at) fields["started_at"] = *report.progress.started_at;
     return boost::json::serialize(fields);
 }
 
@@ -67,6 +70,8 @@ TransferProgress stored_progress(const Topology& topology, const LinkPlan& plan)
         progress.offset = offset->get_int64();
     if (const auto* const count = fields->if_contains("remaining"); count && count->is_int64())
         progress.remaining = static_cast<std::uint64_t>(count->get_int64());
+    if (const auto* const time = fields->if_contains("started_at"); time && time->is_int64())
+        progress.started_at = time->get_int64();
     return progress;
 }
 
@@ -120,7 +125,7 @@ public:
 
     const Topology& topology() const { return parts.core.topology(); }
     LinkMembers members() const {
-        return parts.members ? parts.members() : LinkMembers{{}, true, true};
+        return parts.members ? parts.members() : LinkMembers{{}, true, true, true};
     }
 
     void check() {
@@ -140,10 +145,12 @@ public:
         LinkStatus status;
         status.id = plan.id;
         status.details = plan.details;
+        status.changed_at = parts.clock.now().wall;
         const LinkMembers::Member* const owner = owner_of(topology(), cluster, plan.id);
         status.node = owner ? owner->name : parts.node_name;
         if (is_stopped(topology(), plan)) {
             status.state = LinkState::stopped;
+            status.changed_at = created_at_;
             status.error = "its parameter dates from a version without links; restart it to run it";
             return status;
         }
@@ -155,6 +162,7 @@ public:
             status.error = fmt::format("node {} is down or does not accept clients", status.node);
         if (!status.error.empty()) status.state = LinkState::failed;
         status.last_error = status.error;
+        if (!status.error.empty()) status.last_error_at = status.changed_at;
         return status;
     }
 
@@ -205,7 +213,9 @@ private:
         const Milliseconds now = planned_at_ = parts.clock.now().monotonic;
         const std::vector<LinkPlan> plans = sorted_plans();
         const LinkMembers cluster = members();
-        const bool may_run = cluster.has_majority && parts.is_serving();
+        if (cluster.has_majority) grace_until_ = now + kElectionGrace;
+        const bool awaits_leader = cluster.reaches_voters && now < grace_until_;
+        const bool may_run = (cluster.has_majority || awaits_leader) && parts.is_serving();
         const Bytes self = owner_value(topology().node());
         std::vector<LinkRunner::Wanted> wanted;
         std::set<LinkId> defined;
@@ -282,7 +292,9 @@ private:
 
     /// It exists only while there are links.
     std::unique_ptr<LoopTimer> timer_;
+    const Milliseconds created_at_ = parts.clock.now().wall;
     Milliseconds planned_at_{0};
+    Milliseconds grace_until_{0};
     Milliseconds saved_at_{0};
     bool writing_ = false;
     mutable std::mutex mutex_;

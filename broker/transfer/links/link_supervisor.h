@@ -31,6 +31,8 @@ struct LinkMembers {
     bool leads = false;
     /// This node reaches the leader, or leads and reaches a majority.
     bool has_majority = false;
+    /// This node is connected to a majority of the voters, so a leader can be elected.
+    bool reaches_voters = false;
 };
 
 /// All members but the destructor and stop() run on the core's thread.

@@ -56,6 +56,7 @@ private:
         options.transfer.ack_mode = settings_.ack_mode;
         options.transfer.prefetch = settings_.prefetch;
         options.transfer.mandatory = !settings_.drops_unroutable;
+        options.transfer.remembers_start = settings_.source.queue.has_value();
         options.transfer.rewrite = std::bind_front(&Shovel::rewrite, this);
         options.prepare_source = std::bind_front(&Shovel::prepare_source, this);
         options.prepare_destination = std::bind_front(&Shovel::prepare_destination, this);
@@ -72,10 +73,12 @@ private:
         if (!passive && end.queue) method.arguments = end.queue_arguments;
         const auto on_reply =
             [this, &endpoint, &end, passive, done](const AmqpEndpoint::Reply& reply) {
+                const bool is_source = &end == &settings_.source;
+                if (reply.has_value() && is_source && !passive) bridge_.transfer().rewind();
                 if (reply.has_value()) return done(std::get<amqp::QueueDeclareOk>(*reply));
                 if (passive && reply.error().code == 404 && !end.predeclared)
                     return declare(endpoint, end, false, done);
-                if (&end == &settings_.source) return bridge_.fail_source(reply.error().text);
+                if (is_source) return bridge_.fail_source(reply.error().text);
                 bridge_.fail_destination(reply.error().text);
             };
         endpoint.call(kShovelSetupChannel, method, on_reply);
