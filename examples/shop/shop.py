@@ -13,6 +13,7 @@ import socket
 import threading
 from typing import Any, Callable
 
+from amqp.exceptions import MessageNacked
 from kombu import Connection, Exchange, Message, Queue
 
 
@@ -60,11 +61,16 @@ class Shop:
         self._worker.join(60)
 
     def order(self, number: int) -> None:
-        """Publishes an order until the broker confirms it. A nack raises MessageNacked."""
+        """Publishes an order until the broker confirms it."""
         with self._connect("checkout") as connection:
-            connection.Producer().publish(
-                {"id": number}, exchange="orders", routing_key="created",
-                retry=True, retry_policy=RECONNECT)
+            # Only newer versions of py-amqp count a nack among the errors that kombu retries.
+            for _ in range(3):
+                with contextlib.suppress(MessageNacked):
+                    connection.Producer().publish(
+                        {"id": number}, exchange="orders", routing_key="created",
+                        retry=True, retry_policy=RECONNECT)
+                    return
+        raise RuntimeError(f"the broker has rejected order {number}")
 
     def _connect(self, name: str) -> Connection:
         return Connection(self._urls, transport_options={

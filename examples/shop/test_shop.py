@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from amqp.exceptions import MessageNacked
 from leveret import TestBroker
 
 from shop import Shop
@@ -50,15 +49,15 @@ def test_reconnects_after_a_crash(mq: TestBroker) -> None:
         assert invoiced(mq) == [1]
 
 
-def test_a_nack_is_raised_and_a_lost_confirm_invoiced_once(mq: TestBroker) -> None:
+def test_invoices_once_after_a_nack_or_a_lost_confirm(mq: TestBroker) -> None:
     with Shop(mq.url, is_paid=at_once) as shop:
-        with mq.fault("nack", connection="checkout"), pytest.raises(MessageNacked):
-            shop.order(1)
+        mq.fault("nack", connection="checkout")
+        shop.order(1)
         mq.fault("lose_confirm", connection="checkout")
         shop.order(2)
         mq.settle()
-        assert [e.message and e.message.json["id"] for e in mq.events("deliver")] == [2, 2]
-        assert invoiced(mq) == [2]
+        assert [e.message and e.message.json["id"] for e in mq.events("deliver")] == [1, 2, 2]
+        assert invoiced(mq) == [1, 2]
 
 
 def test_waits_while_it_is_blocked(mq: TestBroker) -> None:
