@@ -88,7 +88,8 @@ class Shop:
         channel = connection.default_channel
         for queue in (RETRY, INVOICES):
             queue(channel).declare()
-        consumer = connection.Consumer(ORDERS, channel, callbacks=[self._handle], prefetch_count=10)
+        # With a higher prefetch, py-amqp would call the handler while it waits for a confirm.
+        consumer = connection.Consumer(ORDERS, channel, callbacks=[self._handle], prefetch_count=1)
         consumer.consume()
         self._consuming.set()
         while not self._stopping.is_set():
