@@ -267,7 +267,8 @@ class LifeCycle(KitCase):
                  ("/test/settle", {"timeout_ms": LONG_MS}), ("/test/reset", {})]
         with ThreadPoolExecutor(6) as pool:
             for status, reply in pool.map(lambda call: self.ask("POST", *call), calls * 20):
-                self.assertIn(status, (200, 503), reply)
+                # A reset may forget a rule before the call that adds it has replied.
+                self.assertIn(status, (200, 404, 503), reply)
         self.post("/test/reset")
         self.fill(0, b"2")
         self.assertEqual([b"2"], self.drain())
