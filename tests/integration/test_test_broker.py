@@ -274,7 +274,7 @@ class LifeCycle(KitCase):
         self.assertEqual([b"2"], self.drain())
 
     def test_it_writes_no_file(self):
-        self.start("--set", "vm_memory_high_watermark.absolute=128MiB")
+        self.start()
         self.fill(0, *[bytes(1_000_000)] * 12)
         self.change(0, "stop")
         self.change(0, "start")
