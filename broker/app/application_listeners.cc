@@ -59,7 +59,7 @@ void Application::open_alone() {
     if (listening.has_value() && sqs_) listening = sqs_->open_ports();
     if (listening.has_error()) return fail({ErrorKind::invalid, listening.error().message});
     if (app_wanted_) return open_to_clients();
-    for (const auto& listener : listeners_) listener->close();
+    for (const auto& listener : listeners_) listener->suspend();
 }
 
 void Application::open_if_ready() {
@@ -94,7 +94,7 @@ Result<void> Application::suspend_listeners(bool suspended) {
     if (!accepting_) return Error{ErrorKind::invalid, "the node does not accept clients now"};
     if (suspended == suspended_) return {};
     if (suspended) {
-        for (const auto& listener : listeners_) listener->close();
+        for (const auto& listener : listeners_) listener->suspend();
         suspended_ = true;
     } else {
         LVT_TRY(reopen_listeners());
@@ -107,7 +107,7 @@ Result<void> Application::reopen_listeners() {
     for (const auto& listener : listeners_) {
         Result<void> opened = listener->reopen();
         if (opened.has_value()) continue;
-        for (const auto& one : listeners_) one->close();
+        for (const auto& one : listeners_) one->suspend();
         return opened;
     }
     suspended_ = false;

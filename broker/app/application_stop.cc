@@ -33,7 +33,7 @@ void Application::stop_app(std::function<void()> done) {
     broadcast_facts(true);
     // Before it has opened, a node of a cluster keeps its ports without listening.
     if (opened_)
-        for (const auto& listener : listeners_) listener->close();
+        for (const auto& listener : listeners_) listener->suspend();
     if (handshakes_) handshakes_->drop_all();
     core_thread_->administer(
         CloseConnections{{}, true, "broker forced connection closure with reason 'shutdown'"},

@@ -3,6 +3,7 @@ holds, and for how long."""
 
 import json
 import signal
+import socket
 import urllib.request
 
 import leveret_broker
@@ -87,6 +88,17 @@ class NodeVerbs(AdminCase):
         self.ctl("rotate_logs")
         self.ctl("stop_app")
         self.assertIn("stop_app", log.read_text())
+
+    def test_a_port_stays_reserved_while_it_refuses_clients(self):
+        address = ("127.0.0.1", self.broker.port)
+        for close, reopen in (("stop_app", "start_app"), ("enter_maintenance", "revive"),
+                              ("suspend_listeners", "resume_listeners")):
+            self.ctl(close)
+            with socket.socket() as other:
+                self.assertRaisesRegex(OSError, "already in use", other.bind, address)
+                self.assertRaises(ConnectionRefusedError, other.connect, address)
+            self.ctl(reopen)
+        self.connect()
 
     def test_a_drained_node_serves_nobody_until_it_is_revived(self):
         self.connect()

@@ -133,7 +133,20 @@ void Listener::start(Accepted accepted) {
     socket_->wait_readable(shared_from_this());
 }
 
-void Listener::close() { socket_->close(); }
+void Listener::close() {
+    socket_->close();
+    placeholder_ = OwnedFd();
+}
+
+void Listener::suspend() {
+    if (socket_->fd() < 0) return;
+    socket_->close();
+    ListenerOptions same = options_;
+    same.late = true;
+    same.port = port_;
+    // If the port is lost, reopen() reports that.
+    if (const Result<int> fd = open_for(same); fd.has_value()) placeholder_ = OwnedFd(*fd);
+}
 
 Result<void> Listener::reopen() {
     ListenerOptions same = options_;
@@ -142,6 +155,7 @@ Result<void> Listener::reopen() {
     Result<int> fd = open_for(same);
     if (fd.has_error()) return std::move(fd).error();
     socket_ = std::make_unique<WatchedSocket>(loop_, *fd);
+    placeholder_ = OwnedFd();
     return {};
 }
 

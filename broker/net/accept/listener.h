@@ -6,6 +6,7 @@
 #include "broker/net/io/socket_options.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
+#include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"
 
 #include <sys/socket.h>
@@ -49,6 +50,9 @@ public:
     /// Begins to accept.
     void start(Accepted accepted);
     void close();
+    /// Refuses connections until reopen(). The port stays bound, so that the system gives it to no
+    /// other socket.
+    void suspend();
     /// Binds the same address and port again; start() begins to accept.
     [[nodiscard]] Result<void> reopen();
 
@@ -75,6 +79,8 @@ private:
     ListenerOptions options_;
     EventLoop& loop_;
     std::unique_ptr<WatchedSocket> socket_;
+    /// This socket keeps the port while the listener is suspended.
+    OwnedFd placeholder_;
     LoopTimer retry_;
     Accepted accepted_;
     std::string name_;
