@@ -58,7 +58,9 @@ void ReplicaGuard::note_damage(const std::string& reason, Milliseconds now) {
 
 void ReplicaGuard::note_rolled_back(cluster::NodeId follower, const Peers& peers) {
     const auto peer = std::ranges::find(peers, follower, &PeerFacts::id);
-    if (peer != peers.end() && peer->facts && peer->facts->uptime_ms < kRollbackUptimeMaxMs)
+    if (peer == peers.end()) return;
+    // A process reports no facts during its first seconds.
+    if (!peer->facts || peer->facts->uptime_ms < kRollbackUptimeMaxMs)
         witnessed_[follower.value()] = kProvenRollback;
 }
 

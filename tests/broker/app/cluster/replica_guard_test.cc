@@ -40,6 +40,14 @@ TEST(ReplicaGuard, APeerRemembersWhatAnEarlierProcessHadStored) {
     }
 }
 
+TEST(ReplicaGuard, ALeaderReportsAFollowerThatLostEntriesBeforeItsFirstFacts) {
+    ReplicaGuard leader(NodeId{2}, 1, 0);
+    leader.note_rolled_back(NodeId{1}, {{NodeId{1}, true, true, std::nullopt}});
+    ReplicaGuard restored(NodeId{1}, 2, 50);
+    restored.observe({reporting(2, leader, 7)}, {});
+    EXPECT_FALSE(restored.damage().empty());
+}
+
 TEST(ReplicaGuard, AMemberStaysWhileTheOthersNeedIt) {
     ReplicaGuard guard(NodeId{2}, 1, 0);
     EXPECT_FALSE(guard.can_be_replaced({sound_peer(1), sound_peer(3)}, {}));
