@@ -1,11 +1,13 @@
 """Members whose data is damaged, rolled back or cloned, and backups of replicated queues."""
 
+import base64
 import contextlib
 import json
 import shutil
 import signal
 import types
 import unittest
+import urllib.request
 
 import pika
 
@@ -214,16 +216,20 @@ class DelayedMessagesTest(ReplicaCase):
         rows = self.ctl(node, "-q", "list_exchanges", "messages_delayed", "--formatter", "json")
         return sum(row["messages_delayed"] or 0 for row in json.loads(rows))
 
+    def publish_delayed(self, node):
+        channel = self.channel(node)
+        channel.exchange_delete("later")
+        channel.exchange_declare("later", "x-delayed-message", durable=True,
+                                 arguments={"x-delayed-type": "fanout"})
+        channel.basic_publish("later", "", b"m", pika.BasicProperties(headers={"x-delay": 10**7}))
+
     def damage_identity(self, node):
         node.stop()
         file_faults.flip_bit(node.data / "cluster" / "node", 20)
 
     def test_old_data_is_deleted_only_if_no_delayed_message_is_only_there(self):
         first, second, node = self.nodes
-        channel = self.channel(node)
-        channel.exchange_declare("later", "x-delayed-message", durable=True,
-                                 arguments={"x-delayed-type": "fanout"})
-        channel.basic_publish("later", "", b"m", pika.BasicProperties(headers={"x-delay": 10**7}))
+        self.publish_delayed(node)
         self.damage_identity(node)
         self.ctl(first, "set_global_parameter", "cluster_replicate", '"durable"')
         self.restart(node)
@@ -234,10 +240,12 @@ class DelayedMessagesTest(ReplicaCase):
         self.channel(first).queue_declare("q", durable=True)
         await_true(lambda: self.states() == ["follower", "follower", "leader"], self.logs)
         self.ctl(second, "await_online_quorum_plus_one")
+        self.publish_delayed(second)  # A new exchange is replicated from the start.
         self.damage_identity(second)
         self.restart(second)
         second.await_log("the replicas are complete again")
         self.assertEqual([], set_aside(second))
+        await_true(lambda: any(self.delayed(one) for one in self.nodes), self.logs)
 
 
 @needs_own_broker
@@ -274,6 +282,19 @@ class DamageWhileRunningTest(ReplicaCase):
 
 @needs_own_broker
 class CopiedMemberTest(ReplicaCase):
+    settings = ("management.tcp.ip=127.0.0.1", "management.tcp.port=0")
+
+    def await_reports(self, sender, receiver):
+        """Waits until `receiver` has facts that `sender` has collected after this call began."""
+        def uptime(at):
+            url = f"http://127.0.0.1:{at.broker.http_port}/api/nodes/{self.name(sender)}"
+            login = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
+            with urllib.request.urlopen(urllib.request.Request(url, headers=login)) as reply:
+                return json.load(reply).get("uptime", 0)
+
+        now = uptime(sender)
+        await_true(lambda: uptime(receiver) > now, self.logs, pause_s=0.2)
+
     def snapshot(self, node, target):
         node.broker.process.send_signal(signal.SIGSTOP)
         shutil.copytree(node.data, target, ignore=shutil.ignore_patterns("ballast", "*.sock"))
@@ -286,8 +307,11 @@ class CopiedMemberTest(ReplicaCase):
             node.data, self.directory / "copy", ignore=shutil.ignore_patterns("ballast", "*.sock"))
         self.restart(node)
         self.publish(node, bodies(0, 30))
-        self.back_up(node)  # Afterwards the node has acknowledged all entries.
+        self.back_up(node)  # Afterwards the node has stored all entries.
+        # A shard's leader would notice the rollback too, but not if a slow machine replaces it.
+        self.await_reports(node, self.nodes[1])
         node.broker.kill()
+        self.await_reports(self.nodes[1], self.nodes[0])  # A node reads facts before it reports.
         node.wipe()
         copy.rename(node.data)
         self.restart(node)

@@ -44,9 +44,14 @@ std::string find_unreplicated(const Topology& topology, cluster::NodeId node) {
 
 std::vector<DelayingExchange> durable_delaying_exchanges(const Topology& topology) {
     std::vector<DelayingExchange> found;
-    for (const auto& [vhost_name, vhost] : topology.vhosts())
-        for (const auto& [name, exchange] : vhost->exchanges())
-            if (exchange->delays && exchange->durable) found.push_back({vhost_name, name});
+    for (const auto& [vhost_name, vhost] : topology.vhosts()) {
+        for (const auto& [name, exchange] : vhost->exchanges()) {
+            if (!exchange->delays || !exchange->durable) continue;
+            const storage::QueueUid replicated =
+                exchange->replicates_delays() ? exchange->delay_queue()->uid : storage::QueueUid{};
+            found.push_back({vhost_name, name, replicated});
+        }
+    }
     return found;
 }
 

@@ -166,9 +166,11 @@ Result<void> rescue_queue(const QueueRescue& rescue, OldStore& old, storage::Tar
 bool has_only_replicated_delays(const Topology& topology, const DelayingExchange& named) {
     const VirtualHost* const vhost = topology.find_vhost(named.vhost);
     const Exchange* const exchange = vhost ? vhost->find_exchange(named.name) : nullptr;
-    if (!exchange || !exchange->replicates_delays()) return false;
-    return std::ranges::all_of(exchange->delay_queues, [](const auto& queue) {
-        return queue->replicated || !queue->record() || queue->record()->count() == 0;
+    // The old data is opened without its cluster, so only the ID identifies the replicated queue.
+    const QueueEntry* const in_use = exchange ? exchange->delay_queue() : nullptr;
+    if (!in_use || in_use->uid != named.replicated_queue) return false;
+    return std::ranges::all_of(exchange->delay_queues, [&](const auto& queue) {
+        return queue.get() == in_use || !queue->record() || queue->record()->count() == 0;
     });
 }
 

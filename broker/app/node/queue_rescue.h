@@ -30,6 +30,8 @@ struct QueueRescue {
 struct DelayingExchange {
     Bytes vhost;
     Bytes name;
+    /// This is the ID of its replicated delay queue, or 0 if it has none.
+    storage::QueueUid replicated_queue;
 };
 
 /// Each node has a private queue for an x-delayed-message exchange, which only its own data knows.
