@@ -100,7 +100,7 @@ bool Publishing::publish_to(
 [[gnu::noinline]] void Publishing::publish_once(
     ChannelState& channel, Queue& queue, PublishOnce& command) {
     DeduplicatedSend& send = *command.send;
-    const std::uint64_t messages_before = core_.commits.messages_added();
+    std::optional<std::uint64_t> message;
     if (send.message) {
         const ByteView exchange = send.message->exchange();
         Queue* const target = exchange.empty() ? &queue : delay_queue_beside(queue.entry, exchange);
@@ -117,12 +117,12 @@ bool Publishing::publish_to(
             dead_letters_.add_rejected(enqueued);
             return nack_publish(core_, channel, command.publish_seqno);
         }
+        // The check of a length limit may have added dead letters before this message.
+        if (enqueued.stored) message = core_.commits.messages_added() - 1;
     }
     const bool stores = core_.commits.keeps(queue);
     if (stores) {
         const Milliseconds now = core_.now.monotonic;
-        std::optional<std::uint64_t> message;
-        if (core_.commits.messages_added() > messages_before) message = messages_before;
         if (send.id) core_.commits.add_deduplication_id(queue, *send.id, message, now);
         if (send.forget_through > 0)
             core_.commits.forget_deduplication_ids(queue, send.forget_through, now);
