@@ -1,8 +1,10 @@
 // Tests the placement of shards on nodes.
 #include "broker/core/replication/shard_placement.h"
 
+#include "broker/core/replication/shard_members.h"
 #include "broker/core/replication/shard_sharing.h"
 #include "broker/core/topology/topology.h"
+#include "tests/cluster/raft/hand_driven.h"
 
 #include <gtest/gtest.h>
 
@@ -125,6 +127,31 @@ TEST_F(ShardPlacement, ANodeReturnsIfAllReplicasWereRemovedAtOnce) {
     }
     place(nodes({1, 2, 3}));
     EXPECT_EQ(topology.shards().at(shard).find(cluster::NodeId{3})->part, ShardPart::keeps);
+}
+
+TEST(ShardMembers, ALeavingLeaderRemovesTheOthersAndStaysUntilAReplicaIsKept) {
+    cluster::HandDriven leader(1, cluster::LogStore::bootstrapped(cluster::voters({1, 2, 3})));
+    leader.elect({2, 3});
+    ShardPlace place;
+    for (const cluster::NodeId node : nodes({1, 2, 3}))
+        place.members.push_back({node, ShardPart::leaves, true, true, {}, true});
+    const auto step = [&] {
+        const ShardStep taken = step_towards(place, leader.self(), leader.group(), leader.now_ms);
+        leader.pump();
+        leader.accept(3);
+        return taken;
+    };
+    // The group accepts a change of members only after the leader has committed an entry.
+    cluster::NodeId left;
+    for (int i = 0; i < 5 && left == cluster::NodeId{}; ++i) {
+        const ShardStep taken = step();
+        EXPECT_FALSE(taken.hands_over);
+        left = taken.left;
+    }
+    EXPECT_EQ(left, cluster::NodeId{2});
+    place.members[1].part = ShardPart::left;
+    place.members[2].part = ShardPart::keeps;
+    EXPECT_TRUE(step().hands_over);
 }
 
 TEST_F(ShardPlacement, ASnapshotRestoresThePlacement) {
