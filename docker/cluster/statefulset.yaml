@@ -123,10 +123,14 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 15
             failureThreshold: 4
-          # A member that reaches a majority. Formation does not wait for readiness: the pods start
-          # in parallel, and mq-nodes publishes the addresses of those that are not ready.
+          # A member is ready if its ports are open and it reaches a majority. Formation does not
+          # wait for that: the pods start in parallel, and mq-nodes also lists those that are not ready.
           readinessProbe:
-            exec: {command: [rabbitmq-diagnostics, -q, check_virtual_hosts]}
+            exec:
+              command:
+                - sh
+                - -c
+                - rabbitmq-diagnostics -q check_port_connectivity && rabbitmq-diagnostics -q check_virtual_hosts
             periodSeconds: 10
             timeoutSeconds: 10
       volumes:

@@ -96,8 +96,9 @@ class DeploymentTest(unittest.TestCase):
         mounts = {one["name"] for one in container["volumeMounts"]}
         claims = {one["metadata"]["name"] for one in spec["volumeClaimTemplates"]}
         self.assertEqual(mounts, claims | {one["name"] for one in pod["volumes"]})
-        for probe in ("livenessProbe", "readinessProbe"):
-            self.assertEqual("rabbitmq-diagnostics", container[probe]["exec"]["command"][0])
+        self.assertEqual("rabbitmq-diagnostics", container["livenessProbe"]["exec"]["command"][0])
+        for check in ("check_port_connectivity", "check_virtual_hosts"):
+            self.assertIn(check, container["readinessProbe"]["exec"]["command"][-1])
 
     def test_stateful_set_meets_the_restricted_level(self):
         parts = yaml.safe_load_all((EXAMPLES / "statefulset.yaml").read_text())
