@@ -84,8 +84,6 @@ SessionOptions session_options(const Config& config) {
     options.compatibility = config.compatibility;
     options.anonymous_user = config.anonymous_user;
     options.anonymous_password = config.anonymous_password;
-    options.cluster_name =
-        config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name;
     options.channel_max = config.channel_max;
     options.consumers_per_channel_max = config.rules.limits.consumers_per_channel;
     options.frame_max = config.frame_max;
@@ -176,7 +174,8 @@ Result<void> Application::build() {
         core_ = std::make_unique<Core>(
             core_options(options_, budgets_, passwords_), lanes, random_, log_);
         core_thread_ = std::make_unique<CoreThread>(
-            *core_, clock_, [this](Error error) { fail(std::move(error)); });
+            *core_, message_clock(), [this](Error error) { fail(std::move(error)); });
+        LVT_TRY(make_probe());
         LVT_TRY(make_entrance());
         // Bound first: a port that is taken shall not cost a recovery.
         LVT_TRY(bind_listeners());
@@ -194,9 +193,13 @@ Result<void> Application::build() {
              members(),
              [this](NodeFacts& facts) { add_storage_problems(facts); },
              [this] { return suspended_; },
-             make_replica_requests(*core_, *core_thread_, members(), config.node_name, [this] {
-                 return cluster_status();
-             })});
+             make_replica_requests(
+                 *core_,
+                 *core_thread_,
+                 members(),
+                 config.node_name,
+                 [this] { return cluster_status(); }),
+             links_.get()});
         const auto on_sqs_request = [this](std::size_t bytes) {
             watch_->wake();
             watch_->count_read(bytes);
@@ -235,11 +238,18 @@ Result<void> Application::bind_listeners() {
     LVT_TRY(bind(options_.config.listeners, false));
     LVT_TRY(bind(options_.config.tls_listeners, true));
     Result<std::unique_ptr<ManagementServer>> management = ManagementServer::bind(
-        {options_.config, *core_, *core_thread_, http_loop_, clock_, *options_.log, listeners_});
+        {options_.config,
+         *core_,
+         *core_thread_,
+         http_loop_,
+         message_clock(),
+         *options_.log,
+         listeners_});
     if (management.has_error()) return management.error();
     management_ = std::move(*management);
     if (options_.config.sqs.is_served() || cluster_) {
-        auto sqs = SqsServer::bind({options_.config, *core_, *core_thread_, clock_, log_});
+        auto sqs = SqsServer::bind(
+            {options_.config, *core_, *core_thread_, clock_, log_, lease_observer()});
         if (sqs.has_error()) return std::move(sqs).error();
         sqs_ = std::move(*sqs);
     }
@@ -310,11 +320,10 @@ void Application::make_lanes() {
     for (LaneIndex i = 0; i < count; ++i) {
         LaneOptions options = lane_options(config, i);
         options.session.bodies = bodies_.get();
-        options.session.cluster_name =
-            cluster_name(core_->topology(), options.session.cluster_name);
+        report_errors_to_kit(options.session);
         options.on_read = [this](std::size_t bytes) { watch_->count_read(bytes); };
         lanes_.push_back(std::make_unique<Lane>(
-            std::move(options), *core_thread_, clock_, log_, [this](Error error) {
+            std::move(options), *core_thread_, message_clock(), log_, [this](Error error) {
                 fail(std::move(error));
             }));
         core_thread_->add_lane(*lanes_.back());
@@ -349,7 +358,8 @@ Result<void> Application::open_control() {
             options_.rotate_logs,
             [this] { return definitions_ == Definitions::importing || !definition_files_.empty(); },
             [this] { accept_lost_messages(); },
-            [this](bool suspended) { return suspend_listeners(suspended); }});
+            [this](bool suspended) { return suspend_listeners(suspended); },
+            links_.get()});
     if (control.has_error()) return control.error();
     control_ = std::move(*control);
     return {};
@@ -369,7 +379,9 @@ void Application::run() {
             core_thread_->loop().post([this, shared] { hand_over(std::move(*shared)); });
         });
     }
+    attach_to_kit();
     core_thread_->start([this] {
+        detach_from_kit();
         for (const auto& listener : listeners_) listener->close();
         if (lanes_.front()->is_inline()) lanes_.front()->close_all();
     });
@@ -394,7 +406,8 @@ void Application::run() {
          log_,
          control_ ? control_->pids()
                   : PidNames::of_process(options_.config.node_name, clock_.now().wall),
-         [this] { return cluster_status(); }},
+         [this] { return cluster_status(); },
+         *links_},
         [this](Error error) { fail(std::move(error)); });
 }
 
@@ -437,6 +450,9 @@ void Application::take_owner(OwnedFd socket) {
 
 void Application::hand_over(Arrival&& arrival) {
     if (!accepting_) return;
+    const Config& config = options_.config;
+    lanes_[next_lane_]->advertise(
+        advertised_cluster_name(core_->topology(), config.server.cluster_name, config.node_name));
     lanes_[next_lane_]->adopt(std::move(arrival));
     next_lane_ = (next_lane_ + 1) % lanes_.size();
 }

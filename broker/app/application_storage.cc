@@ -49,7 +49,7 @@ Result<void> Application::open_store() {
         if (found.has_error()) return found.error();
         last = *found;
     }
-    LVT_TRY(core_->finish_recovery(last, clock_.now()));
+    LVT_TRY(core_->finish_recovery(last, message_clock().now()));
     LVT_TRY(check_definitions());
     if (cluster_) LVT_TRY(cluster_->restore(core_->take_group_log()));
     if (store_) LVT_TRY(start_store(last));
@@ -137,7 +137,8 @@ void Application::hand_over_shards(const std::vector<PeerFacts>& peers) {
         next_handover_ = now + std::chrono::seconds(2);
         log_.log(
             LogLevel::warning,
-            "cluster: this node hands the leadership of shard {:016x} to node {:016x}, because {}",
+            "cluster: this node transfers the leadership of shard {:016x} to node {:016x}, because "
+            "{}",
             shard.shard.value(),
             leader->value(),
             reason);
@@ -146,6 +147,11 @@ void Application::hand_over_shards(const std::vector<PeerFacts>& peers) {
 }
 
 void Application::check_message_clock() {
+    // The nodes of a test kit share one clock.
+    if (options_.kit) {
+        clock_is_set_ = true;
+        return;
+    }
     const std::vector<PeerFacts> peers = peer_facts(cluster_->status());
     const bool hears_a_clock = std::ranges::any_of(peers, [](const PeerFacts& peer) {
         return peer.running && peer.facts && peer.facts->message_clock_ms != 0;

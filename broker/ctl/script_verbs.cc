@@ -210,8 +210,6 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"autocomplete", "the package installs completions for bash and zsh"},
     {"clear_auth_backend_cache add_uaa_key add_signing_key",
      "users are those of the broker itself"},
-    {"shovel_status restart_shovel delete_shovel federation_status restart_federation_link",
-     "there are no shovels and federation links"},
     {"coordinator_status restart_stream",
      "streams have no processes of their own: 'quorum_status' shows a stream's replicas, and "
      "'rebalance stream' moves leaders"},
