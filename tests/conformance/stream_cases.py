@@ -297,5 +297,6 @@ def stream_delete_cancels(t):
 def stream_delete_if(t):
     """if-empty and if-unused with a message and a consumer."""
     channel = _publisher(t, "0")
-    _reader(t)
+    reader = _reader(t)
     channel.call("queue.delete", queue=t.q("s"), if_empty=True, if_unused=True)
+    reader.receive()
