@@ -174,7 +174,7 @@ std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& b
         QueuedMessage entry;
         entry.seq = stored.seq;
         entry.message = std::move(*stored.message);
-        restore_counts(queue, stored.header, entry);
+        if (!queue.stream) restore_counts(queue, stored.header, entry);
         entries.push_back(std::move(entry));
     }
     return entries;

@@ -136,6 +136,11 @@ MessagePtr StreamReader::take(Queue& queue, StreamCursor& cursor, QueuedMessage&
     return message;
 }
 
+bool StreamReader::needs_read(const StreamCursor& cursor) {
+    // The batch may have arrived in a turn that had no time or no credit left for this cursor.
+    return cursor.wanted != 0 && !(cursor.batch && has_read(*cursor.batch, cursor.wanted));
+}
+
 void StreamReader::read(Queue& queue, StreamCursor& cursor) {
     cursor.batch.reset();
     std::erase_if(batches_, [](const auto& one) { return one.second.expired(); });

@@ -22,6 +22,8 @@ public:
     QueuedMessage* find_next(Queue& queue, StreamCursor& cursor);
     /// Moves the cursor past the message from find_next(), and returns it as a client gets it.
     MessagePtr take(Queue& queue, StreamCursor& cursor, QueuedMessage& entry);
+    /// Returns true if the cursor waits for messages that its batch does not have.
+    static bool needs_read(const StreamCursor& cursor);
     /// Starts the read that the cursor wants. Requires that the queue has no read in progress.
     void read(Queue& queue, StreamCursor& cursor);
 

@@ -92,7 +92,8 @@ void Streams::run(Queue& queue) {
     Seq needed = queue.stream->end();
     for (const Consumer* const consumer : queue.consumers.all()) {
         StreamCursor& cursor = *consumer->cursor;
-        if (cursor.wanted != 0 && (!reads || cursor.last_read < reads->last_read)) reads = &cursor;
+        if (StreamReader::needs_read(cursor) && (!reads || cursor.last_read < reads->last_read))
+            reads = &cursor;
         // A reader that catches up from the store must find the newest messages in memory.
         needed = std::min(needed, cursor.place.next);
         remember(queue, *consumer);
