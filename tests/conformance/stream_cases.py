@@ -87,9 +87,9 @@ def stream_invalid_sizes(t):
                   {"x-stream-filter-size-bytes": 15}, {"x-stream-filter-size-bytes": 256})
 
 
-@case(ROW, "1.2/invalid-arguments")
+@case(ROW, "1.2/invalid-arguments", differs=NAMES_VALUES)
 def stream_invalid_numbers(t):
-    """The arguments that streams share with other queues are checked in the same way."""
+    """A negative length, a cluster size of 0 and an unknown locator."""
     _declare_each(t, {"x-max-length-bytes": -1}, {"x-initial-cluster-size": 0},
                   {"x-queue-leader-locator": "zzz"})
 

@@ -94,7 +94,9 @@ AmqpResult<void> check_queue_arguments(
         if (!contains(rule.types, type)) {
             if (!misplaced) misplaced = &row;
         } else if (const Complaint wrong = complaint(rule, *value, arguments)) {
-            const Bytes advice = rule.advice.empty() ? "" : fmt::format("; {}", rule.advice);
+            // The errors of other queue types keep RabbitMQ's exact text.
+            const bool advises = type == QueueType::stream && !rule.advice.empty();
+            const Bytes advice = advises ? fmt::format("; {}", rule.advice) : "";
             return invalid_argument(row.name, name, vhost, *wrong + advice);
         }
     }

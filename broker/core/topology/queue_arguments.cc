@@ -102,7 +102,7 @@ constexpr QueueArgument kQueueArguments[] = {
          {.value = kCount, .what = "maximum length", .for_operators = true, .types = kNotStream},
      .effect = &QueueSettings::max_length},
     {.name = "x-max-length-bytes",
-     .argument = {.value = kCount},
+     .argument = {.value = kCount, .advice = "use an integer from 0 on"},
      .policy = {.value = kCount, .what = "maximum length in bytes", .for_operators = true},
      .effect = &QueueSettings::max_length_bytes},
     {.name = "x-max-in-memory-length",
@@ -192,7 +192,8 @@ constexpr QueueArgument kQueueArguments[] = {
           .is_new = true},
      .effect = kNoEffect},
     {.name = "x-initial-cluster-size",
-     .argument = {.value = kPositive, .types = QueueTypes::stream},
+     .argument =
+         {.value = kPositive, .types = QueueTypes::stream, .advice = "use an integer from 1 on"},
      .policy = {.value = kCount, .what = "initial cluster size", .types = QueueTypes::stream},
      .effect = kNoEffect},
     {.name = "x-queue-master-locator",
@@ -207,7 +208,8 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-queue-leader-locator",
      .argument =
          {.value = one_of({"client-local", "balanced", "random", "least-leaders"}),
-          .refusal = "invalid_queue_locator_arg"},
+          .refusal = "invalid_queue_locator_arg",
+          .advice = "use client-local or balanced"},
      .policy =
          {.value = one_of({"client-local", "balanced"}),
           .what = "queue leader locator value",

@@ -70,7 +70,7 @@ struct ArgumentRule {
     ByteView fallback = {};
     /// It is false if a redeclare may differ. Earlier versions ignored such an argument.
     bool compared = true;
-    /// This names the accepted values, and follows the error for a value of any type.
+    /// This names the accepted values, and follows the error if the queue is a stream.
     ByteView advice = {};
 };
 
