@@ -69,6 +69,7 @@ constexpr VerbOption kVerbOptions[] = {
     {"--writer", "writer", false},
     {"--stream", "stream", true},
     {"--reference", "reference", true},
+    {"--preferred-leader-node", "preferred-leader-node", true},
     {"--partitions", "partitions", true},
     {"--binding-keys,--routing-keys", "binding-keys", true},
     {"--max-length-bytes", "max-length-bytes", true},

@@ -210,9 +210,8 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"autocomplete", "the package installs completions for bash and zsh"},
     {"clear_auth_backend_cache add_uaa_key add_signing_key",
      "users are those of the broker itself"},
-    {"coordinator_status restart_stream",
-     "streams have no processes of their own: 'quorum_status' shows a stream's replicas, and "
-     "'rebalance stream' moves leaders"},
+    {"coordinator_status",
+     "streams need no coordinator: 'stream_status' and 'quorum_status' show a stream's replicas"},
     {"set_stream_retention_policy", "use 'set_policy' with the key max-age"},
     {"activate_stream_consumer list_stream_connections list_stream_consumers "
      "list_stream_publishers list_stream_consumer_groups list_stream_group_consumers",

@@ -18,6 +18,7 @@ namespace json = boost::json;
 
 constexpr std::string_view kTrackingOptions[] = {"all", "offset", "writer"};
 constexpr std::string_view kResetOffsetOptions[] = {"stream", "reference"};
+constexpr std::string_view kRestartOptions[] = {"preferred-leader-node"};
 constexpr std::string_view kSuperStreamOptions[] = {
     "partitions",
     "binding-keys",
@@ -100,6 +101,18 @@ int run_reset_offset(VerbContext& context) {
 std::optional<ArgumentFault> check_reset_offset(const CtlOptions& options) {
     if (options.has("stream") && options.has("reference")) return std::nullopt;
     return ArgumentFault{"--stream and --reference are required."};
+}
+
+int run_restart_stream(VerbContext& context) {
+    const CtlOptions& options = context.options;
+    context.banner(fmt::format("Restarting stream {} ...", options.args[0]));
+    json::object args{{"vhost", options.vhost}, {"queue", options.args[0]}};
+    if (options.has("preferred-leader-node"))
+        args["node"] = options.given.at("preferred-leader-node");
+    const auto answer = context.client.ask(options.verb, args, context.timeout(kDefaultTimeout));
+    if (answer.has_error()) return complain(context, answer.error());
+    print_message(context.out, "The stream's leader is " + cell_text(*answer), options);
+    return 0;
 }
 
 int run_replica_change(VerbContext& context) {
@@ -234,6 +247,13 @@ constexpr Verb kStreamVerbs[] = {
      .run = run_reset_offset,
      .options = kResetOffsetOptions,
      .check = check_reset_offset},
+    {.name = "restart_stream",
+     .usage = "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]",
+     .help = "Elects a new leader for a replicated stream",
+     .args_min = 1,
+     .args_max = 1,
+     .run = run_restart_stream,
+     .options = kRestartOptions},
     {.name = "add_replica",
      .usage = "[--vhost <vhost>] <stream> <node>",
      .help = "Adds a stream replica on the given node",

@@ -1,6 +1,8 @@
 """Streams in a cluster: clients of followers, failover, restart, backup and mixed versions."""
 
 import json
+import os
+import subprocess
 
 import pika
 from pika.exceptions import AMQPError
@@ -14,6 +16,8 @@ from stream_clients import TRACKED, Reader, append, declare
 
 @needs_own_broker
 class ClusterStreams(OperateCase):
+    settings = ("journal.size=4194304",)
+
     def connect(self, node):
         connection = connect(node)
         self.addCleanup(hang_up, connection)
@@ -27,9 +31,19 @@ class ClusterStreams(OperateCase):
         node = cluster.nodes[0]
         await_true(lambda: [row["Raft State"] for row in self.rows(node, "quorum_status", "s")]
                    .count("follower") == 2, node.log)
-        rows = self.rows(node, "stream_status", "s")
-        self.assertEqual(["writer", "replica", "replica"], [row["role"] for row in rows])
-        return next(one for one in cluster.nodes if rows[0]["node"].startswith(one.name + "@"))
+        rows = self.await_status(node, "role", ["writer", "replica", "replica"])
+        return next(one for one in cluster.nodes if rows[0]["node"] == self.name(one))
+
+    def await_status(self, node, column, wanted):
+        """Returns the rows of stream_status as soon as the column has these values."""
+        rows = []
+
+        def matches():
+            rows[:] = self.rows(node, "stream_status", "s")
+            return [row[column] for row in rows] == wanted
+
+        await_true(matches, lambda: str(rows))
+        return rows
 
     def test_a_reader_continues_through_a_failover_and_a_restart(self):
         cluster = self.cluster(replicate=None)
@@ -69,6 +83,32 @@ class ClusterStreams(OperateCase):
         with pika.BlockingConnection(pika.URLParameters(copy.url)) as connection:
             append(connection, [300])
             self.assertEqual(list(range(301)), Reader(connection, "first").numbers(301))
+
+    def test_retention_frees_the_disk_of_every_replica(self):
+        cluster = self.cluster(replicate=None)
+        channel = declare(self.connect(cluster.nodes[0]))
+        follower = self.others(cluster, self.writer(cluster))[0]
+        for _ in range(100):
+            channel.basic_publish("", "s", os.urandom(200_000))
+        self.await_status(follower, "offset", [99] * 3)
+        reader = Reader(self.connect(follower), "first", prefetch=2)
+
+        self.ctl(follower, "restart_stream", "s", "--preferred-leader-node", "x@y", code=69)
+        self.assertIn(self.name(follower), self.ctl(
+            follower, "restart_stream", "s", "--preferred-leader-node", self.name(follower)))
+        self.assertEqual(list(range(10)), [reader.next().offset for _ in range(10)])
+
+        def stored_mb():
+            done = subprocess.run(["du", "-sm", *(node.data / "store" for node in cluster.nodes)],
+                                  capture_output=True, text=True, check=False)
+            return [int(line.split()[0]) for line in done.stdout.splitlines()]
+
+        await_true(lambda: min(stored_mb()) > 10, lambda: str(stored_mb()))
+        self.ctl(follower, "set_policy", "short", "^s$", '{"max-length-bytes": 0}')
+        rows = self.await_status(follower, "segments", [1] * 3)
+        first = Reader(self.connect(follower), "first").next().offset
+        self.assertEqual([first] * 3, [row["first_offset"] for row in rows])
+        await_true(lambda: max(stored_mb()) < 5, lambda: str(stored_mb()))
 
     def test_a_member_of_version_0_2_0_prevents_the_declare(self):
         binary = released.Release("e45d485").binary(self.directory)

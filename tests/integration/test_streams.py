@@ -184,6 +184,8 @@ class Tools(StreamCase):
         self.done(400, "POST", f"{QUEUE}/get",
                   {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"})
         self.done(400, "POST", f"{QUEUE}/move", {"all": True, "to": "classic"})
+        self.assertIn("not supported by stream", self.ctl("purge_queue", "s", code=69))
+        self.assertIn("not replicated", self.ctl("restart_stream", "s", code=69))
         self.assertIn("of a classic queue", self.ctl("stream_status", "classic", code=69))
         self.assertEqual(30, self.get(QUEUE)["messages"])
         after = self.get(f"{QUEUE}/tail")["next"]

@@ -76,6 +76,7 @@ constexpr std::string_view kForMembers[] = {
     "message_size_stats",
     "quorum_status",
     "stream_status",
+    "stream_replica_status",
     "list_stream_tracking",
     "reset_offset",
     "peek",

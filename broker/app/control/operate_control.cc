@@ -130,7 +130,7 @@ void OperateControl::purge_queue(const json::object& args, ControlHandler::Done 
             const AdminReply& reply) {
             if (reply.outcome == AdminOutcome::done) return done(done_with(reply.count));
             done(ControlAnswer::refusal(
-                "not_found",
+                reply.outcome == AdminOutcome::invalid ? reply.text : "not_found",
                 reply.outcome == AdminOutcome::not_found ? unknown : kOperateUnavailable));
         });
 }

@@ -121,6 +121,8 @@ bool QuorumControl::operate(
         peek(args, done);
     else if (verb == "rebalance")
         rebalance(args, done);
+    else if (verb == "restart_stream")
+        restart_stream(args, done);
     else if (verb == "reclaim_quorum_memory")
         reclaim_memory(args, done);
     else if (verb == "shard_status")
@@ -218,6 +220,33 @@ void QuorumControl::rebalance(const json::object& args, const ControlHandler::Do
         return done(ControlAnswer::refusal(choice.error().message, kQuorumData));
     const std::vector<HandOverShard> plan = balance_leaders(core_.topology(), *choice);
     rebalances_ = true;
+    move_leaders(plan, [this, done, choice = std::move(*choice)](bool) {
+        rebalances_ = false;
+        done({leader_table(core_.topology(), choice, node_), {}, 0});
+    });
+}
+
+void QuorumControl::restart_stream(const json::object& args, const ControlHandler::Done& done) {
+    const QueueEntry* const queue = queue_argument(core_.topology(), args);
+    if (!queue || !queue->is_stream) return done(refused_with("there is no stream of this name"));
+    const Bytes preferred = text_argument(args, "node");
+    if (!queue->shard) return done(refused_with("the stream is not replicated"));
+    for (const ShardPlace::Member& member : queue->shard->members) {
+        const bool is_self = member.id == members_.self;
+        const Bytes name = is_self ? node_ : member.name;
+        const bool is_wanted = preferred.empty() ? member.id != queue->server : name == preferred;
+        if (!is_wanted || member.part != ShardPart::keeps || !(is_self || member.online)) continue;
+        return move_leaders({{queue->home, member.id}}, [done, name](bool moved) {
+            done(moved ? ControlAnswer{json::value(name), {}, 0} : refused_with("timeout"));
+        });
+    }
+    done(refused_with(
+        preferred.empty() ? "the stream has no other replica that is online"
+                          : preferred + " has no replica of the stream, or is not online"));
+}
+
+void QuorumControl::move_leaders(
+    const std::vector<HandOverShard>& plan, std::function<void(bool)> done) {
     const auto holds = [this, plan, asked_at = Milliseconds::min()]() mutable {
         std::vector<HandOverShard> left;
         const auto& shards = core_.topology().shards();
@@ -237,10 +266,7 @@ void QuorumControl::rebalance(const json::object& args, const ControlHandler::Do
         }
         return left.empty();
     };
-    timer_.await(kRebalanceTimeout, holds, [this, done, choice = std::move(*choice)](bool) {
-        rebalances_ = false;
-        done({leader_table(core_.topology(), choice, node_), {}, 0});
-    });
+    timer_.await(kRebalanceTimeout, holds, std::move(done));
 }
 
 void QuorumControl::hand_over_shard(const json::object& args, const ControlHandler::Done& done) {

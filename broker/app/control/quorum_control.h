@@ -10,7 +10,9 @@
 
 #include <boost/json/object.hpp>
 
+#include <functional>
 #include <string>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -40,6 +42,10 @@ private:
     void peek(const boost::json::object& args, const ControlHandler::Done& done);
     void peek_from(storage::Seq from, const Peek& peek, const ControlHandler::Done& done);
     void rebalance(const boost::json::object& args, const ControlHandler::Done& done);
+    /// Elects another leader for the stream's shard, and replies with its name.
+    void restart_stream(const boost::json::object& args, const ControlHandler::Done& done);
+    /// Calls `done` with true when the leaders have moved, or with false after a timeout.
+    void move_leaders(const std::vector<HandOverShard>& plan, std::function<void(bool)> done);
     void reclaim_memory(const boost::json::object& args, const ControlHandler::Done& done);
 
     // These handle requests from other members.

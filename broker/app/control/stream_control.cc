@@ -3,9 +3,10 @@
 #include "broker/app/control/owner_request.h"
 #include "broker/app/control/queue_operand.h"
 #include "broker/management/json/table_json.h"
-#include "broker/management/views/listing_columns.h"
 #include "broker/management/views/stream_facts.h"
 
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -33,6 +34,8 @@ bool StreamControl::operate(
     const std::string& verb, const json::object& args, ControlHandler::Done& done) {
     if (verb == "stream_status" || verb == "list_stream_tracking" || verb == "reset_offset")
         ask_stream(verb, args, done);
+    else if (verb == "stream_replica_status")
+        done({own_status(args), {}, 0});
     else if (verb == "add_super_stream")
         add_super_stream(args, done);
     else if (verb == "delete_super_stream")
@@ -52,10 +55,11 @@ void StreamControl::ask_stream(
     if (queue->settings.type != QueueType::stream)
         return refuse(fmt::format(
             "Cannot get stream status of a {} queue", queue_type_name(queue->settings.type)));
+    if (verb == "stream_status" && queue->shard) return collect_status(args, done);
     if (ask_home(core_.topology(), members_, {verb, args}, done, nullptr)) return;
     const StreamLog* const log = contents_of(*queue).stream.get();
     if (!log) return refuse("the stream's leader is changing: try again");
-    if (verb == "stream_status") return done({status_rows(*queue), {}, 0});
+    if (verb == "stream_status") return done({own_status(args), {}, 0});
     if (verb == "list_stream_tracking") return done({stored_offsets(*log), {}, 0});
     thread_.administer(
         ForgetStreamOffset{queue->vhost->name(), queue->name, text_argument(args, "reference")},
@@ -66,25 +70,51 @@ void StreamControl::ask_stream(
         });
 }
 
-json::array StreamControl::status_rows(const QueueEntry& stream) const {
-    const Queue& queue = contents_of(stream);
+json::array StreamControl::own_status(const json::object& args) const {
+    const QueueEntry* const entry = queue_argument(core_.topology(), args);
+    if (!entry || !entry->is_stream) return {};
+    const Queue* const queue = entry->here.get();
+    const QueueRecord* const record = entry->record();
+    if (!queue && !(record && entry->shard && entry->shard->has(members_.self))) return {};
     const std::vector<ShardStatus> shards = core_.shard_status();
-    const auto shard = std::ranges::find(shards, stream.home, &ShardStatus::shard);
-    const std::uint64_t epoch = shard == shards.end() ? 1 : shard->term.value();
+    const auto shard = std::ranges::find(shards, entry->home, &ShardStatus::shard);
+    const StreamRecord* const kept = queue ? &queue->stream->record() : record->stream();
     // RabbitMQ shows the offset of the last message, which is -1 for an empty stream.
+    const auto last_before = [](storage::Seq end) { return static_cast<std::int64_t>(end) - 2; };
     json::array rows;
     rows.push_back(json::object{
-        {"role", "writer"},
+        {"role", queue ? "writer" : "replica"},
         {"node", node_},
-        {"epoch", epoch},
-        {"offset", static_cast<std::int64_t>(queue.stream->next_offset()) - 1},
-        {"committed_offset", static_cast<std::int64_t>(queue.committed_end()) - 2},
-        {"first_offset", queue.stream->first_offset()},
-        {"readers", queue.consumers.size()},
-        {"segments", queue.stream->record().segments().size()}});
-    for (const json::value& node : mirror_names(stream, false))
-        rows.push_back(json::object{{"role", "replica"}, {"node", node}, {"readers", 0}});
+        {"epoch", shard == shards.end() ? 1 : shard->term.value()},
+        {"offset", last_before(queue ? queue->stream->end() : record->next_seq())},
+        {"committed_offset", last_before(queue ? queue->committed_end() : record->next_seq())},
+        {"first_offset", (queue ? queue->stream->first() : record->settled().floor()) - 1},
+        {"readers", queue ? queue->consumers.size() : 0},
+        {"segments", kept ? kept->segments().size() : 0}});
     return rows;
+}
+
+void StreamControl::collect_status(const json::object& args, const ControlHandler::Done& done) {
+    const json::object question{{"verb", "stream_replica_status"}, {"args", args}};
+    members_.ask(
+        InquiryKind::control,
+        json::serialize(question),
+        std::nullopt,
+        [this, args, done](const std::vector<MemberSaid>& replies) {
+            json::array rows = own_status(args);
+            for (const MemberSaid& reply : replies) {
+                if (!reply.told || reply.told->code != 0) continue;
+                boost::system::error_code error;
+                json::value told = json::parse(reply.told->text, error);
+                json::value* const found = told.find_pointer("/0", error);
+                json::object* const row = found ? found->if_object() : nullptr;
+                if (!row) continue;
+                (*row)["node"] = reply.node;
+                const bool leads = (*row)["role"] == "writer";
+                rows.insert(leads ? rows.begin() : rows.end(), std::move(*row));
+            }
+            done({std::move(rows), {}, 0});
+        });
 }
 
 void StreamControl::add_super_stream(const json::object& args, const ControlHandler::Done& done) {

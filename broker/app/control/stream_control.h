@@ -26,7 +26,10 @@ private:
     /// Handles a verb that the stream's owner or leader answers.
     void ask_stream(
         const std::string& verb, const boost::json::object& args, const ControlHandler::Done& done);
-    boost::json::array status_rows(const QueueEntry& stream) const;
+    /// Returns this node's row of stream_status, or no row if it has no replica of the stream.
+    boost::json::array own_status(const boost::json::object& args) const;
+    /// Replies with the rows of all replicas that are online. The leader's comes first.
+    void collect_status(const boost::json::object& args, const ControlHandler::Done& done);
     void add_super_stream(const boost::json::object& args, const ControlHandler::Done& done);
     void delete_super_stream(const boost::json::object& args, const ControlHandler::Done& done);
     void change(ChangeDefinitions request, const ControlHandler::Done& done);
