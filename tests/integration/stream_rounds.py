@@ -48,8 +48,9 @@ def connect(broker):
 
 
 def disk_mb(broker):
-    done = subprocess.run(["du", "-sm", broker.data_dir], capture_output=True, text=True,
-                          check=False)
+    """Leaves out the ballast, which is reserved space and does not shrink."""
+    done = subprocess.run(["du", "-sm", "--exclude=ballast*", broker.data_dir],
+                          capture_output=True, text=True, check=False)
     return int(done.stdout.split()[0])
 
 
