@@ -48,8 +48,8 @@ def connect(broker):
 
 
 def disk_mb(broker):
-    """Leaves out the ballast, which is reserved space and does not shrink."""
-    done = subprocess.run(["du", "-sm", "--exclude=ballast*", broker.data_dir],
+    """Measures the store alone, because the journal and the ballast keep their size."""
+    done = subprocess.run(["du", "-sm", Path(broker.data_dir, "store")],
                           capture_output=True, text=True, check=False)
     return int(done.stdout.split()[0])
 
@@ -72,7 +72,7 @@ def fill(broker, each):
         assert report["confirmed"] == each, report
         cpu_s += report["server_cost"]["cpu_seconds"]
     print(f"appended {each * PARTS:,} messages with {cpu_s / each / PARTS * 1e6:.2f} µs of CPU "
-          f"each; {disk_mb(broker)} MiB on disk")
+          f"each; {disk_mb(broker)} MiB in the store")
     return seconds
 
 
@@ -118,12 +118,12 @@ def replay(broker, count):
     assert max(took) < SLOW_S
 
 
-def trim(broker, count, journal_mb):
+def trim(broker, count):
     full = disk_mb(broker)
     began = time.monotonic()
     subprocess.run([LEVERET, "ctl", "--data-dir", broker.data_dir, "-q", "set_policy", "short",
                     NAME, json.dumps({"max-length-bytes": count})], check=True)
-    await_true(lambda: disk_mb(broker) <= 2 * journal_mb + full // 5,
+    await_true(lambda: disk_mb(broker) <= 1 + full // 5,
                lambda: f"{disk_mb(broker)} of {full} MiB stay on disk", 1)
     print(f"retention reduced {full} MiB to {disk_mb(broker)} MiB "
           f"in {time.monotonic() - began:.0f} s")
@@ -155,7 +155,7 @@ def main():
             print(f"restart after kill -9: {time.monotonic() - began:.2f} s")
             seek(broker, each, seconds)
             replay(broker, each * PARTS)
-            trim(broker, each * PARTS, arguments.journal_mb)
+            trim(broker, each * PARTS)
             check_memory(broker, arguments.memory_mb)
             assert broker.stop() == 0, broker.log_text()
         finally:
