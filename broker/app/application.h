@@ -84,6 +84,8 @@ struct ApplicationOptions {
     std::function<void()> rotate_logs;
     /// Nobody is served, and no cluster sought, until `leveret ctl start_app`.
     bool app_stopped = false;
+    /// With `serve --isolated` on a backup, the backup's links wait for an operator.
+    bool isolated = false;
     /// A test broker's node keeps its durable data here. It must outlive the application.
     NodeMemory* memory = nullptr;
     /// The node has this index in a test kit, which must outlive the application. No setting leads

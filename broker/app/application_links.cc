@@ -7,6 +7,8 @@
 #include "broker/transfer/link_kinds.h"
 #include "broker/transfer/links/link_supervisor.h"
 #include "cluster/node/peer.h"
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
 
 #include <algorithm>
 
@@ -39,12 +41,20 @@ LinkMembers link_members(const ClusterStatus& status, cluster::NodeId self, bool
     return out;
 }
 
+bool is_backup(const std::filesystem::path& data_dir) {
+    if (data_dir.empty()) return false;
+    storage::PosixFs fs;
+    const auto copied = storage::StoreCopy::copied_up_to(fs, data_dir);
+    return copied.has_value() && copied->has_value();
+}
+
 }  // namespace
 
 void Application::make_link_supervisor() {
     const Config& config = options_.config;
     LinkSupervisor::Parts parts{*core_, *core_thread_, clock_, log_, config.node_name};
     parts.held_bytes_max = config.memory_limit_bytes / kLinkMemoryDivisor;
+    parts.inspects_backup = options_.isolated && !cluster_ && is_backup(config.data_dir);
     parts.plan = [this, &config] {
         return plan_links(
             {core_->topology(),

@@ -86,13 +86,14 @@ struct Ended {
 };
 
 Ended serve_once(
-    const Config& config, SpdlogSink& log, RecentLog& recent_log, bool app_stopped,
+    const Config& config, bool isolated, SpdlogSink& log, RecentLog& recent_log, bool app_stopped,
     MainLoop& main_loop, Background& background) {
     ApplicationOptions options;
     options.config = config;
     options.log = &recent_log;
     options.control_socket = true;
     options.app_stopped = app_stopped;
+    options.isolated = isolated;
     // Peer discovery learns late that the configuration is wrong.
     std::atomic<int> exit_code{kFailedExitCode};
     std::atomic<bool> rejoin{false};
@@ -159,8 +160,8 @@ int run_serve(const ConfigArguments& arguments) {
     MainLoop main_loop(
         arguments.until_input_ends ? STDIN_FILENO : -1, [&log] { (*log)->reopen(); });
     for (bool app_stopped = false;;) {
-        const Ended ended =
-            serve_once(*config, **log, recent_log, app_stopped, main_loop, background);
+        const Ended ended = serve_once(
+            *config, arguments.isolated, **log, recent_log, app_stopped, main_loop, background);
         if (!ended.restart) return ended.exit_code;
         app_stopped = !ended.rejoin;
         // A reset makes a standalone node blank, and a blank node with a secret listens for peers.

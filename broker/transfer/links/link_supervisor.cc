@@ -129,6 +129,11 @@ public:
     }
 
     void check() {
+        if (parts.inspects_backup && !of_backup_ && parts.is_serving()) {
+            std::map<LinkId, Bytes> found;
+            for (const LinkPlan& plan : sorted_plans()) found.emplace(plan.id, plan.settings);
+            of_backup_ = std::move(found);
+        }
         if (!timer_ && !has_link_records(topology())) return;
         if (!timer_)
             timer_ = std::make_unique<LoopTimer>(parts.thread.loop(), [this] { reconcile(); });
@@ -196,6 +201,8 @@ public:
                     ' ' +
                     stored(topology(), LinkRecord::started, {one.component, one.vhost, one.name});
             plan.settings += plan.source + ' ' + stored(topology(), LinkRecord::restart, plan.id);
+            if (plan.fault.empty() && is_of_backup(plan))
+                plan.fault = "serve --isolated runs no link of a backup; restart it to run it";
         }
         std::ranges::sort(plans, {}, &LinkPlan::id);
         return plans;
@@ -209,6 +216,12 @@ public:
     const Parts parts;
 
 private:
+    bool is_of_backup(const LinkPlan& plan) const {
+        if (!of_backup_) return false;
+        const auto found = of_backup_->find(plan.id);
+        return found != of_backup_->end() && found->second == plan.settings;
+    }
+
     void reconcile() {
         const Milliseconds now = planned_at_ = parts.clock.now().monotonic;
         const std::vector<LinkPlan> plans = sorted_plans();
@@ -297,6 +310,8 @@ private:
     Milliseconds grace_until_{0};
     Milliseconds saved_at_{0};
     bool writing_ = false;
+    /// These are the settings of the links at the start (see Parts::inspects_backup).
+    std::optional<std::map<LinkId, Bytes>> of_backup_;
     mutable std::mutex mutex_;
     std::unique_ptr<LinkRunner> runner_;  // guarded by mutex_
     bool stopped_ = false;                // guarded by mutex_

@@ -47,6 +47,9 @@ public:
         LogSink& log;
         std::string node_name;
         std::uint64_t held_bytes_max = 0;
+        /// The links that exist at the start would take messages from the original broker's peers,
+        /// so each waits for a restart or a change.
+        bool inspects_backup = false;
         /// Returns the links of all kinds.
         std::function<std::vector<LinkPlan>()> plan = nullptr;
         /// Returns whether this node accepts clients. If it does not, it runs no link.
