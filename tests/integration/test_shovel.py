@@ -3,6 +3,7 @@
 import json
 import signal
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -41,6 +42,15 @@ class Moving(ShovelCase):
             self.done(204, "DELETE", f"/parameters/shovel/%2F/{mode}")
         self.wait(lambda: "links" not in self.threads())
         self.assertEqual([0, 0, 0], [self.ready(mode) for mode in modes])
+
+    def test_a_deleted_virtual_host_takes_its_shovels_along(self):
+        self.done(201, "PUT", "/vhosts/v")
+        self.done(201, "PUT", "/parameters/shovel/v/s", {"value": self.value()})
+        self.await_running()
+        self.done(204, "DELETE", "/vhosts/v")
+        self.wait(lambda: "links" not in self.threads())
+        self.done(201, "PUT", "/vhosts/v")
+        self.assertEqual([], self.get("/shovels"))
 
     def test_exchanges_properties_and_headers(self):
         self.declare("out")
@@ -136,6 +146,18 @@ class NoSilentLoss(ShovelCase):
         self.assertEqual(sorted(kinds), sorted(
             properties.headers["kind"] for _, properties, _ in receive(self.channel, "out", 26)))
 
+    def test_messages_that_overtake_a_refused_one_count_once(self):
+        self.declare("out")
+        self.channel.queue_bind("out", "amq.match", arguments={"kind": "a"})
+        for kind in "a" * 40 + "b" + "a" * 9:
+            publish(self.channel, "in", [kind], pika.BasicProperties(headers={"kind": kind}))
+        self.shovel(dest_queue=None, dest_exchange="amq.match", src_delete_after=50)
+        self.await_error("unroutable")
+        self.wait(lambda: self.status()["remaining"] == 50 - self.ready("out"))
+        self.channel.queue_bind("out", "amq.match", arguments={"kind": "b"})
+        self.wait(lambda: self.get("/shovels") == [])
+        self.assertEqual((0, 50), (self.ready("in"), self.ready("out")))
+
     def test_a_full_destination_holds_a_bounded_number_of_bytes(self):
         self.declare("out", max_length=2, overflow="reject-publish")
         large = [f"{number:02}" * 500_000 for number in range(30)]
@@ -219,6 +241,51 @@ class Restarts(ShovelCase):
             interrupt()
             if number < 2:
                 self.wait(lambda: self.status().get("forwarded") == 0)
+
+    def test_a_stream_misses_nothing_before_its_first_message(self):
+        self.declare("in", queue_type="stream")
+        self.declare("out")
+        self.shovel()
+        self.await_running()
+        # The second mistake gets a 406, which must not be taken for the reply of a queue.
+        for body, wrong, cause in (("a", {"dest_uri": "amqp://127.0.0.1:1"}, "refused"),
+                                   ("b", {"src_prefetch_count": 0}, "PRECONDITION_FAILED")):
+            self.shovel(**wrong)
+            self.await_error(cause)
+            publish(self.channel, "in", [body])
+            self.restart()
+            self.await_error(cause)
+            self.shovel()
+            self.assertEqual([body], bodies(self.channel, "out", 1))
+            self.wait(lambda: self.status().get("forwarded") == 1)
+
+    def test_a_stream_that_is_declared_again_starts_at_its_beginning(self):
+        self.declare("out", queue_type="stream")
+        self.shovel(src_queue_args={"x-queue-type": "stream"})
+        self.await_running()
+        publish(self.channel, "in", numbered(0, 5))
+        self.wait(lambda: self.status()["forwarded"] == 5)
+        self.channel.queue_delete("in")
+        self.wait(lambda: self.ask("GET", "/queues/%2F/in").status == 200)
+        publish(self.channel, "in", ["new"])
+        self.wait(lambda: self.ready("out") == 6)
+
+    def test_an_inspected_backup_runs_no_shovel_until_it_is_restarted(self):
+        self.declare("in", "out")
+        self.shovel(src_uri=self.url)
+        self.await_running()
+        shovel_rounds.ctl(self.broker, "backup", str(self.directory / "copy"))
+        self.done(204, "DELETE", "/parameters/shovel/%2F/s")
+        self.wait(lambda: not self.channel.queue_declare("in", passive=True).method.consumer_count)
+        publish(self.channel, "in", ["x"])
+        copy = leveret_broker.Broker(self.directory / "copy")
+        copy.prefix = ("sh", "-c", 'exec "$@" --isolated', "sh")
+        self.addCleanup(self.end_broker, copy.start())
+        time.sleep(0.3)
+        self.assertIn("--isolated", shovel_rounds.ctl(copy, "shovel_status"))
+        self.assertEqual(1, self.ready("in"))
+        shovel_rounds.ctl(copy, "restart_shovel", "s")
+        self.wait(lambda: shovel_rounds.count_of(copy.host_port, "out") == 1)
 
     def test_an_offset_header_in_a_queue_is_only_content(self):
         self.declare("in", "out")

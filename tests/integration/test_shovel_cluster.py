@@ -8,69 +8,95 @@ import leveret_broker
 from cluster_nodes import OperateCase, await_true, connect, hang_up
 from shovel_case import numbered, publish
 
+NAMES = ("a", "b", "c")
+
 
 class Owners(OperateCase):
-    def statuses(self, node):
-        return json.loads(self.ctl(node, "shovel_status", "--formatter", "json"))
+    """Three shovels of a file of definitions move messages from one broker into the cluster."""
 
-    def test_the_link_moves_and_a_minority_stops_it(self):
-        central = leveret_broker.Broker().start()
+    def setUp(self):
+        super().setUp()
+        central = leveret_broker.Broker(self.directory / "central").start()
         self.addCleanup(central.stop)
         connection = pika.BlockingConnection(pika.URLParameters(central.url + "?heartbeat=0"))
         self.addCleanup(hang_up, connection)
-        there = connection.channel()
-        there.confirm_delivery()
-        there.queue_declare("in", durable=True)
-        cluster = self.cluster(relayed=True, replicate="durable")
-        value = json.dumps({"src-uri": central.url, "src-queue": "in", "reconnect-delay": 0.2,
-                            "dest-uri": "amqp://", "dest-queue": "out"})
+        self.there = connection.channel()
+        self.there.confirm_delivery()
+        for name in NAMES:
+            self.there.queue_declare(name, durable=True, arguments={"x-queue-type": "stream"})
+        definitions = self.directory / "definitions.json"
+        definitions.write_text(json.dumps({
+            "vhosts": [{"name": "/"}],
+            "users": [{"name": "guest", "password": "guest", "tags": []}],
+            "permissions": [
+                {"user": "guest", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}],
+            "parameters": [
+                {"vhost": "/", "component": "shovel", "name": name, "value": {
+                    "src-uri": central.url, "src-queue": name, "reconnect-delay": 0.2,
+                    "dest-uri": "amqp://", "dest-queue": name}} for name in NAMES]}))
+        self.settings = [f"load_definitions={definitions}"]
+        self.members = self.cluster(relayed=True, replicate="durable")
 
-        def wait(true):
-            await_true(true, lambda: "".join(node.log() for node in cluster.nodes), 0.2)
+    def wait(self, true):
+        await_true(true, lambda: "".join(node.log() for node in self.members.nodes), 0.3)
 
-        def consumers():
-            return there.queue_declare("in", passive=True).method.consumer_count
+    def statuses(self, node):
+        return json.loads(self.ctl(node, "shovel_status", "name", "state", "node", "forwarded",
+                                   "termination_reason", "--formatter", "json"))
 
-        def owner_among(nodes):
-            """Waits until they all report that the shovel runs on the same one of them."""
-            found = []
+    def consumers(self):
+        return [self.there.queue_declare(name, passive=True).method.consumer_count
+                for name in NAMES]
 
-            def agreed():
-                seen = {row["state"] == "running" and row["node"].partition("@")[0]
-                        for node in nodes for row in self.statuses(node)}
-                found[:] = [node for node in nodes if seen == {node.name}]
-                return found and consumers() == 1
+    def await_owners(self, nodes):
+        """Waits until the nodes agree that each shovel runs on one of them."""
+        names = {node.name for node in nodes}
 
-            wait(agreed)
-            return found[0]
+        def agreed():
+            seen = {tuple(row["state"] == "running" and row["node"].partition("@")[0]
+                          for row in self.statuses(node)) for node in nodes}
+            return len(seen) == 1 and set(*seen) <= names and self.consumers() == [1, 1, 1]
 
-        def is_set():
-            try:
-                return self.ctl(cluster.nodes[1], "set_parameter", "shovel", "s", value) or 1
-            except AssertionError as refusal:
-                # A new cluster raises its feature level shortly after it has formed.
-                self.assertIn("needs version 0.3.0", str(refusal))
-                return False
+        self.wait(agreed)
 
-        wait(is_set)
-        publish(there, "in", numbered(0, 5))
-        first = owner_among(cluster.nodes)
-
-        first.broker.kill()
-        publish(there, "in", numbered(5, 10))
-        second = owner_among(self.others(cluster, first))
-        here = connect(second)
-        self.addCleanup(hang_up, here)
+    def first_deliveries(self, node, queue, count):
+        connection = connect(node)
+        self.addCleanup(hang_up, connection)
         arrived = {}
-        for _, _, body in here.channel().consume("out", auto_ack=True):
+        for _, _, body in connection.channel().consume(queue, auto_ack=True):
             arrived[body.decode()] = True
-            if len(arrived) == 10:
-                break
-        self.assertEqual(numbered(0, 10), list(arrived))
+            if len(arrived) == count:
+                return list(arrived)
 
-        cluster.part()
-        wait(lambda: consumers() == 0)
-        wait(lambda: "majority" in str(self.statuses(second)))
+    def test_links_move_with_their_offsets_and_a_minority_stops_them(self):
+        self.await_owners(self.members.nodes)
+        for name in NAMES:
+            publish(self.there, name, numbered(0, 5))
+        self.wait(lambda: all(row["forwarded"] for row in self.statuses(self.members.nodes[0])))
+        # The shovels start at the end of their streams, so a lost offset would lose messages.
+        leader = self.leader(self.members)
+        survivors = self.others(self.members, leader)
+        self.assertEqual(0, leader.stop())
+        for name in NAMES:
+            publish(self.there, name, numbered(5, 10))
+        self.await_owners(survivors)
+        self.members.start([leader])
+        leader.await_ready()
+        self.await_owners(self.members.nodes)
+
+        owner = self.statuses(leader)[0]["node"].partition("@")[0]
+        victim = next(node for node in self.members.nodes if node.name == owner)
+        victim.broker.kill()
+        survivors = self.others(self.members, victim)
+        for name in NAMES:
+            publish(self.there, name, numbered(10, 15))
+        self.await_owners(survivors)
+        for name in NAMES:
+            self.assertEqual(numbered(0, 15), self.first_deliveries(survivors[0], name, 15))
+
+        self.members.part()
+        self.wait(lambda: self.consumers() == [0, 0, 0])
+        self.wait(lambda: "majority" in str(self.statuses(survivors[0])))
 
 
 if __name__ == "__main__":
