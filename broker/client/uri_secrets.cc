@@ -5,6 +5,10 @@
 namespace lvt::broker {
 namespace {
 
+bool starts_amqp_uri(ByteView text) {
+    return text.starts_with("amqp://") || text.starts_with("amqps://");
+}
+
 /// Returns the text with each URI replaced by `change(uri)`. A URI includes its scheme.
 template <class Change>
 Bytes with_changed_uris(ByteView text, const Change& change) {
@@ -12,7 +16,8 @@ Bytes with_changed_uris(ByteView text, const Change& change) {
     for (std::size_t mark = text.find("://"); mark != ByteView::npos; mark = text.find("://")) {
         const std::size_t begin = text.rfind('"', mark) + 1;
         std::size_t end = mark;
-        while (end < text.size() && text[end] != '"') end += text[end] == '\\' ? 2U : 1U;
+        while (end < text.size() && text[end] != '"' && !starts_amqp_uri(text.substr(end)))
+            end += text[end] == '\\' ? 2U : 1U;
         end = std::min(end, text.size());
         out.append(text.substr(0, begin)).append(change(text.substr(begin, end - begin)));
         text.remove_prefix(end);
@@ -21,12 +26,18 @@ Bytes with_changed_uris(ByteView text, const Change& change) {
 }
 
 /// Returns the position of the '@' that ends the credentials, or npos. A password with an
-/// unescaped '/', '?' or '#' makes the URI invalid, but is a secret nevertheless.
+/// unescaped '/' or '?' makes the URI invalid, but is a secret nevertheless. So this is the last
+/// '@' before the query, and a '?' starts the query only if a key and '=' follow it.
 std::size_t end_of_credentials(ByteView uri, std::size_t begin) {
-    const ByteView authority = uri.substr(begin, uri.find_first_of("/?#", begin) - begin);
-    if (const std::size_t at = authority.rfind('@'); at != ByteView::npos) return begin + at;
+    const ByteView authority = uri.substr(begin, uri.find_first_of("/?", begin) - begin);
+    const bool has_at = authority.find('@') != ByteView::npos;
     const std::size_t colon = authority.rfind(':');
-    if (colon == ByteView::npos || authority.starts_with('[')) return ByteView::npos;
+    if (!has_at && (colon == ByteView::npos || authority.starts_with('['))) return ByteView::npos;
+    std::size_t query = uri.find('?', begin);
+    while (query != ByteView::npos && uri.find('=', query) > uri.find('@', query))
+        query = uri.find('?', uri.find('@', query));
+    const std::size_t at = uri.rfind('@', query);
+    if (at != ByteView::npos && at >= begin) return at;
     const ByteView port = authority.substr(colon + 1);
     const bool is_port = !port.empty() && port.find_first_not_of("0123456789") == ByteView::npos;
     return is_port ? ByteView::npos : uri.rfind('@');

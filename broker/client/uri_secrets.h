@@ -1,7 +1,7 @@
 // Hides the passwords of URIs in text that is shown to users, and puts them back.
 //
-// A URI starts at "://" and ends at the next unescaped double quote, or with the text. So the
-// functions work on a single URI, on JSON text, and on error messages that quote a URI.
+// A URI starts at "://" and ends at the next unescaped double quote, at the next AMQP URI, or with
+// the text. So the functions work on a single URI, on JSON text, and on command lines.
 #pragma once
 
 #include "protocol/base/bytes.h"

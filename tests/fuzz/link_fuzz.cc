@@ -11,8 +11,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     using namespace lvt::broker;
     const ByteView input = as_view(data, size);
     if (const Result<LinkUri> uri = parse_link_uri(input); uri.has_value()) {
-        const ByteView shown = ByteView(uri->shown).substr(uri->shown.find("//") + 2);
-        ASSERT(shown.substr(0, shown.find('/')).find('@') == ByteView::npos);
+        ASSERT(uri->shown.find('@') == Bytes::npos);
     }
     boost::system::error_code error;
     const ShovelSettings shovel =

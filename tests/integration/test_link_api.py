@@ -46,6 +46,9 @@ class Links(unittest.TestCase):
                 ("shovel", {}, 'Key "src-uri" not found in p'),
                 ("federation-upstream", {}, 'Key "uri" not found in p'),
                 ("federation-upstream", {"uri": f"amqp://u:{SECRET}/@h"}, "not a valid URI"),
+                *(("federation-upstream", {"uri": uri}, "not a valid URI") for uri in (
+                    f"amqp://u:p@127.0.0.1/{SECRET}@h", f"amqp://u:1?{SECRET}@h",
+                    f"amqp://127.0.0.1?depth=1 amqp://u:{SECRET}@h")),
                 ("federation-upstream", {"uri": "amqp://", "url": f"amqp://u:{SECRET}@h"}, "url"),
                 ("federation-upstream", {"uri": "amqp://", "max-hops": 0}, "max-hops"),
                 ("federation-upstream", {"uri": "amqp://u:******@127.0.0.1"}, "placeholder"),
@@ -94,7 +97,7 @@ class Links(unittest.TestCase):
         events = channel.queue_declare("", exclusive=True).method.queue
         channel.queue_bind(events, "amq.rabbitmq.event", "#")
         uri = f"amqp://link:{SECRET}@127.0.0.1:{peer.port}"
-        wrong = f"amqps://link:{SECRET}@127.0.0.1:{peer.port}?password={SECRET}"
+        wrong = f"amqps://link:1#{SECRET}@127.0.0.1:{peer.port}?password={SECRET}"
         said = peer.ctl("set_parameter", "shovel", "s", json.dumps(self.shovel(uri)))
         said += peer.ctl("set_parameter", json.dumps(self.shovel(uri)), code=64)
         peer.federate(peer, "exchanges", uri=wrong)

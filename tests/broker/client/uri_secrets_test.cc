@@ -10,7 +10,12 @@ namespace {
 TEST(UriSecrets, HidesEveryPassword) {
     const std::pair<ByteView, ByteView> cases[] = {
         {"amqp://u:pw@h:5672/v", "amqp://u:******@h:5672/v"},
-        {"amqp://u:p@w:x@[::1]/a@b", "amqp://u:******@[::1]/a@b"},
+        {"amqp://u:p@w:x@[::1]/a%40b", "amqp://u:******@[::1]/a%40b"},
+        {"amqp://u:12#w@h", "amqp://u:******@h"},
+        {"amqp://u:12/w@h", "amqp://u:******@h"},
+        {"amqp://u:p@s?w@h?certfile=a@b", "amqp://u:******@h?certfile=a@b"},
+        {"amqp://u:p?w=x@h", "amqp://u:******@h"},
+        {"amqp://a:b@h?depth=1 amqps://c:d@i", "amqp://a:******@h?depth=1 amqps://c:******@i"},
         {"amqp://u:p/w?#@h", "amqp://u:******@h"},
         {"amqps://h?password=a@b&depth=1&password=c",
          "amqps://h?password=******&depth=1&password=******"},
@@ -24,7 +29,12 @@ TEST(UriSecrets, HidesEveryPassword) {
 
 TEST(UriSecrets, LeavesUrisWithoutAPassword) {
     for (const ByteView text :
-         {"", "amqp://", "amqp:///a:b@c", "amqp://u@h:1", "amqp://h:1/a@b", "amqp://[::1]/a@b"})
+         {"",
+          "amqp://",
+          "amqp:///a:b@c",
+          "amqp://u@h:1",
+          "amqp://h:1?certfile=a@b",
+          "amqp://[::1]/a@b"})
         EXPECT_EQ(hide_passwords(text), text);
 }
 
