@@ -52,6 +52,8 @@ constexpr std::string_view kFederationColumns[] = {
     "forwarded",
     "pending",
     "consumer_tag",
+    "local_connection",
+    "warning",
     "node",
     "blocked_status",
     "last_error"};

@@ -122,7 +122,8 @@ class Failures(TwoLeverets):
 
     def test_a_link_reports_and_repairs_what_happens_to_its_upstream(self):
         channel = self.down.subscribe("k")
-        self.down.federate(self.up, "exchanges", **{"bind-nowait": True, "trust-user-id": True})
+        self.down.federate(self.up, "exchanges",
+                           **{"bind-nowait": True, "trust-user-id": True, "reconnect-delay": 0})
         self.down.await_link(status="running")
         self.up.broker.kill()
         eventually(self.down.links, lambda links: "refused" in links[0].get("error", ""))
@@ -156,6 +157,28 @@ class Failures(TwoLeverets):
         self.down.do("DELETE", "/parameters/federation-upstream/%2F/up")
         eventually(lambda: self.up.do("GET", "/connections"), lambda found: not found)
         self.assertIn(LINK_QUEUE, self.up.link_objects())
+
+    def test_another_name_for_the_upstream_keeps_its_queue(self):
+        channel = self.down.subscribe("k", **{"x-max-length": 1, "x-overflow": "reject-publish"})
+        self.down.federate(self.up, "exchanges")
+        self.up.await_federated_keys("k")
+        sender = self.up.channel()
+        for body in numbers(20):
+            sender.basic_publish("x", "k", body)
+        self.down.await_link(blocked_status="blocked", forwarded=1)
+        self.down.set("federation-upstream", "renamed", {"uri": self.up.uri})
+        self.down.do("PUT", "/policies/%2F/federate",
+                     {"pattern": "^x$", "definition": {"federation-upstream": "renamed"}})
+        self.down.await_link(
+            upstream="renamed", blocked_status="blocked",
+            local_connection="Federation link (upstream: renamed, policy: federate)")
+        self.assertEqual(numbers(20), bodies(receive(channel, 20)))
+
+    def test_equal_cluster_names_cause_a_warning(self):
+        self.up.ctl("set_cluster_name", "down")
+        self.down.subscribe("k")
+        self.down.federate(self.up, "exchanges")
+        self.assertIn("cluster name 'down'", self.down.await_link(status="running")["warning"])
 
     def test_a_busy_consumer_leaves_the_work_upstream(self):
         channel, sender = self.down.subscribe("k"), self.up.subscribe("k")
@@ -223,6 +246,9 @@ class Clustered(OperateCase):
                  for node in cluster.nodes}
         up, down = Leveret(self, "up"), peers[cluster.nodes[1]]
         down.subscribe("k")
+        # A new cluster enables the features of its version shortly after it has formed.
+        eventually(lambda: down.ask("PUT", "/parameters/federation-upstream/%2F/up",
+                                    {"value": {"uri": up.uri}}).status < 300)
         down.federate(up, "exchanges")
         up.await_federated_keys("k")
         name = down.await_link(status="running")["node"]

@@ -31,7 +31,8 @@ json::object link_row(const LinkStatus& link) {
     const std::time_t changed_s = link.changed_at.count() / 1000;
     json::object row{
         {"node", json_text(link.node)},
-        {"timestamp", fmt::format("{:%Y-%m-%d %H:%M:%S}", fmt::gmtime(changed_s))},
+        {"timestamp",
+         changed_s == 0 ? "" : fmt::format("{:%Y-%m-%d %H:%M:%S}", fmt::gmtime(changed_s))},
         {"vhost", json_text(link.id.vhost)},
         {shovel ? "state" : "status", link_state_name(link)},
         {"blocked_status", link.state == LinkState::blocked ? "blocked" : "running"},
@@ -46,12 +47,11 @@ json::object link_row(const LinkStatus& link) {
     }
     for (const auto& [key, value] : link.details)
         if (key != "warning" || !value.empty()) row[key] = json_text(value);
+    if (link_state_name(link) != "running") row.erase("local_connection");
     if (!link.error.empty() && link.state != LinkState::stopped)
         row[shovel ? "reason" : "error"] = json_text(link.error);
-    if (!link.last_error.empty()) {
-        row["last_error"] = json_text(link.last_error);
-        row["last_error_at"] = link.last_error_at.count();
-    }
+    if (!link.last_error.empty()) row["last_error"] = json_text(link.last_error);
+    if (link.last_error_at.count() != 0) row["last_error_at"] = link.last_error_at.count();
     if (link.last_message_at.count() != 0) row["last_message_at"] = link.last_message_at.count();
     return row;
 }

@@ -1,5 +1,6 @@
 #include "broker/transfer/federation/exchange_link.h"
 
+#include "broker/core/core.h"
 #include "broker/transfer/federation/hops.h"
 
 #include <fmt/format.h>
@@ -21,16 +22,18 @@ class ExchangeLink final : public Link {
 public:
     ExchangeLink(
         LinkContext& context, const LinkPlan& plan, FederationTarget target,
-        amqp::ExchangeDeclare declare)
+        amqp::ExchangeDeclare declare, QueueUseCheck is_queue_used)
         : context_(context),
           target_(std::move(target)),
           declare_(std::move(declare)),
-          wanted_(std::any_cast<FederatedBindings>(plan.live)) {
+          is_queue_used_(is_queue_used),
+          wanted_(std::any_cast<SharedBindings>(plan.live)) {
         peer_.uri = target_.upstream->uris.front();
         queue_ = link_queue_name(target_, peer_.uri.url.virtual_host);
         BridgeOptions options = target_.bridge_options();
         // A message whose binding has been removed meanwhile is dropped, as by any exchange.
         options.transfer.mandatory = false;
+        options.transfer.may_be_stream = false;
         options.transfer.rewrite = [this](CarriedMessage& message) {
             return forward_to_exchange(target_, peer_, message);
         };
@@ -45,8 +48,8 @@ public:
     }
 
     void update(const LinkPlan& plan) override {
-        const auto& wanted = std::any_cast<const FederatedBindings&>(plan.live);
-        if (wanted == wanted_) return;
+        const auto& wanted = std::any_cast<const SharedBindings&>(plan.live);
+        if (*wanted == *wanted_) return;
         wanted_ = wanted;
         if (idle_ && bridge_ && bridge_->source()) synchronise();
     }
@@ -55,9 +58,12 @@ public:
         bridge_.reset();
         aside_.reset();
         if (target_.upstream->keeps_resources) return done();
-        call_aside(
-            {amqp::QueueDelete{.queue = queue_}, deletion(kFirstSuffix), deletion(kSecondSuffix)},
-            [done](const EndpointError*) { done(); });
+        // If a policy changes to another name for the same upstream, the new link needs the queue.
+        context_.ask_core([this, done, check = is_queue_used_, target = target_, uri = peer_.uri](
+                              const Core& core) {
+            const bool used = check(core.topology(), target, uri);
+            return [this, done, used] { used ? done() : delete_resources(done); };
+        });
     }
 
 private:
@@ -67,6 +73,12 @@ private:
     Bytes internal_name(ByteView suffix) const { return queue_ + Bytes(suffix); }
     amqp::ExchangeDelete deletion(ByteView suffix) const {
         return {.exchange = internal_name(suffix)};
+    }
+
+    void delete_resources(const Step& done) {
+        call_aside(
+            {amqp::QueueDelete{.queue = queue_}, deletion(kFirstSuffix), deletion(kSecondSuffix)},
+            [done](const EndpointError*) { done(); });
     }
 
     /// Returns a callback that continues with `next`, or fails the source.
@@ -100,8 +112,20 @@ private:
         aside_.reset();
         ready_ = std::move(ready);
         peer_ = UpstreamPeer(source, uri);
+        context_.status.details["uri"] = uri.shown;
         queue_ = link_queue_name(target_, uri.url.virtual_host);
         declare_if_missing(source, kBindingChannel, declare_, then([this] { declare_queue(); }));
+    }
+
+    /// Two brokers on one host have the same name unless one is configured.
+    std::string name_warning() const {
+        if (peer_.uri.local || peer_.cluster_name != target_.cluster_name ||
+            peer_.uri.url.virtual_host != target_.vhost)
+            return {};
+        return fmt::format(
+            "the upstream has this broker's cluster name '{}'; federated brokers need distinct "
+            "names",
+            target_.cluster_name);
     }
 
     void declare_queue() {
@@ -110,7 +134,7 @@ private:
         call({declare}, [this](const EndpointError* error) {
             // A queue with other arguments is kept, because it may hold messages.
             const bool differs = has_code(error, amqp::ReplyCode::precondition_failed);
-            context_.status.details["warning"] = differs ? error->text : "";
+            context_.status.details["warning"] = differs ? error->text : name_warning();
             then([this] { choose_suffix(); })(differs ? nullptr : error);
         });
     }
@@ -177,24 +201,23 @@ private:
 
     void bind_all(const Step& next) {
         idle_ = false;
-        const Milliseconds delay = target_.upstream->reconnect_delay;
-        rebind_at_ = now() + kDelaysPerRebind * (delay.count() > 0 ? delay : Milliseconds(5000));
+        rebind_at_ = now() + kDelaysPerRebind * target_.upstream->reconnect_delay;
         const amqp::QueueBind bind{.queue = queue_, .exchange = internal_name(suffix_)};
         call({bind}, then([this, next] { send_changes({}, next); }));
     }
 
     /// Sends changes until the upstream has the bindings that are wanted.
     void synchronise() {
-        idle_ = bound_ == wanted_;
+        idle_ = bound_ == *wanted_;
         if (!idle_) send_changes(bound_, [this] { synchronise(); });
     }
 
     /// Binds all but the `present` bindings first, so that a replaced binding leaves no gap.
     void send_changes(const FederatedBindings& present, const Step& next) {
         std::vector<amqp::Method> methods;
-        add_changes<amqp::ExchangeBind>(wanted_, present, methods);
-        add_changes<amqp::ExchangeUnbind>(bound_, wanted_, methods);
-        bound_ = wanted_;
+        add_changes<amqp::ExchangeBind>(*wanted_, present, methods);
+        add_changes<amqp::ExchangeUnbind>(bound_, *wanted_, methods);
+        bound_ = *wanted_;
         // Its reply also covers the methods without one, and shows that the exchange still exists.
         methods.emplace_back(amqp::ExchangeDeclare{.exchange = declare_.exchange, .passive = true});
         call(std::move(methods), then(next));
@@ -226,7 +249,8 @@ private:
     LinkContext& context_;
     const FederationTarget target_;
     const amqp::ExchangeDeclare declare_;
-    FederatedBindings wanted_;
+    const QueueUseCheck is_queue_used_;
+    SharedBindings wanted_;
     /// These have been sent to the upstream's exchange with `suffix_`.
     FederatedBindings bound_;
     UpstreamPeer peer_;
@@ -253,8 +277,9 @@ Bytes link_queue_name(const FederationTarget& target, ByteView upstream_vhost) {
 
 std::unique_ptr<Link> start_exchange_link(
     LinkContext& context, const LinkPlan& plan, FederationTarget target,
-    amqp::ExchangeDeclare declare) {
-    return std::make_unique<ExchangeLink>(context, plan, std::move(target), std::move(declare));
+    amqp::ExchangeDeclare declare, QueueUseCheck is_queue_used) {
+    return std::make_unique<ExchangeLink>(
+        context, plan, std::move(target), std::move(declare), is_queue_used);
 }
 
 }  // namespace lvt::broker

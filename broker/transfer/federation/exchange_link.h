@@ -11,8 +11,13 @@
 
 namespace lvt::broker {
 
-/// This is LinkPlan::live. Each binding is a routing key and a valid table of arguments.
+/// Each binding is a routing key and a valid table of arguments.
 using FederatedBindings = std::set<std::pair<Bytes, Bytes>>;
+/// This is LinkPlan::live. The links of one exchange share it.
+using SharedBindings = std::shared_ptr<const FederatedBindings>;
+
+/// Returns whether the topology asks for a link that has the same queue at `uri` as `target`.
+using QueueUseCheck = bool (*)(const Topology&, const FederationTarget& target, const LinkUri& uri);
 
 /// Returns the name of the link's queue in that virtual host of the upstream.
 [[nodiscard]] Bytes link_queue_name(const FederationTarget& target, ByteView upstream_vhost);
@@ -20,6 +25,6 @@ using FederatedBindings = std::set<std::pair<Bytes, Bytes>>;
 /// `declare` creates the upstream's exchange if it is missing.
 [[nodiscard]] std::unique_ptr<Link> start_exchange_link(
     LinkContext& context, const LinkPlan& plan, FederationTarget target,
-    amqp::ExchangeDeclare declare);
+    amqp::ExchangeDeclare declare, QueueUseCheck is_queue_used);
 
 }  // namespace lvt::broker

@@ -84,6 +84,27 @@ std::vector<ChosenUpstream> choose_upstreams(
     return out;
 }
 
+bool is_link_queue_used(
+    const Topology& topology, const FederationTarget& target, const LinkUri& uri) {
+    const VirtualHost* const vhost = topology.find_vhost(target.vhost);
+    const Exchange* const exchange = vhost ? vhost->find_exchange(target.name) : nullptr;
+    if (!exchange) return false;
+    const auto& policies = topology.definitions(target.vhost).policies;
+    const auto policy = policies.find(exchange->policy_name);
+    if (policy == policies.end()) return false;
+    const auto is_same_place = [&](const LinkUri& other) {
+        // One broker may have several ports, such as one for TLS.
+        return other.url.host == uri.url.host && other.url.virtual_host == uri.url.virtual_host &&
+               (other.url.port == uri.url.port || other.url.tls != uri.url.tls);
+    };
+    return std::ranges::any_of(
+        choose_upstreams(topology, target.vhost, policy->second.definition),
+        [&](const ChosenUpstream& chosen) {
+            return chosen.upstream->exchange.value_or(target.name) == target.upstream_name &&
+                   std::ranges::any_of(chosen.upstream->uris, is_same_place);
+        });
+}
+
 /// Plans the links of one virtual host.
 class FederationPlanner {
 public:
@@ -99,10 +120,10 @@ public:
 
     void plan(const Exchange& exchange) {
         const auto found = by_policy_.find(exchange.policy_name);
-        if (found == by_policy_.end() || exchange.internal) return;
-        FederatedBindings bindings;
+        if (found == by_policy_.end() || exchange.internal || exchange.name().empty()) return;
+        const auto bindings = std::make_shared<FederatedBindings>();
         for (const auto& entry : exchange.bindings())
-            bindings.emplace(entry.first.routing_key, entry.first.arguments);
+            bindings->emplace(entry.first.routing_key, entry.first.arguments);
         for (const ChosenUpstream& chosen : found->second) {
             const FederationTarget target =
                 target_of(chosen, found->first, exchange.name(), chosen.upstream->exchange);
@@ -120,9 +141,9 @@ public:
                 .auto_delete = exchange.auto_delete,
                 .arguments = exchange.arguments};
             plan->settings.append(target.cluster_name).append(declare.type);
-            plan->live = bindings;
+            plan->live = SharedBindings(bindings);
             plan->start = [target, declare](LinkContext& context, const LinkPlan& current) {
-                return start_exchange_link(context, current, target, declare);
+                return start_exchange_link(context, current, target, declare, is_link_queue_used);
             };
         }
     }
@@ -185,11 +206,12 @@ private:
         if (is_defined) plan.parameters = {{vhost_, Bytes(kUpstreamComponent), upstream.name}};
         plan.details = {
             {"id", fmt::format("{:08x}", storage::crc32c(0, vhost_ + '\0' + name))},
+            {"local_connection", target.connection_name()},
             {"type", type},
             {type, target.name},
             {"upstream", upstream.name},
             {"upstream_" + type, target.upstream_name}};
-        if (!upstream.uris.empty()) plan.details["uri"] = upstream.uris.front().shown;
+        if (!upstream.uris.empty()) plan.source = plan.details["uri"] = upstream.uris.front().shown;
         return &plan;
     }
 

@@ -62,6 +62,7 @@ private:
     void prepare(
         AmqpEndpoint& source, const LinkUri& uri, const std::function<void(Subscription)>& ready) {
         peer_ = UpstreamPeer(source, uri);
+        context_.status.details["uri"] = uri.shown;
         const auto consume = [this, ready](const EndpointError* error) {
             if (error) return bridge_.fail_source(error->text);
             // The upstream's own consumers have priority 0, so they are served first.

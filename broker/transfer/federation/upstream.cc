@@ -34,6 +34,8 @@ void read_upstream_options(ParameterReader& reader, Upstream& out) {
     out.prefetch =
         static_cast<std::uint16_t>(reader.number("prefetch-count", 0xFFFF).value_or(1000));
     out.reconnect_delay = reader.reconnect_delay();
+    // Unlike a shovel, a federation link always reconnects.
+    if (out.reconnect_delay.count() == 0) out.reconnect_delay = std::chrono::seconds(1);
     out.ack_mode = reader.ack_mode();
     out.trust_user_id = reader.flag("trust-user-id").value_or(false);
     out.max_hops = static_cast<std::int16_t>(

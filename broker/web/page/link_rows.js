@@ -49,6 +49,7 @@ const ofFederation = row => ({
   route: `${place(row.upstream_exchange ?? row.upstream_queue, row.uri)} → ` +
     `${row.exchange ?? row.queue}`,
   state: row.error ? 'failing' : row.status, broken: Boolean(row.error),
+  error: row.error ?? row.warning ?? row.last_error,
   restartPath: `/federation-links/vhost${path(row.vhost, row.id, row.node ?? 'none')}/restart`,
 });
 

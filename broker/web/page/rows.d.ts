@@ -127,7 +127,7 @@ export type Shovel = {
 export type FederationLink = {
   id: string, type: 'exchange' | 'queue', upstream: string, status: string, error?: string,
   uri?: string, exchange?: string, upstream_exchange?: string,
-  queue?: string, upstream_queue?: string,
+  queue?: string, upstream_queue?: string, warning?: string,
 } & LinkCounters;
 
 export type Account = {
