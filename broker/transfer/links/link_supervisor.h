@@ -31,6 +31,8 @@ struct LinkMembers {
     bool leads = false;
     /// This node reaches the leader, or leads and reaches a majority.
     bool has_majority = false;
+    /// This node is connected to a majority of the voters, so a leader can be elected.
+    bool reaches_voters = false;
 };
 
 /// All members but the destructor and stop() run on the core's thread.
@@ -45,6 +47,9 @@ public:
         LogSink& log;
         std::string node_name;
         std::uint64_t held_bytes_max = 0;
+        /// The links that exist at the start would take messages from the original broker's peers,
+        /// so each waits for a restart or a change.
+        bool inspects_backup = false;
         /// Returns the links of all kinds.
         std::function<std::vector<LinkPlan>()> plan = nullptr;
         /// Returns whether this node accepts clients. If it does not, it runs no link.
