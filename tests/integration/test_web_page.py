@@ -335,8 +335,8 @@ class Stream(PageCase):
 
         append(self.connection, range(50))
         Reader(self.connection, 10, TRACKED, tag="billing", prefetch=3).next(ack=False)
-        page.reads("shop 13 37 3")
-        page.reads("billing 10 40")
+        page.reads("shop\t13\t37\t3")
+        page.reads("billing\t10\t40")
         page.click("Browse")
         page.reads("Offsets 0 to 19.")
         page.fill("offset", "45")

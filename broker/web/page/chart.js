@@ -82,7 +82,8 @@ function optionsOf(lines, width, point) {
 }
 
 /**
- * `since` is the time at which the broker started.
+ * `since` is the time at which the broker started. A chart keeps its first set of lines, so a
+ * caller that changes the set must also change the chart's key.
  * @param {{title: string, lines: Line[], perSecond?: boolean, since?: number,
  *          children?: unknown}} props
  */

@@ -243,7 +243,8 @@ export function Queue({names: [vhost, name], query}) {
     ${queue?.paused && html`<${Paused} why=${lack(queue.rights, 'configure')}
       onResume=${() => pause(false)}/>`}
     <div class="pair">
-      <${Chart} title="Messages" since=${since} lines=${isStream ? [kept] : [
+      <${Chart} key=${isStream ? 'stream' : 'queue'} title="Messages"
+        since=${since} lines=${isStream ? [kept] : [
         kept,
         line('unacked', 'blue', queue, 'messages_unacknowledged'),
       ]}>${queue?.oldest_message_age != null && html`<span class="dim">
