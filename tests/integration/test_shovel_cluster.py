@@ -44,6 +44,9 @@ class Owners(OperateCase):
         return json.loads(self.ctl(node, "shovel_status", "name", "state", "node", "forwarded",
                                    "termination_reason", "--formatter", "json"))
 
+    def named(self, name):
+        return next(node for node in self.members.nodes if name.startswith(node.name + "@"))
+
     def consumers(self):
         return [self.there.queue_declare(name, passive=True).method.consumer_count
                 for name in NAMES]
@@ -74,7 +77,7 @@ class Owners(OperateCase):
             publish(self.there, name, numbered(0, 5))
         self.wait(lambda: all(row["forwarded"] for row in self.statuses(self.members.nodes[0])))
         # The shovels start at the end of their streams, so a lost offset would lose messages.
-        leader = self.leader(self.members)
+        leader = self.named(self.members.nodes[0].status()["leveret"]["leader"])
         survivors = self.others(self.members, leader)
         self.assertEqual(0, leader.stop())
         for name in NAMES:
@@ -84,8 +87,7 @@ class Owners(OperateCase):
         leader.await_ready()
         self.await_owners(self.members.nodes)
 
-        owner = self.statuses(leader)[0]["node"].partition("@")[0]
-        victim = next(node for node in self.members.nodes if node.name == owner)
+        victim = self.named(self.statuses(leader)[0]["node"])
         victim.broker.kill()
         survivors = self.others(self.members, victim)
         for name in NAMES:
