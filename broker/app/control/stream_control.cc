@@ -74,8 +74,10 @@ json::array StreamControl::own_status(const json::object& args) const {
     const QueueEntry* const entry = queue_argument(core_.topology(), args);
     if (!entry || !entry->is_stream) return {};
     const Queue* const queue = entry->here.get();
-    const QueueRecord* const record = entry->record();
-    if (!queue && !(record && entry->shard && entry->shard->has(members_.self))) return {};
+    if (!queue && !(entry->shard && entry->shard->has(members_.self))) return {};
+    // A follower has no record before the stream's first message.
+    const QueueRecord empty;
+    const QueueRecord* const record = entry->record() ? entry->record() : &empty;
     const std::vector<ShardStatus> shards = core_.shard_status();
     const auto shard = std::ranges::find(shards, entry->home, &ShardStatus::shard);
     const StreamRecord* const kept = queue ? &queue->stream->record() : record->stream();
