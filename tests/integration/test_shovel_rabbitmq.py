@@ -73,6 +73,18 @@ class WithRabbitMq(ShovelCase):
         self.open_channel()
         self.assertEqual(numbered(5, 10), bodies(self.channel, "out", 5))
 
+    def test_an_idle_shovel_from_a_queue_survives_a_restart(self):
+        for kind in ("classic", "quorum"):
+            queue = f"{self.name}-{kind}"
+            self.there.queue_declare(queue, durable=True, arguments={"x-queue-type": kind})
+            self.shovel(kind, src_uri=self.uri, src_queue=queue)
+            self.await_running(kind)
+            self.done(204, "DELETE", f"/shovels/vhost/%2F/{kind}/restart")
+            self.await_running(kind)
+            publish(self.there, queue, [kind])
+            self.assertEqual([kind], bodies(self.channel, "out", 1))
+            self.assertNotIn("last_error", self.status(kind))
+
     def test_an_exchange_as_source_and_a_limit(self):
         self.shovel(src_uri=self.uri, src_queue=None, src_exchange="amq.topic",
                     src_exchange_key="#", src_delete_after=2)
