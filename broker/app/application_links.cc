@@ -7,6 +7,8 @@
 #include "broker/transfer/link_kinds.h"
 #include "broker/transfer/links/link_supervisor.h"
 #include "cluster/node/peer.h"
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
 
 #include <algorithm>
 
@@ -34,9 +36,16 @@ LinkMembers link_members(const ClusterStatus& status, cluster::NodeId self, bool
         out.members.push_back({peer.id, node->name, linked && accepts});
     }
     const auto voters = std::ranges::count(status.nodes, true, &ClusterStatus::Node::voter);
-    const bool leads_majority = 2 * (linked_voters + 1) > static_cast<std::size_t>(voters);
-    out.has_majority = out.leads ? leads_majority : reaches_leader;
+    out.reaches_voters = 2 * (linked_voters + 1) > static_cast<std::size_t>(voters);
+    out.has_majority = out.leads ? out.reaches_voters : reaches_leader;
     return out;
+}
+
+bool is_backup(const std::filesystem::path& data_dir) {
+    if (data_dir.empty()) return false;
+    storage::PosixFs fs;
+    const auto copied = storage::StoreCopy::copied_up_to(fs, data_dir);
+    return copied.has_value() && copied->has_value();
 }
 
 }  // namespace
@@ -45,6 +54,7 @@ void Application::make_link_supervisor() {
     const Config& config = options_.config;
     LinkSupervisor::Parts parts{*core_, *core_thread_, clock_, log_, config.node_name};
     parts.held_bytes_max = config.memory_limit_bytes / kLinkMemoryDivisor;
+    parts.inspects_backup = options_.isolated && !cluster_ && is_backup(config.data_dir);
     parts.plan = [this, &config] {
         return plan_links(
             {core_->topology(),
