@@ -22,6 +22,9 @@ ENVIRONMENT = {"k8s": {"RABBITMQ_NODENAME": "rabbit@mq-1.mq.ns.svc.cluster.local
                # Its metadata service is nowhere here.
                "aws": {"AWS_EC2_METADATA_DISABLED": "true"}}
 
+# The pages name real hosts, so their nodes get a network that has only loopback.
+OFFLINE = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-"]
+
 
 def examples(page):
     return re.findall(r"```ini\n(.*?)```", page.read_text(), re.S)
@@ -63,6 +66,8 @@ class DiscoveryDocsTest(unittest.TestCase):
                         self.assertIn(line.split(" = ")[0] + " = ", done.stdout)
 
     def test_each_first_example_starts_a_node_that_looks_for_others(self):
+        if subprocess.run([*OFFLINE, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("network namespaces are not available")
         for page in PAGES:
             with self.subTest(page=page.name):
                 self.start(page)
@@ -72,7 +77,7 @@ class DiscoveryDocsTest(unittest.TestCase):
         log = self.directory / (page.stem + ".log")
         with open(log, "wb") as file:
             process = leveret_broker.spawn(
-                [LEVERET, "serve", "--config", str(settings), "--data-dir",
+                [*OFFLINE, LEVERET, "serve", "--config", str(settings), "--data-dir",
                  str(self.directory / page.stem), "--set", "listeners.tcp.default=127.0.0.1:0",
                  "--set", "cluster.listener=127.0.0.1:0"],
                 env=self.environment(page), stdout=file, stderr=file)
