@@ -14,6 +14,7 @@ import pika
 import file_faults
 from cluster_nodes import Node, OperateCase, PortHolder, await_true, connect, hang_up
 from leveret_broker import Broker, needs_own_broker
+from stream_clients import TRACKED, Reader, append, declare
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
@@ -203,6 +204,32 @@ class DamagedMemberTest(ReplicaCase):
         self.restart(node)
         self.assertEqual(bodies(100, 106), self.take_all(node, "local"))
         self.assertEqual(bodies(0, 50), self.take_all(node))
+
+
+@needs_own_broker
+class UnreplicatedStreamTest(ReplicaCase):
+    def setUp(self):
+        OperateCase.setUp(self)
+        self.group = self.cluster(replicate="none")
+        self.nodes = self.group.nodes
+
+    def test_a_replaced_member_keeps_the_times_and_remembered_offsets_of_its_stream(self):
+        node = self.nodes[2]
+        connection = self.channel(node).connection
+        declare(connection).queue_declare("local", durable=True)
+        append(connection, range(20))
+        reader = Reader(connection, "first", TRACKED, tag="billing")
+        self.assertEqual(list(range(5)), reader.numbers(5))
+        connection.close()
+        self.publish(node, bodies(0, 3), "local")
+        node.stop()
+        flip_bit(node, bodies(1, 2)[0])
+        self.restart(node)
+        node.await_log("queue 's' in vhost '/' is restored")
+        connection = self.channel(node).connection
+        reader = Reader(connection, "first", TRACKED, tag="billing")
+        self.assertEqual(list(range(5, 20)), reader.numbers(15))
+        self.assertEqual(list(range(20)), Reader(connection, "1h").numbers(20))
 
 
 @needs_own_broker
