@@ -106,8 +106,8 @@ void Application::start_cluster() {
     hooks.wants_facts = [this] {
         core_thread_->loop().post([this] {
             check_member();
-            // A new cluster opens when it knows its members' versions, and a test waits for that.
-            broadcast_facts(options_.kit != nullptr && !opened_);
+            // A new cluster opens when it knows its members' versions.
+            broadcast_facts(!opened_);
             founding_->look();
             failures_->check_links();
             links_->check();

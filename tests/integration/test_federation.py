@@ -246,9 +246,6 @@ class Clustered(OperateCase):
                  for node in cluster.nodes}
         up, down = Leveret(self, "up"), peers[cluster.nodes[1]]
         down.subscribe("k")
-        # A new cluster enables the features of its version shortly after it has formed.
-        eventually(lambda: down.ask("PUT", "/parameters/federation-upstream/%2F/up",
-                                    {"value": {"uri": up.uri}}).status < 300)
         down.federate(up, "exchanges")
         up.await_federated_keys("k")
         name = down.await_link(status="running")["node"]

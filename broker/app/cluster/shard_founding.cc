@@ -20,12 +20,14 @@ constexpr std::size_t kDoublingsMax = 20;
 /// A node that the configuration expects may run an earlier version. It has this long to join.
 constexpr Milliseconds kFeatureLevelTimeout{30'000};
 
-bool all_know_level(const ClusterStatus& cluster) {
+/// Returns whether all other members run and support this build's feature level. `unreported`
+/// is the answer for a member whose facts have not arrived.
+bool all_know_level(const ClusterStatus& cluster, bool unreported) {
     return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
         if (node.id == cluster.self_id) return true;
         const auto facts = decode_node_facts(node.facts);
-        return node.running && facts &&
-               facts->feature_level >= static_cast<std::uint64_t>(kFeatureLevel);
+        if (!facts) return unreported;
+        return node.running && facts->feature_level >= static_cast<std::uint64_t>(kFeatureLevel);
     });
 }
 
@@ -57,7 +59,7 @@ void ShardFounding::note_versions() {
 
 void ShardFounding::raise_feature_level(const ClusterStatus& cluster) {
     if (level_proposed_ || core_.topology().supports(kFeatureLevel)) return;
-    if (!cluster.leads_all_members || !all_know_level(cluster)) return;
+    if (!cluster.leads_all_members || !all_know_level(cluster, false)) return;
     if (!core_.topology().applied().seeded) return;
     const Milliseconds now = clock_.now().monotonic;
     if (!level_deadline_) level_deadline_ = now + kFeatureLevelTimeout;
@@ -153,7 +155,7 @@ bool ShardFounding::awaits_shards() const {
 bool ShardFounding::awaits_feature_level() const {
     if (cluster_.node().starts != 1 || core_.topology().supports(kFeatureLevel)) return false;
     const ClusterStatus cluster = cluster_.status();
-    return cluster.nodes.size() >= cluster.nodes_wanted && all_know_level(cluster);
+    return cluster.nodes.size() >= cluster.nodes_wanted && all_know_level(cluster, true);
 }
 
 /// The definitions that a blank node imports may contain what nodes of earlier versions reject.
