@@ -154,8 +154,12 @@ void Channel::on_frame_while_closing(const amqp::Frame& frame) {
 void Channel::append_progress(std::vector<SlotProgress>& out) const {
     if (got_ > 0) out.push_back({id(), 0, got_});
     for (ConsumerSlot slot = 1; slot < consumers_.size(); ++slot) {
-        if (consumers_[slot] && !consumers_[slot]->no_ack)
-            out.push_back({id(), slot, consumers_[slot]->encoded});
+        const LaneConsumer* const one = consumers_[slot].get();
+        if (!one || one->no_ack) continue;
+        // While a commit is pending, the core may still have the slot's previous consumer. Without
+        // an entry, it counts all deliveries of the slot as sent.
+        if (transactional_ && one->encoded == 0) continue;
+        out.push_back({id(), slot, one->encoded});
     }
 }
 

@@ -403,6 +403,24 @@ TEST_F(ChannelConsume, SlotsAreNotUsedAgainInTransactions) {
     EXPECT_NE(consume(1, "b"), slot);
 }
 
+TEST_F(ChannelConsume, ACloseDoesNotDenyTheDeliveriesOfAPendingCommit) {
+    receive(1, amqp::TxSelect{});
+    expect_command<Perform>();
+    const ConsumerSlot slot = consume(1, "a");
+    deliver(1, slot, 0, "a");
+    receive(ack_frame(1, 1));
+    expect_command<Settle>();
+    cancel("a", true);
+    expect_command<Cancel>();
+    confirm_cancel("a");
+    expect_delivery("a", "a");
+    receive(1, amqp::TxCommit{});
+    expect_command<Perform>();
+    EXPECT_EQ(consume(1, "b"), slot);
+    receive(1, amqp::ChannelClose{});
+    EXPECT_TRUE(expect_command<CloseChannel>().progress.empty());
+}
+
 TEST_F(ChannelConsume, CancelledByTheServerIsToldToClientsThatCanHearIt) {
     const ConsumerSlot slot = consume(1, "a");
     give(ConsumerCancelled{kId, ChannelId(1), slot});
