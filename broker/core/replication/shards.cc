@@ -206,6 +206,12 @@ void Shards::on_timer() {
             shard->delivers_from.reset();
             note_lease(*shard);
         }
+        if (shard->hands_over_until != Milliseconds{0} &&
+            shard->hands_over_until <= core_.now.monotonic) {
+            // A single member has no heartbeat that would open the shard again.
+            shard->hands_over_until = {};
+            advance(*shard);
+        }
         if (shard->elects_at && *shard->elects_at <= core_.now.monotonic) {
             shard->elects_at.reset();
             const std::uint64_t deadline = shard->group.deadline_ms();
@@ -225,6 +231,7 @@ std::optional<Milliseconds> Shards::next_deadline() const {
     for (const auto& [id, shard] : shards_) {
         if (is_out(id)) continue;
         if (shard->elects_at) take_in(*shard->elects_at);
+        if (shard->hands_over_until != Milliseconds{0}) take_in(shard->hands_over_until);
         if (shard->delivers_from) take_in(*shard->delivers_from);
         const Milliseconds deadline = monotonic_of(*shard, next_tick_ms(*shard));
         if (deadline != Milliseconds::max()) take_in(deadline);

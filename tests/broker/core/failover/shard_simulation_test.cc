@@ -496,5 +496,12 @@ TEST(ShardSimulation, KeepsItsPromises) {
     }
 }
 
+TEST(ShardSimulation, ADeliveryInAPendingCommitIsFlaggedAfterAStop) { play(15531); }
+
+TEST(ShardSimulation, ALeaderThatIsLeftAloneAfterAHandoverOpensItsShard) {
+    play(17583);
+    play(21794);
+}
+
 }  // namespace
 }  // namespace lvt::broker
