@@ -16,8 +16,7 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     Consumer* const consumer = channel.consumer(command.slot);
     Queue* const queue = consumer ? consumer->queue : nullptr;
     if (!queue) return;
-    if (queue->stream)
-        return Streams::restore_unacked(*consumer, *command.claims, core_.elapsed());
+    if (queue->stream) return Streams::restore_unacked(*consumer, *command.claims, core_.elapsed());
     const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
     const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
     if (!all_read && waits) {
