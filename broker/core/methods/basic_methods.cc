@@ -182,7 +182,12 @@ Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const 
     consumer->channel_credit = &channel.credit;
     consumer->session_credit = &channel.session->delivery_credit;
     if (channel.consumers.size() <= command.slot) channel.consumers.resize(command.slot + 1);
-    ASSERT(!channel.consumers[command.slot] || !channel.consumers[command.slot]->queue);
+    if (Consumer* const previous = channel.consumers[command.slot].get()) {
+        ASSERT(!previous->queue);
+        // Deliveries are left only if a close has dropped the commit that acknowledged them.
+        if (previous->unacked.count() > 0)
+            requeue_.return_all(channel, previous->unacked, previous->unacked.next_index());
+    }
     channel.consumers[command.slot] = std::move(consumer);
     Consumer& added = *channel.consumers[command.slot];
     queue.had_consumer = true;

@@ -110,6 +110,35 @@ TEST_P(FailoverTest, ATransactionIsCommittedByTheNextLeader) {
     EXPECT_EQ(rest(), numbers(1, 3));
 }
 
+TEST_P(FailoverTest, ADisconnectRequeuesTheAcksOfACommitThatWaitsForALeader) {
+    amqp::QueueDeclare declare;
+    declare.queue = "local";
+    client.call<amqp::QueueDeclareOk>(1, declare);
+    publish_numbers(client, "local", 0, 1);
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    amqp::BasicConsume consume;
+    consume.queue = "local";
+    consume.consumer_tag = "c";
+    client.send(1, consume);
+    pass(100);
+    ASSERT_EQ(client.take_all().size(), 2u);
+    client.ack(1, 1);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"c", false});
+    lose_majority();
+    publish_numbers(client, "q", 3, 1);
+    client.send(1, amqp::TxCommit{});
+    // This consumer gets the slot of the cancelled one.
+    client.send(1, consume);
+    pass(100);
+    client.drop();
+    pass(100);
+    EXPECT_EQ(nodes.node(1).queue("local").messages_ready, 1u);
+    SimClient& next = nodes.client(1);
+    const auto got = next.get(1, "local", true);
+    ASSERT_TRUE(got);
+    EXPECT_TRUE(std::get<amqp::BasicGetOk>(got->method).redelivered);
+}
+
 TEST_P(FailoverTest, TheTagOfAGetStaysValid) {
     ASSERT_TRUE(client.get(1, "q", false));
     kill_leader();
