@@ -281,13 +281,20 @@ void Definitions::stop_shard_queues(cluster::NodeId shard) {
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard || !entry.here) return;
         for (Consumer* const consumer : std::vector(entry.here->consumers.all())) {
-            const SessionState& session = *consumer->channel->session;
-            if (sessions_.is_guest(session))
-                consumers_.forget_unacked(*consumer);
-            else if (!session.internal)
+            const ChannelState& channel = *consumer->channel;
+            const SessionState& session = *channel.session;
+            const bool is_guest = sessions_.is_guest(session);
+            if (!is_guest && !session.internal) {
                 consumer_failover_.detach_local_consumer(*consumer);
+                continue;
+            }
+            if (is_guest) consumers_.forget_unacked(*consumer);
+            (void)consumers_.remove(*consumer);
+            // The notice waits for no commit. If it followed the announcement that this node leads
+            // again, the client's node would take the queue for deleted.
+            core_.effects(session.lane)
+                .push_back(ConsumerCancelled{session.id, channel.id, consumer->slot});
         }
-        drop_consumers(*entry.here);
         std::ranges::move(forget(*entry.here), std::back_inserter(waiting));
     });
     core_.topology.set_server(shard, {});

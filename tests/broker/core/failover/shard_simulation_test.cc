@@ -498,6 +498,8 @@ TEST(ShardSimulation, KeepsItsPromises) {
 
 TEST(ShardSimulation, ADeliveryInAPendingCommitIsFlaggedAfterAStop) { play(15531); }
 
+TEST(ShardSimulation, ALeaderThatReturnsAtOnceCancelsNoConsumer) { play(29812); }
+
 TEST(ShardSimulation, ALeaderThatIsLeftAloneAfterAHandoverOpensItsShard) {
     play(17583);
     play(21794);
