@@ -13,6 +13,7 @@
 //  10  memory stays bounded while one link is cut                      expect_short_logs
 //  11  a stream loses nothing, keeps its offsets, and has no gaps      StreamWork
 #include "broker/core/topology/topology.h"
+#include "tests/broker/core/failover/shard_simulation_options.h"
 #include "tests/broker/core/support/shard_clients.h"
 #include "tests/broker/core/support/shard_states.h"
 #include "tests/broker/core/support/sim_cluster.h"
@@ -26,29 +27,9 @@
 namespace lvt::broker {
 namespace {
 
-/// The number of nodes that have replicas at the start.
-constexpr std::size_t kFounders = 3;
 constexpr std::size_t kQueues = 3;
 /// This exchange routes to all queues.
 constexpr const char* kAll = "all";
-
-SimClusterOptions options_of(std::uint64_t seed) {
-    SimClusterOptions options;
-    options.without_shards = seed % 5 < 2 ? 1 : 0;
-    options.nodes = kFounders + options.without_shards;
-    options.seed = seed;
-    options.shards = true;
-    options.link_frames = seed % 3 == 0 ? 20 : 0;
-    options.core.replicate = Replicate::durable;
-    options.drift = seed % 7 < 3;
-    options.exact_timers = true;
-    // Requeued messages keep their positions, so that the order can be checked.
-    options.core.poison_returns_max = 0;
-    // With a short log, most members fall behind at some time and must copy the queues.
-    if (seed % 2 == 0) options.core.shard_log_bytes_max = 2000;
-    if (seed % 4 < 2) options.journal_bytes_max = 20'000;
-    return options;
-}
 
 Bytes queue_name(std::size_t index) { return "q" + std::to_string(index); }
 
