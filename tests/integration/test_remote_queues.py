@@ -259,7 +259,7 @@ class LostLinksTest(RemoteQueuesCase):
                 relay.cut()
         self.go_on(40)
         self.await_all()
-        self.assertIn("goes on\n", self.nodes[0].log())
+        self.assertIn("has resumed\n", self.nodes[0].log())
         self.assertNotIn("has ended", self.nodes[0].log())
 
     def test_silence_is_noticed(self):
