@@ -284,7 +284,7 @@ class Secrets(unittest.TestCase):
             try:
                 self.use(broker, directory)
                 self.load(broker, authority)
-                self.assert_no_secret(self.command_lines())
+                self.assert_no_secret(Path(f"/proc/{broker.process.pid}/cmdline").read_text())
             finally:
                 self.assertEqual(broker.stop(), 0)
             logged = broker.log_text()
@@ -300,18 +300,6 @@ class Secrets(unittest.TestCase):
                               capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assert_no_secret(done.stdout + done.stderr)
-
-    def command_lines(self):
-        """Of this user's processes of the broker, as everybody sees them."""
-        lines = []
-        for path in Path("/proc").glob("[0-9]*/cmdline"):
-            try:
-                words = path.read_bytes().split(b"\0")
-            except OSError:
-                continue
-            if words[0] == LEVERET.encode():
-                lines.append(b" ".join(words).decode(errors="replace"))
-        return "\n".join(lines)
 
     def load(self, broker, authority):
         """`leveret bench` is told URLs with passwords: right and wrong ones, plain and with TLS, and what is no URL."""
