@@ -6,19 +6,6 @@
 
 namespace lvt::storage {
 
-namespace {
-
-/// Returns the last commit of the journal's older half if the journal exceeds `bytes_max`.
-std::optional<Lsn> to_retire(const auto& journal, std::uint64_t bytes, std::uint64_t bytes_max) {
-    if (bytes_max == 0 || bytes <= bytes_max) return std::nullopt;
-    std::uint64_t older = 0;
-    auto last = journal.begin();
-    while (older += last->record.size(), older < bytes / 2) ++last;
-    return last->lsn;
-}
-
-}  // namespace
-
 Result<Lsn> MemoryStore::recover(RecoveryVisitor& visitor) {
     ASSERT(!running_);
     if (snapshot_) LVT_TRY(visitor.on_snapshot(*snapshot_));
@@ -77,8 +64,12 @@ void MemoryStore::sync(std::size_t commits) {
     apply_reclaims();
     retire_if_durable();
     events_queued_.push_back([this, lsn = durable_] { events_.on_durable(lsn); });
-    if (const auto last = to_retire(journal_, journal_bytes_, journal_bytes_max_); last && !wanted_)
-        queue_want(*last);
+    if (journal_bytes_max_ != 0 && journal_bytes_ > journal_bytes_max_ && !wanted_) {
+        std::uint64_t bytes = 0;
+        auto last = journal_.begin();
+        while (bytes += last->record.size(), bytes < journal_bytes_ / 2) ++last;
+        queue_want(last->lsn);
+    }
 }
 
 bool MemoryStore::step() {
@@ -128,9 +119,6 @@ void MemoryStore::retire_if_durable() {
     events_queued_.push_back([this, last = *wanted_, taken = std::move(*provided_)]() mutable {
         retire(last, std::move(taken));
         events_.on_retired(last);
-        // Commits that arrived meanwhile may have filled the journal again.
-        if (const auto next = to_retire(journal_, journal_bytes_, journal_bytes_max_))
-            if (!wanted_) queue_want(*next);
     });
     provided_.reset();
 }

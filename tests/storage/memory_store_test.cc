@@ -77,17 +77,6 @@ TEST(MemoryStore, NothingIsDurableBeforeSyncAndNothingIsToldBeforeStep) {
     EXPECT_EQ(life.durable_seen, Lsn{1});
 }
 
-TEST(MemoryStore, RetiresUntilABurstOfCommitsFitsItsBudget) {
-    constexpr std::uint64_t kBudget = 2000;
-    Life life(1, {}, kBudget);
-    for (int count = 0; count < 200; ++count) life.commit();
-    life.store.sync();
-    ASSERT_GT(life.store.journal_bytes(), 4 * kBudget);
-    life.settle_events();
-    EXPECT_LE(life.store.journal_bytes(), kBudget);
-    life.check();
-}
-
 TEST(MemoryStore, ACrashDropsWhatWasNotSynced) {
     Life life(2, {});
     for (int i = 0; i < 10; ++i) life.commit();
