@@ -20,6 +20,7 @@ struct LinkId {
     /// It is unique within the kind and the virtual host, and may contain any bytes.
     Bytes name;
 
+    // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy takes the generated "< 0" for a pointer.
     auto operator<=>(const LinkId&) const = default;
 };
 
