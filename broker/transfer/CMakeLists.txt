@@ -2,7 +2,7 @@
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 leveret_library(leveret_transfer
     SOURCES
-        amqp/client_socket.cc
+        amqp/outbound_socket.cc
         amqp/endpoint.cc
         amqp/link_uri.cc
         amqp/transfer.cc

@@ -1,7 +1,7 @@
 #include "broker/transfer/amqp/endpoint.h"
 
 #include "broker/core/api/direct_login.h"
-#include "broker/transfer/amqp/client_socket.h"
+#include "broker/transfer/amqp/outbound_socket.h"
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
@@ -67,10 +67,10 @@ Number lower_limit(Number left, Number right) {
 }  // namespace
 
 /// The pending waits of its socket keep it alive after the AmqpEndpoint, until it has closed.
-class AmqpEndpoint::Connection final : public ClientSocket {
+class AmqpEndpoint::Connection final : public OutboundSocket {
 public:
     Connection(EndpointContext& context, LinkUri uri, Bytes name, Events events)
-        : ClientSocket(context),
+        : OutboundSocket(context),
           uri_(std::move(uri)),
           name_(std::move(name)),
           events_(std::move(events)),

@@ -1,4 +1,4 @@
-#include "broker/transfer/amqp/client_socket.h"
+#include "broker/transfer/amqp/outbound_socket.h"
 
 #include "broker/client/client_tls.h"
 #include "broker/net/io/name_resolver.h"
@@ -25,11 +25,11 @@ bool would_block() { return errno == EAGAIN || errno == EWOULDBLOCK || errno == 
 
 }  // namespace
 
-ClientSocket::ClientSocket(EndpointContext& context) : context_(context) {}
+OutboundSocket::OutboundSocket(EndpointContext& context) : context_(context) {}
 
-ClientSocket::~ClientSocket() = default;
+OutboundSocket::~OutboundSocket() = default;
 
-void ClientSocket::connect(const AmqpUrl& url) {
+void OutboundSocket::connect(const AmqpUrl& url) {
     url_ = url;
     if (is_numeric_host(url.host)) {
         addresses_ = {url.host};
@@ -45,7 +45,7 @@ void ClientSocket::connect(const AmqpUrl& url) {
 }
 
 /// `error` is reported if no address is left.
-void ClientSocket::dial(std::string error) {
+void OutboundSocket::dial(std::string error) {
     while (!addresses_.empty()) {
         const int fd = dial_peer(addresses_.front(), url_.port);
         if (fd < 0) error = std::strerror(errno);
@@ -57,7 +57,7 @@ void ClientSocket::dial(std::string error) {
     break_later("cannot connect to " + host_and_port(url_.host, url_.port) + ": " + error);
 }
 
-void ClientSocket::on_connected() {
+void OutboundSocket::on_connected() {
     int error = 0;
     socklen_t size = sizeof error;
     ::getsockopt(socket_->fd(), SOL_SOCKET, SO_ERROR, &error, &size);
@@ -74,14 +74,14 @@ void ClientSocket::on_connected() {
     shake_hands();
 }
 
-void ClientSocket::adopt(OwnedFd socket) {
+void OutboundSocket::adopt(OwnedFd socket) {
     ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
     socket_.emplace(context_.loop, socket.release());
     phase_ = Phase::handshake;
     socket_->wait_writable(shared_from_this());
 }
 
-void ClientSocket::shake_hands() {
+void OutboundSocket::shake_hands() {
     switch (tls_ ? tls_->handshake() : TlsStream::Handshake::done) {
         case TlsStream::Handshake::wants_read:
             return socket_->wait_readable(shared_from_this());
@@ -96,7 +96,7 @@ void ClientSocket::shake_hands() {
     }
 }
 
-void ClientSocket::on_readable() {
+void OutboundSocket::on_readable() {
     if (phase_ == Phase::handshake) return shake_hands();
     if (phase_ != Phase::open || paused_) return;
     std::array<char, kClientReadBytes> buffer;
@@ -113,7 +113,7 @@ void ClientSocket::on_readable() {
     wait_for_input();
 }
 
-void ClientSocket::wait_for_input() {
+void OutboundSocket::wait_for_input() {
     if (phase_ != Phase::open || paused_) return;
     if (tls_ && tls_->holds_input())
         return context_.loop.post([self = shared_from_this()] { self->on_readable(); });
@@ -121,24 +121,24 @@ void ClientSocket::wait_for_input() {
     if (tls_ && tls_->wants_write()) socket_->wait_writable(shared_from_this());
 }
 
-void ClientSocket::pause_reading(bool paused) {
+void OutboundSocket::pause_reading(bool paused) {
     if (std::exchange(paused_, paused) && !paused) wait_for_input();
 }
 
-void ClientSocket::on_writable() {
+void OutboundSocket::on_writable() {
     if (phase_ == Phase::connecting) return on_connected();
     if (phase_ == Phase::handshake) return shake_hands();
     if (tls_ && tls_->wants_write()) on_readable();
     flush();
 }
 
-Bytes& ClientSocket::output() {
+Bytes& OutboundSocket::output() {
     if (!std::exchange(flush_pending_, true))
         context_.loop.post([self = shared_from_this()] { self->flush(); });
     return output_;
 }
 
-void ClientSocket::flush() {
+void OutboundSocket::flush() {
     if (phase_ != Phase::open) return;
     flush_pending_ = false;
     if (output_.empty()) return;
@@ -161,13 +161,13 @@ void ClientSocket::flush() {
     if (size > 0) on_written();
 }
 
-void ClientSocket::break_later(std::string reason) {
+void OutboundSocket::break_later(std::string reason) {
     close_socket();
     context_.loop.post(
         [self = shared_from_this(), reason = std::move(reason)] { self->on_broken(reason); });
 }
 
-void ClientSocket::close_socket() {
+void OutboundSocket::close_socket() {
     if (std::exchange(phase_, Phase::closed) == Phase::open && tls_) tls_->say_goodbye();
     socket_.reset();
 }

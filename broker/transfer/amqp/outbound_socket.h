@@ -1,4 +1,4 @@
-// ClientSocket: an outgoing byte stream on an event loop, with name lookup, TLS and a write buffer.
+// OutboundSocket: an outgoing byte stream on an event loop, with name lookup, TLS and a write buffer.
 #pragma once
 
 #include "broker/client/amqp_url.h"
@@ -12,10 +12,10 @@ namespace lvt::broker {
 class TlsStream;
 
 /// It must be owned by a shared_ptr. No event is reported within a call of a member.
-class ClientSocket : public SocketEvents, public std::enable_shared_from_this<ClientSocket> {
+class OutboundSocket : public SocketEvents, public std::enable_shared_from_this<OutboundSocket> {
 public:
-    explicit ClientSocket(EndpointContext& context);
-    ~ClientSocket() override;
+    explicit OutboundSocket(EndpointContext& context);
+    ~OutboundSocket() override;
 
     /// Tries the addresses of the URL's host in turn.
     void connect(const AmqpUrl& url);
