@@ -1,10 +1,12 @@
 #include "broker/core/definitions/import_check.h"
 
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
+#include "broker/core/topology/vhost_parameter.h"
 
 #include <fmt/format.h>
 
@@ -147,6 +149,20 @@ public:
             from ? c.destination : c.source));
         return {};
     }
+    /// Skips the parameters of a missing virtual host, which a later one would inherit.
+    Refusal operator()(const PutGlobalParameter& c) {
+        left_out_ = skipped_starts_.contains(c.name);
+        const auto parameter = vhost_parameter(c.name);
+        if (!parameter || !vhost_missing(parameter->vhost)) return {};
+        left_out_ = true;
+        skipped_starts_.insert(start_command(*parameter).name);
+        passed_over_.push_back(fmt::format(
+            "parameter '{}' of {}: there is no vhost '{}'",
+            parameter->name,
+            parameter->component,
+            parameter->vhost));
+        return {};
+    }
     template <class Other>
     Refusal operator()(const Other&) const {
         return {};
@@ -222,6 +238,8 @@ private:
     std::set<Bytes> users_;
     std::set<std::pair<Bytes, Bytes>> exchanges_;  // The pairs are virtual host and name.
     std::set<std::pair<Bytes, Bytes>> queues_;
+    /// These are the names of the records that would start the links of skipped parameters.
+    std::set<Bytes> skipped_starts_;
     std::vector<Bytes> passed_over_;
     bool left_out_ = false;
 };

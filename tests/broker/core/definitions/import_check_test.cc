@@ -1,5 +1,6 @@
 #include "broker/core/definitions/import_check.h"
 
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/vhost_parameter.h"
 
 #include <gtest/gtest.h>
@@ -103,6 +104,24 @@ TEST_F(ImportCheck, BindingsWithoutAnEndAreLeftOut) {
     ASSERT_EQ(left_.size(), 4u);
     EXPECT_EQ(std::get<PutBinding>(left_[2]).destination, "jobs");
     EXPECT_EQ(std::get<PutBinding>(left_[3]).destination, "in");
+}
+
+TEST_F(ImportCheck, ParametersOfAMissingVirtualHostAreLeftOut) {
+    const VhostParameter orphan{"missing", "shovel", "move"};
+    const VhostParameter kept{"new", "shovel", "move"};
+    const AdminReply reply = check(
+        {PutVhost{"new"},
+         PutGlobalParameter{global_name(orphan).value(), "{}"},
+         start_command(orphan),
+         PutGlobalParameter{global_name(kept).value(), "{}"},
+         start_command(kept)});
+    EXPECT_EQ(reply.outcome, AdminOutcome::done);
+    EXPECT_EQ(
+        reply.passed_over,
+        std::vector<Bytes>{"parameter 'move' of shovel: there is no vhost 'missing'"});
+    ASSERT_EQ(left_.size(), 3u);
+    EXPECT_EQ(std::get<PutGlobalParameter>(left_[1]).name, global_name(kept));
+    EXPECT_EQ(std::get<PutGlobalParameter>(left_[2]).name, start_command(kept).name);
 }
 
 TEST_F(ImportCheck, ANewVirtualHostHasItsExchangesAtOnce) {
