@@ -321,7 +321,7 @@ Queue* Paging::on_page(LoadedPage page) {
 void Paging::drop_pages(const Queue& queue) {
     const auto drop = [&](storage::PageId id) {
         // A page that is being loaded is discarded when it arrives.
-        if (loading_.erase(id) == 0) core_.output.store.push_back(DropPageRequest{id});
+        if (loading_.erase(id) == 0) core_.output.store.emplace_back(DropPageRequest{id});
     };
     queue.order.for_each_page([&](const QueuePage& page) { drop(page.id); });
     if (queue.delayed) queue.delayed->for_each_page(drop);
@@ -333,7 +333,7 @@ void Paging::on_retired(storage::Lsn last) {
         queue.stored.on_retired(last);
         if (!queue.persistent || queue.loading) return;
         for (const storage::PageId page : queue.order.release_pages(queue.stored.end))
-            core_.output.store.push_back(DropPageRequest{page});
+            core_.output.store.emplace_back(DropPageRequest{page});
     });
     reclaim_when_empty();
 }
@@ -343,7 +343,7 @@ void Paging::reclaim_when_empty() {
         const QueueRecord* const record = entry.record();
         entry.unreclaimed = record && record->next_seq() > 1;
         if (const auto floor = entry.take_reclaimable())
-            core_.output.store.push_back(ReclaimRequest{entry.uid, *floor});
+            core_.output.store.emplace_back(ReclaimRequest{entry.uid, *floor});
     });
 }
 

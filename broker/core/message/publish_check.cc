@@ -54,10 +54,11 @@ std::optional<Bytes> with_normalized_headers(ByteView properties) {
     if (is_normal) return std::nullopt;
     const amqp::Table sorted = amqp::sorted_by_name(headers);
     amqp::Table out;
-    last.reset();
+    ByteView previous;
     for (const auto& [name, value] : sorted.view()) {
-        if (last != name) out.add_value(name, {value.tag == 'L' ? 'l' : value.tag, value.raw});
-        last = name;
+        if (out.empty() || previous != name)
+            out.add_value(name, {value.tag == 'L' ? 'l' : value.tag, value.raw});
+        previous = name;
     }
     return amqp::PropertiesBuilder(view).set_headers(out).build();
 }

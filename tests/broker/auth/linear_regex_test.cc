@@ -114,7 +114,7 @@ TEST(LinearRegex, DoesNotChangeLaterResultsOfARegex) {
     // RE2 takes 0xc3 and 0xe3 for the two cases of one letter, and PCRE2 does not.
     const auto regex = Regex::parse("(?i)^\\xc3|(a+)+$");
     EXPECT_EQ(regex->find_in("\xe3"), false);
-    EXPECT_EQ(regex->find_in(Bytes(200, 'a') + "!"), false);
+    EXPECT_EQ(regex->find_in(Bytes(200, 'a').append("!")), false);
     EXPECT_EQ(regex->find_in("\xe3"), false);
 }
 

@@ -108,7 +108,7 @@ TEST_F(HandshakeThreadTest, HeaderNamesTheClientAndNothingBehindItIsRead) {
     start();
     const OwnedFd client = connect(true, false);
     send(client, kHeader.substr(0, 7));
-    send(client, Bytes(kHeader.substr(7)) + "AMQP");
+    send(client, Bytes(kHeader.substr(7)).append("AMQP"));
     const Arrival arrival = arrived_.get_future().get();
     EXPECT_FALSE(arrival.tls);
     EXPECT_EQ(arrival.remote.address, "192.0.2.1");
