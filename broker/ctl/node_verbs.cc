@@ -1,6 +1,7 @@
 // Verbs about runtime parameters, feature flags, the log, upgrades, and a report of everything.
 #include "broker/auth/password_hash.h"
 #include "broker/client/uri_secrets.h"
+#include "broker/core/topology/vhost_parameter.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/random.h"
@@ -74,6 +75,17 @@ int run_parameter_change(VerbContext& context) {
     return finish(context);
 }
 
+/// Hides access keys, and the passwords in the URIs of any other parameter.
+void hide_secrets(json::array& parameters) {
+    for (json::value& row : parameters) {
+        json::object& parameter = row.as_object();
+        const json::value* const component = parameter.if_contains("component");
+        const bool is_key = component && cell_text(*component) == kAccessKeyComponent;
+        json::value& value = parameter["value"];
+        value = is_key ? Bytes(kHiddenPassword) : hide_passwords(cell_text(value));
+    }
+}
+
 int run_parameter_list(VerbContext& context) {
     const std::string& verb = context.options.verb;
     if (verb == "list_feature_flags")
@@ -83,10 +95,11 @@ int run_parameter_list(VerbContext& context) {
     else
         context.banner(
             fmt::format("Listing runtime parameters for vhost \"{}\" ...", context.options.vhost));
-    const auto answer = ask_as_given(context);
+    auto answer = ask_as_given(context);
     if (answer.has_error()) return complain(context, answer.error());
-    const json::array* const rows = answer->if_array();
+    json::array* const rows = answer->if_array();
     if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
+    if (context.is_report) hide_secrets(*rows);
     print_rows(context.out, *rows, columns_of(*find_verb(verb), context.options), context.options);
     return 0;
 }
@@ -161,6 +174,7 @@ void report_one(VerbContext& context, std::string_view name, const std::string& 
     options.args.assign(verb.columns.begin(), verb.columns.end());
     VerbContext part{
         options, context.client, context.node, context.status, context.out, context.err};
+    part.is_report = true;
     context.out << '\n';
     // A verb that fails prints its error, and the report continues.
     verb.run(part);

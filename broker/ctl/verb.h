@@ -33,6 +33,8 @@ struct VerbContext {
     boost::json::object status;
     std::ostream& out;
     std::ostream& err;
+    /// The output is a part of `report`, which operators pass on, so it must hold no secrets.
+    bool is_report = false;
 
     /// -t, or the verb's default; nothing = without end.
     std::optional<Milliseconds> timeout(Milliseconds fallback) const;

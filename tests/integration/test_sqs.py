@@ -695,7 +695,7 @@ class Keys(SqsCase):
     def ctl(self, line):
         data = str(self.directory / "data")
         command = [self.broker.binary, "ctl", "--data-dir", data, "-q"]
-        subprocess.run([*command, *line.split()], check=True)
+        return subprocess.check_output([*command, *line.split()], text=True)
 
     def http(self, port, method, target, login=None):
         connection = http.client.HTTPConnection("127.0.0.1", port)
@@ -706,6 +706,15 @@ class Keys(SqsCase):
         connection.request(method, target, headers=headers)
         response = connection.getresponse()
         return response.status, response.read().decode()
+
+    def test_a_report_holds_no_secret(self):
+        self.ctl("add_sqs_key guest AKREPORT hush")
+        self.ctl('set_global_parameter other "amqp://user:hush@127.0.0.1"')
+        report = self.ctl("report")
+        self.assertIn("sqs-key\tAKREPORT\t******\n", report)
+        self.assertIn("amqp://user:******@127.0.0.1", report)
+        self.assertNotIn("hush", report)
+        self.assertIn("hush", self.ctl("list_parameters"))
 
     def test_only_administrators_see_secrets(self):
         self.ctl("add_sqs_key guest AK hush")
