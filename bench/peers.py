@@ -34,9 +34,9 @@ def answers(port):
         return False
 
 
-def anonymous_kb(pid):
+def status_kb(pid, field):
     for line in pathlib.Path(f"/proc/{pid}/status").read_text().splitlines():
-        if line.startswith("RssAnon:"):
+        if line.startswith(f"{field}:"):
             return int(line.split()[1])
     return 0
 
@@ -46,7 +46,7 @@ class Peer:
 
     def __init__(self, name, url, pid):
         self.name, self.url, self.pid = name, url, pid
-        self.first_answer_s = self.idle_kb = None
+        self.first_answer_s = self.idle_kb = self.idle_resident_kb = None
 
     def takes(self, _options):
         """Whether it can be loaded with these options of `leveret bench`."""
@@ -86,7 +86,8 @@ class OwnBroker(Peer):
         self.await_first_answer(begin)
         self.pid = self.server_pid()
         time.sleep(IDLE_AFTER_S)
-        self.idle_kb = anonymous_kb(self.pid)
+        self.idle_kb = status_kb(self.pid, "RssAnon")
+        self.idle_resident_kb = status_kb(self.pid, "VmRSS")
 
     def listen_with_tls(self):
         authority = certificates.Authority(self.folder)
