@@ -441,7 +441,7 @@ def half_bodies(seconds):
         pending = {client: b"" for client in clients}
         end = time.monotonic() + seconds
         while time.monotonic() < end and sent < 2 << 30:
-            for client in clients:
+            for client in list(pending):
                 for channel in range(1, channels + 1):
                     if not pending[client]:
                         data = frame(3, channel, part)
@@ -459,8 +459,13 @@ def half_bodies(seconds):
                         pending[client] = pending[client][count:]
                     except BlockingIOError:
                         break
+                    except ConnectionError:
+                        # The broker closes a sender with more than max_message_size pending.
+                        del pending[client]
+                        break
             time.sleep(0.001)
-        s.row.notes.append(f"{sent / MIB:.0f} MiB taken from the senders")
+        closed = len(clients) - len(pending)
+        s.row.notes.append(f"{sent / MIB:.0f} MiB taken from the senders, {closed} of them closed")
         time.sleep(min(5, seconds / 3))
         for client in clients:
             client.socket.close()

@@ -14,6 +14,7 @@ Three nodes on this machine share a queue, and a single node is the reference.
 from __future__ import annotations
 
 import argparse
+import faulthandler
 import json
 import os
 import signal
@@ -213,6 +214,8 @@ def main() -> None:
     os.environ["LEVERET"] = options.leveret
     # They read LEVERET.
     from replicated_nodes import LeveretNodes, RabbitMqNodes, SingleNode
+    # The tests' watchdog would end a long run, and leave its nodes behind.
+    faulthandler.cancel_dump_traceback_later()
 
     with tempfile.TemporaryDirectory(
             prefix="leveret-replicated-", dir=options.data_dir) as scratch:
