@@ -65,6 +65,7 @@ class NodeVerbs(AdminCase):
         self.ctl("clear_parameter", "federation", "s")
         self.assertEqual([], self.rows("list_parameters"))
         self.refused(69, "clear_parameter", "federation", "s")
+        self.refused(65, "set_parameter", "-p", "gone", "federation", "s", "1")
 
     def test_the_log_follows_its_level(self):
         def connect():

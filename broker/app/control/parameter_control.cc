@@ -134,13 +134,13 @@ void ParameterControl::set(
     Result<json::value> value = value_of_text(words[2]);
     if (value.has_error()) return done(ControlAnswer::refusal(value.error().message, kRefused));
     const Topology& topology = core_.topology();
+    if (!topology.find_vhost(vhost))
+        return done(ControlAnswer::refusal(
+            fmt::format("Virtual host '{}' does not exist", vhost), kDataFault));
     if (auto link = change_link_parameter({vhost, words[0], words[1]}, *value, &topology)) {
         const std::string& fault = link->fault.empty() ? link->unsupported : link->fault;
         if (!fault.empty())
             return done(ControlAnswer::refusal("Validation failed\n\n" + fault + "\n", kRefused));
-        if (!topology.find_vhost(vhost))
-            return done(ControlAnswer::refusal(
-                fmt::format("Virtual host '{}' does not exist", vhost), kDataFault));
         return send(std::move(link->commands), ChangeDefinitions::Require::nothing, done);
     }
     const json::object parameter{
