@@ -48,6 +48,11 @@ Result<json::value> value_of_text(std::string_view text) {
     return value;
 }
 
+ControlAnswer missing_vhost_answer(ByteView vhost) {
+    return ControlAnswer::refusal(
+        fmt::format("Virtual host '{}' does not exist", vhost), kDataFault);
+}
+
 }  // namespace
 
 bool ParameterControl::operate(
@@ -98,8 +103,7 @@ bool ParameterControl::list(
         });
     } else if (verb == "list_parameters") {
         if (!topology.find_vhost(vhost)) {
-            done(ControlAnswer::refusal(
-                fmt::format("Virtual host '{}' does not exist", vhost), kDataFault));
+            done(missing_vhost_answer(vhost));
             return true;
         }
         const json::object definitions = write_definitions(topology.durable_commands(), "");
@@ -134,9 +138,7 @@ void ParameterControl::set(
     Result<json::value> value = value_of_text(words[2]);
     if (value.has_error()) return done(ControlAnswer::refusal(value.error().message, kRefused));
     const Topology& topology = core_.topology();
-    if (!topology.find_vhost(vhost))
-        return done(ControlAnswer::refusal(
-            fmt::format("Virtual host '{}' does not exist", vhost), kDataFault));
+    if (!topology.find_vhost(vhost)) return done(missing_vhost_answer(vhost));
     if (auto link = change_link_parameter({vhost, words[0], words[1]}, *value, &topology)) {
         const std::string& fault = link->fault.empty() ? link->unsupported : link->fault;
         if (!fault.empty())
@@ -192,8 +194,7 @@ void ParameterControl::send(
                 case AdminOutcome::not_found:
                     return done(ControlAnswer::refusal("Parameter does not exist", kRefused));
                 case AdminOutcome::no_such_vhost:
-                    return done(ControlAnswer::refusal(
-                        fmt::format("Virtual host '{}' does not exist", text), kDataFault));
+                    return done(missing_vhost_answer(text));
                 default:
                     return done(ControlAnswer::refusal(
                         text.empty() ? "the change was refused" : text, kRefused));
