@@ -102,12 +102,9 @@ struct QueueHere {
     std::string fault;
 };
 
-std::string fault_of_queue(const json::object& row, const std::string& node) {
-    const std::string pid = cell_text(row.at("pid"));
+std::string fault_of_queue(const json::object& row) {
     if (cell_text(row.at("exclusive")) == "true")
         return "it is exclusive here: only the connection that declared it may use it";
-    if (!pid.empty() && !pid.starts_with("<" + node + "."))
-        return "its messages are on another node of the cluster; run the command there";
     if (cell_text(row.at("arguments")).find("\"x-queue-type\",\"stream\"") != std::string::npos)
         return "it is a stream: acknowledging removes nothing there, so it cannot be moved";
     return {};
@@ -116,7 +113,7 @@ std::string fault_of_queue(const json::object& row, const std::string& node) {
 boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
     VerbContext& context, const std::string& vhost, const Regex& pattern) {
     const json::object args{
-        {"vhost", vhost}, {"columns", json::array{"name", "pid", "exclusive", "arguments"}}};
+        {"vhost", vhost}, {"columns", json::array{"name", "exclusive", "arguments"}}};
     const auto rows = context.client.ask("list_queues", args, kDefaultTimeout);
     if (rows.has_error()) return rows.error();
     std::vector<QueueHere> out;
@@ -124,8 +121,7 @@ boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
     for (const json::value& row : rows->get_array()) {
         const json::object& columns = row.get_object();
         const std::string name = cell_text(columns.at("name"));
-        if (pattern.find_in(name).value_or(false))
-            out.push_back({name, fault_of_queue(columns, context.node)});
+        if (pattern.find_in(name).value_or(false)) out.push_back({name, fault_of_queue(columns)});
     }
     return out;
 }

@@ -70,7 +70,8 @@ Result<MoveOutcome> QueueMove::run() {
             error.kind == ErrorKind::not_found ? MoveEnd::missing : MoveEnd::passed_over,
             error.message};
     }
-    const bool moves = counts_.left > 0;
+    if (counts_.left > 0) LVT_TRY(open_here());
+    const bool moves = counts_.left > 0 && !outcome_;
     if (moves) LVT_TRY(move());
     end(MoveEnd::emptied);
     transfer_.detach_source();
@@ -113,9 +114,16 @@ Result<void> QueueMove::read_queue_state() {
     return {};
 }
 
+/// What the channel publishes from here on goes into the queue that it has declared.
+Result<void> QueueMove::open_here() {
+    const Result<amqp::Method> answer = connections_.call(connections_.here(), passive_declare());
+    if (answer.has_value()) return {};
+    if (answer.error().kind == ErrorKind::io) return answer.error();
+    end(MoveEnd::refused, "it is unavailable here: " + answer.error().message);
+    return {};
+}
+
 Result<void> QueueMove::move() {
-    // What the channel publishes from here on goes into the queue that it has declared.
-    LVT_TRY(connections_.call(connections_.here(), passive_declare()));
     transfer_.attach_destination(connections_.here());
     transfer_.attach_source(connections_.there(), {queue_});
     asked_at_ = last_came_at_ = now();

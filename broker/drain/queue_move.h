@@ -63,6 +63,7 @@ private:
     Milliseconds now() const { return connections_.context().clock.now().monotonic; }
     amqp::QueueDeclare passive_declare() const;
     Result<void> open_there();
+    Result<void> open_here();
     Result<void> read_queue_state();
     Result<void> move();
     bool over() const;

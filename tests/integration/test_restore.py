@@ -53,9 +53,13 @@ class RestoreTest(OperateCase):
         old = self.cluster(replicate="durable")
         channel = connect(old.nodes[0]).channel()
         channel.confirm_delivery()
-        channel.queue_declare("orders", durable=True)
-        for body in bodies:
-            channel.basic_publish("", "orders", body, PERSISTENT)
+        # These queues get different leaders.
+        queues = ("orders", "invoices", "mails")
+        for queue in queues:
+            channel.queue_declare(queue, durable=True,
+                                  arguments={"x-queue-leader-locator": "balanced"})
+            for body in bodies:
+                channel.basic_publish("", queue, body, PERSISTENT)
         self.ctl(old.nodes[1], "backup", reader.place("/var/lib/leveret-backups/monday"))
         old.kill()
 
@@ -77,8 +81,9 @@ class RestoreTest(OperateCase):
         self.ctl(first, "await_online_quorum_plus_one")
         first.broker.kill()
         channel = connect(second).channel()
-        found = [channel.basic_get("orders", auto_ack=True)[2] for _ in range(6)]
-        self.assertEqual([*bodies, None], found)
+        for queue in queues:
+            found = [channel.basic_get(queue, auto_ack=True)[2] for _ in range(6)]
+            self.assertEqual([*bodies, None], found, queue)
 
 
 if __name__ == "__main__":

@@ -56,6 +56,10 @@ struct QueueSettings {
     /// It counts only when the queue is created. Without one, the configuration decides.
     std::optional<LeaderLocator> locator;
 
+    /// Returns true if the queue can be full. A stream's limit only removes old messages.
+    bool has_length_limit() const {
+        return type != QueueType::stream && (max_length || max_length_bytes);
+    }
     /// What the queue gives up stays until it has arrived. Without reject-publish a full queue could not let it.
     bool keeps_deaths() const {
         return sends_deaths_again && dead_letter_exchange && overflow == Overflow::reject_publish;

@@ -89,6 +89,8 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.received = peer.settled = 0;
     peer.ticket = {};
     peer.follows.clear();
+    peer.import.reset();
+    peer.refused_imports.clear();
     peer.alarm = {};
     peer.limit_counts = {};
     peer.limit_counts_sent.clear();

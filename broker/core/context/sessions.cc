@@ -156,6 +156,7 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
 
 void Sessions::deny_close(const ChannelKey& key, const char* reason) {
     SessionState* const session = find(key.lane, key.session);
+    if (session && session->moves_in()) return force_close(*session, reason);
     if (!session || session->internal || !core_.options.close_barrier) return;
     if (!session->close_denial) session->close_denial = reason;
 }

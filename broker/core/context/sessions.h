@@ -96,6 +96,7 @@ public:
     /// Sends connection.close with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
     /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
+    /// A connection that imports messages ends at once.
     void deny_close(const ChannelKey& key, const char* reason);
     /// Ends the connection because its publish without a confirm was not committed.
     void fail_unconfirmed(const ChannelKey& key);

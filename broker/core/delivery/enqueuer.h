@@ -36,6 +36,10 @@ public:
     Enqueued enqueue(
         std::span<Queue* const> queues, MessagePtr&& message, Origin origin,
         const Queue* exempt = nullptr);
+    /// Returns true if the queue would reject the message, or drop another one for it.
+    bool is_full(Queue& queue, const Message& message) {
+        return queue.entry.settings.has_length_limit() && refusing_.refuses(queue, message);
+    }
 
 private:
     Enqueued enqueue_in_all(

@@ -257,26 +257,32 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
 /// not routed.
 ///
 /// A full queue drops nothing for such a message. It rejects the message and all later ones of the
-/// channel, because a rejected message would otherwise end up behind accepted ones.
+/// channel, because a rejected message would otherwise end up behind accepted ones. If another node
+/// has the queue, ForwardedPublishes applies this rule there.
 [[gnu::noinline]] void Publishing::import_message(ChannelState& channel, Publish& command) {
-    const QueueEntry* const entry = channel.session->vhost->find_queue(channel.last_queue);
-    Queue* const queue = entry ? entry->here.get() : nullptr;
+    QueueEntry* const queue = channel.session->vhost->find_queue(channel.last_queue);
     if (!queue) {
         return sessions_.fail(
             channel,
-            AmqpError{
-                ReplyCode::not_found,
-                fmt::format("no queue '{}' on this node", channel.last_queue),
-                amqp::BasicPublish::kClassId,
-                amqp::BasicPublish::kMethodId});
+            publish_error(ReplyCode::not_found, fmt::format("no queue '{}'", channel.last_queue)));
     }
-    const QueueSettings& settings = queue->entry.settings;
-    const bool limited = !queue->stream && (settings.max_length || settings.max_length_bytes);
-    if (!channel.refuses_moves && limited)
-        channel.refuses_moves = dispatcher_.refuses(*queue, *command.message);
+    if (!queue->here && queue->settings.has_length_limit() &&
+        !core_.topology.supports(FeatureLevel::v0_3)) {
+        return sessions_.fail(
+            channel,
+            publish_error(
+                ReplyCode::precondition_failed,
+                fmt::format(
+                    "queue '{}' has a length limit: until all nodes run version 0.3.0, drain it "
+                    "on its leader",
+                    queue->name)));
+    }
+    if (!channel.refuses_moves && queue->here)
+        channel.refuses_moves = enqueuer_.is_full(*queue->here, *command.message);
     if (channel.refuses_moves) return nack_publish(core_, channel, command.publish_seqno);
-    const Route route{{queue}, {}, nullptr, false};
-    publish_to(route, channel, command);
+    Route route;
+    route.add(*queue);
+    if (!leader_wait_.wait(channel, route, command)) publish_to(route, channel, command);
 }
 
 }  // namespace lvt::broker

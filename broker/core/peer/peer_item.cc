@@ -210,6 +210,8 @@ void item_fields(Item& item, Archive& archive) {
         all(item.queues, item.awaited, item.message);
     else if constexpr (std::is_same_v<T, LentPublish>)
         item_fields(item.publish, archive);
+    else if constexpr (std::is_same_v<T, PeerImport>)
+        all(item.channel);
     else if constexpr (std::is_same_v<T, PeerPublished>)
         all(item.up_to);
     else if constexpr (std::is_same_v<T, PeerRefused>)
@@ -342,5 +344,6 @@ template void append_peer_item(Bytes&, const PeerDetached&);
 template void append_peer_item(Bytes&, const PeerRelay&);
 template void append_peer_item(Bytes&, const StreamStart&);
 template void append_peer_item(Bytes&, const StreamAttach&);
+template void append_peer_item(Bytes&, const PeerImport&);
 
 }  // namespace lvt::broker

@@ -49,6 +49,8 @@ struct ShardPublish {
     std::vector<storage::QueueUid> queues;
     MessagePtr message;
     bool awaited = false;
+    /// A PeerImport applies to the publish, so it is never retried. This field is not encoded.
+    bool is_checked_import = false;
 };
 
 /// All publishes up to this number have what they were promised.
@@ -208,6 +210,12 @@ struct StreamAttach {
     Attach attach;
 };
 
+/// The next publish is imported into a queue with a length limit. See Publishing::import_message.
+struct PeerImport {
+    /// The incarnation of the importing channel.
+    std::uint64_t channel = 0;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -223,7 +231,7 @@ using PeerItem = std::variant<
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
     PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached,
-    PeerRelay, StreamStart, StreamAttach>;
+    PeerRelay, StreamStart, StreamAttach, PeerImport>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

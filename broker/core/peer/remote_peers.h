@@ -81,7 +81,7 @@ struct AwaitedPublish {
 struct KeptPublish {
     std::uint64_t number = 0;
     ShardPublish publish;
-    /// Set if the channel has neither confirms nor transactions, so a nack cannot report a loss.
+    /// Set if a nack cannot report a loss: the channel imports, or has neither confirms nor transactions.
     std::optional<ChannelKey> unconfirmed;
 };
 
@@ -188,6 +188,10 @@ struct RemoteNode {
     std::unordered_map<std::uint32_t, SessionId> guests;
     /// Shards that this node serves, and of which it has said PeerFollows.
     std::set<cluster::NodeId> follows;
+    /// This PeerImport applies to its next publish.
+    std::optional<PeerImport> import;
+    /// A full queue has rejected an import of each of these channels.
+    std::set<std::uint64_t> refused_imports;
     std::uint64_t received = 0;
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;

@@ -40,12 +40,28 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     return publish(item.queues, message);
 }
 
+bool ForwardedPublishes::refuses_import(
+    RemoteNode& peer, const std::vector<storage::QueueUid>& uids, const Message& message) {
+    const std::optional<PeerImport> import = std::exchange(peer.import, std::nullopt);
+    if (!import) return false;
+    const auto is_full = [&](storage::QueueUid uid) {
+        Queue* const queue = core_.topology.find_queue(uid);
+        return queue && enqueuer_.is_full(*queue, message);
+    };
+    if (std::ranges::any_of(uids, is_full)) peer.refused_imports.insert(import->channel);
+    return peer.refused_imports.contains(import->channel);
+}
+
 void ForwardedPublishes::handle(RemoteNode& peer, PeerPublish& item) {
+    if (refuses_import(peer, item.queues, *item.message))
+        return note(peer, {true, false}, item.awaited);
     item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message), item.awaited);
 }
 
 void ForwardedPublishes::handle(RemoteNode& peer, const ShardPublish& item) {
+    if (refuses_import(peer, item.queues, *item.message))
+        return note(peer, {true, false}, item.awaited);
     // The mark would also cover earlier publishes, which were lost while this node did not lead the
     // shard. The peer resends them all once it follows this leader.
     if (takes_claims(peer) && !peer.follows.contains(item.shard))

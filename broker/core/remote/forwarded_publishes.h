@@ -32,12 +32,16 @@ public:
     void handle(RemoteNode& peer, PeerPublish& item);
     void handle(RemoteNode& peer, LentPublish& item) { handle(peer, item.publish); }
     void handle(RemoteNode& peer, const ShardPublish& item);
+    static void handle(RemoteNode& peer, const PeerImport& item) { peer.import = item; }
     /// Sends one answer for all publishes of a batch, as soon as they are durable.
     void answer(RemoteNode& peer);
     /// Sends the answer for a batch whose publishes are all durable or rejected.
     static void send_batch_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
 
 private:
+    /// Uses up the peer's PeerImport, if it has one. Returns true if that rejects the publish.
+    bool refuses_import(
+        RemoteNode& peer, const std::vector<storage::QueueUid>& uids, const Message& message);
     void note(RemoteNode& peer, const Published& published, bool awaited);
 
     CoreContext& core_;

@@ -147,8 +147,10 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
 }
 
 void PublishConfirms::send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack) {
-    if (ChannelState* const channel = sessions_.find_channel(key))
-        send_confirms(core_, *channel, run, is_nack);
+    ChannelState* const channel = sessions_.find_channel(key);
+    if (!channel) return;
+    channel->refuses_moves |= is_nack;
+    send_confirms(core_, *channel, run, is_nack);
 }
 
 }  // namespace lvt::broker

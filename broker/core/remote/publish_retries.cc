@@ -76,12 +76,13 @@ void PublishRetries::retry_pending() {
         while (!items.empty() && (has_leader || items.front().until <= core_.now.monotonic)) {
             Item item = std::move(items.front().item);
             items.pop_front();
-            if (peer)
-                retry(*peer, item);
-            else if (has_leader)
-                retry_here(item);
-            else
+            // The next leader cannot tell whether a full queue has rejected an import.
+            if (!has_leader || item.publish.is_checked_import)
                 give_up(item);
+            else if (peer)
+                retry(*peer, item);
+            else
+                retry_here(item);
         }
     }
     std::erase_if(items_, [](const auto& one) { return one.second.empty(); });

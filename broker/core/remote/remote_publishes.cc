@@ -29,9 +29,16 @@ struct RemotePublishes::Parts {
     void add(ToShards& shards, const QueueEntry& queue) const {
         auto shard = std::ranges::find(shards, queue.home, &ShardPublish::shard);
         if (shard == shards.end())
-            shard = shards.insert(shard, ShardPublish{queue.home, 0, {}, message, is_awaited});
+            shard = shards.insert(
+                shard, ShardPublish{queue.home, 0, {}, message, is_awaited, is_checked(queue)});
         shard->queues.push_back(queue.uid);
     }
+    bool is_checked(const QueueEntry& queue) const {
+        return is_import && queue.settings.has_length_limit();
+    }
+    /// Returns true if no nack can report that the publish may be lost. To an import, a nack means
+    /// only that the queue is full.
+    bool loss_ends_connection() const { return !is_awaited || is_import; }
     /// Returns the number of answers that the publish needs.
     std::size_t count() const {
         const auto homes = std::ranges::count_if(
@@ -42,6 +49,8 @@ struct RemotePublishes::Parts {
     MessagePtr message;
     /// A confirm or tx.commit-ok waits for the publish.
     bool is_awaited = false;
+    /// See Publishing::import_message.
+    bool is_import = false;
     ToShards led_here;
     ToShards led_elsewhere;
     Nodes peers;
@@ -59,6 +68,7 @@ bool RemotePublishes::publish(
     Parts parts;
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
+    parts.is_import = channel.session->moves_in();
     const MessagePtr& message = parts.message;
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);
@@ -75,7 +85,7 @@ bool RemotePublishes::publish(
     }
     for (ShardPublish& publish : parts.led_here)
         publish.mark = retries_.take_own_mark(publish.shard);
-    for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, *queue);
+    for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
     const bool reached = !route.queues.empty() || !parts.peers.empty();
     if (!reached) return_unreached(channel, command, message);
     const bool refused = parts.refused || !reached;
@@ -90,7 +100,7 @@ bool RemotePublishes::publish(
     else if (seqno && count == 0)
         confirm_publish(core_, channel, seqno, stored);
     // Without a nack or a basic.return, only the end of its connection tells the client of a loss.
-    if (!parts.is_awaited && (reached || !command.mandatory)) {
+    if (parts.loss_ends_connection() && (reached || !command.mandatory)) {
         if (parts.misses_leader) sessions_.fail_unconfirmed(key_of(channel));
         if (parts.misses_owner) sessions_.deny_close(key_of(channel), kPublishesInDoubt);
     }
@@ -98,9 +108,10 @@ bool RemotePublishes::publish(
     return !refused;
 }
 
-void RemotePublishes::add_elsewhere(Parts& parts, const QueueEntry& queue) {
+void RemotePublishes::add_elsewhere(
+    Parts& parts, const ChannelState& channel, const QueueEntry& queue) {
     RemoteNode* const peer = peers_.reachable_home(queue);
-    const bool stores = queue.persistent && parts.message->persistent();
+    const bool stores = parts.is_import || (queue.persistent && parts.message->persistent());
     // The publish must not overtake earlier ones that wait for a retry.
     if (!peer || (queue.replicated && retries_.holds(queue.home))) {
         // The publish is nacked, so that the queue lacks no confirmed message when its node
@@ -113,6 +124,8 @@ void RemotePublishes::add_elsewhere(Parts& parts, const QueueEntry& queue) {
         if (std::ranges::find(nodes, peer) == nodes.end()) nodes.push_back(peer);
     };
     add_once(parts.peers);
+    // An import has one queue, so its publish is the next one to this node.
+    if (parts.is_checked(queue)) tell(*peer, PeerImport{key_of(channel).incarnation});
     if (queue.replicated) return parts.add(parts.led_elsewhere, queue);
     peer->outgoing.queues.push_back(queue.uid);
     if (stores) add_once(parts.storing);
@@ -122,7 +135,7 @@ void RemotePublishes::send_parts(
     Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno) {
     const ChannelKey key = key_of(channel);
     const std::optional<ChannelKey> unconfirmed =
-        parts.is_awaited ? std::nullopt : std::optional(key);
+        parts.loss_ends_connection() ? std::optional(key) : std::nullopt;
     for (ShardPublish& publish : parts.led_here) {
         (void)await_ack_barrier(core_, channel, publish.shard);
         PublishRetries::Item item{std::move(publish), std::nullopt, unconfirmed};
@@ -153,7 +166,7 @@ void RemotePublishes::send_parts(
             channel,
             *peer,
             !has_own && takes_claims(*peer),
-            stores && !parts.is_awaited);
+            stores && parts.loss_ends_connection());
         if (seqno) confirm_across(channel, seqno, *peer);
     }
 }

@@ -38,7 +38,7 @@ private:
     struct Parts;
 
     /// Adds a queue that another node leads, or that is unavailable.
-    void add_elsewhere(Parts& parts, const QueueEntry& queue);
+    void add_elsewhere(Parts& parts, const ChannelState& channel, const QueueEntry& queue);
     /// `wait` may be null. `seqno` is the publish's number if its only part confirms it, or 0.
     void send_parts(
         Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno);

@@ -34,6 +34,7 @@ void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId c
     Attach attach{
         id, channel, 6, std::make_unique<amqp::BasicConsume>(), ClaimList{2, {}, {7, 8, 9}}};
     append_peer_item(out, StreamAttach{std::move(attach)});
+    append_peer_item(out, PeerImport{10});
 }
 
 /// One of each kind.
