@@ -8,6 +8,7 @@ import urllib.request
 
 import leveret_broker
 from leveret_broker import needs_own_broker
+from raw_amqp import RawConnection
 from test_ctl_admin import AdminCase
 
 
@@ -99,6 +100,17 @@ class NodeVerbs(AdminCase):
                 self.assertRaisesRegex(OSError, "already in use", other.bind, address)
                 self.assertRaises(ConnectionRefusedError, other.connect, address)
             self.ctl(reopen)
+        self.connect()
+
+    def test_start_app_waits_for_a_stop_that_is_under_way(self):
+        # This client delays the stop, because it never answers connection.close.
+        silent = RawConnection(self.broker.host_port)
+        self.addCleanup(silent.socket.close)
+        stop = leveret_broker.spawn([leveret_broker.LEVERET, "ctl", "--data-dir",
+                                     str(self.directory / "data"), "-q", "stop_app"])
+        silent.expect(10, 50)
+        self.ctl("start_app")
+        self.assertEqual(0, stop.wait())
         self.connect()
 
     def test_a_drained_node_serves_nobody_until_it_is_revived(self):

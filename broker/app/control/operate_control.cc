@@ -238,13 +238,12 @@ void OperateControl::stop_app(ControlHandler::Done done) {
     hooks_.stop_app([this, done = std::move(done)] {
         app_ = App::stopped;
         done(done_with(true));
+        for (ControlHandler::Done& start : std::exchange(starts_, {})) start_app(std::move(start));
     });
 }
 
 void OperateControl::start_app(ControlHandler::Done done) {
-    if (app_ == App::stopping)
-        return done(
-            ControlAnswer::refusal("the broker is still being stopped", kOperateUnavailable));
+    if (app_ == App::stopping) return starts_.push_back(std::move(done));
     if (app_ == App::stopped) {
         const Result<void> started = hooks_.start_app();
         if (started.has_error())

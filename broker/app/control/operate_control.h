@@ -65,6 +65,8 @@ private:
     bool serving_ = false;
     /// await_startup, while it does not run, or nobody is let in.
     std::vector<ControlHandler::Done> awaiting_;
+    /// These start_app requests wait until a stop has finished.
+    std::vector<ControlHandler::Done> starts_;
 };
 
 }  // namespace lvt::broker
