@@ -43,9 +43,7 @@ struct Waiter {
     struct PublishedFor {
         cluster::NodeId peer;
         std::uint64_t stream = 0;
-        std::uint64_t first = 0;
         std::uint64_t up_to = 0;
-        bool refused = false;
     };
     /// What clients of SQS hold is safe.
     struct Leased {

@@ -25,9 +25,7 @@ std::vector<ChannelKey> Waiters::refuse_all() {
     std::vector<ChannelKey> out;
     for (std::size_t i = 0; i < waiters_.size(); ++i) {
         Waiter& waiter = waiters_[i];
-        if (auto* const published = std::get_if<Waiter::PublishedFor>(&waiter.action)) {
-            published->refused = true;
-        } else if (auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
+        if (auto* const leased = std::get_if<Waiter::Leased>(&waiter.action)) {
             leased->answer.nack = true;
         } else if (const auto* const held = std::get_if<Waiter::HeldReply>(&waiter.action)) {
             if (held->method && std::holds_alternative<amqp::TxCommitOk>(*held->method))

@@ -41,7 +41,7 @@ public:
 
     /// Fails the waiters that depend on entries which a shard may never commit. Returns the
     /// channels that wait for tx.commit-ok. Confirms stay: those of replicated queues wait in
-    /// PublishRetries.
+    /// PublishRetries. ForwardedPublishes rejects the publishes of other nodes.
     std::vector<ChannelKey> refuse_all();
 
 private:

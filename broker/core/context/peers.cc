@@ -87,6 +87,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.held_bytes = 0;
     peer.fault.reset();
     peer.received = peer.settled = 0;
+    peer.uncommitted.clear();
     peer.ticket = {};
     peer.follows.clear();
     peer.import.reset();

@@ -7,6 +7,7 @@
 #include "broker/core/remote/ack_barriers.h"
 #include "broker/core/remote/consumer_failover.h"
 #include "broker/core/remote/detached_deliveries.h"
+#include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/publish_retries.h"
@@ -187,6 +188,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
     for (const auto& [id, peer] : peers_.all()) {
         peer->follows.erase(shard);
         broker::tell(*peer, PeerLeads{shard, 0, false});
+        ForwardedPublishes::refuse_uncommitted(*peer, shard);
     }
     definitions_.stop_shard_queues(shard);
     retries_.reclaim_own(shard);

@@ -195,6 +195,13 @@ struct RemoteNode {
     std::uint64_t received = 0;
     /// ... and answered, or soon to be.
     std::uint64_t settled = 0;
+    /// These of its publishes wait for a commit of a shard. They are in the order of their numbers.
+    struct Uncommitted {
+        cluster::NodeId shard;
+        std::uint64_t first = 0;
+        std::uint64_t last = 0;
+    };
+    std::deque<Uncommitted> uncommitted;
     Ticket ticket;
 };
 

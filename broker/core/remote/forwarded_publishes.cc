@@ -6,6 +6,20 @@
 
 namespace lvt::broker {
 
+namespace {
+
+/// Records that the peer's last publish is lost if this node loses the shard before its answer.
+void await_commit(RemoteNode& peer, cluster::NodeId shard) {
+    RemoteNode::Uncommitted* const run =
+        peer.uncommitted.empty() ? nullptr : &peer.uncommitted.back();
+    if (run && run->shard == shard && run->last + 1 >= peer.received)
+        run->last = peer.received;
+    else
+        peer.uncommitted.push_back({shard, peer.received, peer.received});
+}
+
+}  // namespace
+
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
     std::vector<Queue*> queues = std::exchange(queues_, {});
@@ -57,6 +71,10 @@ void ForwardedPublishes::handle(RemoteNode& peer, PeerPublish& item) {
         return note(peer, {true, false}, item.awaited);
     item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message), item.awaited);
+    for (const storage::QueueUid uid : item.queues) {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        if (queue && queue->replicated) await_commit(peer, queue->home);
+    }
 }
 
 void ForwardedPublishes::handle(RemoteNode& peer, const ShardPublish& item) {
@@ -67,6 +85,7 @@ void ForwardedPublishes::handle(RemoteNode& peer, const ShardPublish& item) {
     if (takes_claims(peer) && !peer.follows.contains(item.shard))
         return note(peer, {true, false}, item.awaited);
     note(peer, publish(item, {peer.id, peer.starts}), item.awaited);
+    await_commit(peer, item.shard);
 }
 
 void ForwardedPublishes::note(RemoteNode& peer, const Published& published, bool awaited) {
@@ -80,8 +99,8 @@ void ForwardedPublishes::note(RemoteNode& peer, const Published& published, bool
 
 void ForwardedPublishes::answer(RemoteNode& peer) {
     if (peer.settled == peer.received) return;
-    const std::uint64_t first = std::exchange(peer.settled, peer.received) + 1;
-    const Waiter::PublishedFor batch{peer.id, peer.stream, first, peer.received};
+    peer.settled = peer.received;
+    const Waiter::PublishedFor batch{peer.id, peer.stream, peer.received};
     if (core_.commits.durable(peer.ticket))
         send_batch_answer(peer, batch);
     else
@@ -90,9 +109,19 @@ void ForwardedPublishes::answer(RemoteNode& peer) {
 
 void ForwardedPublishes::send_batch_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
     if (!peer.up || peer.stream != done.stream) return;
-    for (std::uint64_t number = done.first; done.refused && number <= done.up_to; ++number)
-        tell(peer, PeerRefused{number});
+    std::deque<RemoteNode::Uncommitted>& runs = peer.uncommitted;
+    while (!runs.empty() && runs.front().last <= done.up_to) runs.pop_front();
+    if (!runs.empty()) runs.front().first = std::max(runs.front().first, done.up_to + 1);
     tell(peer, PeerPublished{done.up_to});
+}
+
+void ForwardedPublishes::refuse_uncommitted(RemoteNode& peer, cluster::NodeId shard) {
+    for (const RemoteNode::Uncommitted& run : peer.uncommitted) {
+        if (run.shard != shard) continue;
+        for (std::uint64_t number = run.first; number <= run.last; ++number)
+            tell(peer, PeerRefused{number});
+    }
+    std::erase_if(peer.uncommitted, [shard](const auto& run) { return run.shard == shard; });
 }
 
 }  // namespace lvt::broker

@@ -37,6 +37,8 @@ public:
     void answer(RemoteNode& peer);
     /// Sends the answer for a batch whose publishes are all durable or rejected.
     static void send_batch_answer(RemoteNode& peer, const Waiter::PublishedFor& done);
+    /// Rejects the unanswered publishes to a shard whose leadership this node has lost.
+    static void refuse_uncommitted(RemoteNode& peer, cluster::NodeId shard);
 
 private:
     /// Uses up the peer's PeerImport, if it has one. Returns true if that rejects the publish.

@@ -43,6 +43,7 @@ leveret_test(core_remote_queue_test
     LIBRARIES leveret_sim_broker)
 leveret_test(core_shard_test
     SOURCES
+        failover/lost_leadership_test.cc
         failover/node_loss_test.cc
         failover/shard_failover_test.cc
         methods/large_transaction_test.cc

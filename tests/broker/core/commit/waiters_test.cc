@@ -48,7 +48,7 @@ TEST_F(WaitersTest, ConfirmsJoinWithinOneChannelAndCommit) {
 
 TEST_F(WaitersTest, RefusedOnesPromiseNothing) {
     waiters.add_confirm(Ticket(1), channel(7), 1);
-    waiters.add({Ticket(1), {}, Waiter::PublishedFor{}});
+    waiters.add({Ticket(1), {}, Waiter::Leased{}});
     waiters.add(
         {Ticket(1),
          channel(8),
@@ -57,7 +57,7 @@ TEST_F(WaitersTest, RefusedOnesPromiseNothing) {
     commit();
     // This confirm is for a queue that is not replicated, so it does not depend on a shard.
     EXPECT_TRUE(std::holds_alternative<Waiter::ConfirmRun>(due.at(0).action));
-    EXPECT_TRUE(std::get<Waiter::PublishedFor>(due.at(1).action).refused);
+    EXPECT_TRUE(std::get<Waiter::Leased>(due.at(1).action).answer.nack);
 }
 
 }  // namespace
