@@ -25,7 +25,7 @@ class DrainCase(OperateCase):
         self.addCleanup(self.old.stop)
         self.address = drain_rounds.host_port(self.old)
         self.nodes = self.start_cluster()
-        self.near, self.third, self.far = self.nodes.nodes
+        self.near, _, self.far = self.nodes.nodes
         self.nodes.await_streams()
 
     def start_cluster(self):

@@ -6,12 +6,6 @@ namespace {
 
 class LostLeadershipTest : public RemoteQueueTest {
 protected:
-    static SimClusterOptions replicated() {
-        SimClusterOptions out = options(3);
-        out.shards = out.exact_timers = true;
-        out.core.replicate = Replicate::durable;
-        return out;
-    }
     std::vector<Bytes> rest(ByteView queue) {
         SimClient& reader = nodes.client(2);
         reader.consume(1, queue, true);
@@ -19,7 +13,7 @@ protected:
         return reader.take_bodies();
     }
 
-    SimCluster nodes{replicated()};
+    SimCluster nodes{replicating_options()};
     SimClient& home = nodes.client(0);
     SimClient& client = nodes.client(1);
 };

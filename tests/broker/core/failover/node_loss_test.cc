@@ -10,9 +10,7 @@ namespace {
 class NodeLossTest : public RemoteQueueTest {
 protected:
     static SimClusterOptions three_nodes() {
-        SimClusterOptions out = options(3);
-        out.shards = out.exact_timers = true;
-        out.core.replicate = Replicate::durable;
+        SimClusterOptions out = replicating_options();
         out.core.shard_log_bytes_max = 2000;
         return out;
     }

@@ -14,12 +14,6 @@ protected:
         publish_numbers(home, "q", 0, 3);
         pass(300);
     }
-    static SimClusterOptions replicated() {
-        SimClusterOptions out = options(3);
-        out.shards = out.exact_timers = true;
-        out.core.replicate = Replicate::durable;
-        return out;
-    }
     void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
     /// Node 0 still accepts the commands of clients, but cannot replicate them.
     void mute_leader() {
@@ -77,7 +71,7 @@ protected:
         return reader.take_bodies();
     }
 
-    SimCluster nodes{replicated()};
+    SimCluster nodes{replicating_options()};
     SimClient& home = nodes.client(0);
     SimClient& client = nodes.client(1);
 };
@@ -441,7 +435,7 @@ TEST_P(FailoverTest, NewQueuesOfARestartedNodeShareTheLogOfItsOldOnes) {
 }
 
 TEST_P(FailoverTest, NewQueuesAvoidAShardWithoutAMajority) {
-    SimClusterOptions options = replicated();
+    SimClusterOptions options = replicating_options();
     options.nodes = 5;
     options.shards = false;
     SimCluster five(options);
@@ -463,7 +457,7 @@ TEST_P(FailoverTest, NewQueuesAvoidAShardWithoutAMajority) {
 }
 
 TEST_P(FailoverTest, AMajorityRecoversIfItsLongestLogBelongsToACopyingMember) {
-    SimClusterOptions options = replicated();
+    SimClusterOptions options = replicating_options();
     options.core.shard_log_bytes_max = 2000;
     SimCluster three(options);
     SimClient& publisher = three.client(0);

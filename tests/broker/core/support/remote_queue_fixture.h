@@ -31,6 +31,13 @@ protected:
         options.link_frames = GetParam().link_frames;
         return options;
     }
+    /// Returns the options of three nodes that replicate all durable queues.
+    static SimClusterOptions replicating_options() {
+        SimClusterOptions out = options(3);
+        out.shards = out.exact_timers = true;
+        out.core.replicate = Replicate::durable;
+        return out;
+    }
     static void confirm_mode(SimClient& client) {
         client.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
     }
