@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(leveret VERSION 0.3.0 LANGUAGES C CXX)
+project(leveret VERSION 0.4.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_CXX_STANDARD 20)
@@ -14,13 +14,31 @@ option(LEVERET_FUZZ "Build the fuzz targets with libFuzzer (clang)" OFF)
 option(LEVERET_SHARED "Build the shared library with the C interface" OFF)
 option(LEVERET_GROUPS "Compile sources in groups: everything sooner, one changed file later" ON)
 
+# The optional parts. docs/install.md says what a broker does without each.
+include(CMakeDependentOption)
+option(LEVERET_HTTP_API "Build the HTTP API and the web page" ON)
+option(LEVERET_METRICS "Build the metrics for Prometheus" ON)
+option(LEVERET_SQS "Build Amazon SQS's API" ON)
+option(LEVERET_LINKS "Build shovels and federation" ON)
+option(LEVERET_DISCOVERY "Build cluster discovery, which needs curl, c-ares and pugixml" ON)
+cmake_dependent_option(LEVERET_KIT "Build the test kit" ON
+    "LEVERET_HTTP_API;LEVERET_SQS;LEVERET_LINKS" OFF)
+foreach(part HTTP_API METRICS SQS LINKS DISCOVERY KIT)
+    if(NOT LEVERET_${part})
+        list(APPEND leveret_left_out LEVERET_${part})
+    endif()
+endforeach()
+if(leveret_left_out AND (LEVERET_TESTS OR LEVERET_BENCH))
+    message(FATAL_ERROR "Tests and benchmarks need ${leveret_left_out}. Set LEVERET_TESTS=OFF.")
+endif()
+
 if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 endif()
-# Names in unnamed namespaces have to differ within a group.
+# Names in unnamed namespaces have to differ within a target.
 set(CMAKE_UNITY_BUILD ${LEVERET_GROUPS})
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 12)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
 if(LEVERET_SHARED)
     # For libraries and programs alike: they share a precompiled header. Calls within a file stay direct.
@@ -29,6 +47,9 @@ endif()
 
 # g++ looks through its memory for garbage each time that has doubled. To start later takes 6 % less time and 130 MB more.
 add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=524288>)
+
+# Objects do not contain the path of the checkout, so a compiler cache serves every clone.
+add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 
 include(GNUInstallDirs)
 find_package(Boost 1.81 REQUIRED)
@@ -42,6 +63,10 @@ target_compile_options(leveret_warnings INTERFACE
     -Wall -Wextra -Wpedantic -Wno-missing-field-initializers
     $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>
     $<$<AND:$<COMPILE_LANG_AND_ID:CXX,GNU>,$<BOOL:${LEVERET_GROUPS}>>:-Wno-subobject-linkage>)
+
+# Asio and Beast consist of inline functions. If a host program had another version of them, the
+# linker would mix the two. So Leveret's copies get namespaces of their own.
+add_compile_definitions(asio=leveret_asio beast=leveret_beast)
 
 # Headers that nearly every file reads, parsed once. Files include what they need all the same: a build with
 # CMAKE_DISABLE_PRECOMPILE_HEADERS has to work.
@@ -59,30 +84,41 @@ function(leveret_optimise_less target)
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
 
-# leveret_unoptimised_if_sanitized(TARGET): marks code that runs only briefly. Optimising it with a
-# sanitizer's instrumentation would take longer than it saves. The folders that the simulations
-# use stay optimised.
-function(leveret_unoptimised_if_sanitized target)
-    if(CMAKE_CURRENT_SOURCE_DIR MATCHES "/(core|node|raft|storage)$")
-        return()
-    endif()
-    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_FLAGS MATCHES "-fsanitize=")
+# leveret_group(TARGET MAX): compiles the sources in as few groups of equal size as MAX files per
+# group allow. Each group repeats several seconds of work on the same headers and templates, and
+# the limit keeps a compiler below 2 GiB.
+function(leveret_group target group_max)
+    get_target_property(sources ${target} SOURCES)
+    list(FILTER sources INCLUDE REGEX "[.]cc$")
+    list(LENGTH sources count)
+    math(EXPR groups "(${count} + ${group_max} - 1) / ${group_max}")
+    math(EXPR group_size "(${count} + ${groups} - 1) / ${groups}")
+    set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE ${group_size})
+endfunction()
+
+# leveret_cold(TARGET): no message passes through it, so it is compiled with less optimisation and
+# in larger groups. With a sanitizer it is not optimised at all, unless the simulations use it.
+function(leveret_cold target)
+    leveret_optimise_less(${target})
+    leveret_group(${target} 56)
+    if(CMAKE_CXX_FLAGS MATCHES "-fsanitize=" AND NOT LEVERET_FUZZ
+            AND NOT CMAKE_CURRENT_SOURCE_DIR MATCHES "/(core|node|raft|storage)$")
         target_compile_options(${target} PRIVATE -O0)
-        # g++ rejects a header that was precompiled with optimisation.
+        # A compiler rejects a header that was precompiled with optimisation.
         set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
     endif()
 endfunction()
 
-# leveret_cold(TARGET): no message passes through it. So it is compiled with less optimisation, and in few large groups of equal size.
-function(leveret_cold target)
-    leveret_optimise_less(${target})
-    leveret_unoptimised_if_sanitized(${target})
-    get_target_property(sources ${target} SOURCES)
-    list(LENGTH sources count)
-    set(group_max 24)
-    math(EXPR groups "(${count} + ${group_max} - 1) / ${group_max}")
-    math(EXPR group_size "(${count} + ${groups} - 1) / ${groups}")
-    set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE ${group_size})
+# leveret_parsers(TARGET...): these libraries parse bytes from clients, other nodes or the disk. They
+# keep UBSan's null and alignment checks where the preset omits those for speed.
+function(leveret_parsers)
+    if(CMAKE_CXX_FLAGS MATCHES "-fno-sanitize=null")
+        foreach(target IN LISTS ARGN)
+            if(TARGET ${target})
+                target_compile_options(${target} PRIVATE -fsanitize=null,alignment -fno-sanitize-recover=all)
+            endif()
+        endforeach()
+    endif()
 endfunction()
 
 # leveret_library(NAME [COLD] SOURCES ... [COLD_SOURCES ...] LIBRARIES ...): a static library seen from the root of the tree.
@@ -93,6 +129,7 @@ function(leveret_library name)
     cmake_parse_arguments(ARG "COLD;CORE_HEADERS" ""
         "SOURCES;COLD_SOURCES;MESSAGE_PATH_SOURCES;LIBRARIES" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
+    leveret_group(${name} 36)
     set(targets ${name})
     if(ARG_COLD)
         leveret_cold(${name})
@@ -104,7 +141,6 @@ function(leveret_library name)
     endif()
     if(ARG_MESSAGE_PATH_SOURCES)
         add_library(${name}_message_path OBJECT ${ARG_MESSAGE_PATH_SOURCES})
-        set_target_properties(${name}_message_path PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
         target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_message_path>)
         list(APPEND targets ${name}_message_path)
     endif()
@@ -119,11 +155,29 @@ function(leveret_library name)
     endforeach()
 endfunction()
 
+# leveret_optional(TARGET PART [REGEX]): if the option LEVERET_PART is off, the target loses the
+# sources that match, and its other sources see the macro LEVERET_WITHOUT_PART.
+function(leveret_optional target part)
+    if(LEVERET_${part})
+        return()
+    endif()
+    target_compile_definitions(${target} PRIVATE LEVERET_WITHOUT_${part})
+    if(ARGN)
+        get_target_property(sources ${target} SOURCES)
+        list(FILTER sources EXCLUDE REGEX "${ARGN}")
+        set_target_properties(${target} PROPERTIES SOURCES "${sources}")
+    endif()
+endfunction()
+
 # Each folder includes itself and what stands above it here (tests/tidy checks it).
 add_subdirectory(protocol)
 add_subdirectory(storage)
 add_subdirectory(cluster)
 add_subdirectory(broker)
+leveret_parsers(
+    leveret_protocol leveret_storage leveret_raft leveret_transport leveret_cluster_node
+    leveret_core_types leveret_session leveret_proxy leveret_config leveret_http leveret_http_server
+    leveret_client leveret_sqs)
 if(LEVERET_PROGRAM)
     add_subdirectory(packaging)
 endif()

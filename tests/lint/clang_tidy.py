@@ -3,6 +3,9 @@
 clang-tidy spends most of its time in the headers of the standard library, so one translation unit
 per module is several times faster than one per file. A module is a folder with a CMakeLists.txt,
 together with its subfolders.
+
+A unit that passes leaves an empty file in the folder `clang-tidy` of $LEVERET_CACHE, or else of the
+build folder. Its name is a digest of all that the result depends on, without the checkout's path.
 """
 
 import hashlib
@@ -10,6 +13,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
@@ -50,7 +54,9 @@ def read_options(root: Path) -> dict[Path, list[str]]:
 def make_units(root: Path, files: list[str]) -> list[Unit]:
     groups = defaultdict(list)
     for file in files:
-        alone = file.endswith(".c") or ENTRY_POINT.search((root / file).read_text())
+        # An absent_* file defines the same functions as the optional part that it replaces.
+        alone = (file.endswith(".c") or Path(file).name.startswith("absent_")
+                 or ENTRY_POINT.search((root / file).read_text()))
         groups[file if alone else os.path.relpath(module_of(root / file), root)].append(file)
     options = read_options(root)
     # The build has no command for a folder of headers, or for a project that a test builds.
@@ -75,7 +81,15 @@ def included_files(root: Path, unit: Unit) -> list[Path]:
     return sorted(found)
 
 
-def check_unit(root: Path, unit: Unit, version: bytes) -> str:
+def digest_of(root: Path, unit: Unit, invocation: bytes) -> str:
+    digest = hashlib.sha256(invocation)
+    for file in (root / ".clang-tidy", *included_files(root, unit)):
+        digest.update(os.path.relpath(file, root).encode())
+        digest.update(hashlib.sha256(file.read_bytes()).digest())
+    return digest.hexdigest()
+
+
+def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
     """Returns the findings, or nothing if the unit passes."""
     is_c = unit.name.endswith(".c")
     source = root / BUILD / "units" / (unit.name.replace("/", "-") + (".c" if is_c else ".cc"))
@@ -84,28 +98,39 @@ def check_unit(root: Path, unit: Unit, version: bytes) -> str:
     command = ["clang-tidy", "--quiet", f"--config-file={root / '.clang-tidy'}",
                f"--line-filter={only}", str(source), "--",
                "-std=c11" if is_c else "-std=c++20", "-w", "-ferror-limit=0", *unit.options]
-    digest = hashlib.sha256(version + json.dumps(command).encode())
-    for file in (root / ".clang-tidy", *included_files(root, unit)):
-        digest.update(hashlib.sha256(file.read_bytes()).digest())
-    passed = source.with_suffix(".passed")
-    if passed.exists() and passed.read_text() == digest.hexdigest():
+    invocation = tools + json.dumps(command).replace(str(root), "").encode()
+    cache = Path(os.environ.get("LEVERET_CACHE") or root / BUILD) / "clang-tidy"
+    passed = cache / digest_of(root, unit, invocation)
+    if passed.exists():
         return ""
     source.parent.mkdir(exist_ok=True)
     source.write_text("".join(f'#include "{root / file}"\n' for file in unit.files))
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         return f"clang-tidy fails on {unit.name}:\n{done.stdout}{done.stderr}"
-    passed.write_text(digest.hexdigest())
+    # If a file was saved meanwhile, it is unknown which of its versions has passed.
+    if passed.name == digest_of(root, unit, invocation):
+        cache.mkdir(parents=True, exist_ok=True)
+        passed.touch()
     return ""
 
 
+def tool_versions() -> bytes:
+    """Returns the versions of clang-tidy and of the packages that have the system's headers."""
+    commands = [["clang-tidy", "--version"]]
+    if shutil.which("dpkg-query"):
+        commands.append(["dpkg-query", "--show", "lib*-dev"])
+    return b"".join(subprocess.run(command, check=True, capture_output=True).stdout
+                    for command in commands)
+
+
 def run(root: Path, files: list[str]) -> bool:
-    version = subprocess.run(["clang-tidy", "--version"], check=True, capture_output=True).stdout
+    tools = tool_versions()
     # The largest units start first, so that no core waits for a late one.
     units = sorted(make_units(root, files), key=lambda unit: -len(unit.files))
     clean = True
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        for findings in pool.map(lambda unit: check_unit(root, unit, version), units):
+        for findings in pool.map(lambda unit: check_unit(root, unit, tools), units):
             print(findings, end="", flush=True)
             clean = clean and not findings
     return clean

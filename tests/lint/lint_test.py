@@ -1,6 +1,7 @@
 """Plants a violation for each linter in a scratch checkout, and expects lint.py to fail."""
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -32,6 +33,7 @@ class CheckoutCase(unittest.TestCase):
 class Linters(CheckoutCase):
     def setUp(self):
         super().setUp()
+        self.cache = self.root / "build" / "cache"
         self.write("build/lint/compile_commands.json", json.dumps(
             [{"file": f"{self.root}/broker/a.cc", "command": f"c++ -I{self.root} -c a.cc"}]))
         self.write("broker/tsconfig.json", json.dumps(
@@ -39,6 +41,7 @@ class Linters(CheckoutCase):
 
     def lint(self, *words):
         return subprocess.run([sys.executable, "-B", HERE / "lint.py", *words], cwd=self.root,
+                              env={**os.environ, "LEVERET_CACHE": str(self.cache)},
                               capture_output=True, text=True, check=False)
 
     def expect(self, code, *words):
@@ -68,6 +71,17 @@ class Linters(CheckoutCase):
         self.write("broker/a.cc", '#include "storage/old.h"\nint size(Old old) { return old.n; }\n')
         self.check("clang-tidy", "storage/old.h", "struct Old { int n; int BadName(); };\n",
                    "struct Old { Old(const Old&); int n; };\n", "unnecessary-value-param")
+
+    def test_clang_tidy_reuses_the_results_of_another_clone(self):
+        self.write("broker/a.cc", "int name();\n")
+        self.expect(0, "clang-tidy")
+        self.assertTrue((self.root / "build/lint/units").exists())
+        cache = self.cache
+        self.setUp()
+        self.cache = cache
+        self.write("broker/a.cc", "int name();\n")
+        self.expect(0, "clang-tidy")
+        self.assertFalse((self.root / "build/lint/units").exists())
 
     def test_flake8(self):
         self.check("flake8", "tests/a.py", "print(1)\n", "import os\n", "F401")

@@ -18,6 +18,28 @@ endif()
 # takes all slots of a core. Other tests mostly wait for processes and timeouts, and take one.
 set(leveret_slots_per_core 2)
 
+# Tests run briefly, so they are compiled without optimisation. They share one precompiled header,
+# and those of the core another one that also has the simulated broker.
+function(leveret_test_headers name)
+    add_library(${name} STATIC ${PROJECT_BINARY_DIR}/common_headers.cc)
+    target_link_libraries(${name} PRIVATE leveret_protocol GTest::gtest leveret_warnings)
+    target_compile_options(${name} PRIVATE -O0)
+    target_precompile_headers(${name} PRIVATE ${common_headers} <random> <gtest/gtest.h> ${ARGN})
+endfunction()
+leveret_test_headers(leveret_test_headers)
+leveret_test_headers(leveret_core_test_headers <tests/broker/core/support/sim_broker.h>)
+
+# leveret_unoptimised(TARGET): compiles a test program at -O0, with the header that suits it.
+function(leveret_unoptimised target)
+    get_target_property(libraries ${target} LINK_LIBRARIES)
+    set(headers leveret_test_headers)
+    if("leveret_core" IN_LIST libraries OR "leveret_sim_broker" IN_LIST libraries)
+        set(headers leveret_core_test_headers)
+    endif()
+    target_compile_options(${target} PRIVATE -O0)
+    target_precompile_headers(${target} REUSE_FROM ${headers})
+endfunction()
+
 # leveret_index_test(KEY VALUES...): appends an entry to the index. Each KEY of the list below
 # becomes an array of strings.
 function(leveret_index_test)
@@ -42,7 +64,8 @@ endfunction()
 
 # leveret_test(NAME SOURCES ... LIBRARIES ... [LABELS ...] [SEEDED ...]): builds a GoogleTest
 # program and registers each of its cases as a quick unit test. The folders between `tests` and the
-# program become labels. The label `concurrent` adds the program to the TSan run.
+# program become labels. The label `concurrent` adds the program to the TSan run, and the
+# label `unsanitized` leaves it out of every run with a sanitizer.
 #
 # SEEDED lists cases (`Suite.Case`) that take long for their seeds. Such a case plays a sample of
 # them, and a second test `seeds.Suite.Case`, which is not quick, plays the others
@@ -51,11 +74,17 @@ function(leveret_test name)
     cmake_parse_arguments(ARG "" "" "SOURCES;LIBRARIES;LABELS;SEEDED" ${ARGN})
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_LIBRARIES} GTest::gtest_main leveret_warnings)
-    target_precompile_headers(${name} REUSE_FROM leveret_common_headers)
-    leveret_optimise_less(${name})
-    leveret_unoptimised_if_sanitized(${name})
+    leveret_group(${name} 28)
+    if(ARG_SEEDED AND NOT CMAKE_CXX_FLAGS MATCHES "-fsanitize=")
+        leveret_optimise_less(${name})
+        target_precompile_headers(${name} REUSE_FROM leveret_common_headers)
+    else()
+        leveret_unoptimised(${name})
+    endif()
     add_dependencies(quick_tests ${name})
-    add_dependencies(sanitized_tests ${name})
+    if(NOT "unsanitized" IN_LIST ARG_LABELS)
+        add_dependencies(sanitized_tests ${name})
+    endif()
     if("concurrent" IN_LIST ARG_LABELS)
         add_dependencies(concurrent_tests ${name})
     endif()
@@ -64,6 +93,11 @@ function(leveret_test name)
     string(REPLACE "/" ";" areas ${folder})
     set(labels ${areas} ${ARG_LABELS} unit)
     gtest_discover_tests(${name} NO_PRETTY_VALUES DISCOVERY_TIMEOUT 600)
+    # Only the preset asan-fast, which CI uses, has batches.
+    set(has_batch 0)
+    if(CMAKE_CXX_FLAGS MATCHES "-fno-sanitize=null")
+        set(has_batch 1)
+    endif()
     # gtest_discover_tests() can set neither several labels nor a property of a single case.
     set(script ${CMAKE_CURRENT_BINARY_DIR}/${name}_properties.cmake)
     configure_file(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/properties.cmake.in ${script} @ONLY)
@@ -91,8 +125,9 @@ function(leveret_command_test name)
     leveret_index_test(NAMES ${name} LABELS ${ARG_LABELS} TARGETS ${ARG_TARGETS})
 endfunction()
 
-# leveret_python_test(NAME CASE ...): registers a module, class or method of unittest. The other
-# arguments are those of leveret_command_test(). The test counts as skipped if it skips anything.
+# leveret_python_test(NAME CASE ...): registers a module, class or method of unittest, or a list of
+# them. The other arguments are those of leveret_command_test(). The test counts as skipped if it
+# skips anything.
 function(leveret_python_test name case)
     leveret_command_test(${name} COMMAND /usr/bin/python3 -W ignore -m unittest -v ${case} ${ARGN})
     set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION "\nOK [(]skipped=[0-9]+[)]\n*$")

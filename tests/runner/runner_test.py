@@ -1,4 +1,4 @@
-"""Tests of needs.py and report.py. The reports are made from runs of the real ctest."""
+"""Tests of needs.py, report.py and timing.py. The reports are made from runs of the real ctest."""
 
 import json
 import subprocess
@@ -107,6 +107,21 @@ class Report(ScratchCase):
 
     def test_a_run_without_results_has_failed(self):
         self.assertEqual(1, self.script("report.py", self.directory / "absent.xml").returncode)
+
+
+class Timing(ScratchCase):
+    def test_every_stage_is_reported_and_keeps_its_exit_code(self):
+        file = self.directory / "results" / "stages"
+        busy = "import time\nwhile time.process_time() < 1: pass"
+        self.assertEqual(0, self.script("timing.py", "run", file, "busy", "sh", "-c",
+                                        f"{sys.executable} -c '{busy}'; true").returncode)
+        self.assertEqual(3, self.script("timing.py", "run", file, "broken",
+                                        "sh", "-c", "exit 3").returncode)
+        *_, first, second, total = self.script("timing.py", "report", file).stdout.splitlines()
+        self.assertEqual(["0:01", "busy"], first.split()[2::2])
+        self.assertEqual(["0:00", "broken"], second.split()[2:5:2])
+        self.assertTrue(second.endswith("(FAILED)"))
+        self.assertEqual(["0:01", "in", "all"], total.split()[1:])
 
 
 if __name__ == "__main__":

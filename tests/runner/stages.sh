@@ -1,11 +1,13 @@
 # shellcheck shell=bash
 # The stages of a test run: what each builds, and which tests it gives to ctest. `dev` sources this
-# file and supplies `say`, `install_for_tests`, `configure`, `compile` and `build_release`.
+# file and supplies `say`, `timed`, `install_for_tests`, `configure`, `compile` and `build_release`.
 
 # Each run of ctest leaves a JUnit file, and `report` sums them up.
 results=()
 ctest_status=0
 ctest_prefix=()
+# This pattern excludes the batches, which repeat tests that are also registered one by one.
+readonly single_tests_only='_NOT_BUILT|^batch[.]'
 
 # run_ctest STAGE PRESET CTEST-OPTION...: runs tests and continues after failures. A test that hangs
 # fails after 15 minutes. The two slots per core are explained in register.cmake.
@@ -14,7 +16,8 @@ run_ctest() {
     mkdir -p build/results
     rm -f "$file"
     results+=("$file")
-    "${ctest_prefix[@]}" ctest --test-dir "build/$2" --parallel $((2 * $(nproc))) --timeout 900 \
+    timed "$1 tests" "${ctest_prefix[@]}" \
+        ctest --test-dir "build/$2" --parallel $((2 * $(nproc))) --timeout 900 \
         --output-on-failure --output-junit "$file" --test-output-truncation head \
         --exclude-regex _NOT_BUILT --no-tests=error "${@:3}" || ctest_status=$?
 }
@@ -38,26 +41,31 @@ without_aslr() {
     fi
 }
 
-# begin_compile PRESET TARGET: starts a build that uses the processor time which the running tests
-# leave. finish_compile PRESET TARGET waits for it and shows its errors.
-background_build=
-begin_compile() {
-    configure "$1"
-    # The kernel may share processors between sessions first, so the build gets a session with a low
+# in_background LOG COMMAND...: starts a program that uses the processor time which the running
+# tests leave. finish_background waits for it. Its result is ignored: the caller repeats the step in
+# the foreground, which then has nothing left to do but to show the errors.
+background_job=
+in_background() {
+    # The kernel may share processors between sessions first, so the job gets a session with a low
     # priority.
     setsid bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' bash \
-        cmake --build "build/$1" --parallel "$(nproc)" --target "$2" >"build/compile-$1.log" 2>&1 &
-    background_build=$!
-    trap 'kill -- "-$background_build" 2>/dev/null' EXIT
+        "${@:2}" >"build/$1" 2>&1 &
+    background_job=$!
+    trap 'kill -- "-$background_job" 2>/dev/null' EXIT
 }
 
-finish_compile() {
-    local began=$SECONDS
-    { echo 0 >"/proc/$background_build/autogroup"; } 2>/dev/null || true
-    wait "$background_build" || true
+finish_background() {
+    { echo 0 >"/proc/$background_job/autogroup"; } 2>/dev/null || true
+    wait "$background_job" || true
     trap - EXIT
-    echo "waited $((SECONDS - began)) s for the background build of build/$1" >&2
-    compile "$@"
+}
+
+# CI's sanitized programs: `./dev build-sanitized`.
+build_sanitized() {
+    configure asan-fast
+    compile asan-fast sanitized_tests
+    configure tsan
+    compile tsan concurrent_tests
 }
 
 # selects_tests CTEST-OPTION...: succeeds if the options contain -R or -L.
@@ -87,26 +95,22 @@ run_selected_tests() {
     { read -r -a targets && read -r -a groups; } <<<"$needs"$'\n'
     install_for_tests "${groups[@]}"
     [[ ${#targets[@]} -eq 0 ]] || compile release "${targets[@]}"
-    run_ctest selected release "$@"
+    run_ctest selected release --exclude-regex "$single_tests_only" "$@"
 }
 
 run_other_tests() {
     install_for_tests client service browser lint
     build_release
-    begin_compile asan-fast sanitized_tests
+    in_background compile-sanitized.log ./dev build-sanitized
     say "the other tests of the release build"
-    run_ctest rest release --label-exclude '^quick$' "$@"
+    run_ctest rest release --label-exclude '^(quick|batched)$' "$@"
+    finish_background
+    build_sanitized
 
     sanitizer_options
     say "the unit tests under ASan and UBSan"
-    finish_compile asan-fast sanitized_tests
-    begin_compile tsan concurrent_tests
-    # The simulations of Raft and formation are the slowest, and play only their sample here.
-    run_ctest asan asan-fast --label-regex '^unit$' \
-        --exclude-regex '^seeds[.](Raft|Formation)' "$@"
-
+    run_ctest asan asan-fast --label-regex '^whole$' --label-exclude '^unsanitized$' "$@"
     say "the tests labelled concurrent under TSan"
-    finish_compile tsan concurrent_tests
     without_aslr
     run_ctest tsan tsan --label-regex '^concurrent$' "$@"
 }
