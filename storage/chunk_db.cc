@@ -38,7 +38,10 @@ ByteView view(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}
 bool is_missing_table(const rocksdb::Status& status) {
     if (!status.IsPathNotFound()) return false;
     const std::string text = status.ToString();
-    return text.find(".sst") != std::string::npos || text.find("MANIFEST-") != std::string::npos;
+    // RocksDB tries LevelDB's extension last, and may report that name.
+    for (const char* const part : {".sst", ".ldb", "MANIFEST-"})
+        if (text.find(part) != std::string::npos) return true;
+    return false;
 }
 
 Error to_error(const rocksdb::Status& status, const Path& dir) {

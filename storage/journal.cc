@@ -57,7 +57,7 @@ void Journal::run() {
     try {
         result = commit_all();
     } catch (const std::exception& exception) {
-        result = Error{ErrorKind::io, std::string("the journal stops: ") + exception.what()};
+        result = error_of(exception, "the journal stops");
     }
     if (result.has_value()) return;
     {

@@ -221,7 +221,7 @@ std::thread RocksStore::guarded(const char* name, Result<void> (RocksStore::*bod
             // What was given up because the store stops is no failure.
             if (result.has_error() && !is_stopping()) fatal(std::move(result).error());
         } catch (const std::exception& exception) {
-            fatal(Error{ErrorKind::io, std::string("the store stops: ") + exception.what()});
+            fatal(error_of(exception, "the store stops"));
         }
     });
 }

@@ -1,9 +1,4 @@
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
-find_package(CURL REQUIRED)
-find_path(CARES_INCLUDE_DIR ares.h REQUIRED)
-find_library(CARES_LIBRARY cares REQUIRED)
-find_path(PUGIXML_INCLUDE_DIR pugixml.hpp REQUIRED)
-find_library(PUGIXML_LIBRARY pugixml REQUIRED)
 
 # One file a mechanism. libcurl is loaded when it is first needed, so only its headers are used here.
 leveret_library(leveret_discovery COLD
@@ -34,6 +29,17 @@ leveret_library(leveret_discovery COLD
         registry.cc
         settings.cc
     LIBRARIES leveret_protocol Boost::json OpenSSL::Crypto ${CMAKE_DL_LIBS})
+leveret_optional(leveret_discovery DISCOVERY
+    "^(aws|consul|curl|dcos|dns|etcd|http_client|kubernetes|marathon)")
+if(NOT LEVERET_DISCOVERY)
+    return()
+endif()
+
+find_package(CURL REQUIRED)
+find_path(CARES_INCLUDE_DIR ares.h REQUIRED)
+find_library(CARES_LIBRARY cares REQUIRED)
+find_path(PUGIXML_INCLUDE_DIR pugixml.hpp REQUIRED)
+find_library(PUGIXML_LIBRARY pugixml REQUIRED)
 target_include_directories(
     leveret_discovery SYSTEM PRIVATE
     ${CURL_INCLUDE_DIRS} ${CARES_INCLUDE_DIR} ${PUGIXML_INCLUDE_DIR})

@@ -1,5 +1,7 @@
 #include "cluster/discovery/aws_hostname.h"
 
+#include "protocol/base/split.h"
+
 #include <pugixml.hpp>
 
 #include <algorithm>
@@ -43,12 +45,10 @@ std::string aws_host_name(const pugi::xml_node& instance, const std::vector<std:
 
 std::vector<std::string> split_path(std::string_view text) {
     std::vector<std::string> out;
-    while (!text.empty()) {
-        const std::size_t end = std::min(text.find(','), text.size());
-        std::string word{text.substr(0, end)};
+    for (const std::string_view part : split(text, ',')) {
+        std::string word{part};
         std::erase_if(word, [](char octet) { return octet == ' ' || octet == '\t'; });
         if (!word.empty()) out.push_back(std::move(word));
-        text.remove_prefix(std::min(end + 1, text.size()));
     }
     return out;
 }

@@ -32,10 +32,10 @@ std::string content(const std::string& path) {
 
 std::optional<AwsKeys> keys_of(const json::value& body) {
     AwsKeys out{
-        text_of(body, "AccessKeyId"),
-        text_of(body, "SecretAccessKey"),
-        text_of(body, "Token"),
-        parse_aws_time(text_of(body, "Expiration"))};
+        string_field(body, "AccessKeyId"),
+        string_field(body, "SecretAccessKey"),
+        string_field(body, "Token"),
+        parse_aws_time(string_field(body, "Expiration"))};
     if (out.access_key_id.empty() || out.secret_key.empty()) return {};
     return out;
 }

@@ -80,8 +80,8 @@ constexpr SettingSpec kConsulSettings[] = {
 };
 
 bool is_healthy(const json::value& entry) {
-    return std::ranges::all_of(array_of(entry, "Checks"), [](const json::value& check) {
-        const std::string status = text_of(check, "Status");
+    return std::ranges::all_of(array_field(entry, "Checks"), [](const json::value& check) {
+        const std::string status = string_field(check, "Status");
         return status == "passing" || status == "warning";
     });
 }
@@ -135,7 +135,7 @@ public:
         std::vector<std::pair<std::int64_t, Candidate>> found;
         for (const json::value& entry : services->as_array()) {
             if (with_warnings && !is_healthy(entry)) continue;
-            const json::value* const service = member(entry, "Service");
+            const json::value* const service = json_field(entry, "Service");
             if (!service) continue;
             found.emplace_back(
                 number_of(*service, "CreateIndex").value_or(0), candidate_of(entry, *service));
@@ -229,19 +229,19 @@ private:
     bool is_default() const { return cluster_ == "default" || cluster_.empty(); }
 
     Candidate candidate_of(const json::value& entry, const json::value& service) const {
-        const json::value* const meta = member(service, "Meta");
-        std::string host = text_of(service, "Address");
+        const json::value* const meta = json_field(service, "Meta");
+        std::string host = string_field(service, "Address");
         if (host.empty()) {
-            const json::value* const node = member(entry, "Node");
-            host = node ? text_of(*node, "Node") : "";
+            const json::value* const node = json_field(entry, "Node");
+            host = node ? string_field(*node, "Node") : "";
             if (self_.long_names) host += fmt::format(".node.{}", settings_.text("domain_suffix"));
         }
         Candidate out{.id = {}, .name = node_name_of(self_, host), .host = host};
         if (!meta) return out;
-        out.id = text_of(*meta, "leveret-node-id");
-        const std::string node_name = text_of(*meta, "erlang-node-name");
+        out.id = string_field(*meta, "leveret-node-id");
+        const std::string node_name = string_field(*meta, "erlang-node-name");
         if (!node_name.empty()) out.name = node_name;
-        const std::optional<HostPort> peer = parse_host_port(text_of(*meta, "leveret-peer"));
+        const std::optional<HostPort> peer = parse_host_port(string_field(*meta, "leveret-peer"));
         if (!peer) return out;
         out.host = peer->host;
         out.port = peer->port;

@@ -165,7 +165,7 @@ DiscoveryResult<ConsulClient::Holder> ConsulClient::holder(std::int64_t after, M
     if (!body || !body->is_array() || body->as_array().empty())
         return nonsense("consul: who has the lock", *response);
     const json::value& entry = body->as_array().front();
-    return Holder{text_of(entry, "Session"), number_of(entry, "ModifyIndex").value_or(0)};
+    return Holder{string_field(entry, "Session"), number_of(entry, "ModifyIndex").value_or(0)};
 }
 
 DiscoveryResult<void> ConsulClient::wait_for_lock(std::int64_t ttl_s, Milliseconds until) {
@@ -198,7 +198,7 @@ DiscoveryResult<void> ConsulClient::lock(
     const Milliseconds until = clock_.now().monotonic + timeout;
     DiscoveryResult<json::value> created = ask_json("creating a session", std::move(put));
     if (created.has_error()) return std::move(created).error();
-    session_ = text_of(*created, "ID");
+    session_ = string_field(*created, "ID");
     if (session_.empty()) return transient("consul: creating a session: no ID in the response");
     DiscoveryResult<void> held = wait_for_lock(ttl_s, until);
     if (held.has_error()) static_cast<void>(unlock());
@@ -261,13 +261,13 @@ DiscoveryResult<std::optional<std::string>> ConsulClient::get(std::string_view k
     DiscoveryResult<json::value> found = entry(key);
     if (found.has_error()) return std::move(found).error();
     if (found->is_null()) return std::optional<std::string>{};
-    return base64_decoded(text_of(*found, "Value"));
+    return base64_decoded(string_field(*found, "Value"));
 }
 
 DiscoveryResult<bool> ConsulClient::remove_if(std::string_view key, std::string_view value) {
     DiscoveryResult<json::value> found = entry(key);
     if (found.has_error()) return std::move(found).error();
-    if (found->is_null() || base64_decoded(text_of(*found, "Value")) != value) return false;
+    if (found->is_null() || base64_decoded(string_field(*found, "Value")) != value) return false;
     DiscoveryResult<json::value> removed = ask_json(
         "removing the mark",
         request(

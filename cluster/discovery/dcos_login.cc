@@ -58,11 +58,13 @@ Result<DcosAccount> parse_dcos_account(std::string_view text) {
     const json::value parsed = json::parse(text, error);
     if (error || !parsed.is_object()) return Error{ErrorKind::invalid, "expected a JSON object"};
     DcosAccount out{
-        text_of(parsed, "uid"), text_of(parsed, "private_key"), text_of(parsed, "login_endpoint")};
+        string_field(parsed, "uid"),
+        string_field(parsed, "private_key"),
+        string_field(parsed, "login_endpoint")};
     for (const char* name : {"uid", "private_key", "login_endpoint"})
-        if (text_of(parsed, name).empty())
+        if (string_field(parsed, name).empty())
             return Error{ErrorKind::invalid, fmt::format("it has no {}", name)};
-    const std::string scheme = text_of(parsed, "scheme");
+    const std::string scheme = string_field(parsed, "scheme");
     if (!scheme.empty() && scheme != "RS256")
         return Error{ErrorKind::invalid, fmt::format("scheme: expected RS256, got '{}'", scheme)};
     if (!read_key(out.private_key))
@@ -97,7 +99,7 @@ DiscoveryResult<std::string> dcos_login(
     if (response.has_error()) return std::move(response).error();
     if (!response->ok()) return fault_of(what, *response);
     const std::optional<json::value> body = response->json();
-    std::string token = body ? text_of(*body, "token") : std::string{};
+    std::string token = body ? string_field(*body, "token") : std::string{};
     if (token.empty()) return transient(fmt::format("{}: no token in the response", what));
     return token;
 }

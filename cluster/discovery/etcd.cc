@@ -195,10 +195,10 @@ private:
         boost::system::error_code error;
         const boost::json::value parsed = boost::json::parse(value, error);
         if (error) return {};
-        const std::optional<HostPort> address = parse_host_port(text_of(parsed, "address"));
+        const std::optional<HostPort> address = parse_host_port(string_field(parsed, "address"));
         if (!address) return {};
         return Candidate{
-            text_of(parsed, "id"), text_of(parsed, "name"), address->host, address->port};
+            string_field(parsed, "id"), string_field(parsed, "name"), address->host, address->port};
     }
 
     const Self self_;

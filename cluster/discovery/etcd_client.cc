@@ -54,8 +54,8 @@ DiscoveryError etcd_fault(std::string_view what, const HttpResponse& response) {
 }
 
 std::optional<EtcdEntry> entry_of(const json::value& value) {
-    std::optional<std::string> key = base64_decoded(text_of(value, "key"));
-    std::optional<std::string> content = base64_decoded(text_of(value, "value"));
+    std::optional<std::string> key = base64_decoded(string_field(value, "key"));
+    std::optional<std::string> content = base64_decoded(string_field(value, "value"));
     if (!key || !content) return {};
     return EtcdEntry{*std::move(key), *std::move(content)};
 }
@@ -117,7 +117,7 @@ DiscoveryResult<void> EtcdClient::authenticate(EtcdCall how) {
         return etcd_fault(what, *response);
     }
     const std::optional<json::value> answer = response->json();
-    token_ = answer ? text_of(*answer, "token") : std::string{};
+    token_ = answer ? string_field(*answer, "token") : std::string{};
     if (token_.empty()) return transient(fmt::format("etcd: {}: no token in the response", what));
     return {};
 }
@@ -152,7 +152,7 @@ DiscoveryResult<json::value> EtcdClient::call(
     std::optional<json::value> answer = response->json();
     if (!answer) answer = first.json();
     if (!answer || !answer->is_object()) return nonsense(fmt::format("etcd: {}", what), *response);
-    if (const json::value* result = member(*answer, "result"); result && result->is_object())
+    if (const json::value* result = json_field(*answer, "result"); result && result->is_object())
         return json::value(*result);  // braces would make an array of it
     return *std::move(answer);
 }
@@ -192,7 +192,7 @@ DiscoveryResult<bool> EtcdClient::put(
          {"value", base64_encoded(value)},
          {"lease", std::to_string(lease)}});
     if (answer.has_error()) return std::move(answer).error();
-    return member(*answer, "code") == nullptr;
+    return json_field(*answer, "code") == nullptr;
 }
 
 DiscoveryResult<void> EtcdClient::remove(std::string_view key) {
@@ -215,10 +215,10 @@ DiscoveryResult<std::vector<EtcdEntry>> EtcdClient::list(std::string_view prefix
          {"sort_target", "CREATE"}});
     if (answer.has_error()) return std::move(answer).error();
     // An empty answer has neither: the header is what tells it from somebody else's JSON.
-    if (!member(*answer, "header"))
+    if (!json_field(*answer, "header"))
         return transient("etcd: listing keys: no header in the response");
     std::vector<EtcdEntry> out;
-    for (const json::value& one : array_of(*answer, "kvs"))
+    for (const json::value& one : array_field(*answer, "kvs"))
         if (std::optional<EtcdEntry> entry = entry_of(one)) out.push_back(*std::move(entry));
     return out;
 }
@@ -227,10 +227,10 @@ DiscoveryResult<std::optional<std::string>> EtcdClient::get(std::string_view key
     DiscoveryResult<json::value> answer =
         call("reading a key", "/v3/kv/range", {{"key", base64_encoded(key)}});
     if (answer.has_error()) return std::move(answer).error();
-    if (!member(*answer, "header"))
+    if (!json_field(*answer, "header"))
         return transient("etcd: reading a key: no header in the response");
     std::optional<std::string> out;
-    for (const json::value& one : array_of(*answer, "kvs"))
+    for (const json::value& one : array_field(*answer, "kvs"))
         if (std::optional<EtcdEntry> entry = entry_of(one)) out = std::move(entry->value);
     return out;
 }
@@ -251,12 +251,12 @@ DiscoveryResult<std::string> EtcdClient::create(std::string_view key, std::strin
               {"request_put", json::object{{"key", coded}, {"value", base64_encoded(value)}}}}}},
          {"failure", json::array{json::object{{"request_range", json::object{{"key", coded}}}}}}});
     if (answer.has_error()) return std::move(answer).error();
-    const json::value* const succeeded = member(*answer, "succeeded");
+    const json::value* const succeeded = json_field(*answer, "succeeded");
     if (succeeded && succeeded->is_bool() && succeeded->as_bool()) return std::string{value};
-    for (const json::value& one : array_of(*answer, "responses")) {
-        const json::value* const range = member(one, "response_range");
+    for (const json::value& one : array_field(*answer, "responses")) {
+        const json::value* const range = json_field(one, "response_range");
         if (!range) continue;
-        for (const json::value& found : array_of(*range, "kvs"))
+        for (const json::value& found : array_field(*range, "kvs"))
             if (std::optional<EtcdEntry> entry = entry_of(found)) return std::move(entry->value);
     }
     return transient(
@@ -277,9 +277,9 @@ DiscoveryResult<bool> EtcdClient::remove_if(std::string_view key, std::string_vi
          {"success",
           json::array{json::object{{"request_delete_range", json::object{{"key", coded}}}}}}});
     if (answer.has_error()) return std::move(answer).error();
-    if (!member(*answer, "header"))
+    if (!json_field(*answer, "header"))
         return transient("etcd: removing a key: no header in the response");
-    const json::value* const succeeded = member(*answer, "succeeded");
+    const json::value* const succeeded = json_field(*answer, "succeeded");
     return succeeded && succeeded->is_bool() && succeeded->as_bool();
 }
 
@@ -291,7 +291,7 @@ DiscoveryResult<std::string> EtcdClient::lock(
         {{"name", base64_encoded(name)}, {"lease", std::to_string(lease)}},
         {.timeout = timeout});
     if (answer.has_error()) return std::move(answer).error();
-    std::optional<std::string> key = base64_decoded(text_of(*answer, "key"));
+    std::optional<std::string> key = base64_decoded(string_field(*answer, "key"));
     if (!key || key->empty())
         return transient("etcd: waiting for the lock: no key in the response");
     return *std::move(key);

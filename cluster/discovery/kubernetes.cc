@@ -155,15 +155,16 @@ private:
         DiscoveryResult<json::value> body =
             ask("apis/discovery.k8s.io/v1", path, "EndpointSliceList");
         if (body.has_error()) return std::move(body).error();
-        const json::array& slices = array_of(*body, "items");
+        const json::array& slices = array_field(*body, "items");
         if (slices.empty()) return std::optional<PeerList>{};
         // A pod with addresses of both families is in a slice of each, and is one node.
-        const bool has_v4 = std::ranges::any_of(
-            slices, [](const json::value& one) { return text_of(one, "addressType") == "IPv4"; });
+        const bool has_v4 = std::ranges::any_of(slices, [](const json::value& one) {
+            return string_field(one, "addressType") == "IPv4";
+        });
         PeerList out;
         for (const json::value& slice : slices) {
-            if (has_v4 && text_of(slice, "addressType") != "IPv4") continue;
-            for (const json::value& endpoint : array_of(slice, "endpoints"))
+            if (has_v4 && string_field(slice, "addressType") != "IPv4") continue;
+            for (const json::value& endpoint : array_field(slice, "endpoints"))
                 if (!is_terminating(endpoint)) add(endpoint_address(endpoint), out);
         }
         std::ranges::sort(out.candidates, {}, &Candidate::name);
@@ -171,15 +172,15 @@ private:
     }
 
     static bool is_terminating(const json::value& endpoint) {
-        const json::value* const conditions = member(endpoint, "conditions");
-        const json::value* const is = conditions ? member(*conditions, "terminating") : nullptr;
+        const json::value* const conditions = json_field(endpoint, "conditions");
+        const json::value* const is = conditions ? json_field(*conditions, "terminating") : nullptr;
         return is && is->is_bool() && is->as_bool();
     }
 
     /// As Endpoints have it.
     static json::value endpoint_address(const json::value& endpoint) {
-        const json::array& addresses = array_of(endpoint, "addresses");
-        json::object out{{"hostname", text_of(endpoint, "hostname")}};
+        const json::array& addresses = array_field(endpoint, "addresses");
+        json::object out{{"hostname", string_field(endpoint, "hostname")}};
         if (!addresses.empty()) out["ip"] = addresses.front();
         return out;
     }
@@ -191,9 +192,9 @@ private:
                 "Endpoints");
         if (body.has_error()) return std::move(body).error();
         PeerList out;
-        for (const json::value& subset : array_of(*body, "subsets"))
+        for (const json::value& subset : array_field(*body, "subsets"))
             for (const char* kind : {"addresses", "notReadyAddresses"})
-                for (const json::value& address : array_of(subset, kind)) add(address, out);
+                for (const json::value& address : array_field(subset, kind)) add(address, out);
         std::ranges::sort(out.candidates, {}, &Candidate::name);
         return out;
     }
@@ -208,12 +209,12 @@ private:
         last_status_ = response->status;
         if (!response->ok()) return fault_of(what, *response);
         std::optional<json::value> body = response->json();
-        if (!body || text_of(*body, "kind") != kind) return nonsense(what, *response);
+        if (!body || string_field(*body, "kind") != kind) return nonsense(what, *response);
         return *std::move(body);
     }
 
     void add(const json::value& address, PeerList& to) const {
-        std::string host = text_of(address, settings_.text("address_type"));
+        std::string host = string_field(address, settings_.text("address_type"));
         if (host.empty()) {
             log_.log(
                 LogLevel::warning,

@@ -48,12 +48,12 @@ struct PeerPort {
 
 /// What the app says of its ports, in the order in which Marathon numbers them: mappings count where there are any.
 const json::array& port_specs(const json::value& app) {
-    const json::value* const container = member(app, "container");
-    const json::value* const docker = container ? member(*container, "docker") : nullptr;
+    const json::value* const container = json_field(app, "container");
+    const json::value* const docker = container ? json_field(*container, "docker") : nullptr;
     for (const json::value* const place : {container, docker})
-        if (place && !array_of(*place, "portMappings").empty())
-            return array_of(*place, "portMappings");
-    return array_of(app, "portDefinitions");
+        if (place && !array_field(*place, "portMappings").empty())
+            return array_field(*place, "portMappings");
+    return array_field(app, "portDefinitions");
 }
 
 class Marathon final : public PeerDiscovery {
@@ -78,7 +78,7 @@ public:
     DiscoveryResult<PeerList> list() override {
         DiscoveryResult<json::value> answer = ask("");
         if (answer.has_error()) return std::move(answer).error();
-        const json::value* const app = member(*answer, "app");
+        const json::value* const app = json_field(*answer, "app");
         const std::optional<std::int64_t> instances =
             app ? number_of(*app, "instances") : std::nullopt;
         if (!instances) return transient("marathon: the response describes no app");
@@ -86,9 +86,9 @@ public:
         if (port.has_error()) return std::move(port).error();
         DiscoveryResult<json::value> tasks = ask("/tasks");
         if (tasks.has_error()) return std::move(tasks).error();
-        if (!member(*tasks, "tasks")) return transient("marathon: the response lists no tasks");
+        if (!json_field(*tasks, "tasks")) return transient("marathon: the response lists no tasks");
         PeerList out;
-        for (const json::value& task : array_of(*tasks, "tasks")) add(task, *port, out);
+        for (const json::value& task : array_field(*tasks, "tasks")) add(task, *port, out);
         std::ranges::sort(
             out.candidates, {}, [](const Candidate& one) { return std::tie(one.host, one.port); });
         // While a version replaces another, both run; the app's size is what is wanted of it all the same.
@@ -154,7 +154,7 @@ private:
         auto place = static_cast<std::size_t>(settings_.integer("port_index"));
         if (!wanted.empty()) {
             const auto* const named = std::ranges::find(
-                specs, wanted, [](const json::value& one) { return text_of(one, "name"); });
+                specs, wanted, [](const json::value& one) { return string_field(one, "name"); });
             if (named == specs.end())
                 return permanent(fmt::format(
                     "marathon: {}: app /{} has no port named '{}'",
@@ -167,7 +167,7 @@ private:
         if (place >= specs.size()) return PeerPort{place, 0};
         // Only what has a port of the agent is among the task's.
         const auto has_host_port = [](const json::value& one) {
-            return !member(one, "containerPort") || number_of(one, "hostPort").has_value();
+            return !json_field(one, "containerPort") || number_of(one, "hostPort").has_value();
         };
         PeerPort out;
         const auto* const spec = specs.begin() + static_cast<std::ptrdiff_t>(place);
@@ -188,18 +188,18 @@ private:
 
     static bool is_alive(const json::value& task) {
         return std::ranges::none_of(
-            array_of(task, "healthCheckResults"), [](const json::value& result) {
-                const json::value* const alive = member(result, "alive");
+            array_field(task, "healthCheckResults"), [](const json::value& result) {
+                const json::value* const alive = json_field(result, "alive");
                 return alive && alive->is_bool() && !alive->as_bool();
             });
     }
 
     std::string host_of(const json::value& task) const {
         const std::string source = settings_.text("address_source");
-        if (source == "host") return text_of(task, "host");
+        if (source == "host") return string_field(task, "host");
         if (source == "container_ip") {
-            const json::array& addresses = array_of(task, "ipAddresses");
-            return addresses.empty() ? std::string{} : text_of(addresses.front(), "ipAddress");
+            const json::array& addresses = array_field(task, "ipAddresses");
+            return addresses.empty() ? std::string{} : string_field(addresses.front(), "ipAddress");
         }
         // "/path/app" is app-path in DC/OS' names of tasks.
         std::string name = app_id_;
@@ -218,14 +218,14 @@ private:
         if (settings_.has("static_port"))
             return static_cast<std::uint16_t>(settings_.integer("static_port"));
         if (port.inside != 0 && settings_.text("address_source") != "host") return port.inside;
-        const json::array& ports = array_of(task, "ports");
+        const json::array& ports = array_field(task, "ports");
         if (!port.host_index || *port.host_index >= ports.size()) return 0;
         return static_cast<std::uint16_t>(number_of(ports[*port.host_index]).value_or(0));
     }
 
     void add(const json::value& task, const PeerPort& port, PeerList& to) const {
-        const std::string id = text_of(task, "id");
-        const std::string state = text_of(task, "state");
+        const std::string id = string_field(task, "id");
+        const std::string state = string_field(task, "state");
         if (!state.empty() && state != "TASK_RUNNING") {
             log_.log(LogLevel::debug, "peer discovery: marathon: {} is {}", id, state);
             return;

@@ -76,12 +76,14 @@ std::span<const SettingSpec> formation_settings() { return kFormation; }
 std::span<const Mechanism> mechanisms() {
     static const Mechanism kAll[] = {
         classic_config_mechanism(),
+#ifndef LEVERET_WITHOUT_DISCOVERY
         dns_mechanism(),
         etcd_mechanism(),
         consul_mechanism(),
         kubernetes_mechanism(),
         aws_mechanism(),
         marathon_mechanism(),
+#endif
     };
     return kAll;
 }

@@ -4,13 +4,15 @@
 #include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/parse_number.h"
+#include "protocol/base/split.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/value.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace lvt::discovery {
 namespace {
@@ -18,29 +20,16 @@ namespace {
 constexpr std::size_t kTextMax = 4095;
 constexpr std::string_view kNone = "none";
 
-std::optional<std::int64_t> number_of(std::string_view text) {
-    std::int64_t out = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
-    if (error != std::errc{} || end != text.data() + text.size()) return {};
-    return out;
-}
-
 std::string check_number(std::string_view text, std::int64_t min, std::int64_t max) {
-    const std::optional<std::int64_t> number = number_of(text);
+    const std::optional<std::int64_t> number = parse_number<std::int64_t>(text);
     if (number && *number >= min && *number <= max) return {};
     return fmt::format("an integer from {} to {}", min, max);
 }
 
-std::vector<std::string> split(std::string_view text, char at) {
+std::vector<std::string> split_list(std::string_view text, char at) {
     std::vector<std::string> out;
-    while (!text.empty()) {
-        const std::size_t end = std::min(text.find(at), text.size());
-        std::string_view word = text.substr(0, end);
-        while (!word.empty() && word.front() == ' ') word.remove_prefix(1);
-        while (!word.empty() && word.back() == ' ') word.remove_suffix(1);
-        if (!word.empty()) out.emplace_back(word);
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
+    for (const std::string_view part : split(text, at))
+        if (const std::string_view word = trimmed(part, " "); !word.empty()) out.emplace_back(word);
     return out;
 }
 
@@ -120,7 +109,8 @@ bool by_number(
     const std::pair<std::string, std::string>& left,
     const std::pair<std::string, std::string>& right) {
     constexpr std::int64_t kLast = std::numeric_limits<std::int64_t>::max();
-    return number_of(left.first).value_or(kLast) < number_of(right.first).value_or(kLast);
+    return parse_number<std::int64_t>(left.first).value_or(kLast) <
+           parse_number<std::int64_t>(right.first).value_or(kLast);
 }
 
 }  // namespace
@@ -139,7 +129,7 @@ std::string check_value(const SettingSpec& spec, std::string_view value) {
         case SettingKind::boolean:
             return value == "true" || value == "false" ? "" : "true or false";
         case SettingKind::choice: {
-            const std::vector<std::string> words = split(spec.choices, '|');
+            const std::vector<std::string> words = split_list(spec.choices, '|');
             if (std::find(words.begin(), words.end(), value) != words.end()) return {};
             return fmt::format("one of {}", fmt::join(words, ", "));
         }
@@ -232,7 +222,7 @@ Result<void> Settings::take_environment(const SettingSpec& spec, const StringMap
     Value value;
     std::string expected;
     if (spec.kind == SettingKind::list) {
-        value.list = split(text, ',');
+        value.list = split_list(text, ',');
     } else if (spec.kind == SettingKind::map) {
         boost::system::error_code error;
         const boost::json::value json = boost::json::parse(text, error);
@@ -283,11 +273,11 @@ std::string Settings::text(std::string_view name) const {
 }
 
 std::int64_t Settings::integer(std::string_view name) const {
-    return number_of(text(name)).value_or(0);
+    return parse_number<std::int64_t>(text(name)).value_or(0);
 }
 
 std::optional<std::int64_t> Settings::limit(std::string_view name) const {
-    return number_of(text(name));
+    return parse_number<std::int64_t>(text(name));
 }
 
 bool Settings::boolean(std::string_view name) const { return text(name) == "true"; }

@@ -50,6 +50,7 @@ void Departures::answered(NodeId node, RemoveStatus status) {
             return refuse(node, Departed::minority);
         case RemoveStatus::later:
         case RemoveStatus::not_leader:
+        case RemoveStatus::replaced:
             return;
     }
 }

@@ -228,7 +228,7 @@ void Formation::say_hello(std::uint64_t now_ms) {
 
 void Formation::on(std::uint64_t now_ms, std::uint64_t link, const Peer& from, const Hello& body) {
     const bool ours = state_.cluster && body.cluster && *body.cluster == *state_.cluster;
-    if (ours && former_.contains(from.id)) return answer_remove(link, from.id, RemoveStatus::done);
+    if (ours && former_.contains(from.id)) return answer_remove(link, from.id, fate_of(from.id));
     const bool known = seen_.contains(from.id);
     Seen& seen = seen_[from.id];
     // Late words: of an earlier start, or from before it was a member.
@@ -305,7 +305,8 @@ void Formation::seek_cluster(std::uint64_t now_ms) {
                     seen.peer.name));
             return;
         }
-        if (!member) member = &seen;
+        // A member that knows no leader, as after its log has diverged, cannot help with a join.
+        if (!member || (member->leader == NodeId{} && seen.leader != NodeId{})) member = &seen;
     }
     if (!member && join_at_)
         return status(

@@ -84,6 +84,9 @@ struct FormationOutput {
     std::vector<RemoveAnswer> remove_answers;
     /// This node is a member no more, durably. Once; it does nothing from now on.
     bool removed = false;
+    /// A repair has replaced this ID, and the data of its successor is gone. The node must set its
+    /// own data aside and rejoin.
+    bool replaced = false;
     /// An address became known or changed.
     bool book_changed = false;
     /// The process ends with the configuration's exit code and this line.
@@ -234,6 +237,12 @@ private:
     /// Said once, until something else is said.
     void status(std::uint64_t now_ms, LogLevel level, std::string text);
 
+    // formation_leave.cc
+    /// Returns what a former member is told when it greets.
+    RemoveStatus fate_of(NodeId former) const;
+    /// Handles what a member reports of the successor of this node's ID.
+    void on_successor(std::uint64_t now_ms, bool is_running);
+
     // formation_view.cc
     Terms terms() const;
     std::size_t candidates() const;
@@ -302,6 +311,14 @@ private:
     std::set<NodeId> former_;
     std::optional<Address> join_at_;
     Bytes facts_;
+
+    /// Members have reported without a break whether this ID's successor runs.
+    struct SuccessorReports {
+        bool is_running;
+        std::uint64_t first_ms;
+        std::uint64_t last_ms;
+    };
+    std::optional<SuccessorReports> successor_;
 
     // Votes.
     std::optional<Attempt> attempt_;

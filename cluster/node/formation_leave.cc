@@ -1,5 +1,6 @@
 // Joining where an operator says, leaving, and who is there.
 #include "cluster/node/formation.h"
+#include "cluster/node/lineage.h"
 #include "protocol/base/assert.h"
 
 #include <fmt/format.h>
@@ -12,6 +13,10 @@ namespace {
 
 /// A member that missed so many greetings is not there.
 constexpr std::uint64_t kFreshGreetings = 5;
+/// Within this time every member has greeted, and so has reported a successor that it hears.
+constexpr std::uint64_t kSuccessorSilentMs = 1500;
+/// A process that has ended may still count as heard for some seconds, but not for this long.
+constexpr std::uint64_t kSuccessorRunningMs = 15'000;
 
 }  // namespace
 
@@ -38,13 +43,43 @@ void Formation::on(std::uint64_t, std::uint64_t link, const Peer& from, const Re
     output_.removals.push_back({link, from.id, body.node});
 }
 
-void Formation::on(std::uint64_t, std::uint64_t, const Peer& from, const RemoveAnswer& body) {
+void Formation::on(
+    std::uint64_t now_ms, std::uint64_t, const Peer& from, const RemoveAnswer& body) {
     if (!state_.cluster || body.cluster != state_.cluster->cluster) return;
     if (body.node == state_.id && body.status == RemoveStatus::done) {
         log(LogLevel::info, fmt::format("{} says that this node was removed", from.name));
         return leave();
     }
+    const bool is_running = body.status == RemoveStatus::running;
+    if (body.node == state_.id && (is_running || body.status == RemoveStatus::replaced))
+        return on_successor(now_ms, is_running);
     output_.remove_answers.push_back(body);
+}
+
+RemoveStatus Formation::fate_of(NodeId former) const {
+    // A repair adds the new ID before it removes the old one, so only an operator leaves none.
+    RemoveStatus fate = RemoveStatus::done;
+    for (const NodeId id : members_) {
+        if (!is_other_identity(id, former)) continue;
+        if (is_heard(id)) return RemoveStatus::running;
+        fate = RemoveStatus::replaced;
+    }
+    return fate;
+}
+
+void Formation::on_successor(std::uint64_t now_ms, bool is_running) {
+    const bool is_recent = successor_ && now_ms <= successor_->last_ms + options_.fresh_ms;
+    // One member that hears the successor outweighs those that do not.
+    if (is_recent && successor_->is_running && !is_running) return;
+    if (!is_recent || successor_->is_running != is_running) successor_ = {is_running, now_ms, 0};
+    successor_->last_ms = now_ms;
+    const std::uint64_t needed_ms = is_running ? kSuccessorRunningMs : kSuccessorSilentMs;
+    if (now_ms < successor_->first_ms + needed_ms) return;
+    successor_.reset();
+    output_.replaced = !is_running;
+    if (!is_running) return;
+    log(LogLevel::error, "this data directory is an old copy of a member that still runs");
+    leave();
 }
 
 void Formation::leave() {

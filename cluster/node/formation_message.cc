@@ -194,7 +194,7 @@ Result<FormationMessage> decode_formation(ByteView bytes) {
         case Type::remove_answer: {
             const ClusterId cluster{in.u64()};
             const NodeId node{in.u64()};
-            out.body = RemoveAnswer{cluster, node, read_enum(in, RemoveStatus::minority)};
+            out.body = RemoveAnswer{cluster, node, read_enum(in, RemoveStatus::replaced)};
             break;
         }
         default:

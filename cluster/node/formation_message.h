@@ -91,8 +91,9 @@ enum class RemoveStatus : std::uint8_t {
     later = 2,       // work in progress, or no leader: ask again
     not_leader = 3,  // ask the leader
     unknown = 4,     // it never was a member
-    running = 5,     // it answers, so only it can ask for that
+    running = 5,     // it answers, so only it can ask for that; unasked: its successor answers
     minority = 6,    // of those that would remain no majority answers
+    replaced = 7,    // only unasked: a repair has replaced `node`, and its successor is silent
 };
 /// Also unasked, to who does not know yet that it was removed.
 struct RemoveAnswer {

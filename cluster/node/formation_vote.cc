@@ -58,7 +58,7 @@ void Formation::consider_proposing(std::uint64_t now_ms) {
 }
 
 void Formation::begin_attempt(std::uint64_t now_ms, const Terms& terms) {
-    attempt_.emplace();
+    attempt_ = Attempt{};
     attempt_->ballot = {highest_round_ + 1, state_.id};
     attempt_->terms = terms;
     attempt_->ends_ms = now_ms + options_.attempt_ms;

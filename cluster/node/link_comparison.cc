@@ -14,7 +14,7 @@ std::vector<NodeId> LinkComparison::update(
         const auto known = better_since_ms_.find(id);
         const std::uint64_t since_ms = known == better_since_ms_.end() ? now_ms : known->second;
         better[id] = since_ms;
-        if (now_ms >= since_ms + kPatienceMs) out.push_back(id);
+        if (now_ms >= since_ms + kTimeoutMs) out.push_back(id);
     }
     better_since_ms_ = std::move(better);
     return out;

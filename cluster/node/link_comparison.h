@@ -15,13 +15,13 @@ class LinkComparison {
 public:
     /// Reports of other members are up to 3 s old, so a shorter difference may be a node that has
     /// just started or ended.
-    static constexpr std::uint64_t kPatienceMs = 4000;
+    static constexpr std::uint64_t kTimeoutMs = 4000;
 
     /// The members that a node can exchange messages with, including itself.
     using Links = std::set<NodeId>;
 
     /// Returns the members among `own` that have reached all of `own`, and at least one more, for
-    /// kPatienceMs. `now_ms` is monotonic.
+    /// kTimeoutMs. `now_ms` is monotonic.
     std::vector<NodeId> update(
         std::uint64_t now_ms, const Links& own, const std::map<NodeId, Links>& others);
 

@@ -1,5 +1,6 @@
 #include "cluster/node/membership.h"
 
+#include "cluster/node/lineage.h"
 #include "protocol/base/assert.h"
 
 #include <fmt/format.h>
@@ -16,21 +17,24 @@ constexpr std::uint8_t kProposalVersion = 2;
 constexpr std::uint64_t kLookIntervalMs = 100;
 /// A command that has not come back is submitted again.
 constexpr std::uint64_t kSubmitIntervalMs = 3000;
+/// A standby that has not replied to heartbeats for this long counts as down.
+constexpr std::uint64_t kStandbySilenceMs = 2000;
 
-RaftGroup::Options group_options(NodeId self, std::uint32_t seed) {
+RaftGroup::Options group_options(NodeId self, std::uint32_t seed, Term first_term) {
     RaftGroup::Options out;
     out.group = kMetadataGroup;
     out.self = self;
     out.seed = seed;
+    out.first_term = first_term;
     return out;
 }
 
 }  // namespace
 
-Membership::Membership(NodeId self, std::uint32_t seed, LogStore log)
-    : group_(group_options(self, seed), std::move(log)), self_(self) {}
+Membership::Membership(NodeId self, std::uint32_t seed, LogStore log, Term first_term)
+    : group_(group_options(self, seed, first_term), std::move(log)), self_(self) {}
 
-void Membership::start(std::uint64_t now_ms) {
+void Membership::start(std::uint64_t now_ms, LogIndex settled) {
     now_ms_ = now_ms;
     LogIndex applied;
     if (const auto snapshot = group_.log().snapshot()) {
@@ -39,6 +43,7 @@ void Membership::start(std::uint64_t now_ms) {
         applied = snapshot->index;
     }
     group_.start(now_ms, applied);
+    group_.settle(settled);
 }
 
 void Membership::tick(std::uint64_t now_ms) {
@@ -50,6 +55,7 @@ void Membership::tick(std::uint64_t now_ms) {
 void Membership::receive(std::uint64_t now_ms, Message message) {
     now_ms_ = now_ms;
     if (message.group != kMetadataGroup || message.to != self_ || is_former(message.from)) return;
+    heard_ms_[message.from] = now_ms;
     group_.receive(now_ms, std::move(message));
 }
 
@@ -96,6 +102,8 @@ void Membership::admit(std::uint64_t now_ms, std::uint64_t link, const Peer& pee
     }
     note(now_ms, peer);
     asking_[peer.id] = link;
+    // The node is a member already if it has missed the first reply.
+    answer_joins();
     next_look_ms_ = now_ms;
     lead(now_ms);
 }
@@ -127,17 +135,34 @@ void Membership::lead(std::uint64_t now_ms) {
     }
     // One change at a time: what is refused now is tried again at the next look.
     if (group_.configuration() != committed_) return;
-    for (const Member& one : committed_.members()) {
-        if (one.role != Role::standby || committed_.voters() >= kVotersMax) continue;
-        const CatchUp state = group_.catch_up_of(one.id);
-        if (state == CatchUp::finished) {
-            if (group_.promote(now_ms, one.id).has_value()) return;
-        } else if (state != CatchUp::running) {
-            (void)group_.catch_up(now_ms, one.id);
-        }
-    }
     for (const auto& [id, link] : asking_)
         if (!committed_.role_of(id) && group_.add(now_ms, id).has_value()) return;
+    if (committed_.voters() < kVotersMax) advance_standbys(now_ms);
+}
+
+void Membership::advance_standbys(std::uint64_t now_ms) {
+    std::vector<NodeId> lagging;
+    for (const Member& one : committed_.members()) {
+        if (one.role != Role::standby || !may_become_voter(one.id, now_ms)) continue;
+        if (group_.catch_up_of(one.id) != CatchUp::finished)
+            lagging.push_back(one.id);
+        else if (group_.promote(now_ms, one.id).has_value())
+            return;
+    }
+    if (lagging.empty() || now_ms < removal_waits_until_ms_) return;
+    if (group_.catch_up(now_ms, lagging[catch_ups_ % lagging.size()]).has_error()) return;
+    ++catch_ups_;
+    // The standby reports progress only in reply to entries, and it may have all of them already.
+    (void)group_.submit_barrier(now_ms);
+}
+
+bool Membership::may_become_voter(NodeId id, std::uint64_t now_ms) const {
+    const auto heard = heard_ms_.find(id);
+    if (heard == heard_ms_.end() || heard->second + kStandbySilenceMs < now_ms) return false;
+    // With two votes, one more failure of a repaired node would count twice.
+    return std::ranges::none_of(committed_.members(), [id](const Member& other) {
+        return is_other_identity(other.id, id);
+    });
 }
 
 void Membership::answer_joins() {
@@ -159,9 +184,8 @@ void Membership::apply(const Committed& entry) {
     if (entry.type != EntryType::command) return;
     ByteReader in(entry.data);
     const std::uint8_t version = in.u8();
-    if (version == kProposalVersion) {
-        if (auto proposal = decode_proposal(in.rest()); proposal.has_value())
-            output_.commands.emplace_back(entry.index, std::move(*proposal));
+    if (auto proposal = proposal_of(entry.data)) {
+        output_.commands.emplace_back(entry.index, std::move(*proposal));
         return;
     }
     // A command of a later version changes nothing that this one knows.
@@ -174,6 +198,13 @@ void Membership::apply(const Committed& entry) {
     if (news != news_.end() && news->second.starts <= peer.starts) news_.erase(news);
     submitted_ms_.erase(peer.id);
     output_.changed = true;
+}
+
+std::optional<ProposedCommand> Membership::proposal_of(ByteView command) {
+    ByteReader in(command);
+    if (in.u8() != kProposalVersion) return std::nullopt;
+    Result<ProposedCommand> proposal = decode_proposal(in.rest());
+    return proposal.has_value() ? std::optional(std::move(*proposal)) : std::nullopt;
 }
 
 void Membership::submit(std::uint64_t now_ms, std::vector<Bytes> proposals) {
@@ -249,6 +280,16 @@ MembershipOutput Membership::take() {
                 "node {} has lost definitions that it had stored, as after a restore from a "
                 "snapshot; it receives them again",
                 to_text(id)));
+    if (out.diverged_at) {
+        // No entry is applied any more, but the node has to know whom it can copy from.
+        committed_ = group_.log().configuration_at(group_.settled()).second;
+        output_.changed = true;
+        output_.log.emplace_back(
+            LogLevel::error,
+            fmt::format(
+                "the leader's log of definitions contradicts this node's at entry {}",
+                out.diverged_at->value()));
+    }
     note_progress();
     if (group_.wants_snapshot() && applied_ > group_.log().snapshot_index() &&
         !std::exchange(state_wanted_, true))

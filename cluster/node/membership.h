@@ -43,9 +43,10 @@ public:
     static constexpr std::size_t kVotersMax = 7;
     static constexpr std::uint64_t kGone = std::numeric_limits<std::uint64_t>::max();
 
-    Membership(NodeId self, std::uint32_t seed, LogStore log);
+    Membership(NodeId self, std::uint32_t seed, LogStore log, Term first_term = {});
 
-    void start(std::uint64_t now_ms);
+    /// `settled` is the last entry whose effects the node has stored.
+    void start(std::uint64_t now_ms, LogIndex settled = {});
     void tick(std::uint64_t now_ms);
     void receive(std::uint64_t now_ms, Message message);
     void persisted(std::uint64_t now_ms, std::uint64_t ticket);
@@ -72,6 +73,8 @@ public:
     void provide_state(std::uint64_t now_ms, LogIndex index, ByteView state);
     /// That part of a snapshot. `corrupt`.
     [[nodiscard]] static Result<ByteView> state_of(const Snapshot& snapshot);
+    /// Returns nothing if the data of a command entry is not a proposal.
+    [[nodiscard]] static std::optional<ProposedCommand> proposal_of(ByteView command);
 
     MembershipOutput take();
     std::uint64_t deadline_ms() const;
@@ -79,6 +82,8 @@ public:
     Term term() const { return group_.term(); }
     /// All that the group had agreed on when this node first heard of its leader has been handed out.
     bool caught_up() const { return caught_up_; }
+    /// See RaftGroup::has_diverged().
+    bool has_diverged() const { return group_.has_diverged(); }
     bool leads() const { return group_.state() == GroupState::leader; }
     /// It leads, and members() are those of the cluster. A node that has just started may be elected before it has gone through its own log.
     bool leads_all_members() const { return leads() && committed_ == group_.configuration(); }
@@ -92,6 +97,9 @@ private:
     void install(const Snapshot& snapshot);
     /// Lets one newcomer in, or one standby vote: changes come one at a time.
     void lead(std::uint64_t now_ms);
+    /// Promotes a standby, or starts to bring one up to date.
+    void advance_standbys(std::uint64_t now_ms);
+    bool may_become_voter(NodeId id, std::uint64_t now_ms) const;
     void answer_joins();
     Bytes encode(ByteView state) const;
     void note_progress();
@@ -108,6 +116,12 @@ private:
     /// When they were submitted.
     std::map<NodeId, std::uint64_t> submitted_ms_;
     std::map<NodeId, std::uint64_t> asking_;  // link
+    /// When each node last sent a Raft message.
+    std::map<NodeId, std::uint64_t> heard_ms_;
+    /// A catch-up holds up all other changes, so none starts while a removal waits.
+    std::uint64_t removal_waits_until_ms_ = 0;
+    /// The standbys take turns, because one of them may never catch up.
+    std::size_t catch_ups_ = 0;
     /// Configurations are true once committed.
     Configuration committed_;
     LogIndex applied_;

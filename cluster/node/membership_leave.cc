@@ -9,6 +9,8 @@ namespace {
 
 /// Former members that are remembered, so that who comes back late is told.
 constexpr std::size_t kFormerMax = 4096;
+/// A removal that had to wait is requested again within this time.
+constexpr std::uint64_t kRemovalRetryMs = 1000;
 
 }  // namespace
 
@@ -44,6 +46,7 @@ void Membership::apply_change(const Configuration& next) {
             fmt::format("node {} ({}) has left the cluster", to_text(one.id), gone.name));
         gone = Peer{one.id, {}, {}, 0, kGone};
         news_.erase(one.id);
+        heard_ms_.erase(one.id);
         if (one.id == self_) output_.removed = true;
     }
     const std::set<NodeId> gone = former();
@@ -68,11 +71,11 @@ RemoveStatus Membership::remove(
         if (one.id == self_ || is_there(one.id)) ++there;
     }
     if (there < voters / 2 + 1) return RemoveStatus::minority;
+    // A removal that is rejected because another change is under way is requested again.
     if (id == self_)
         hand_over(now_ms, is_there);
-    else
-        // What is refused now, since another change is under way, is tried with the next question.
-        (void)group_.remove(now_ms, id);
+    else if (group_.remove(now_ms, id).has_error())
+        removal_waits_until_ms_ = now_ms + kRemovalRetryMs;
     return RemoveStatus::later;
 }
 

@@ -2,6 +2,7 @@
 // number, and recognise repeated proposals and publishes by it.
 #pragma once
 
+#include "cluster/raft/types.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 
@@ -9,6 +10,8 @@
 #include <cstdint>
 
 namespace lvt::cluster {
+
+inline constexpr std::uint64_t kStartNumbersPerMs = std::uint64_t{1} << 16;
 
 /// Returns the number of the start after `previous`. The first start of a node has the number 1.
 ///
@@ -18,9 +21,14 @@ namespace lvt::cluster {
 [[nodiscard]] inline std::uint64_t next_start_number(
     std::uint64_t previous, Milliseconds wall, Random& random) {
     if (previous == 0) return 1;
-    constexpr std::uint64_t kPerMillisecond = std::uint64_t{1} << 16;
     const auto now = static_cast<std::uint64_t>(std::max(wall, Milliseconds{0}).count());
-    return std::max(previous + 1, now * kPerMillisecond) + random.next() % kPerMillisecond;
+    return std::max(previous + 1, now * kStartNumbersPerMs) + random.next() % kStartNumbersPerMs;
+}
+
+/// Returns RaftGroup::Options::first_term for a process: the time of its start in milliseconds, or
+/// 0 for a node's first start.
+[[nodiscard]] inline Term first_term_of(std::uint64_t start) {
+    return Term{start / kStartNumbersPerMs};
 }
 
 }  // namespace lvt::cluster

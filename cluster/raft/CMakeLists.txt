@@ -35,8 +35,11 @@ endif()
 leveret_library(leveret_raft
     SOURCES
         configuration.cc
+        election_timeout.cc
         engine.c
+        engine_election.c
         engine_progress.c
+        history.cc
         leader_lease.cc
         log_record.cc
         log_store.cc
@@ -44,6 +47,7 @@ leveret_library(leveret_raft
         raft_group.cc
         raft_group_membership.cc
         raft_group_receive.cc
+        raft_group_send.cc
     LIBRARIES leveret_storage)
 # The headers are precompiled for C++ alone.
 set_target_properties(leveret_raft PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)

@@ -25,6 +25,7 @@
 struct lvt_engine {
     struct raft raft;
     struct raft_update update;
+    uint64_t term_min;
 };
 
 static void format_address(uint64_t id, char address[24]) { snprintf(address, 24, "%" PRIu64, id); }
@@ -58,9 +59,15 @@ void lvt_engine_configure(
     raft_set_install_snapshot_timeout(&engine->raft, install_snapshot_timeout);
 }
 
+void lvt_engine_set_election_timeout(struct lvt_engine* engine, unsigned election_timeout) {
+    raft_set_election_timeout(&engine->raft, election_timeout);
+}
+
 void lvt_engine_set_inflight_max(struct lvt_engine* engine, unsigned entries) {
     raft_set_max_inflight_entries(&engine->raft, entries);
 }
+
+void lvt_engine_set_term_min(struct lvt_engine* engine, uint64_t term) { engine->term_min = term; }
 
 static int make_configuration(
     const struct lvt_server* servers, size_t count, struct raft_configuration* out) {
@@ -98,6 +105,7 @@ static void step(
         update->flags = 0;
         return;
     }
+    lvt_engine_skip_terms(engine, engine->term_min, update);
     out->vote_changed = update->flags & (RAFT_UPDATE_CURRENT_TERM | RAFT_UPDATE_VOTED_FOR);
     out->state_changed = update->flags & (RAFT_UPDATE_STATE);
     out->snapshot = update->flags & (RAFT_UPDATE_SNAPSHOT);
@@ -330,13 +338,6 @@ void lvt_engine_snapshot_taken(
     const int status = make_metadata(snapshot, &event.snapshot.metadata);
     event.snapshot.trailing = trailing;
     step_if_made(engine, status, &event, update);
-}
-
-void lvt_engine_forget_leader(struct lvt_engine* engine, uint64_t now) {
-    struct raft* raft = &engine->raft;
-    if (raft->state != RAFT_FOLLOWER || now < raft_timeout(raft)) return;
-    raft_free(raft->follower_state.current_leader.address);
-    memset(&raft->follower_state.current_leader, 0, sizeof raft->follower_state.current_leader);
 }
 
 void lvt_engine_timeout(struct lvt_engine* engine, uint64_t now, struct lvt_update* update) {

@@ -14,6 +14,7 @@ extern "C" {
 
 struct lvt_engine;
 struct raft;
+struct raft_update;
 
 enum { LVT_ENGINE_FOLLOWER = 1, LVT_ENGINE_CANDIDATE, LVT_ENGINE_LEADER };
 enum { LVT_ROLE_STANDBY = 0, LVT_ROLE_VOTER = 1 };
@@ -95,7 +96,10 @@ void lvt_engine_delete(struct lvt_engine* engine);
 void lvt_engine_configure(
     struct lvt_engine* engine, unsigned election_timeout, unsigned heartbeat_timeout,
     unsigned install_snapshot_timeout);
+void lvt_engine_set_election_timeout(struct lvt_engine* engine, unsigned election_timeout);
 void lvt_engine_set_inflight_max(struct lvt_engine* engine, unsigned entries);
+/// Makes a candidate skip the terms below `term`, once it has won its pre-vote.
+void lvt_engine_set_term_min(struct lvt_engine* engine, uint64_t term);
 
 // Events. `now` in milliseconds, never less than before.
 
@@ -122,6 +126,8 @@ void lvt_engine_snapshot_taken(
     struct lvt_update* update);
 /// A leader that has been silent for an election timeout is none: others may be given a vote.
 void lvt_engine_forget_leader(struct lvt_engine* engine, uint64_t now);
+/// Makes a follower forget its leader at once.
+void lvt_engine_drop_leader(struct lvt_engine* engine);
 void lvt_engine_timeout(struct lvt_engine* engine, uint64_t now, struct lvt_update* update);
 void lvt_engine_submit(
     struct lvt_engine* engine, uint64_t now, const struct lvt_entry* entries, size_t count,
@@ -151,8 +157,10 @@ uint64_t lvt_engine_deadline(const struct lvt_engine* engine);
 uint64_t lvt_engine_uncommitted_change(const struct lvt_engine* engine);
 /// Of a leader: how far the server's log is known to match; 0 where it is not in the configuration.
 uint64_t lvt_engine_match_index(const struct lvt_engine* engine, uint64_t server);
-/// Returns libraft's own state, for engine_progress.c.
+/// Returns libraft's own state, for engine_election.c and engine_progress.c.
 struct raft* lvt_engine_raft(struct lvt_engine* engine);
+/// If the step with this update has started a term below `term`, makes it start `term` instead.
+void lvt_engine_skip_terms(struct lvt_engine* engine, uint64_t term, struct raft_update* update);
 /// Makes a leader forget how far the server's log matches, so that it probes the log again.
 /// Returns false, and changes nothing, if it is no leader of that server or memory is exhausted.
 bool lvt_engine_reset_progress(struct lvt_engine* engine, uint64_t server);

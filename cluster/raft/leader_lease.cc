@@ -34,7 +34,7 @@ void LeaderLease::stamp(EngineWords& words, std::uint64_t now_ms) {
 }
 
 void LeaderLease::repeat(EngineWords& words, bool is_stale) const {
-    const EngineWords heard = is_stale ? EngineWords() : heard_;
+    const EngineWords heard = is_stale ? EngineWords() : received_;
     words.features =
         static_cast<std::uint16_t>(kKnown | (heard.features & kTimeBits) | (words.features & 1));
     words.capacity = heard.capacity;
@@ -42,7 +42,7 @@ void LeaderLease::repeat(EngineWords& words, bool is_stale) const {
 
 bool LeaderLease::is_late(const EngineWords& words) const {
     const std::uint64_t sent = time_in(words);
-    const std::uint64_t heard = time_in(heard_);
+    const std::uint64_t heard = time_in(received_);
     if (sent == 0 || heard == 0) return false;
     const std::uint64_t since = (heard - sent) & kTimeMask;
     return since >= length_ms_ && since <= kTimeMask / 2;

@@ -45,11 +45,11 @@ public:
     // These functions run at a follower.
 
     /// Records the time in an AppendEntries from the leader.
-    void hear(const EngineWords& words) { heard_ = words; }
+    void on_leader_words(const EngineWords& words) { received_ = words; }
     /// Returns true if a TimeoutNow arrives so late that its leader has abandoned the handover.
     bool is_late(const EngineWords& words) const;
     /// Forgets the recorded time, because the current term has no known leader.
-    void forget_leader() { heard_ = {}; }
+    void forget_leader() { received_ = {}; }
     /// Echoes the time in a reply. `is_stale` says that it goes to another leader than the last
     /// heard.
     void repeat(EngineWords& words, bool is_stale) const;
@@ -59,7 +59,7 @@ private:
     std::uint64_t leads_since_ms_ = 0;
     /// For each follower, the send time of the latest message that it has answered.
     std::map<NodeId, std::uint64_t> answered_;
-    EngineWords heard_;
+    EngineWords received_;
 };
 
 }  // namespace lvt::cluster

@@ -51,16 +51,17 @@ Error refused(const char* why) { return Error{ErrorKind::invalid, why}; }
 }  // namespace
 
 RaftGroup::RaftGroup(Options options, LogStore log)
-    : options_(options),
+    : options_(std::move(options)),
       log_(std::move(log)),
-      engine_(lvt_engine_new(options.self.value(), options.seed), lvt_engine_delete),
-      lease_(options.election_timeout_ms) {
+      engine_(lvt_engine_new(options_.self.value(), options_.seed), lvt_engine_delete),
+      lease_(options_.election_timeout_ms) {
     ASSERT(engine_ != nullptr && options_.self != NodeId{});
     lvt_engine_configure(
         engine_.get(),
         options_.election_timeout_ms,
         options_.heartbeat_ms,
         options_.install_snapshot_timeout_ms);
+    lvt_engine_set_term_min(engine_.get(), options_.first_term.value());
 }
 
 RaftGroup::~RaftGroup() = default;
@@ -99,7 +100,7 @@ void RaftGroup::start(std::uint64_t now_ms, LogIndex applied) {
     if (configuration_.voters() == 1 && configuration_.role_of(options_.self) == Role::voter) {
         // The engine lets a lone voter lead in the term it had: what it had sent to a standby and lost in a crash would come
         // again with other words at the same place, in the same term.
-        log_.set_vote(Term{log_.term().value() + 1}, options_.self);
+        log_.set_vote(std::max(Term{log_.term().value() + 1}, options_.first_term), options_.self);
         vote_ticket_ = next_ticket_;
     }
     lvt_update update;
@@ -124,7 +125,12 @@ void RaftGroup::tick(std::uint64_t now_ms) {
         for (auto& [candidate, message] : std::exchange(early_votes_, {}))
             receive(now_ms, std::move(message));
     }
-    if (now_ms < lvt_engine_deadline(engine_.get())) return;
+    const std::uint64_t due_ms = lvt_engine_deadline(engine_.get());
+    if (now_ms < due_ms) return;
+    // A leader that is late itself has not read its followers' replies yet.
+    if (state() == GroupState::leader && !links_.empty())
+        timeout_.note_delay(now_ms - due_ms, now_ms);
+    adjust_timeout();
     lvt_update update;
     lvt_engine_timeout(engine_.get(), now_ms_, &update);
     absorb(update, {}, nullptr);
@@ -196,6 +202,7 @@ void RaftGroup::absorb(
         log_.set_vote(term, vote);
         vote_ticket_ = next_ticket_;
         state_changed_ = true;
+        if (vote == options_.self) timeout_.note_candidacy(now_ms_);
     }
     if (update.entries_index != 0) absorb_entries(update, std::move(given));
     if (update.snapshot) {
@@ -212,6 +219,8 @@ void RaftGroup::absorb(
             lease_.begin(now_ms_);
             surely_from_ = {};
             rejects_since_ms_.clear();
+            links_.clear();
+            timeout_.on_leader_message(term, now_ms_);
         }
     }
     absorb_messages(update);
@@ -250,22 +259,15 @@ void RaftGroup::absorb_messages(const lvt_update& update) {
         const lvt_message from = lvt_engine_message(engine_.get(), i);
         Message message{options_.group, options_.self, NodeId{from.peer}, Term{from.term}, {}, {}};
         message.words = {from.version, from.features, from.capacity};
-        std::vector<const Entry*> entries;
         switch (from.type) {
-            case LVT_APPEND_ENTRIES: {
-                AppendEntries body{
-                    LogIndex{from.index}, Term{from.index_term}, 0, LogIndex{from.commit}, {}};
-                const auto chain = log_.chain_of(body.previous);
-                ASSERT(chain && log_.term_of(body.previous) == body.previous_term);
-                body.chain = *chain;
-                append_words_ = message.words;
-                LeaderLease::stamp(message.words, now_ms_);
-                told_[message.to] = body.commit;
-                for (std::uint64_t n = 1; n <= from.count; ++n)
-                    entries.push_back(&log_.at(LogIndex{from.index + n}));
-                message.body = std::move(body);
-                break;
-            }
+            case LVT_APPEND_ENTRIES:
+                ASSERT(log_.term_of(LogIndex{from.index}) == Term{from.index_term});
+                send_entries(
+                    std::move(message),
+                    LogIndex{from.index},
+                    LogIndex{from.index + from.count},
+                    LogIndex{from.commit});
+                continue;
             case LVT_APPEND_ENTRIES_RESULT:
                 message.body = AppendEntriesResult{LogIndex{from.commit}, LogIndex{from.index}};
                 // The engine leaves the index to chance here. Who leads in this term by now would take it for what is stored.
@@ -301,9 +303,12 @@ void RaftGroup::absorb_messages(const lvt_update& update) {
                 LeaderLease::stamp(message.words, now_ms_);
                 break;
         }
-        if (held_.size() == kHeldMax) continue;
-        held_.push_back({vote_ticket_, {message.to, encode_message(message, entries)}});
+        hold({message.to, encode_message(message, {})});
     }
+}
+
+void RaftGroup::hold(Outgoing message) {
+    if (held_.size() < kHeldMax) held_.push_back({vote_ticket_, std::move(message)});
 }
 
 void RaftGroup::note_leader(Term term, NodeId leader) {
@@ -311,6 +316,7 @@ void RaftGroup::note_leader(Term term, NodeId leader) {
     ASSERT(leader_term_ != term || leader_ == leader);
     leader_term_ = term;
     leader_ = leader;
+    lvt_engine_set_term_min(engine_.get(), 0);
 }
 
 void RaftGroup::check() const {
@@ -323,7 +329,7 @@ void RaftGroup::check() const {
 }
 
 void RaftGroup::advance() {
-    while (install_ticket_ == 0) {
+    while (install_ticket_ == 0 && !has_diverged_) {
         const LogIndex stored{lvt_engine_last_stored(engine_.get())};
         if (applied_ >= std::min(commit_index(), stored)) break;
         applied_ = next(applied_);
@@ -377,6 +383,7 @@ GroupOutput RaftGroup::take() {
     out.committed = std::exchange(committed_, {});
     out.state_changed = std::exchange(state_changed_, false);
     out.rolled_back = std::exchange(rolled_back_, {});
+    out.diverged_at = std::exchange(diverged_at_, std::nullopt);
     return out;
 }
 
@@ -428,12 +435,13 @@ Result<LogIndex> RaftGroup::submit_barrier(std::uint64_t now_ms) {
 std::uint64_t RaftGroup::deadline_ms() const {
     // Alone, a leader has nobody to remind of itself, and nobody to lose.
     const bool alone = state() == GroupState::leader && configuration_.members().size() == 1;
-    if (alone) return std::numeric_limits<std::uint64_t>::max();
+    if (alone || has_diverged_) return std::numeric_limits<std::uint64_t>::max();
     const std::uint64_t deadline = lvt_engine_deadline(engine_.get());
     return early_votes_.empty() ? deadline : std::min(deadline, votes_from_ms_);
 }
 
 GroupState RaftGroup::state() const {
+    if (has_diverged_) return GroupState::follower;
     switch (lvt_engine_state(engine_.get())) {
         case LVT_ENGINE_LEADER:
             return GroupState::leader;
@@ -447,7 +455,7 @@ GroupState RaftGroup::state() const {
 NodeId RaftGroup::leader() const {
     // The engine still names the leader of an earlier term.
     const bool known = leader_term_ == log_.term() && lvt_engine_leader(engine_.get()) != 0;
-    return known ? leader_ : NodeId{};
+    return known && !has_diverged_ ? leader_ : NodeId{};
 }
 
 std::uint64_t RaftGroup::leads_surely_until_ms() const {

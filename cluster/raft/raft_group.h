@@ -2,19 +2,22 @@
 // clock. The engine is libraft (engine.h); what it does not guard against is guarded here (docs/internals/replication.md lists it).
 #pragma once
 
+#include "cluster/raft/election_timeout.h"
+#include "cluster/raft/follower_link.h"
+#include "cluster/raft/group_state.h"
+#include "cluster/raft/history.h"
 #include "cluster/raft/leader_lease.h"
 #include "cluster/raft/log_store.h"
 #include "cluster/raft/message.h"
 
+#include <algorithm>
+#include <functional>
 #include <map>
 
 struct lvt_engine;
 struct lvt_update;
 
 namespace lvt::cluster {
-
-/// Of the node in its group.
-enum class GroupState { follower, candidate, leader };
 
 enum class CatchUp { none, running, aborted, finished };
 
@@ -48,6 +51,8 @@ struct GroupOutput {
     bool state_changed = false;
     /// These followers have lost entries that they had acknowledged. The leader sends them again.
     std::vector<NodeId> rolled_back;
+    /// The leader's log contradicts this node's history at this index. It is reported once.
+    std::optional<LogIndex> diverged_at;
 };
 
 /// All calls on one thread. Times are monotonic milliseconds. A broken invariant, here or in what a peer sends, is an ASSERT.
@@ -64,6 +69,10 @@ public:
         unsigned install_snapshot_timeout_ms = 1000;
         /// On the way to one follower, about.
         std::size_t inflight_bytes_max = 16u << 20;
+        /// A message has at most this many bytes of entries, unless it has only one.
+        std::size_t message_bytes_max = 1u << 20;
+        /// More than this is sent to a follower again only after a rejection (FollowerLink).
+        std::size_t repeat_bytes_max = 64u << 10;
         /// Entries that a snapshot leaves for followers that are behind.
         std::size_t trailing_bytes = 4u << 20;
         /// Of the log; above it wants_snapshot().
@@ -72,6 +81,12 @@ public:
         bool lease = false;
         /// Followers hear at once what is committed. Otherwise they do with the next entry or heartbeat, which halves the messages of a lonely entry.
         bool tells_commit = true;
+        /// The lowest term in which the node stands for election until it has known a leader. If
+        /// that is the time of its start, a group that is restored from snapshots continues in
+        /// terms above all that it has forgotten, so no forgotten entry can replace a new one.
+        Term first_term;
+        /// Reads the term_bounds() that the state machine has put into a snapshot. It may be empty.
+        std::function<TermBounds(ByteView state)> read_term_bounds;
     };
 
     /// How often what the engine does not guard against was met.
@@ -95,6 +110,9 @@ public:
 
     /// First. `applied`: what the state machine holds already; at least the snapshot's index where there is one.
     void start(std::uint64_t now_ms, LogIndex applied);
+    /// Declares that the state machine durably holds the log up to `index`, from before the start.
+    /// The engine does not remember what was committed, and would let a leader replace it.
+    void settle(LogIndex index);
     void receive(std::uint64_t now_ms, Message message);
     /// All records up to this ticket are durable.
     void persisted(std::uint64_t now_ms, std::uint64_t ticket);
@@ -155,6 +173,13 @@ public:
     LogIndex stored() const;
     LogIndex applied() const { return applied_; }
     bool wants_snapshot() const;
+    /// Returns what the state of a snapshot at `index` should carry for Options::read_term_bounds.
+    TermBounds term_bounds(LogIndex index) const;
+    /// A node that has diverged is a follower without a leader for good. It ignores all messages,
+    /// and leaves its log as it is.
+    bool has_diverged() const { return has_diverged_; }
+    /// Returns the last entry that is known to be committed, now or before the start.
+    LogIndex settled() const { return std::max({settled_, commit_, log_.snapshot_index()}); }
     /// The newest, committed or not.
     const Configuration& configuration() const { return configuration_; }
     const LogStore& log() const { return log_; }
@@ -176,6 +201,14 @@ private:
     void absorb(const lvt_update& update, std::vector<Entry> given, const Snapshot* snapshot);
     void absorb_entries(const lvt_update& update, std::vector<Entry> given);
     void absorb_messages(const lvt_update& update);
+    /// Queues a message until the last vote is durable.
+    void hold(Outgoing message);
+    /// Sends the entries in (previous, last] that the engine wants sent, with the fields of `head`.
+    void send_entries(Message head, LogIndex previous, LogIndex last, LogIndex commit);
+    void hold_entries(Message head, LogIndex previous, LogIndex last, LogIndex commit);
+    void note_reply(const Message& message, const AppendEntriesResult& result);
+    /// Gives the engine the current election timeout.
+    void adjust_timeout();
     void note_leader(Term term, NodeId leader);
     void check() const;
     /// Hands out what is committed and stored, and what follows from it.
@@ -186,6 +219,8 @@ private:
     void commit_change(LogIndex index, const Configuration& configuration);
     void finish_install();
 
+    /// Returns true, and halts the node, if a leader's message contradicts the settled history.
+    bool diverges(const Message& message);
     void receive_entries(Message message, AppendEntries body);
     void trim(AppendEntries& body);
     void feed_entries(const Message& message, AppendEntries piece);
@@ -209,6 +244,10 @@ private:
     std::uint64_t now_ms_ = 0;
     bool started_ = false;
     LeaderLease lease_;
+    ElectionTimeout timeout_{options_.election_timeout_ms};
+    unsigned engine_timeout_ms_ = options_.election_timeout_ms;
+    /// These describe the followers of this node's current leadership.
+    std::map<NodeId, FollowerLink> links_;
     /// Whom it was handing over to may still stand for election, but misses this entry.
     LogIndex surely_from_;
     /// Votes that are asked of it earlier have to wait.
@@ -219,6 +258,9 @@ private:
     /// Up to here nothing is handed out: the state machine has it.
     LogIndex known_;
     LogIndex commit_;
+    LogIndex settled_;
+    bool has_diverged_ = false;
+    std::optional<LogIndex> diverged_at_;
     /// The highest commit index that a leader has announced. It may lie beyond this node's log.
     LogIndex announced_commit_;
     /// Since when each follower has rejected entries that it had acknowledged, and accepted none.

@@ -45,6 +45,7 @@ void RaftGroup::receive(std::uint64_t now_ms, Message message) {
     at(now_ms);
     ASSERT(started_);
     if (message.to != options_.self || message.group != options_.group) return;
+    if (has_diverged_ || diverges(message)) return;
     if (is_late(message) || favours_short_log(message)) return;
     if (must_wait(message)) {
         const NodeId candidate = message.from;
@@ -61,19 +62,21 @@ void RaftGroup::receive(std::uint64_t now_ms, Message message) {
         if (message.term != leader_term_) lease_.forget_leader();
         note_leader(message.term, message.from);
     }
+    if (from_leader) timeout_.on_leader_message(message.term, now_ms_);
+    // A node that has backed off must not delay the election of one that has not.
+    if (std::holds_alternative<RequestVote>(message.body) &&
+        engine_timeout_ms_ > options_.election_timeout_ms && timeout_.is_leader_overdue(now_ms_))
+        lvt_engine_drop_leader(engine_.get());
     leader_is_stale_ = from_leader && message.term < log_.term();
     if (auto* append = std::get_if<AppendEntries>(&message.body)) {
-        if (!leader_is_stale_) lease_.hear(message.words);
+        if (!leader_is_stale_) lease_.on_leader_words(message.words);
         announced_commit_ = std::max(announced_commit_, append->commit);
         AppendEntries body = std::move(*append);
         receive_entries(std::move(message), std::move(body));
     } else if (const auto* install = std::get_if<InstallSnapshot>(&message.body)) {
-        const std::optional<Term> known = log_.term_of(install->snapshot.index);
-        ASSERT(
-            !known || *known == install->snapshot.term || install->snapshot.index > commit_ ||
-            message.term < log_.term());
         feed(message, &install->snapshot);
     } else if (const auto* result = std::get_if<AppendEntriesResult>(&message.body)) {
+        note_reply(message, *result);
         if (message.term == log_.term()) lease_.take_answer(message.from, message.words, now_ms_);
         if (message.term == log_.term() && !check_result(message.from, *result)) return;
         feed(message, nullptr);
@@ -81,7 +84,34 @@ void RaftGroup::receive(std::uint64_t now_ms, Message message) {
         feed(message, nullptr);
     }
     leader_is_stale_ = false;
+    adjust_timeout();
     advance();
+}
+
+void RaftGroup::settle(LogIndex index) {
+    // A state machine that is ahead of the log has copied its state, so the log says nothing of it.
+    if (index <= log_.last()) settled_ = index;
+}
+
+TermBounds RaftGroup::term_bounds(LogIndex index) const {
+    const auto& snapshot = log_.snapshot();
+    return find_term_bounds(
+        log_, snapshot ? options_.read_term_bounds(snapshot->state) : TermBounds(), index);
+}
+
+bool RaftGroup::diverges(const Message& message) {
+    if (message.term < log_.term()) return false;
+    const SettledHistory history(log_, settled());
+    if (const auto* const append = std::get_if<AppendEntries>(&message.body)) {
+        diverged_at_ = history.find_conflict(*append);
+    } else if (const auto* const install = std::get_if<InstallSnapshot>(&message.body)) {
+        const auto& read = options_.read_term_bounds;
+        diverged_at_ = history.find_conflict(
+            install->snapshot, read ? read(install->snapshot.state) : TermBounds());
+    }
+    has_diverged_ = diverged_at_.has_value();
+    state_changed_ |= has_diverged_;
+    return has_diverged_;
 }
 
 bool RaftGroup::check_result(NodeId from, const AppendEntriesResult& result) {
@@ -135,13 +165,7 @@ void RaftGroup::feed(const Message& message, const Snapshot* snapshot) {
 }
 
 void RaftGroup::receive_entries(Message message, AppendEntries body) {
-    if (message.term >= log_.term()) {
-        trim(body);
-        const std::optional<Term> term = log_.term_of(body.previous);
-        const std::optional<std::uint32_t> chain = log_.chain_of(body.previous);
-        // One entry in common and all before it are the same: else the logs have come apart.
-        ASSERT(term != body.previous_term || chain == body.chain);
-    }
+    if (message.term >= log_.term()) trim(body);
     for (;;) {
         // A change must be the first of its message: the engine notes the first entry's index for it.
         AppendEntries piece{body.previous, body.previous_term, body.chain, body.commit, {}};

@@ -48,9 +48,9 @@ bool parse_publish(ByteView input, std::uint32_t frame_max, FusedPublish& out) {
     if (method.empty()) return false;
     const char* const at = method.data();
     if (load_big_endian<std::uint32_t>(at) != kPublishIds) return false;
-    const std::size_t exchange_size = static_cast<std::uint8_t>(at[6]);
+    const auto exchange_size = static_cast<std::uint8_t>(at[6]);
     if (method.size() < kPublishBytesLowest + exchange_size) return false;
-    const std::size_t key_size = static_cast<std::uint8_t>(at[7 + exchange_size]);
+    const auto key_size = static_cast<std::uint8_t>(at[7 + exchange_size]);
     if (method.size() != kPublishBytesLowest + exchange_size + key_size) return false;
     rest.remove_prefix(method.size() + kFrameOverheadBytes);
 
@@ -73,8 +73,8 @@ bool parse_publish(ByteView input, std::uint32_t frame_max, FusedPublish& out) {
     const char bits = method.back();
     out.mandatory = (bits & 1) != 0;
     out.immediate = (bits & 2) != 0;
-    out.exchange = ByteView(at + 7, exchange_size);
-    out.routing_key = ByteView(at + 8 + exchange_size, key_size);
+    out.exchange = ShortView::sized(at + 7, exchange_size);
+    out.routing_key = ShortView::sized(at + 8 + exchange_size, key_size);
     out.body = body;
     out.total_bytes = input.size() - rest.size();
     return true;

@@ -20,8 +20,8 @@ struct FusedPublish {
     std::uint16_t channel = 0;
     bool mandatory = false;
     bool immediate = false;
-    ByteView exchange;
-    ByteView routing_key;
+    ShortView exchange;
+    ShortView routing_key;
     /// In wire form, from the flags on; validated.
     ByteView properties;
     PropertiesScan scan;

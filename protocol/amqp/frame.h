@@ -17,6 +17,7 @@
 
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/bytes.h"
+#include "protocol/base/short_view.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -67,8 +68,8 @@ constexpr std::size_t body_frames_bytes(std::size_t body_bytes, std::uint32_t fr
     return body_bytes + kFrameOverheadBytes * ((body_bytes + payload_max - 1) / payload_max);
 }
 
-inline char* put_short_string(char* to, ByteView value) {
-    *to = static_cast<char>(value.size());
+inline char* put_short_string(char* to, ShortView value) {
+    *to = static_cast<char>(value.size_byte());
     return put_bytes(to + 1, value);
 }
 

@@ -34,10 +34,10 @@ public:
         return prefix_.size() + 12 + exchange_bytes + routing_key_bytes;
     }
 
-    /// Writes a whole deliver frame of frame_bytes() octets. Names have at most 255 octets.
+    /// Writes a whole deliver frame of frame_bytes() bytes.
     char* put(
-        char* to, std::uint64_t delivery_tag, bool redelivered, ByteView exchange,
-        ByteView routing_key) const {
+        char* to, std::uint64_t delivery_tag, bool redelivered, ShortView exchange,
+        ShortView routing_key) const {
         const std::size_t size = frame_bytes(exchange.size(), routing_key.size());
         char* const size_field = to + 3;
         to = put_bytes(to, prefix_);

@@ -129,7 +129,7 @@ PropertiesBuilder& PropertiesBuilder::set(std::uint16_t flag, Bytes encoded) {
     return *this;
 }
 
-PropertiesBuilder& PropertiesBuilder::set_text(std::uint16_t flag, ByteView value) {
+PropertiesBuilder& PropertiesBuilder::set_text(std::uint16_t flag, ShortView value) {
     ASSERT(is_text(flag));
     Bytes encoded;
     ByteWriter(encoded).short_string(value);
@@ -138,7 +138,12 @@ PropertiesBuilder& PropertiesBuilder::set_text(std::uint16_t flag, ByteView valu
 
 PropertiesBuilder& PropertiesBuilder::set_headers(const Table& headers) {
     Bytes encoded;
-    ByteWriter(encoded).long_string(headers.bytes());
+    // Each level takes at least a tag and a length, so small tables need no check.
+    constexpr std::size_t kDeepFromBytes = std::size_t{kNestingMax} * 5;
+    if (headers.bytes().size() >= kDeepFromBytes && validate_table(headers.bytes()).has_error())
+        ByteWriter(encoded).long_string(within_nesting_limit(headers).bytes());
+    else
+        ByteWriter(encoded).long_string(headers.bytes());
     return set(property::kHeaders, std::move(encoded));
 }
 

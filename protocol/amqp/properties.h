@@ -130,8 +130,9 @@ public:
     PropertiesBuilder() = default;
     explicit PropertiesBuilder(const Properties& from);
 
-    /// Any of the short strings, by flag; at most 255 octets.
-    PropertiesBuilder& set_text(std::uint16_t flag, ByteView value);
+    /// Any of the short strings, by flag.
+    PropertiesBuilder& set_text(std::uint16_t flag, ShortView value);
+    /// Leaves out what nests too deeply, so that the properties can always be decoded.
     PropertiesBuilder& set_headers(const Table& headers);
     PropertiesBuilder& set_delivery_mode(std::uint8_t value);
     PropertiesBuilder& set_priority(std::uint8_t value);

@@ -73,6 +73,26 @@ AmqpResult<void> validate_entries(ByteView bytes, bool named, int depth) {
     return {};
 }
 
+/// Appends the entries of a valid table or array, which is `depth` levels deep.
+void append_within_limit(Bytes& out, ByteView bytes, bool named, int depth) {
+    ByteReader in(bytes);
+    ByteWriter writer(out);
+    FieldValue value;
+    while (!in.done()) {
+        const ByteView name = named ? in.short_string() : ByteView();
+        ASSERT(take_value(in, value) && in.ok());
+        const bool nests = value.tag == 'F' || value.tag == 'A';
+        if (nests && depth == kNestingMax) continue;
+        if (named) writer.short_string(name);
+        append_value(out, {value.tag, nests ? ByteView() : value.raw});
+        if (!nests) continue;
+        const std::size_t begin = out.size();
+        append_within_limit(out, value.raw, value.tag == 'F', depth + 1);
+        writer.patch_u32(
+            begin - sizeof(std::uint32_t), static_cast<std::uint32_t>(out.size() - begin));
+    }
+}
+
 }  // namespace
 
 std::optional<std::int64_t> FieldValue::integer() const {
@@ -181,38 +201,44 @@ void append_value(Bytes& out, const FieldValue& value) {
     }
 }
 
-Table& Table::add_value(ByteView name, const FieldValue& value) {
+Table& Table::add_value(ShortView name, const FieldValue& value) {
     ByteWriter(bytes_).short_string(name);
     append_value(bytes_, value);
     return *this;
 }
 
-Table& Table::add_string(ByteView name, ByteView value) { return add_value(name, {'S', value}); }
+Table& Table::add_string(ShortView name, ByteView value) { return add_value(name, {'S', value}); }
 
-Table& Table::add_bool(ByteView name, bool value) {
+Table& Table::add_bool(ShortView name, bool value) {
     return add_value(name, {'t', value ? ByteView("\1", 1) : ByteView("\0", 1)});
 }
 
-Table& Table::add_int(ByteView name, std::int32_t value) {
+Table& Table::add_int(ShortView name, std::int32_t value) {
     char octets[4];
     store_big_endian(octets, static_cast<std::uint32_t>(value));
     return add_value(name, {'I', ByteView(octets, sizeof octets)});
 }
 
-Table& Table::add_long(ByteView name, std::int64_t value) {
+Table& Table::add_long(ShortView name, std::int64_t value) {
     char octets[8];
     store_big_endian(octets, static_cast<std::uint64_t>(value));
     return add_value(name, {'l', ByteView(octets, sizeof octets)});
 }
 
-Table& Table::add_timestamp(ByteView name, std::uint64_t value) {
+Table& Table::add_timestamp(ShortView name, std::uint64_t value) {
     char octets[8];
     store_big_endian(octets, value);
     return add_value(name, {'T', ByteView(octets, sizeof octets)});
 }
 
-Table& Table::add_table(ByteView name, const Table& value) {
+Table& Table::add_table(ShortView name, const Table& value) {
     return add_value(name, {'F', value.bytes()});
+}
+
+Table within_nesting_limit(const Table& table) {
+    Bytes bytes;
+    append_within_limit(bytes, table.bytes(), true, 1);
+    return Table::decode(bytes).value();
 }
 
 Table sorted_by_name(const TableView& table) {

@@ -17,6 +17,7 @@
 
 #include "protocol/amqp/amqp_error.h"
 #include "protocol/base/bytes.h"
+#include "protocol/base/short_view.h"
 
 namespace lvt::amqp {
 
@@ -45,7 +46,7 @@ struct FieldValue {
 /// Iterates over the bytes of a table that was validated before (Table::decode). Valid as long as they are.
 class TableView {
 public:
-    using Entry = std::pair<ByteView, FieldValue>;
+    using Entry = std::pair<ShortView, FieldValue>;
 
     class Iterator {
     public:
@@ -109,13 +110,13 @@ public:
     std::optional<FieldValue> find(ByteView name) const { return view().find(name); }
 
     // Builders; each appends an entry.
-    Table& add_string(ByteView name, ByteView value);            // S
-    Table& add_bool(ByteView name, bool value);                  // t
-    Table& add_int(ByteView name, std::int32_t value);           // I
-    Table& add_long(ByteView name, std::int64_t value);          // l
-    Table& add_timestamp(ByteView name, std::uint64_t value);    // T
-    Table& add_table(ByteView name, const Table& value);         // F
-    Table& add_value(ByteView name, const FieldValue& value);    // any, as it stands
+    Table& add_string(ShortView name, ByteView value);            // S
+    Table& add_bool(ShortView name, bool value);                  // t
+    Table& add_int(ShortView name, std::int32_t value);           // I
+    Table& add_long(ShortView name, std::int64_t value);          // l
+    Table& add_timestamp(ShortView name, std::uint64_t value);    // T
+    Table& add_table(ShortView name, const Table& value);         // F
+    Table& add_value(ShortView name, const FieldValue& value);    // any, as it stands
 
     bool operator==(const Table&) const = default;
 
@@ -128,6 +129,10 @@ void append_value(Bytes& out, const FieldValue& value);
 
 /// The same entries in the order of their names; equal names stay as they stand.
 Table sorted_by_name(const TableView& table);
+
+/// Returns the table without the tables and arrays that lie deeper than kNestingMax. A valid table
+/// can get that deep when the broker wraps it into another one.
+Table within_nesting_limit(const Table& table);
 
 /// Checks the inside of a table without copying it; the same errors as Table::decode.
 AmqpResult<void> validate_table(ByteView bytes);

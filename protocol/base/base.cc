@@ -10,6 +10,13 @@ void throw_exception_from_error(const Error& error, const boost::source_location
         "unchecked error at {}:{}: {}", location.file_name(), location.line(), error.message));
 }
 
+Error error_of(const std::exception& failure, std::string_view context) {
+    const bool is_bug = dynamic_cast<const AssertionFailure*>(&failure) != nullptr;
+    return {
+        is_bug ? ErrorKind::internal : ErrorKind::io,
+        fmt::format("{}: {}", context, failure.what())};
+}
+
 void fail_assertion(const char* expression, const char* file, int line) {
     throw AssertionFailure(fmt::format("assertion failed at {}:{}: {}", file, line, expression));
 }

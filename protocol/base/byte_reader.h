@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/short_view.h"
 
 namespace lvt {
 
@@ -49,7 +50,11 @@ public:
         return out;
     }
     /// Octet length, then octets (AMQP short string).
-    ByteView short_string() { return view(u8()); }
+    ShortView short_string() { return short_view(u8()); }
+    ShortView short_view(std::uint8_t size) {
+        const ByteView bytes = view(size);
+        return ShortView::sized(bytes.data(), static_cast<std::uint8_t>(bytes.size()));
+    }
     /// 32-bit length, then octets (AMQP long string, and the outside of a table).
     ByteView long_string() { return view(u32()); }
 

@@ -4,7 +4,9 @@
 // and ours (ASSERT, protocol/base/assert.h).
 #pragma once
 
+#include <exception>
 #include <string>
+#include <string_view>
 
 #include <boost/assert/source_location.hpp>
 #include <boost/system/result.hpp>
@@ -18,6 +20,7 @@ enum class ErrorKind {
     invalid,        // an argument or a configuration value is wrong
     not_found,      // no such file, name or entry
     unsupported,    // a version or feature that this build does not know
+    internal,       // an assertion has failed
 };
 
 /// An error of the environment, with a text that an operator can act on.
@@ -30,6 +33,9 @@ struct Error {
 
 template <class T>
 using Result = boost::system::result<T, Error>;
+
+/// Describes an exception that has ended a thread or a start. The message begins with `context`.
+Error error_of(const std::exception& failure, std::string_view context);
 
 /// Called by Result::value() when there is none: reading it unchecked is our own mistake.
 [[noreturn]] void throw_exception_from_error(
