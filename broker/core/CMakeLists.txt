@@ -9,7 +9,7 @@ leveret_library(leveret_core_types
 add_library(leveret_core_headers STATIC ${PROJECT_BINARY_DIR}/common_headers.cc)
 target_link_libraries(leveret_core_headers PRIVATE leveret_core_types leveret_warnings)
 target_precompile_headers(leveret_core_headers PRIVATE
-    ${common_headers} ${PROJECT_SOURCE_DIR}/broker/core/topology/topology.h)
+    ${common_headers} <broker/core/topology/topology.h>)
 
 leveret_library(leveret_core CORE_HEADERS
     MESSAGE_PATH_SOURCES
@@ -54,6 +54,7 @@ leveret_library(leveret_core CORE_HEADERS
         message/stream_offset.cc
         methods/acks.cc
         methods/basic_methods.cc
+        methods/logins.cc
         methods/session_methods.cc
         methods/transaction_buffer.cc
         methods/transactions.cc
@@ -84,6 +85,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/committed_entries.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
+        replication/unused_shards.cc
         stream/retention.cc
         topology/configured_rules.cc
         topology/consistent_hash.cc
@@ -110,7 +112,11 @@ leveret_library(leveret_core CORE_HEADERS
         context/deprecation.cc
         context/message_clock.cc
         context/permission_check.cc
+        context/pinned_memory.cc
+        admin/spare_memory.cc
+        definitions/definition_room.cc
         context/session_events.cc
+        core_invariants.cc
         core_listing.cc
         core_observation.cc
         definitions/cluster_changes.cc
@@ -120,6 +126,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definition_events.cc
         definitions/definitions.cc
         definitions/import_check.cc
+        definitions/long_names.cc
         definitions/lost_queues.cc
         definitions/new_features.cc
         definitions/proposals.cc
@@ -127,6 +134,7 @@ leveret_library(leveret_core CORE_HEADERS
         failover/shard_leaders.cc
         message/death_headers.cc
         message/delay.cc
+        methods/event_access.cc
         methods/exchange_methods.cc
         methods/message_picker.cc
         methods/queue_methods.cc
@@ -143,6 +151,8 @@ leveret_library(leveret_core CORE_HEADERS
         replication/shard_catch_up_votes.cc
         replication/shard_entry.cc
         replication/shard_handover.cc
+        replication/shard_history.cc
+        replication/shard_invariants.cc
         replication/shard_leftovers.cc
         replication/shard_members.cc
         replication/shard_operations.cc

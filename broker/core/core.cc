@@ -1,5 +1,6 @@
 #include "broker/core/core.h"
 
+#include "broker/core/api/link_queues.h"
 #include "broker/core/core_state.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/queue/page_codec.h"
@@ -23,6 +24,13 @@ void Core::administer(AdminId id, AdminRequest& request, Time now) {
     state_->administer(id, request, now);
 }
 const Topology& Core::topology() const { return state_->topology(); }
+void Core::on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) {
+    state_->on_login(lane, session, std::move(result), now);
+}
+const Bytes* Core::find_password_hash(ByteView user) const {
+    const User* const found = topology().find_user(user);
+    return found ? &found->password_hash : nullptr;
+}
 void Core::on_durable(storage::Lsn lsn, Time now) { state_->on_durable(lsn, now); }
 void Core::on_read(LoadedBatch batch, Time now) { state_->on_read(std::move(batch), now); }
 void Core::on_page(LoadedPage page, Time now) { state_->on_page(std::move(page), now); }
@@ -36,6 +44,13 @@ void Core::store_group(GroupRecord record, Time now) {
 }
 void Core::on_retired(storage::Lsn last, Time) { state_->on_retired(last); }
 void Core::on_alarm(AlarmState alarm, Time now) { state_->on_alarm(alarm, now); }
+void Core::relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
+    state_->relieve_memory(excess_bytes, persists, now);
+}
+void Core::set_pinned_bytes_max(std::uint64_t bytes) { state_->set_pinned_bytes_max(bytes); }
+bool Core::reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) {
+    return state_->reserve_memory(share, bytes, spare_bytes);
+}
 void Core::on_committed(const std::vector<ClusterEntry>& entries, Time now) {
     state_->on_committed(entries, now);
 }
@@ -48,6 +63,7 @@ Result<void> Core::on_installed(std::uint64_t index, ByteView state, Time now) {
 ClusterState Core::cluster_state() const { return state_->cluster_state(); }
 void Core::on_leading(Time now) { state_->on_leading(now); }
 void Core::note_policy_known(bool by_all) { state_->note_policy_known(by_all); }
+void Core::hold_shards() { state_->hold_shards(); }
 void Core::on_joined(Time now) { state_->on_joined(now); }
 void Core::on_peer_up(cluster::NodeId peer, ByteView name, Time now) {
     state_->on_peer_up(peer, name, now);
@@ -85,6 +101,8 @@ void Core::set_message_time(Milliseconds time, Time now) {
 const BrokerStats& Core::counters() const { return state_->counters(); }
 const DeprecatedUses& Core::deprecated_uses() const { return state_->deprecated_uses(); }
 const RabbitMqFeatures& Core::features() const { return state_->features(); }
+
+const std::set<Bytes>& Core::loopback_users() const { return state_->loopback_users(); }
 CoreStatus Core::status() const { return state_->status(); }
 std::vector<QueueListing> Core::list_queues(ByteView vhost) const {
     return state_->list_queues(vhost);
@@ -152,17 +170,19 @@ void CoreState::on_peer_up(cluster::NodeId id, ByteView name, Time now) {
     core_.now = now;
     transactions_.finish_at_once();
     RemoteNode& peer = peers_.begin_stream(id, name);
-    tell(peer, PeerAlarm{flow_control_.own_alarm().memory, flow_control_.own_alarm().disk});
+    flow_control_.send_alarm(peer);
     client_limits_.on_peer_up();
     mover_.send_moves(peer);
-    leaders_.tell(peer);
+    leaders_.announce_shards(peer);
 }
 
 void CoreState::on_peer_down(cluster::NodeId id, bool gone, Time now) {
     core_.now = now;
     transactions_.finish_at_once();
     peers_.end_stream(peers_.of(id));
-    if (gone) shards_.on_node_gone(id);
+    if (!gone) return;
+    confirms_.on_node_gone(id);
+    shards_.on_node_gone(id);
 }
 
 void CoreState::on_stream_ended(RemoteNode& peer) {
@@ -194,18 +214,40 @@ void CoreState::settle_up_to(storage::Lsn lsn) {
     flow_control_.release_if_any();
 }
 
+bool CoreState::reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) {
+    if (core_.pinned.check_definitions(bytes + spare_bytes).has_error()) return false;
+    core_.pinned.reserve_for_definitions(share, bytes);
+    return true;
+}
+
+/// A waiting link renews its source in real time, which the test kit's clock outruns.
+static void renew_link_sources(const Sessions& sessions, QueueLimits& limits) {
+    sessions.for_each_channel([&](const ChannelState& channel) {
+        const SessionState& session = *channel.session;
+        if (session.mechanism != kDirectMechanism || !session.vhost ||
+            channel.id.value() != kLinkChannel)
+            return;
+        const QueueEntry* const entry = session.vhost->find_queue(channel.last_queue);
+        if (entry && entry->here) limits.touch(*entry->here);
+    });
+}
+
 void CoreState::on_timer(Time now) {
     core_.now = now;
+    if (core_.observer) renew_link_sources(sessions_, queue_limits_);
     consumers_.run_slow_starts();
     for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         if (QueueEntry* const queue = core_.topology.find_entry(uid)) changes_.delete_queue(*queue);
     }
     requeue_.close_overdue_channels(sessions_);
     flow_control_.nack_overdue();
+    logins_.close_expired();
     changes_.fail_overdue_proposals();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
     if (!core_.clustered()) return;
+    confirms_.on_timer();
     replication_.on_timer();
+    changes_.extend_log(shards_.missing_definitions());
     if (shards_.any()) settle_up_to(shards_.agreed());
 }
 
@@ -217,9 +259,9 @@ TurnOutput& CoreState::end_turn(Time now) {
         answers_.answer_gone();
     }
     core_.client_work.begin_turn();
-    if (administration_.is_importing()) administration_.go_on();
-    operations_.go_on();
-    if (core_.clustered()) catch_up_.go_on();
+    if (administration_.is_importing()) administration_.resume();
+    operations_.resume();
+    if (core_.clustered()) catch_up_.resume();
     if (may_go_on()) sessions_.resume_yielded();
     if (!core_.events.empty()) event_exchange_.publish();
     do {
@@ -241,7 +283,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (core_.clock.differs(now) && core_.to_run.empty()) [[unlikely]]
         core_.clock.reconcile(now, core_.topology, core_.log);
     if (!peers_.all().empty()) {
-        forwarded_sessions_.tell_guests();
+        forwarded_sessions_.send_forwarded_effects();
         client_limits_.send_counts_to_peers();
         peers_.end_turn();
     }
@@ -275,8 +317,10 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(paging_.next_page_out());
     consider(flow_control_.next_deadline());
     consider(sampler_.next());
+    consider(logins_.next_deadline());
     if (core_.clustered()) {
         consider(changes_.next_deadline());
+        consider(confirms_.next_deadline());
         consider(replication_.next_deadline());
     }
     return deadline;

@@ -28,6 +28,7 @@ namespace lvt::broker {
 
 class CoreObserver;
 class CoreState;
+class MemoryShare;
 class Topology;
 struct BrokerStats;
 struct LoadedBatch;
@@ -57,6 +58,11 @@ public:
     /// Answered once, in TurnOutput::answers: when what it changed is durable. The request is consumed.
     void administer(AdminId id, AdminRequest& request, Time now);
 
+    /// Takes the Authenticator's result for an entry of TurnOutput::logins.
+    void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now);
+    /// Returns null if the user does not exist.
+    const Bytes* find_password_hash(ByteView user) const;
+
     void on_durable(storage::Lsn lsn, Time now);
     void on_read(LoadedBatch batch, Time now);
     void on_page(LoadedPage page, Time now);
@@ -64,6 +70,14 @@ public:
     void on_want_snapshot(storage::Lsn last, Time now);
     void on_retired(storage::Lsn last, Time now);
     void on_alarm(AlarmState alarm, Time now);
+    /// Frees what memory it can during a memory alarm. If the alarm `persists`, it also rolls back
+    /// a transaction that keeps the process `excess_bytes` above the watermark.
+    void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now);
+    /// Replaces CoreOptions::pinned_bytes_max.
+    void set_pinned_bytes_max(std::uint64_t bytes);
+    /// Charges `bytes` like a definition until `share` ends, if `spare_bytes` more would fit too.
+    /// Otherwise it returns false. The share must not outlive the core.
+    bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
     AlarmState alarm() const;
     const StorageFindings& findings() const;
 
@@ -103,6 +117,9 @@ public:
     void on_leading(Time now);
     /// Whether every node of the cluster knows Replicate::policy; false until it is said. Before on_leading(), and whenever it changes.
     void note_policy_known(bool by_all);
+    /// Keeps the recovered replicas from running their queues until on_joined(), and lets them stand
+    /// for election late. They may refer to definitions that a restored cluster has lost.
+    void hold_shards();
     /// Its state is as new as the cluster's, for the first time: what its last process left behind is cleared away.
     void on_joined(Time now);
 
@@ -153,6 +170,7 @@ public:
     /// The result is valid until the next turn.
     const DeprecatedUses& deprecated_uses() const;
     const RabbitMqFeatures& features() const;
+    const std::set<Bytes>& loopback_users() const;
     /// An empty result where there is no such virtual host.
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     /// By lane and slot; null where none is. Until the next turn.
@@ -165,6 +183,9 @@ public:
     std::vector<UserListing> list_users() const;
     /// All definitions, for listings of them. Until the next turn.
     const Topology& topology() const;
+    /// Asserts the invariants that cost too much to check in every turn. The simulations call it
+    /// between turns.
+    void check_invariants() const;
 
 private:
     std::unique_ptr<CoreState> state_;

@@ -19,7 +19,10 @@ constexpr std::size_t kFewQueues = 16;
 
 template <class Command>
 void CoreState::dispatch(LaneIndex lane, Command& command) {
-    if constexpr (requires { session_methods_.perform(lane, command); }) {
+    if constexpr (std::is_same_v<Command, Login>) {
+        logins_.perform(lane, command);
+    } else if constexpr (requires { session_methods_.perform(lane, command); }) {
+        if constexpr (std::is_same_v<Command, CloseSession>) logins_.forget(lane, command.session);
         session_methods_.perform(lane, command);
     } else {
         ChannelState* const channel = sessions_.addressed(lane, command.session, command.channel);
@@ -99,7 +102,8 @@ void CoreState::perform(ChannelState& channel, Perform& command) {
         if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
             // The lane has rejected a publish, and passes the error as a basic.return. The errors
             // of publishing_.route() take precedence.
-            const MessageParts parts{method.exchange, method.routing_key, kNoProperties};
+            const MessageParts parts{
+                ShortView::cut(method.exchange), ShortView::cut(method.routing_key), kNoProperties};
             if (!publishing_.route(channel, *MessageBuilder::build(core_.pool, parts, {}))) return;
             done = AmqpError{
                 static_cast<ReplyCode>(method.reply_code),

@@ -12,6 +12,7 @@
 #include "broker/core/admin/event_exchange.h"
 #include "broker/core/admin/queue_operations.h"
 #include "broker/core/admin/queue_reset.h"
+#include "broker/core/admin/spare_memory.h"
 #include "broker/core/admin/stats_reading.h"
 #include "broker/core/admin/stats_sampler.h"
 #include "broker/core/api/cluster_entry.h"
@@ -28,6 +29,7 @@
 #include "broker/core/methods/acks.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/methods/exchange_methods.h"
+#include "broker/core/methods/logins.h"
 #include "broker/core/methods/message_picker.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/session_methods.h"
@@ -71,6 +73,10 @@ public:
     Result<void> finish_recovery(storage::Lsn last, Time now);
     void apply(LaneIndex lane, CommandBatch& batch, Time now);
     void administer(AdminId id, AdminRequest& request, Time now);
+    void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) {
+        core_.now = now;
+        logins_.on_result(lane, session, std::move(result));
+    }
     void on_durable(storage::Lsn lsn, Time now);
     void on_want_snapshot();
     void on_retired(storage::Lsn last) { paging_.on_retired(last); }
@@ -88,10 +94,18 @@ public:
         event_exchange_.on_alarm(flow_control_.own_alarm(), alarm);
         flow_control_.on_alarm(alarm);
     }
+    void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
+        core_.now = now;
+        release_spare_memory(core_.topology, sessions_);
+        if (persists) transaction_buffer_.relieve_alarm(excess_bytes);
+    }
+    void set_pinned_bytes_max(std::uint64_t bytes) { core_.pinned.set_limit(bytes); }
+    bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
     AlarmState alarm() const { return flow_control_.own_alarm(); }
     void on_timer(Time now);
     void catch_up(Time now);
     PendingWork pending_work() const;
+    void check_invariants() const;
     TurnOutput& end_turn(Time now);
     std::optional<Milliseconds> next_deadline() const;
     std::size_t read_bytes_max() const {
@@ -129,9 +143,11 @@ public:
         changes_.on_leading();
     }
     void note_policy_known(bool by_all) { core_.all_replicate_by_policy = by_all; }
+    void hold_shards() { shards_.await_join(); }
     void on_joined(Time now) {
         core_.now = now;
         changes_.on_joined();
+        shards_.on_joined();
     }
     void on_peer_up(cluster::NodeId id, ByteView name, Time now);
     void on_peer_down(cluster::NodeId id, bool gone, Time now);
@@ -148,6 +164,7 @@ public:
     const BrokerStats& counters() const { return core_.stats; }
     const DeprecatedUses& deprecated_uses() const { return core_.deprecated_uses; }
     const RabbitMqFeatures& features() const { return core_.options.features; }
+    const std::set<Bytes>& loopback_users() const { return core_.options.loopback_users; }
     CoreStatus status() const;
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const {
@@ -239,7 +256,7 @@ private:
     PublishConfirms confirms_{core_, sessions_, flow_control_, mover_, *this};
     PublishRetries retries_{core_, sessions_, peers_, shards_, forwarded_publishes_, confirms_};
     RemotePublishes remote_publishes_{
-        core_, sessions_, peers_, flow_control_, enqueuer_, dead_letters_, retries_};
+        core_, sessions_, peers_, flow_control_, enqueuer_, dead_letters_, retries_, confirms_};
     LeaderWait leader_wait_{core_, sessions_, peers_, flow_control_, forwarded_sessions_, retries_};
     DetachedDeliveries detached_{
         core_, paging_, queue_limits_, settlement_, sessions_, peers_, late_acks_};
@@ -299,6 +316,7 @@ private:
         streams_,
         forwarded_sessions_};
     MessagePicker picker_{core_, sessions_, paging_, dispatcher_};
+    Logins logins_{core_, sessions_};
     SessionMethods session_methods_{
         core_,
         sessions_,
@@ -352,7 +370,8 @@ private:
         definitions_,
         administration_,
         stream_reader_,
-        streams_};
+        streams_,
+        enqueuer_};
     QueueReset reset_{
         core_, sessions_, paging_, dispatcher_, settlement_, streams_, administration_};
     EventExchange event_exchange_{core_, dead_letters_};

@@ -3,15 +3,16 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definition_check.h"
+#include "broker/core/definitions/definition_room.h"
 #include "broker/core/definitions/definitions.h"
 #include "broker/core/definitions/link_records.h"
+#include "broker/core/definitions/long_names.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
 #include "broker/core/topology/configured_rules.h"
-#include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/topology_errors.h"
@@ -73,9 +74,21 @@ void add_deleted_access_keys(const Topology& topology, std::vector<MetadataComma
     }
 }
 
+/// Turns the deletion of cluster_replicate into a return to the configured value. Without the
+/// parameter, a cluster counts as one of version 0.1.0, and replicates no new queue.
+void reset_replicate(Replicate configured, std::vector<MetadataCommand>& commands) {
+    for (MetadataCommand& command : commands) {
+        const auto* const cleared = std::get_if<DeleteGlobalParameter>(&command);
+        if (cleared && cleared->name == kReplicateParameter)
+            command = replicate_parameter(configured);
+    }
+}
+
 /// Checks what depends on this node's settings or version, before the command is proposed.
 std::optional<AdminReply> refuse_proposal(
     const Topology& topology, const MetadataCommand& command) {
+    if (Bytes fault = new_long_name_in(topology, command); !fault.empty())
+        return AdminReply{AdminOutcome::invalid, std::move(fault)};
     if (Bytes missing = missing_support(topology, command); !missing.empty())
         return AdminReply{AdminOutcome::invalid, std::move(missing)};
     const auto* const policy = std::get_if<PutPolicy>(&command);
@@ -124,11 +137,17 @@ void Administration::place_queue(MetadataCommand& command) {
 }
 
 void Administration::administer(AdminId id, ChangeDefinitions& request) {
+    if (core_.clustered())
+        reset_replicate(core_.options.replicate.value_or(Replicate::durable), request.commands);
     const bool is_too_early = core_.clustered() && !core_.all_replicate_by_policy &&
                               std::erase_if(request.commands, makes_policy_decide) > 0;
     const CoreRules& rules = core_.options.rules;
     if (Bytes text = exceeded_limit(core_.topology, rules.limits, request.commands); !text.empty())
         return answer(id, {AdminOutcome::invalid, std::move(text), 0});
+    for (const MetadataCommand& command : request.commands) {
+        Bytes lack = core_.observer ? core_.observer->check_definition(command) : Bytes();
+        if (!lack.empty()) return answer(id, {AdminOutcome::invalid, std::move(lack), 0});
+    }
     add_vhost_defaults(core_.topology, rules.vhost_defaults, core_.random, request.commands);
     add_deleted_access_keys(core_.topology, request.commands);
     if (request.is_import) {
@@ -142,13 +161,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
         if (auto refusal = refuse_proposal(core_.topology, command))
             return answer(id, std::move(*refusal));
     }
-    std::uint64_t added = 0;
-    for (const MetadataCommand& command : request.commands)
-        added += added_size(core_.topology, command);
-    if (const Done fits =
-            check_definition_room(core_.topology, core_.options.definition_bytes_max, added);
-        added > 0 && fits.has_error())
-        return answer(id, {AdminOutcome::invalid, fits.error().text, 0});
+    if (auto refusal = check_room(core_, request)) return answer(id, std::move(*refusal));
     add_deleted_parameters(core_.topology, request.commands);
     adjust_link_records(core_.topology, core_.options.node_name, false, request.commands);
     for (MetadataCommand& command : request.commands) place_queue(command);
@@ -159,7 +172,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
     answer_when_durable(id, definitions_.define_all(request));
 }
 
-void Administration::go_on() {
+void Administration::resume() {
     while (!imports_.empty() && !core_.client_work.is_over()) {
         if (!step(*imports_.front())) imports_.pop_front();
     }
@@ -174,11 +187,10 @@ bool Administration::step(Import& import) {
         if (import.reply().outcome != AdminOutcome::done)
             return answer(import.id(), std::move(import.reply())), false;
         const std::uint64_t added = import.added_bytes();
-        if (const Done fits =
-                check_definition_room(core_.topology, core_.options.definition_bytes_max, added);
-            added > 0 && fits.has_error())
-            return answer(import.id(), {AdminOutcome::invalid, fits.error().text, 0}), false;
-        if (!core_.clustered()) return true;
+        if (auto refusal = check_room(core_, import.request(), added))
+            return answer(import.id(), std::move(*refusal)), false;
+        if (!core_.clustered())
+            return core_.pinned.reserve_for_definitions(import.reserved(), added), true;
         for (MetadataCommand& command : import.request().commands) place_queue(command);
         (void)changes_.propose(
             import.request(), Proposal::AnswerAdmin{import.id(), std::move(import.reply())});
@@ -190,7 +202,14 @@ bool Administration::step(Import& import) {
     place_queue(*command);
     const EventLog::Actor actor(core_.events, import.request().user);
     std::optional<AdminReply> refused = refuse(core_.topology, *command, import.request().require);
-    if (!refused) return definitions_.define(*command), true;
+    if (!refused) {
+        MemoryShare& reserved = import.reserved();
+        const std::uint64_t before = core_.topology.definition_bytes();
+        definitions_.define(*command);
+        const std::uint64_t after = std::max(before, core_.topology.definition_bytes());
+        reserved.remove(std::min(reserved.bytes(), after - before));
+        return true;
+    }
     refused->passed_over = std::move(import.reply().passed_over);
     return answer_when_durable(import.id(), std::move(*refused)), false;
 }

@@ -43,7 +43,7 @@ public:
     Queue* queue_here(AdminId id, ByteView vhost, ByteView name);
     bool is_importing() const { return !imports_.empty(); }
     /// Continues the imports for as long as the turn's share of client work allows.
-    void go_on();
+    void resume();
 
 private:
     /// Returns true if the import has more to do.

@@ -19,19 +19,19 @@ void DiscardJob::discard(Queue& queue, storage::Seq seq) {
 }
 
 bool DiscardJob::step(Queue& queue) {
-    if (const std::shared_ptr<const PagedPeek> look = std::exchange(look_, nullptr)) {
-        if (!look->damage.empty()) {
+    if (const std::shared_ptr<const PagedPeek> peek = std::exchange(peek_, nullptr)) {
+        if (!peek->damage.empty()) {
             reply_.outcome = AdminOutcome::unavailable;
-            reply_.text = look->damage;
+            reply_.text = peek->damage;
             return true;
         }
-        for (const storage::Seq seq : look->unreadable) discard(queue, seq);
-        at_ = look->covered;
+        for (const storage::Seq seq : peek->unreadable) discard(queue, seq);
+        at_ = peek->covered;
     }
     const ColdRange& cold = queue.order.cold();
     at_ = std::max(at_, cold.from);
     if (at_ < std::min(end_, cold.to)) {
-        look_ = paging_.look(queue, at_, kDiscardReadBytes);
+        peek_ = paging_.peek(queue, at_, kDiscardReadBytes);
         return false;
     }
     if (reply_.count > 0) {

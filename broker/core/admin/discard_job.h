@@ -24,7 +24,7 @@ private:
     /// The messages in [at_, end_) are still to be read.
     storage::Seq at_ = 0;
     const storage::Seq end_;
-    std::shared_ptr<const PagedPeek> look_;
+    std::shared_ptr<const PagedPeek> peek_;
     AdminReply reply_;
 };
 

@@ -73,11 +73,11 @@ void MoveJob::load(Queue& queue, const AbsentPart& part) {
 }
 
 bool MoveJob::step_by_position(Queue& queue) {
-    if (look_) {
-        const std::shared_ptr<const PagedPeek> look = std::move(look_);
+    if (peek_) {
+        const std::shared_ptr<const PagedPeek> peek = std::move(peek_);
         const Seq wanted = request_.positions[next_position_++];
-        const auto found = std::ranges::find(look->entries, wanted, &QueuedMessage::seq);
-        if (found == look->entries.end() || !is_cold(queue, wanted)) {
+        const auto found = std::ranges::find(peek->entries, wanted, &QueuedMessage::seq);
+        if (found == peek->entries.end() || !is_cold(queue, wanted)) {
             leave(kGone);
         } else {
             move(queue, *found, [&]() -> std::optional<QueuedMessage> {
@@ -96,7 +96,7 @@ bool MoveJob::step_by_position(Queue& queue) {
             continue;
         }
         if (is_cold(queue, seq)) {
-            look_ = paging_.look(queue, seq, 1);
+            peek_ = paging_.peek(queue, seq, 1);
             return false;
         }
         if (load_chosen(queue, seq)) return false;
@@ -153,8 +153,9 @@ QueueEntry* MoveJob::find_target(const Queue& queue, ByteView name) {
     QueueEntry* const found = vhost.find_queue(name);
     if (!found) return leave(fmt::format("there is no queue '{}'", name)), nullptr;
     if (found->exclusive) return leave(fmt::format("queue '{}' is exclusive", name)), nullptr;
-    if (request_.user && !has_right(core_.topology, *request_.user, vhost, Right::write, name))
-        return leave(fmt::format("user '{}' may not write to queue '{}'", *request_.user, name)),
+    const std::optional<Principal>& mover = request_.principal;
+    if (mover && !has_right(core_.topology, *mover, vhost, Right::write, name))
+        return leave(fmt::format("user '{}' may not write to queue '{}'", mover->user, name)),
                nullptr;
     return found;
 }

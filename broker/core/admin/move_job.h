@@ -45,7 +45,7 @@ private:
     storage::Seq at_ = 0;
     /// All positions of the request before this index have been examined.
     std::size_t next_position_ = 0;
-    std::shared_ptr<const PagedPeek> look_;
+    std::shared_ptr<const PagedPeek> peek_;
     /// The pages whose chosen messages have been loaded.
     std::set<storage::PageId> searched_;
     TurnWork work_;

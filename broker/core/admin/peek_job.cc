@@ -53,8 +53,8 @@ void PeekJob::examine(const QueuedMessage& entry) {
 }
 
 void PeekJob::examine_read(const Queue& queue) {
-    const std::shared_ptr<const PagedPeek> look = std::move(look_);
-    for (const QueuedMessage& entry : look->entries) {
+    const std::shared_ptr<const PagedPeek> peek = std::move(peek_);
+    for (const QueuedMessage& entry : peek->entries) {
         // Requeued messages in memory may lie between those that were read.
         while (const QueuedMessage* const between = queue.order.find_from(at_)) {
             if (between->seq >= entry.seq || is_full()) break;
@@ -63,17 +63,17 @@ void PeekJob::examine_read(const Queue& queue) {
         if (is_full()) return;
         if (entry.seq >= at_) examine(entry);
     }
-    at_ = std::max(at_, look->covered);
+    at_ = std::max(at_, peek->covered);
 }
 
 bool PeekJob::step(Queue& queue) {
-    if (look_) examine_read(queue);
+    if (peek_) examine_read(queue);
     const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
     while (!is_full()) {
         const QueuedMessage* const next = queue.order.find_from(at_);
         if (absent && (!next || absent->from < next->seq)) {
-            look_ = absent->page ? paging_.look(queue, *absent->page)
-                                 : paging_.look(queue, absent->from, kPeekReadBytes);
+            peek_ = absent->page ? paging_.peek(queue, *absent->page)
+                                 : paging_.peek(queue, absent->from, kPeekReadBytes);
             ++reads_;
             return false;
         }

@@ -32,7 +32,7 @@ private:
     storage::Seq at_;
     std::uint64_t bytes_ = 0;
     std::size_t reads_ = 0;
-    std::shared_ptr<const PagedPeek> look_;
+    std::shared_ptr<const PagedPeek> peek_;
 };
 
 }  // namespace lvt::broker

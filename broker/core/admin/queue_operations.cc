@@ -6,6 +6,8 @@
 #include "broker/core/admin/stream_peek_job.h"
 #include "broker/core/commit/queue_log.h"
 #include "broker/core/context/permission_check.h"
+#include "broker/core/delivery/enqueuer.h"
+#include "broker/core/queue/page_codec.h"
 #include "broker/core/stream/streams.h"
 
 namespace lvt::broker {
@@ -40,10 +42,10 @@ std::optional<AdminReply> QueueOperations::refuse(
     };
     if (!target) return invalid(fmt::format("there is no queue '{}'", request.target));
     if (target == &queue.entry) return invalid("the messages are in this queue already");
-    if (request.user &&
-        !has_right(core_.topology, *request.user, vhost, Right::write, request.target))
+    const std::optional<Principal>& mover = request.principal;
+    if (mover && !has_right(core_.topology, *mover, vhost, Right::write, request.target))
         return invalid(
-            fmt::format("user '{}' may not write to queue '{}'", *request.user, request.target));
+            fmt::format("user '{}' may not write to queue '{}'", mover->user, request.target));
     return std::nullopt;
 }
 
@@ -84,6 +86,23 @@ void QueueOperations::administer(AdminId id, const RestoreMessages& request) {
     if (changes.has_error())
         return administration_.answer(id, {AdminOutcome::invalid, changes.error().message, 0});
     core_.commits.add_agreed(request.payload, std::move(*changes));
+    core_.commits.request();
+    administration_.answer_when_durable(id, {});
+}
+
+void QueueOperations::administer(AdminId id, const RestoreDelayed& request) {
+    const VirtualHost* const vhost = core_.topology.find_vhost(request.vhost);
+    const Exchange* const exchange = vhost ? vhost->find_exchange(request.exchange) : nullptr;
+    if (!exchange || !exchange->delays)
+        return administration_.answer(id, {AdminOutcome::not_found, request.exchange, 0});
+    // The first delay queue is this node's own. It passes its messages on to the replicated one.
+    const QueueEntry& own = *exchange->delay_queues.front();
+    if (own.replicated) return administration_.answer(id, {AdminOutcome::unavailable, {}, 0});
+    Queue* const queue = own.here.get();
+    for (LoadedBatch::Stored& stored : load(core_.pool, *request.messages).messages) {
+        if (stored.message.has_value())
+            (void)enqueuer_.enqueue({&queue, 1}, std::move(*stored.message), Origin::broker);
+    }
     core_.commits.request();
     administration_.answer_when_durable(id, {});
 }

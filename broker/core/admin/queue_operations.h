@@ -7,6 +7,7 @@
 
 namespace lvt::broker {
 
+class Enqueuer;
 class StreamReader;
 class Streams;
 
@@ -15,7 +16,7 @@ public:
     QueueOperations(
         CoreContext& core, Paging& paging, DeadLetters& dead_letters, QueueLimits& queue_limits,
         Dispatcher& dispatcher, Definitions& definitions, Administration& administration,
-        StreamReader& stream_reader, Streams& streams)
+        StreamReader& stream_reader, Streams& streams, Enqueuer& enqueuer)
         : core_(core),
           paging_(paging),
           dead_letters_(dead_letters),
@@ -25,6 +26,7 @@ public:
           administration_(administration),
           stream_reader_(stream_reader),
           streams_(streams),
+          enqueuer_(enqueuer),
           jobs_(core.topology) {}
 
     void administer(AdminId id, PeekMessages& request);
@@ -33,11 +35,12 @@ public:
     void administer(AdminId id, const TailQueue& request);
     void administer(AdminId id, const DiscardDamaged& request);
     void administer(AdminId id, const RestoreMessages& request);
+    void administer(AdminId id, const RestoreDelayed& request);
     void administer(AdminId id, const ForgetStreamOffset& request);
 
     bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
     /// Advances the jobs. It is called once per turn.
-    void go_on() {
+    void resume() {
         if (!jobs_.empty()) run_jobs();
     }
 
@@ -55,6 +58,7 @@ private:
     Administration& administration_;
     StreamReader& stream_reader_;
     Streams& streams_;
+    Enqueuer& enqueuer_;
     QueueJobs jobs_;
 };
 

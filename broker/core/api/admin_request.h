@@ -4,6 +4,7 @@
 // turn's output: of the same one where nothing has to be written, else of the one in which what it changed is durable.
 #pragma once
 
+#include "broker/auth/principal.h"
 #include "broker/core/api/metadata_command.h"
 
 #include <cstdint>
@@ -11,6 +12,10 @@
 #include <optional>
 #include <variant>
 #include <vector>
+
+namespace lvt::storage {
+struct ColdBatch;
+}  // namespace lvt::storage
 
 namespace lvt::broker {
 
@@ -31,6 +36,9 @@ struct ChangeDefinitions {
     bool is_import = false;
     /// The user whom the events of these changes name. It is not part of a proposal's encoding.
     Bytes user = {};
+    /// The configuration names this import, so it may exceed the memory budget of definitions, and
+    /// have names of more than 255 bytes.
+    bool is_configured = false;
 };
 
 /// Drops what is ready; `count` of it. not_found.
@@ -88,7 +96,7 @@ struct MoveMessages {
     /// The name of a queue in the same virtual host.
     Bytes target;
     /// Who must be allowed to write to where they go; nothing: it is the broker's owner.
-    std::optional<Bytes> user;
+    std::optional<Principal> principal;
 };
 
 /// A queue that is paused gives its consumers nothing until it is resumed, also over a restart; basic.get still works.
@@ -135,6 +143,14 @@ struct RestoreMessages {
     Bytes payload;
 };
 
+/// Puts messages that waited in a delay queue of this node's previous identity into its own one.
+/// They keep their due time. The outcome is `not_found` if the exchange has been deleted.
+struct RestoreDelayed {
+    Bytes vhost;
+    Bytes exchange;
+    std::shared_ptr<const storage::ColdBatch> messages;
+};
+
 /// Drops all messages of this node's queues, including delayed and unacknowledged ones. `left`
 /// counts the queues that wait for the store, and need the request again.
 struct EmptyQueues {};
@@ -143,7 +159,7 @@ struct EmptyQueues {};
 using AdminRequest = std::variant<
     ChangeDefinitions, PurgeQueue, RemoveQueue, CloseConnections, SetTracing, PeekMessages,
     MoveMessages, PauseQueue, TailQueue, HandOverShard, DiscardDamaged, RestoreMessages,
-    ShortenShardLog, ForgetStreamOffset, EmptyQueues>;
+    RestoreDelayed, ShortenShardLog, ForgetStreamOffset, EmptyQueues>;
 
 struct MessagePreviews;
 

@@ -2,6 +2,7 @@
 // mostly publishes: what is rare and large is boxed, so that they lie close together.
 #pragma once
 
+#include "broker/auth/principal.h"
 #include "broker/core/api/message_stats.h"
 #include "broker/core/api/stream_place.h"
 #include "broker/core/message/deduplication_id.h"
@@ -53,6 +54,8 @@ struct SlotProgress {
     DeliveryIndex encoded = 0;
 };
 
+inline constexpr ByteView kAmqpProtocol = "AMQP 0-9-1";
+
 /// Who connects, and how.
 struct LoginRequest {
     Bytes user;
@@ -69,11 +72,18 @@ struct LoginRequest {
     bool owner = false;
     /// The certificate is the proof, there is no password (EXTERNAL).
     bool by_certificate = false;
+    /// A link renounces the rights of these tags if its author lacks them (see direct_login.h).
+    bool renounces_impersonator = false;
+    bool renounces_monitoring = false;
     /// What its lane counts in; null where nobody does.
     std::shared_ptr<const ConnectionStats> stats;
+    /// Listings and events show this name, which must be a string literal.
+    ByteView protocol = {};
+    /// If the client has been authenticated already, the Authenticator is not asked.
+    std::optional<Principal> principal = std::nullopt;
 };
 
-/// Answer: LoginDecided.
+/// Answer: LoginDecided. While the Authenticator is asked, only CloseSession has an effect.
 struct Login {
     SessionId session;
     Boxed<LoginRequest> request;

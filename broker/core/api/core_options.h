@@ -22,6 +22,10 @@ struct AlarmState {
     bool disk = false;
     /// Memory is not so short that a client may not put in as much as it takes out.
     bool spares_small = false;
+    /// Memory would suffice without what shovels and federation links hold, so they may publish.
+    bool spares_links = false;
+    /// The disk alarm blocks only this node's publishers, because a repair has filled the disk.
+    bool disk_is_local = false;
 
     bool any() const { return memory || disk; }
 
@@ -87,10 +91,8 @@ struct CoreOptions {
     std::uint64_t resident_bytes_max = 32 * 1024 * 1024;
     /// What clients may have in hand, by what it takes of memory, before those with most get nothing more; 0 = no limit.
     std::uint64_t unacked_bytes_max = 0;
-    /// What all transactions hold until they are committed, in memory; 0 = no limit.
-    std::uint64_t transaction_bytes_max = 0;
-    /// What queues, exchanges and bindings take of memory before clients may declare no more; 0 = no limit.
-    std::uint64_t definition_bytes_max = 0;
+    /// This limits definitions, clients and transactions together (see PinnedMemory); 0 = no limit.
+    std::uint64_t pinned_bytes_max = 0;
     /// A publish with a confirm that an alarm holds back is nacked after so long; 0 = never.
     Milliseconds blocked_nack_after{0};
     /// Bytes handed to the store and not yet durable above which publishers are throttled.

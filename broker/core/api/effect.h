@@ -83,8 +83,10 @@ struct LoginDecided {
     bool accepted = false;
     /// May publish with another's user_id.
     bool impersonator = false;
-    /// For the log only, where refused. Lives for ever.
-    ByteView reason = {};
+    /// For the log only, where refused.
+    Boxed<Bytes> reason = {};
+    /// Unless it is empty, this name replaces the one that the client gave.
+    Boxed<Bytes> user = {};
 };
 
 struct VhostOpened {

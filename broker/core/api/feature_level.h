@@ -10,9 +10,10 @@ namespace lvt::broker {
 enum class FeatureLevel : std::uint8_t {
     v0_2,  // Some member may run version 0.2.0 or earlier.
     v0_3,
+    v0_4,
 };
 
 /// The highest level that this build understands.
-inline constexpr FeatureLevel kFeatureLevel = FeatureLevel::v0_3;
+inline constexpr FeatureLevel kFeatureLevel = FeatureLevel::v0_4;
 
 }  // namespace lvt::broker

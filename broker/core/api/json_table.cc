@@ -18,8 +18,6 @@ Bytes big_endian_bytes(std::uint64_t value) {
     return out;
 }
 
-constexpr std::size_t kTableKeyBytesMax = 255;
-
 bool append_entries(Bytes& out, const json::object& object, int depth);
 
 bool append_json(Bytes& out, const json::value& value, int depth);
@@ -70,7 +68,7 @@ bool append_json(Bytes& out, const json::value& value, int depth) {
 bool append_entries(Bytes& out, const json::object& object, int depth) {
     return std::ranges::all_of(object, [&](const auto& entry) {
         const ByteView name(entry.key().data(), entry.key().size());
-        if (name.size() > kTableKeyBytesMax) return false;
+        if (name.size() > ShortView::kBytesMax) return false;
         ByteWriter(out).short_string(name);
         return append_json(out, entry.value(), depth);
     });
@@ -84,7 +82,7 @@ Result<amqp::Table> table_of(const json::value& value) {
     Bytes entries;
     if (!append_entries(entries, *object, 1))
         return Error{
-            ErrorKind::invalid, fmt::format("a key is longer than {} bytes", kTableKeyBytesMax)};
+            ErrorKind::invalid, fmt::format("a key is longer than {} bytes", ShortView::kBytesMax)};
     auto table = amqp::Table::decode(entries);
     if (table.has_error()) return Error{ErrorKind::invalid, table.error().text};
     return std::move(*table);

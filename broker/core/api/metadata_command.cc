@@ -12,9 +12,18 @@ namespace lvt::broker {
 namespace {
 
 /// A command is written in the first version that knows all that it says.
-constexpr std::uint8_t kFormatVersionMax = 3;
+constexpr std::uint8_t kFormatVersionMax = 4;
+
+/// Each level after v0_3 has a version of its own. An earlier release then reports that the data is
+/// too new, whereas it would take an unknown level for damage and set the data aside.
+constexpr std::uint8_t version_of(FeatureLevel level) {
+    return level <= FeatureLevel::v0_3 ? 1 : static_cast<std::uint8_t>(level) + 2;
+}
+static_assert(version_of(kFeatureLevel) <= kFormatVersionMax);
 
 std::uint8_t version_of(const MetadataCommand& command) {
+    if (const auto* const raise = std::get_if<RaiseFeatureLevel>(&command))
+        return version_of(raise->level);
     if (const auto* const put = std::get_if<PutQueue>(&command); put && put->is_stream) return 3;
     if (const auto* const put = std::get_if<PutQueue>(&command); put && put->home.value() != 0)
         return 2;

@@ -1,5 +1,7 @@
 #include "broker/core/api/shard_place.h"
 
+#include "cluster/node/lineage.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -24,6 +26,10 @@ std::size_t ShardPlace::voters() const {
     return static_cast<std::size_t>(std::ranges::count_if(members, [](const Member& member) {
         return member.part != ShardPart::left && member.votes;
     }));
+}
+
+bool ShardPlace::is_default_of(NodeId node, NodeId shard) const {
+    return cluster::is_same_node(members.front().id, node) && has(node) && !is_further_shard(shard);
 }
 
 bool ShardPlace::change(NodeId node, ShardPart part) {

@@ -42,10 +42,9 @@ struct ShardPlace {
     /// Returns the number of replicas that are not leaving.
     std::size_t staying_replicas() const;
     std::size_t voters() const;
-    /// Returns true if `node` founded this shard, whose ID is `shard`, for its clients' queues.
-    bool is_default_of(cluster::NodeId node, cluster::NodeId shard) const {
-        return members.front().id == node && has(node) && !is_further_shard(shard);
-    }
+    /// Returns true if `node` founded this shard, whose ID is `shard`, for its clients' queues. A
+    /// repaired node inherits the shard that it founded under an earlier ID.
+    bool is_default_of(cluster::NodeId node, cluster::NodeId shard) const;
     /// Returns false and changes nothing if the node has that state already, or may not enter it.
     bool change(cluster::NodeId node, ShardPart part);
 

@@ -1,7 +1,8 @@
 // ShardStatus: the state of this node's replica of a shard, as operators see it.
 #pragma once
 
-#include "cluster/raft/raft_group.h"
+#include "cluster/raft/group_state.h"
+#include "cluster/raft/types.h"
 #include "protocol/base/clock.h"
 
 #include <optional>
@@ -32,6 +33,8 @@ struct ShardStatus {
     std::size_t log_bytes = 0;
     /// The records of the shard's queues contain the log up to this index.
     cluster::LogIndex recorded;
+    /// The leader's log contradicts the replica, which waits to be replaced.
+    bool has_diverged = false;
 };
 
 }  // namespace lvt::broker

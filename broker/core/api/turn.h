@@ -80,11 +80,19 @@ struct Relayed {
     Bytes bytes;
 };
 
+/// Asks the Authenticator about a login. Its result goes to Core::on_login().
+struct LoginCheck {
+    LaneIndex lane = 0;
+    SessionId session;
+    LoginAttempt attempt;
+};
+
 struct TurnOutput {
     /// One batch a lane, by LaneIndex.
     std::vector<EffectBatch> effects;
     std::vector<StoreRequest> store;
     std::vector<AdminAnswer> answers;
+    std::vector<LoginCheck> logins;
     std::vector<ProposalRequest> proposals;
     std::vector<PeerBatch> peers;
     std::vector<GroupMessage> group_messages;
@@ -100,6 +108,7 @@ struct TurnOutput {
         for (auto& batch : effects) batch.clear();
         store.clear();
         answers.clear();
+        logins.clear();
         proposals.clear();
         peers.clear();
         group_messages.clear();

@@ -33,7 +33,7 @@ Result<std::vector<QueueLogEntry>> QueueLogReader::read_all(ByteView payload) {
 Result<QueueLogReader::Head> QueueLogReader::read_head(ByteView first) {
     const Result<StoredSizes> sizes = measure_message(first, first.size());
     if (sizes.has_error()) return sizes.error();
-    return Head{first.size() - sizes->body_bytes, sizes->expires};
+    return Head{sizes->head_bytes, sizes->expires};
 }
 
 Result<void> QueueLogReader::read(const storage::PieceEntry& piece) {
@@ -54,6 +54,8 @@ Result<void> QueueLogReader::read(
     } else if (const auto found = heads_.extract(message.body_id)) {
         head = found.mapped();
     }
+    if (head->bytes > message.content_bytes)
+        return Error{ErrorKind::corrupt, "stored message cut off"};
     const std::uint64_t body_bytes = message.content_bytes - head->bytes;
     for (const storage::Target& target : message.targets) {
         auto* const last = out.empty() ? nullptr : std::get_if<MessagesEntry>(&out.back());

@@ -121,6 +121,11 @@ Done ClientLimits::check_connection(const SessionState& session, const VirtualHo
 }
 
 Done ClientLimits::check_channel(const SessionState& session) {
+    if (!sessions_.is_always_admitted(session)) {
+        if (const Done fits = core_.pinned.check_client(channel_size()); fits.has_error())
+            return AmqpError{
+                ReplyCode::not_allowed, "channel refused: " + fits.error().text, 0, 0, true};
+    }
     const CountLimit of_node = core_.options.rules.limits.channels;
     if (of_node && !session.internal && !session.owner && core_.stats.channels.open() >= *of_node &&
         count_on_node(sessions_).channels >= *of_node) {

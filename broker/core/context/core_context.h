@@ -11,6 +11,7 @@
 #include "broker/core/context/core_observer.h"
 #include "broker/core/context/event_log.h"
 #include "broker/core/context/message_clock.h"
+#include "broker/core/context/pinned_memory.h"
 #include "broker/core/context/turn_work.h"
 #include "broker/core/queue/credit.h"
 #include "broker/core/topology/shard_balancer.h"
@@ -82,6 +83,7 @@ struct CoreContext {
     std::uint64_t stream_bytes = 0;
     StorageFindings findings;
     Topology topology;
+    PinnedMemory pinned{topology, options.pinned_bytes_max};
     EventLog events{topology};
     DeprecatedUses deprecated_uses;
     CommitBuilder commits;

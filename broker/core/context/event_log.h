@@ -12,7 +12,7 @@ class EventLog {
 public:
     struct Event {
         /// The routing key is a string literal.
-        ByteView key;
+        ShortView key;
         amqp::Table headers;
     };
 
@@ -39,7 +39,7 @@ public:
     }
     /// Adds an event, and returns its headers for the caller to complete.
     amqp::Table& add(ByteView key, ByteView user) {
-        events_.push_back({key, {}});
+        events_.push_back({ShortView::asserted(key), {}});
         return events_.back().headers.add_string(
             "user_who_performed_action", user.empty() ? "rmq-internal" : user);
     }

@@ -30,6 +30,11 @@ bool has_consumers(const SessionState& session) {
 
 bool is_blocked(const ChannelState& channel) { return channel.parked == ParkReason::alarm; }
 
+/// Only its publishes let a link free the memory that has caused the alarm.
+bool is_spared_link(AlarmState alarm, const SessionState& session) {
+    return alarm.spares_links && !alarm.disk && session.mechanism == kDirectMechanism;
+}
+
 const char* reason_of(AlarmState alarm) {
     return alarm.memory && alarm.disk ? "low on memory & disk"
            : alarm.memory             ? "low on memory"
@@ -49,8 +54,12 @@ void FlowControl::set(SessionState& session, ThrottleReason reason, bool on) {
 void FlowControl::on_alarm(AlarmState alarm) {
     if (alarm == own_alarm_) return;
     own_alarm_ = alarm;
-    for (const auto& [id, peer] : peers_.all()) tell(*peer, PeerAlarm{alarm.memory, alarm.disk});
+    for (const auto& [id, peer] : peers_.all()) send_alarm(*peer);
     refresh();
+}
+
+void FlowControl::send_alarm(RemoteNode& peer) const {
+    tell(peer, PeerAlarm{own_alarm_.memory, own_alarm_.disk && !own_alarm_.disk_is_local});
 }
 
 void FlowControl::refresh() {
@@ -61,7 +70,10 @@ void FlowControl::refresh() {
     }
     // Other nodes report only that they have an alarm, not whether it spares small publishers.
     alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;
-    for (const auto& [id, peer] : peers_.all()) alarm.spares_small &= !peer->alarm.memory;
+    for (const auto& [id, peer] : peers_.all()) {
+        alarm.spares_small &= !peer->alarm.memory;
+        alarm.spares_links &= !peer->alarm.memory;
+    }
     if (alarm == core_.alarm) return;
     if (!core_.alarm.any()) {
         for (const auto& lane : sessions_.all()) {
@@ -83,6 +95,7 @@ void FlowControl::refresh() {
 
 /// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.
 bool FlowControl::is_spared(SessionState& session, const Message& message) const {
+    if (is_spared_link(core_.alarm, session)) return true;
     if (!core_.alarm.spares_small || core_.alarm.disk) return false;
     session.spared_bytes += message.charge();
     return session.spared_bytes <= kSparedBytes;
@@ -185,14 +198,14 @@ void FlowControl::release() {
     const bool disk_behind =
         core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2 ||
         peers_.any_behind() || !core_.awaiting_leader.empty();
-    if (alarm && disk_behind) return;
+    if (alarm && disk_behind && !core_.alarm.spares_links) return;
     any_ = false;
     std::vector<ChannelKey> released;
     for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || !(session->blocked || session->is_throttled(ThrottleReason::backlog)))
                 continue;
-            if (session->blocked && !alarm) {
+            if (session->blocked && (!alarm || is_spared_link(core_.alarm, *session))) {
                 session->blocked = false;
                 core_.effects(session->lane).push_back(Blocked{session->id, {}});
                 set(*session, ThrottleReason::alarm, false);

@@ -31,6 +31,8 @@ public:
     void on_alarm(AlarmState alarm);
     /// Returns the alarm of this node alone.
     AlarmState own_alarm() const { return own_alarm_; }
+    /// Reports this node's alarm to another node.
+    void send_alarm(RemoteNode& peer) const;
     /// Combines the alarms of all nodes again, after one of them may have changed. As in RabbitMQ,
     /// an alarm on any node blocks publishers.
     void refresh();

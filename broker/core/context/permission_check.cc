@@ -19,12 +19,11 @@ ByteView permission_prefix(const Topology& topology, Right right) {
 }  // namespace
 
 bool has_right(
-    const Topology& topology, ByteView user_name, const VirtualHost& vhost, Right right,
+    const Topology& topology, const Principal& principal, const VirtualHost& vhost, Right right,
     ByteView name) {
-    const User* const user = topology.find_user(user_name);
-    if (!user) return false;
-    const auto found = user->permissions.find(vhost.name());
-    if (found == user->permissions.end()) return false;
+    const Rights& rights = topology.rights_of(principal);
+    const auto found = rights.permissions.find(vhost.name());
+    if (found == rights.permissions.end()) return false;
     const Permissions& permissions = found->second;
     const PermissionPattern& pattern = right == Right::configure ? permissions.configure
                                        : right == Right::write   ? permissions.write
@@ -35,7 +34,7 @@ bool has_right(
 Done check_right(
     const Topology& topology, const SessionState& session, Right right, ByteView kind,
     ByteView name) {
-    if (session.owner || has_right(topology, session.user, *session.vhost, right, name)) return {};
+    if (session.owner || has_right(topology, session, *session.vhost, right, name)) return {};
     return AmqpError{
         ReplyCode::access_refused,
         fmt::format(
@@ -51,10 +50,9 @@ Done check_topic_right(
     const Topology& topology, const SessionState& session, Right right, const Exchange& exchange,
     ByteView key) {
     if (exchange.type() != ExchangeType::topic || session.owner) return {};
-    const User* const user = topology.find_user(session.user);
-    if (!user || user->topic_permissions.empty()) return {};
-    const auto by_vhost = user->topic_permissions.find(session.vhost->name());
-    if (by_vhost == user->topic_permissions.end()) return {};
+    const Rights& rights = topology.rights_of(session);
+    const auto by_vhost = rights.topic_permissions.find(session.vhost->name());
+    if (by_vhost == rights.topic_permissions.end()) return {};
     const auto found = by_vhost->second.find(exchange.name());
     if (found == by_vhost->second.end()) return {};
     const TopicPermissions& permissions = found->second;

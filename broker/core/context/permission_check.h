@@ -18,9 +18,10 @@ inline bool is_locked(const QueueEntry& queue, const SessionState& session) {
     return queue.exclusive && queue.owner != &session;
 }
 
-/// Returns whether the user has the permission for a queue or exchange of that name.
+/// Returns whether the principal has the permission for a queue or exchange of that name.
 bool has_right(
-    const Topology& topology, ByteView user, const VirtualHost& vhost, Right right, ByteView name);
+    const Topology& topology, const Principal& principal, const VirtualHost& vhost, Right right,
+    ByteView name);
 /// Returns access_refused if the session's user lacks the permission. `kind` is "exchange" or
 /// "queue".
 Done check_right(

@@ -24,7 +24,8 @@ void add_event_address(amqp::Table& headers, const Bytes& prefix, ByteView addre
     if (colon == ByteView::npos) return;
     std::int64_t port = 0;
     std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
-    headers.add_string(prefix + "host", address.substr(0, colon)).add_long(prefix + "port", port);
+    headers.add_string(ShortView::asserted(prefix + "host"), address.substr(0, colon))
+        .add_long(ShortView::asserted(prefix + "port"), port);
 }
 
 }  // namespace
@@ -40,7 +41,7 @@ void log_login_event(EventLog& log, const LoginRequest& request, ByteView refusa
         .add_string("auth_mechanism", request.mechanism)
         .add_string("connection_name", connection_name_in_events(request.peer, request.local))
         .add_string("connection_type", "network")
-        .add_string("protocol", "AMQP 0-9-1");
+        .add_string("protocol", request.protocol);
     add_event_address(headers, "", request.local);
     add_event_address(headers, "peer_", request.peer);
     if (!refusal.empty()) headers.add_string("error", refusal);
@@ -54,7 +55,7 @@ void log_connection_event(EventLog& log, const SessionState& session, bool creat
         .add_string("vhost", session.vhost->name())
         .add_string("user", session.user)
         .add_string("type", "network")
-        .add_string("protocol", "AMQP 0-9-1")
+        .add_string("protocol", session.protocol)
         .add_string("auth_mechanism", session.mechanism)
         .add_bool("ssl", session.tls != nullptr)
         .add_long("channel_max", session.channel_max)

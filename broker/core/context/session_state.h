@@ -103,6 +103,9 @@ struct ChannelState {
     Bytes reply_name;
 
     Transaction transaction;
+    MemoryShare memory;
+    /// These count the channel's consumers by slot, also those of queues on other nodes.
+    std::vector<MemoryShare> consumer_memory;
 
     /// Of a cluster: what of it is at other nodes; null: nothing so far.
     std::unique_ptr<RemoteChannel> remote;
@@ -131,12 +134,13 @@ struct ChannelState {
     }
 };
 
-struct SessionState {
+struct SessionState : Principal {
     LaneIndex lane = 0;
     SessionId id;
     /// Never reused while the process lives, also not by a channel.
     std::uint64_t number = 0;
-    Bytes user;
+    /// See LoginRequest.
+    ByteView protocol;
     Bytes mechanism;
     /// "127.0.0.1:53211" and "127.0.0.1:5672".
     Bytes peer;
@@ -152,6 +156,7 @@ struct SessionState {
     std::shared_ptr<const ConnectionStats> stats;
     Sampled sampled;
     amqp::Table client_properties;
+    MemoryShare memory;
     std::uint16_t channel_max = 0;
     std::uint32_t frame_max = 0;
     std::uint16_t heartbeat_s = 0;
@@ -189,6 +194,7 @@ struct SessionState {
     /// See Login.
     bool internal = false;
     bool owner = false;
+    bool renounces_monitoring = false;
 
     /// Its publishes go into the queue that their channel declared last: see Publishing::import_message.
     bool moves_in() const { return owner && !internal && mechanism != kDirectMechanism; }

@@ -29,6 +29,7 @@ ChannelState& Sessions::add_channel(SessionState& session, ChannelId id) {
         session.internal ? internal_channels_ : core_.stats.channels, got_bytes_);
     channel->session = &session;
     channel->id = id;
+    core_.pinned.charge_client(channel->memory, channel_size());
     channel->incarnation = ++last_incarnation_;
     session.last_channel = nullptr;
     if (session.vhost) log_channel_event(core_.events, *channel, true);

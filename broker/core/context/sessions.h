@@ -73,7 +73,14 @@ public:
     }
     /// Returns the lane of forwarded sessions, which is the last one.
     LaneIndex forwarded_lane() const { return static_cast<LaneIndex>(sessions_.size() - 1); }
-    bool is_guest(const SessionState& session) const { return session.lane == forwarded_lane(); }
+    bool is_forwarded(const SessionState& session) const {
+        return session.lane == forwarded_lane();
+    }
+    /// Returns true if the session is never refused memory, because it belongs to the broker or its
+    /// operator, or because another node has admitted its client.
+    bool is_always_admitted(const SessionState& session) const {
+        return session.internal || session.moves_in() || is_forwarded(session);
+    }
     /// Returns the bytes of the unacknowledged messages that clients have from basic.get.
     std::uint64_t got_bytes() const { return got_bytes_; }
 

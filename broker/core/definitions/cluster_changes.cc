@@ -4,7 +4,9 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/replication/queue_migration.h"
+#include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
+#include "broker/core/topology/topology_errors.h"
 
 #include <set>
 
@@ -59,7 +61,18 @@ void ClusterChanges::run_closes() {
     });
 }
 
+/// A cluster that starts may have been restored from snapshots. A shard on other nodes than the
+/// first majority may then have entries of queues that the definitions have forgotten, and no new
+/// queue must get one of their uids.
+void ClusterChanges::skip_queue_uids() {
+    constexpr std::uint64_t kSkippedUids = 1U << 20U;
+    if (count_replicas(core_.topology.shards()).size() <= ShardPlace::kCopies) return;
+    const storage::QueueUid last(core_.topology.next_queue_uid().value() + kSkippedUids);
+    (void)propose(ChangeDefinitions{{NoteApplied{0, {}, 0, 0, last}}, {}}, Proposal::Nothing{});
+}
+
 void ClusterChanges::on_leading() {
+    if (std::exchange(is_starting_, false)) skip_queue_uids();
     if (!core_.clustered() || core_.topology.applied().seeded ||
         std::exchange(seed_proposed_, true))
         return;
@@ -86,10 +99,18 @@ void ClusterChanges::on_leading() {
 
 /// Deletes the exclusive and non-durable queues that this node's previous process left behind.
 void ClusterChanges::on_joined() {
+    is_starting_ = false;
     core_.topology.for_each_entry([&](QueueEntry& queue) {
         if (queue.home != core_.node.id || queue.persistent || queue.owner) return;
         delete_queue(queue);
     });
+}
+
+void ClusterChanges::extend_log(std::uint64_t entries) {
+    constexpr std::uint64_t kAtOnce = 100;
+    if (!proposals_.pending().empty()) return;
+    for (std::uint64_t i = 0; i < std::min(entries, kAtOnce); ++i)
+        (void)propose(ChangeDefinitions{}, Proposal::Nothing{});
 }
 
 void ClusterChanges::apply_entry(const ClusterEntry& entry) {
@@ -110,6 +131,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
             !proposals_.pending().empty() && proposals_.pending().front().number == entry.number);
         proposal = std::move(proposals_.pending().front());
         proposals_.pending().pop_front();
+        proposal->memory.clear();
         if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
             client = sessions_.find(waiting->channel.lane, waiting->channel.session);
             send_early_reply(*waiting);
@@ -214,11 +236,7 @@ void ClusterChanges::fail_overdue_proposals() {
                 resume_client(*client, {});
                 continue;
             }
-            sessions_.fail(
-                *channel,
-                amqp::AmqpError{
-                    amqp::ReplyCode::precondition_failed,
-                    "the cluster has no majority: the change cannot be committed now"});
+            sessions_.fail(*channel, no_majority_error());
         } else if (const auto* const admin = std::get_if<Proposal::AnswerAdmin>(&action)) {
             core_.output.answers.push_back(
                 {admin->id, {AdminOutcome::unavailable, "the cluster has no majority", 0}});

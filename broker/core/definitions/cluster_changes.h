@@ -6,6 +6,7 @@
 #include "broker/core/api/cluster_entry.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/long_names.h"
 #include "broker/core/definitions/proposals.h"
 #include "broker/core/topology/topology_errors.h"
 
@@ -49,6 +50,9 @@ public:
     /// The first leader seeds the cluster with its own definitions.
     void on_leading();
     void on_joined();
+    /// Proposes up to `entries` empty changes, unless proposals are pending. After a restore from
+    /// snapshots, a shard's log may wait for an index that the metadata group has forgotten.
+    void extend_log(std::uint64_t entries);
     /// Answers the proposals that all nodes have applied, or whose wait for them has timed out.
     void answer_applied();
     /// Fails the requests whose proposals have found no majority in time. The group may still
@@ -66,6 +70,7 @@ private:
     void finish(Proposal& proposal, AdminReply outcome);
     void resume_client(Proposal::Client& client, const AdminReply& outcome);
     void settle();
+    void skip_queue_uids();
     void run_closes();
 
     CoreContext& core_;
@@ -76,10 +81,14 @@ private:
     /// The applied proposals of this node that have no answer yet.
     std::deque<AppliedProposal> applied_;
     bool seed_proposed_ = false;
+    /// This process has neither led the cluster nor joined it yet.
+    bool is_starting_ = true;
 };
 
 template <class M, class Answer>
 Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, Answer answer) {
+    if (Bytes fault = long_name_in(command); !fault.empty())
+        return amqp::AmqpError{amqp::ReplyCode::precondition_failed, std::move(fault)};
     if (!core_.clustered()) {
         definitions_.define(command, channel.session);
         return answer(channel);

@@ -40,6 +40,8 @@ struct Proposal {
     Action action;
     /// See ChangeDefinitions::user.
     Bytes user = {};
+    /// This reserves the memory of the definitions until they are applied.
+    MemoryShare memory = {};
 };
 
 /// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.

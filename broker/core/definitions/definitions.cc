@@ -10,6 +10,7 @@
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/remote/consumer_failover.h"
 #include "broker/core/topology/configured_rules.h"
+#include "broker/core/topology/queue_arguments.h"
 
 namespace lvt::broker {
 
@@ -136,6 +137,10 @@ void Definitions::carry_out(PutQueue& command) {
     made_ = {};
     const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
     if (QueueEntry* const found = vhost.find_queue(command.name)) {
+        if (found->uid == command.uid && cuts_long_names(command.arguments, found->arguments)) {
+            change(command, found->persistent);
+            queue_limits_.apply_settings(*found);
+        }
         if (found->home == command.home) return;
         const bool was_here = found->here != nullptr;
         change(command, true);
@@ -283,12 +288,12 @@ void Definitions::stop_shard_queues(cluster::NodeId shard) {
         for (Consumer* const consumer : std::vector(entry.here->consumers.all())) {
             const ChannelState& channel = *consumer->channel;
             const SessionState& session = *channel.session;
-            const bool is_guest = sessions_.is_guest(session);
-            if (!is_guest && !session.internal) {
+            const bool is_forwarded = sessions_.is_forwarded(session);
+            if (!is_forwarded && !session.internal) {
                 consumer_failover_.detach_local_consumer(*consumer);
                 continue;
             }
-            if (is_guest) consumers_.forget_unacked(*consumer);
+            if (is_forwarded) consumers_.forget_unacked(*consumer);
             (void)consumers_.remove(*consumer);
             // The notice waits for no commit. If it followed the announcement that this node leads
             // again, the client's node would take the queue for deleted.
@@ -351,7 +356,16 @@ void Definitions::forget_ttls(Queue& queue) {
 }
 
 void Definitions::restore() {
-    core_.topology.for_each_entry([&](QueueEntry& entry) { queue_limits_.apply_settings(entry); });
+    core_.topology.for_each_entry([&](QueueEntry& entry) {
+        queue_limits_.apply_settings(entry);
+        if (ShortView::of(entry.settings.dead_letter_routing_key.value_or(""))) return;
+        core_.log.log(
+            LogLevel::warning,
+            "queue '{}' in vhost '{}' uses only the first 255 bytes of its dead letter routing "
+            "key. 'leveret ctl discard_damaged_messages' removes the rest from its definition",
+            entry.name,
+            entry.vhost->name());
+    });
     restore_queue_parameters();
     // A crash may have come between an exchange and its delay queue.
     for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {

@@ -1,10 +1,10 @@
 #include "broker/core/definitions/import_check.h"
 
 #include "broker/core/definitions/link_records.h"
+#include "broker/core/definitions/long_names.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
-#include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/vhost_parameter.h"
 
@@ -248,19 +248,23 @@ Import::Import(const Topology& topology, AdminId id, ChangeDefinitions request)
     : topology_(topology),
       id_(id),
       request_(std::move(request)),
-      check_(std::make_unique<Check>(topology)) {}
+      check_(std::make_unique<Check>(topology)),
+      added_(topology) {}
 Import::~Import() = default;
 
 bool Import::check_more(std::size_t commands) {
     std::vector<MetadataCommand>& all = request_.commands;
     for (; seen_ < all.size() && commands > 0; ++seen_, --commands) {
         if (check_->leaves_out_unsupported(all[seen_])) continue;
-        if (Refusal refusal = std::visit(*check_, all[seen_])) {
+        Bytes long_name = request_.is_configured ? "" : new_long_name_in(topology_, all[seen_]);
+        if (Refusal refusal = long_name.empty()
+                                  ? std::visit(*check_, all[seen_])
+                                  : refused(AdminOutcome::invalid, std::move(long_name))) {
             reply_ = std::move(*refusal);
             return false;
         }
         if (check_->take_left_out()) continue;
-        added_bytes_ += added_size(topology_, all[seen_]);
+        added_.add(all[seen_]);
         if (kept_ != seen_) all[kept_] = std::move(all[seen_]);
         ++kept_;
     }

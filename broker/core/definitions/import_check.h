@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/core/api/admin_request.h"
+#include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/topology.h"
 
 #include <cstddef>
@@ -30,7 +31,9 @@ public:
     bool check_more(std::size_t commands);
     AdminReply& reply() { return reply_; }
     /// Returns the memory that the definitions need. Requires that all are checked.
-    std::uint64_t added_bytes() const { return added_bytes_; }
+    std::uint64_t added_bytes() const { return added_.bytes(); }
+    /// Returns the memory that is reserved for the commands that are not yet applied.
+    MemoryShare& reserved() { return reserved_; }
 
     /// Returns the commands to apply. Requires that all have passed the check.
     ChangeDefinitions& request() { return request_; }
@@ -50,7 +53,8 @@ private:
     std::size_t seen_ = 0;
     std::size_t kept_ = 0;
     std::size_t next_ = 0;
-    std::uint64_t added_bytes_ = 0;
+    AddedSize added_;
+    MemoryShare reserved_;
 };
 
 }  // namespace lvt::broker

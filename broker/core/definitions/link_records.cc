@@ -1,6 +1,7 @@
 #include "broker/core/definitions/link_records.h"
 
 #include "broker/core/topology/topology.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 #include <set>
@@ -34,6 +35,30 @@ void add_default_cluster_name(
             commands.begin(), PutGlobalParameter{Bytes(kDefaultClusterName), node_name});
 }
 
+/// Returns the `started` records of the shovels that are set to their present value, or to move a
+/// queue's length. Such a shovel may be about to delete itself, and must start afresh instead.
+std::set<Bytes> repeated_shovels(
+    const Topology& topology, const std::vector<MetadataCommand>& commands) {
+    std::set<Bytes> records;
+    for (const MetadataCommand& command : commands) {
+        const auto* const put = std::get_if<PutGlobalParameter>(&command);
+        const auto parameter = put ? vhost_parameter(put->name) : std::nullopt;
+        if (!parameter || parameter->component != kShovelComponent) continue;
+        const auto old = topology.global_parameters().find(put->name);
+        if (old == topology.global_parameters().end()) continue;
+        if (old->second == put->value || put->value.find("\"queue-length\"") != Bytes::npos)
+            records.insert(start_command(*parameter).name);
+    }
+    return records;
+}
+
+Bytes counted_once_more(const Bytes& started) {
+    const std::size_t separator = started.find(kSetAgainSeparator);
+    const std::uint64_t count =
+        separator == Bytes::npos ? 0 : std::strtoull(&started[separator + 1], nullptr, 10);
+    return started.substr(0, separator) + kSetAgainSeparator + std::to_string(count + 1);
+}
+
 }  // namespace
 
 Bytes link_record_name(LinkRecord type, ByteView vhost, ByteView kind, ByteView name) {
@@ -47,6 +72,17 @@ PutGlobalParameter start_command(const VhostParameter& parameter) {
 
 bool is_started(const Topology& topology, const VhostParameter& parameter) {
     return topology.global_parameters().contains(start_command(parameter).name);
+}
+
+PutGlobalParameter author_command(const VhostParameter& parameter, ByteView user) {
+    return {record_of_parameter(LinkRecord::author, parameter), '"' + percent_encoded(user) + '"'};
+}
+
+std::optional<Bytes> author_of(const Topology& topology, const VhostParameter& parameter) {
+    const auto& all = topology.global_parameters();
+    const auto found = all.find(record_of_parameter(LinkRecord::author, parameter));
+    if (found == all.end() || found->second.size() < 2) return std::nullopt;
+    return percent_decoded(ByteView(found->second).substr(1, found->second.size() - 2));
 }
 
 bool has_link_records(const Topology& topology) {
@@ -74,15 +110,21 @@ void adjust_link_records(
     std::set<Bytes> stay_stopped;
     std::set<Bytes> deleted;
     for (const MetadataCommand& command : commands) {
-        if (const auto* const put = std::get_if<PutGlobalParameter>(&command); put && is_import) {
+        if (const auto* const put = std::get_if<PutGlobalParameter>(&command)) {
+            // An author's record follows its parameter.
+            deleted.erase(put->name);
             const auto parameter = vhost_parameter(put->name);
+            if (!parameter) continue;
             const auto old = all.find(put->name);
-            if (parameter && old != all.end() && old->second == put->value)
+            if (is_import && old != all.end() && old->second == put->value)
                 stay_stopped.insert(start_command(*parameter).name);
+            else
+                deleted.insert(record_of_parameter(LinkRecord::author, *parameter));
         } else if (const auto* const gone = std::get_if<DeleteGlobalParameter>(&command)) {
             const auto parameter = vhost_parameter(gone->name);
             if (!parameter) continue;
-            for (const LinkRecord type : {LinkRecord::started, LinkRecord::progress})
+            for (const LinkRecord type :
+                 {LinkRecord::started, LinkRecord::author, LinkRecord::progress})
                 deleted.insert(record_of_parameter(type, *parameter));
         }
     }
@@ -90,6 +132,10 @@ void adjust_link_records(
         const auto* const put = std::get_if<PutGlobalParameter>(&command);
         return put && stay_stopped.contains(put->name);
     });
+    // Version 0.3.0 would discard a stream's offset for a changed record.
+    const std::set<Bytes> repeated = !is_import && topology.supports(FeatureLevel::v0_4)
+                                         ? repeated_shovels(topology, commands)
+                                         : std::set<Bytes>();
     // A new record gets a value that tells it from a deleted one of the same name.
     const Bytes started = Bytes(kLinkRecordPrefix) + static_cast<char>(LinkRecord::started);
     for (MetadataCommand& command : commands) {
@@ -97,6 +143,7 @@ void adjust_link_records(
         if (!put || !put->name.starts_with(started)) continue;
         const auto old = all.find(put->name);
         put->value = old == all.end() ? std::to_string(topology.epoch()) : old->second;
+        if (repeated.contains(put->name)) put->value = counted_once_more(put->value);
     }
     for (const Bytes& name : deleted)
         if (all.contains(name)) commands.emplace_back(DeleteGlobalParameter{name});

@@ -16,21 +16,34 @@ namespace lvt::broker {
 
 class Topology;
 
-inline constexpr ByteView kShovelComponent = "shovel";
-inline constexpr ByteView kUpstreamComponent = "federation-upstream";
 inline constexpr ByteView kLinkRecordPrefix("\0link\0", 6);
 
 /// This hidden parameter holds the name of the node on which the first upstream was started.
 /// Federation needs one name for all nodes, and uses this unless the cluster has been named.
 inline constexpr ByteView kDefaultClusterName("\0default_cluster_name", 21);
 
-/// The values are frozen. `started` belongs to a parameter, and the others to a link.
-enum class LinkRecord : char { started = 's', owner = 'o', restart = 'r', progress = 'p' };
+/// A `started` record has a number that tells the parameter from a deleted one of the same name.
+/// After this character follows a count of the times that a shovel was set again to repeat its work.
+inline constexpr char kSetAgainSeparator = '.';
+
+/// The values are frozen. `started` and `author` belong to a parameter, and the others to a link.
+enum class LinkRecord : char {
+    started = 's',
+    author = 'a',
+    owner = 'o',
+    restart = 'r',
+    progress = 'p',
+};
 
 [[nodiscard]] Bytes link_record_name(LinkRecord type, ByteView vhost, ByteView kind, ByteView name);
 /// Returns the command that lets the parameter take effect.
 [[nodiscard]] PutGlobalParameter start_command(const VhostParameter& parameter);
 [[nodiscard]] bool is_started(const Topology& topology, const VhostParameter& parameter);
+/// Returns the command that records who has set the parameter. It needs feature level 0.4.
+[[nodiscard]] PutGlobalParameter author_command(const VhostParameter& parameter, ByteView user);
+/// Returns nothing if an administrator, ctl, an import or an earlier version has set the parameter.
+[[nodiscard]] std::optional<Bytes> author_of(
+    const Topology& topology, const VhostParameter& parameter);
 /// Returns false if no link can run and none has left a record. It takes one lookup.
 [[nodiscard]] bool has_link_records(const Topology& topology);
 
@@ -41,6 +54,7 @@ void for_each_parameter(
 
 /// Completes a change of definitions. A deleted parameter loses its records. An import does not
 /// start a stopped parameter that it leaves unchanged, since it may be repeated at every start.
+/// A parameter that is set without an author loses its old one, except in such an import.
 /// The first upstream that starts makes `node_name` the kDefaultClusterName.
 void adjust_link_records(
     const Topology& topology, const Bytes& node_name, bool is_import,

@@ -1,5 +1,6 @@
 #include "broker/core/definitions/proposals.h"
 
+#include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "protocol/base/byte_writer.h"
@@ -42,10 +43,14 @@ Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
 }
 
 std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Action action) {
+    AddedSize added(core_.topology);
+    std::uint64_t reserved = 0;
     const auto submit = [&](Bytes bytes, Proposal::Action what) {
         core_.output.proposals.push_back({++last_number_, std::move(bytes)});
         pending_.push_back(
             {last_number_, core_.now.monotonic + kProposalTimeout, std::move(what), request.user});
+        const std::uint64_t before = std::exchange(reserved, added.bytes());
+        core_.pinned.reserve_for_definitions(pending_.back().memory, reserved - before);
     };
     Bytes bytes = begin_proposal(request.require);
     const auto add = [&](const MetadataCommand& command) {
@@ -55,6 +60,7 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
             submit(std::exchange(bytes, begin_proposal(request.require)), Proposal::Nothing{});
         }
         ByteWriter(bytes).long_string(encoded);
+        added.add(command);
     };
     for (const MetadataCommand& command : request.commands) {
         add(command);

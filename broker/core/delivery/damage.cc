@@ -8,6 +8,14 @@
 namespace lvt::broker {
 namespace {
 
+/// Returns true if the store has returned the message as it was written, but it was written
+/// malformed. Every replica then has the same bytes.
+bool is_malformed(const LoadedBatch& batch, storage::Seq seq) {
+    const auto stored =
+        std::ranges::lower_bound(batch.messages, seq, {}, &LoadedBatch::Stored::seq);
+    return stored != batch.messages.end() && stored->seq == seq && stored->malformed;
+}
+
 std::string cause_of_damage(const LoadedBatch& batch, storage::Seq seq) {
     if (!batch.damage.empty()) return batch.damage;
     const auto stored = std::ranges::find(batch.messages, seq, &LoadedBatch::Stored::seq);
@@ -16,8 +24,9 @@ std::string cause_of_damage(const LoadedBatch& batch, storage::Seq seq) {
     return stored->message.error().message;
 }
 
-void add_finding(CoreContext& core, const QueueEntry& queue, const std::string& text) {
-    if (queue.replicated && core.findings.damaged_replica.empty())
+void add_finding(
+    CoreContext& core, const QueueEntry& queue, const std::string& text, bool needs_replica) {
+    if (needs_replica && core.findings.damaged_replica.empty())
         core.findings.damaged_replica = text;
     core.findings.damaged_queues.insert(queue.uid);
 }
@@ -46,6 +55,12 @@ std::vector<storage::Seq> find_unreadable(
     return unreadable;
 }
 
+std::vector<storage::Seq> find_lost(const QueueEntry& queue, const LoadedBatch& batch) {
+    std::vector<storage::Seq> lost = find_unreadable(queue, batch, batch.from, batch.covered);
+    std::erase_if(lost, [&](storage::Seq seq) { return is_malformed(batch, seq); });
+    return lost;
+}
+
 void note_damage(
     CoreContext& core, const QueueEntry& queue, const LoadedBatch& batch, storage::Seq seq) {
     const std::string text = fmt::format(
@@ -54,7 +69,8 @@ void note_damage(
         queue.vhost->name(),
         seq,
         cause_of_damage(batch, seq));
-    add_finding(core, queue, text);
+    const bool needs_replica = queue.replicated && !is_malformed(batch, seq);
+    add_finding(core, queue, text, needs_replica);
     Queue* const here = queue.here.get();
     const bool is_known = here && here->is_damaged();
     if (here) here->damaged_at = is_known ? std::min(here->damaged_at, seq) : seq;
@@ -63,9 +79,9 @@ void note_damage(
         LogLevel::critical,
         "{}. {}",
         text,
-        queue.replicated ? "Another replica has to supply it"
-                         : "The queue delivers nothing from there on until 'leveret ctl "
-                           "discard_damaged_messages' discards what is lost");
+        needs_replica ? "Another replica has to supply it"
+                      : "The queue delivers nothing from there on until 'leveret ctl "
+                        "discard_damaged_messages' on this node discards what is lost");
 }
 
 void note_damaged_page(CoreContext& core, Queue& queue) {
@@ -73,7 +89,7 @@ void note_damaged_page(CoreContext& core, Queue& queue) {
         "queue '{}' in vhost '{}' cannot read its messages from the scratch file",
         queue.entry.name,
         queue.entry.vhost->name());
-    add_finding(core, queue.entry, text);
+    add_finding(core, queue.entry, text, queue.entry.replicated);
     queue.has_damaged_page = true;
     core.log.log(
         LogLevel::critical,

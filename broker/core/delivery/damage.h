@@ -14,6 +14,10 @@ namespace lvt::broker {
 std::vector<storage::Seq> find_unreadable(
     const QueueEntry& queue, const LoadedBatch& batch, storage::Seq from, storage::Seq to);
 
+/// Returns the unreadable messages of the batch that another replica may have intact. That leaves
+/// out those which were stored malformed.
+std::vector<storage::Seq> find_lost(const QueueEntry& queue, const LoadedBatch& batch);
+
 /// Stops the queue in front of the message `seq`, and reports that.
 void note_damage(
     CoreContext& core, const QueueEntry& queue, const LoadedBatch& batch, storage::Seq seq);

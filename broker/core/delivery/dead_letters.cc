@@ -87,12 +87,12 @@ void DeadLetters::hold(Queue& queue, PendingDeadLetter death) {
         queue.pending_dead_letters = std::make_unique<PendingDeadLetters>();
     // QueueLimits arms the timer for the retry in the queue's next run.
     queue.needs_limit_checks = true;
-    if (queue.pending_dead_letters->is_full()) return give_back(queue, std::move(death.entry));
+    if (queue.pending_dead_letters->is_full()) return requeue(queue, std::move(death.entry));
     queue.pending_dead_letters->hold(std::move(death), core_.elapsed());
     core_.list_to_run(queue);
 }
 
-void DeadLetters::give_back(Queue& queue, QueuedMessage entry) {
+void DeadLetters::requeue(Queue& queue, QueuedMessage entry) {
     std::vector<QueuedMessage> back;
     back.push_back(std::move(entry));
     queue.order.requeue(std::move(back));
@@ -127,8 +127,9 @@ RemoteMoves DeadLetters::dead_letter(
     properties.set_headers(headers).clear(amqp::property::kExpiration);
     const Bytes built = properties.build();
     MessageParts parts;
-    parts.exchange = exchange_name;
-    parts.routing_key = key ? ByteView(*key) : message.routing_key();
+    // Definitions of earlier versions may have names that are too long.
+    parts.exchange = ShortView::cut(exchange_name);
+    parts.routing_key = key ? ShortView::cut(*key) : message.routing_key();
     parts.properties = built;
     parts.body_size = message.body().size();
     parts.priority = message.priority();
@@ -177,6 +178,9 @@ RemoteMoves DeadLetters::put(
             if (enqueued.is_in(target)) arrivals->arrived.push_back(target->uid);
         arrivals->misses |=
             !enqueued.rejected_by.empty() || (arrivals->arrived.empty() && route.elsewhere.empty());
+    } else if (core_.observer) {
+        for (const Queue* const full : enqueued.rejected_by)
+            core_.observer->on_refused(full->entry, *message, "maxlen");
     }
     RemoteMoves moves;
     for (const QueueEntry* const target : route.elsewhere) {
@@ -212,8 +216,11 @@ void DeadLetters::publish(const Route& route, const MessagePtr& message) {
 void DeadLetters::add_rejected(const Enqueued& enqueued) {
     for (Queue* const queue : enqueued.rejected_by) {
         if (queue->entry.settings.overflow != Overflow::reject_publish_dlx ||
-            !queue->entry.settings.dead_letter_exchange)
+            !queue->entry.settings.dead_letter_exchange) {
+            if (core_.observer)
+                core_.observer->on_refused(queue->entry, *enqueued.rejected, "maxlen");
             continue;
+        }
         count_death(core_.stats, *queue, DeathReason::maxlen);
         if (core_.observer)
             core_.observer->on_discarded(queue->entry, *enqueued.rejected, DeathReason::maxlen);

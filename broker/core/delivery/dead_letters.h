@@ -45,7 +45,7 @@ public:
     /// Enqueues a message that the broker has made and that has no original, such as an event.
     void publish(const Route& route, const MessagePtr& message);
     /// Puts the message back into its place in the queue.
-    void give_back(Queue& queue, QueuedMessage entry);
+    void requeue(Queue& queue, QueuedMessage entry);
 
 private:
     /// Tracks the targets of an at-least-once dead letter.

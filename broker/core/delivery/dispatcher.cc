@@ -58,7 +58,7 @@ void Dispatcher::note_behind(Queue& queue, bool behind) {
     caught_up_ |= !behind;
 }
 
-bool Dispatcher::may_hand_out(const Queue& queue) const {
+bool Dispatcher::may_deliver(const Queue& queue) const {
     return !core_.commits.keeps(queue) || queue.record.delivering();
 }
 
@@ -70,14 +70,14 @@ bool Dispatcher::may_hand_out(const Queue& queue) const {
 }
 
 void Dispatcher::open(Queue& queue) {
-    if (may_hand_out(queue) || std::exchange(queue.opening, true)) return;
+    if (may_deliver(queue) || std::exchange(queue.opening, true)) return;
     core_.commits.add_delivering(queue, core_.now.monotonic);
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::QueueOpened{queue.uid}});
 }
 
 [[gnu::flatten]] void Dispatcher::deliver(Queue& queue) {
-    if (queue.paused || !may_hand_out(queue) || is_held_back(queue)) return;
+    if (queue.paused || !may_deliver(queue) || is_held_back(queue)) return;
     while (queue.order.has_first()) {
         if (!queue.is_first_committed()) [[unlikely]] {
             if (queue.consumers.has_taker()) core_.commits.request();
@@ -201,7 +201,7 @@ bool Dispatcher::refuses(Queue& queue, const Message& message) {
     if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
     // A queue that is still scheduled may be about to drop some of its messages.
     if (queue.listed_to_run || queue_limits_.has_room_for(queue, message)) return false;
-    return !may_hand_out(queue) || queue.paused || queue.order.ready() > 0 ||
+    return !may_deliver(queue) || queue.paused || queue.order.ready() > 0 ||
            !queue.consumers.has_taker();
 }
 

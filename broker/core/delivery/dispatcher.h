@@ -48,7 +48,7 @@ public:
     bool take_caught_up() { return std::exchange(caught_up_, false); }
 
     /// Returns true if the queue is not stored, or the journal has recorded that it delivers.
-    bool may_hand_out(const Queue& queue) const;
+    bool may_deliver(const Queue& queue) const;
     /// Returns true if the queue must not deliver yet. Either another node may be the leader by
     /// now, or consumers of the previous leader have not claimed all their unacknowledged messages.
     bool is_held_back(const Queue& queue) const {

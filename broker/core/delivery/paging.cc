@@ -69,24 +69,24 @@ void Paging::request_page_in(Queue& queue, bool much) {
         ReadRequest{queue.uid, cold.from, cold.to, wanted ? kReadBytes : peek_bytes()});
 }
 
-std::shared_ptr<const PagedPeek> Paging::look(Queue& queue, const QueuePage& page) {
+std::shared_ptr<const PagedPeek> Paging::peek(Queue& queue, const QueuePage& page) {
     load_page(queue, page.id);
-    auto look = std::make_shared<PagedPeek>();
-    look->covered = page.to;
-    page_peeks_[page.id] = look;
-    return look;
+    auto peek = std::make_shared<PagedPeek>();
+    peek->covered = page.to;
+    page_peeks_[page.id] = peek;
+    return peek;
 }
 
-std::shared_ptr<PagedPeek> Paging::look(Queue& queue, storage::Seq from, std::size_t bytes_max) {
+std::shared_ptr<PagedPeek> Paging::peek(Queue& queue, storage::Seq from, std::size_t bytes_max) {
     queue.reading = true;
-    auto look = std::make_shared<PagedPeek>();
-    peeks_[queue.uid] = look;
-    look->from = from;
+    auto peek = std::make_shared<PagedPeek>();
+    peeks_[queue.uid] = peek;
+    peek->from = from;
     // A stream leaves its messages to the journal as soon as they are durable.
     if (queue.stream) core_.output.store.emplace_back(FollowJournalRequest{});
     const storage::Seq to = queue.stream ? queue.record.next_seq() : queue.order.cold().to;
     core_.output.store.push_back(ReadRequest{queue.uid, from, std::max(from, to), bytes_max});
-    return look;
+    return peek;
 }
 
 /// A start reads from every queue, so the queues share one budget.
@@ -95,16 +95,16 @@ std::size_t Paging::peek_bytes() const {
 }
 
 Queue* Paging::on_read(LoadedBatch batch) {
-    const auto look = peeks_.extract(batch.queue);
+    const auto peek = peeks_.extract(batch.queue);
     Queue* const queue = core_.topology.find_queue(batch.queue);
     if (!queue) return nullptr;
     queue->reading = false;
     core_.stats.disk_reads += batch.messages.size();
     // This batch was requested before the node lost the stream and became its leader again.
-    if (queue->stream && (!look || look.mapped()->from != batch.from)) return queue;
+    if (queue->stream && (!peek || peek.mapped()->from != batch.from)) return queue;
     std::vector<storage::Seq> unreadable = check_batch(*queue, batch);
-    if (look) {
-        PagedPeek& seen = *look.mapped();
+    if (peek) {
+        PagedPeek& seen = *peek.mapped();
         seen.unreadable = std::move(unreadable);
         seen.damage = batch.damage;
         seen.entries = entries_of(*queue, batch);
@@ -298,14 +298,14 @@ void Paging::load_only(Queue& queue, storage::PageId page, std::vector<storage::
 Queue* Paging::on_page(LoadedPage page) {
     const auto loading = loading_.extract(page.id);
     const auto chosen = chosen_.extract(page.id);
-    const auto look = page_peeks_.extract(page.id);
+    const auto peek = page_peeks_.extract(page.id);
     Queue* const queue = loading ? core_.topology.find_queue(loading.mapped()) : nullptr;
     if (!queue) return nullptr;
     queue->loading.reset();
     if (page.entries.empty()) {
         note_damaged_page(core_, *queue);
-    } else if (look) {
-        look.mapped()->entries = page.entries;
+    } else if (peek) {
+        peek.mapped()->entries = page.entries;
         put_page(page.id, page_of(std::move(page.entries)));
     } else if (chosen) {
         std::vector<QueuedMessage> rest =

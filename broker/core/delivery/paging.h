@@ -39,8 +39,8 @@ public:
     // complete when that is true again.
 
     /// Reads cold messages from `from` on, without paging them in.
-    std::shared_ptr<PagedPeek> look(Queue& queue, storage::Seq from, std::size_t bytes_max);
-    std::shared_ptr<const PagedPeek> look(Queue& queue, const QueuePage& page);
+    std::shared_ptr<PagedPeek> peek(Queue& queue, storage::Seq from, std::size_t bytes_max);
+    std::shared_ptr<const PagedPeek> peek(Queue& queue, const QueuePage& page);
     void load_page(Queue& queue, std::optional<storage::PageId> page);
     /// Pages in only these messages of a page. `positions` must ascend.
     void load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions);

@@ -60,6 +60,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
                          like->policy == entry.policy && like->is_stream == entry.is_stream;
     entry.settings = is_like ? like->settings
                              : make_queue_settings(entry.arguments, entry.policy, entry.is_stream);
+    if (core_.observer) core_.observer->on_settings(entry);
     QueueSettings& settings = entry.settings;
     const Compatibility& compatibility = core_.options.compatibility;
     const bool is_quorum = settings.type == QueueType::quorum;
@@ -97,7 +98,7 @@ void QueueLimits::release_held(
     Queue& queue, std::unique_ptr<ReservedMessages>& held, std::uint64_t now_ms) {
     std::vector<QueuedMessage> due = held->take_due(now_ms);
     for (const QueuedMessage& entry : due) queue.uncount_unacked(*entry.message);
-    if (!due.empty()) requeue_.give_back(queue, std::move(due), ReturnedBy::broker);
+    if (!due.empty()) requeue_.requeue(queue, std::move(due), ReturnedBy::broker);
     if (const auto end = held->next_end())
         arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*end - now_ms)));
     else

@@ -71,7 +71,7 @@ bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
     return true;
 }
 
-void Requeue::give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
+void Requeue::requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
     std::vector<QueuedMessage> in_place;
     std::vector<QueuedMessage> to_tail;
     const auto& limit = queue.entry.settings.delivery_limit;
@@ -163,7 +163,7 @@ void Requeue::requeue_range(
         returned[queue->uid].push_back(std::move(unacked.entry));
     });
     for (auto& [uid, entries] : returned)
-        give_back(*core_.topology.find_queue(uid), std::move(entries), by);
+        requeue(*core_.topology.find_queue(uid), std::move(entries), by);
     consumers_.release(core_.all_unacked, 0);
 }
 
@@ -195,7 +195,7 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
         consumers_.release(consumer->channel->credit, count);
     }
     if (overdue.empty()) return next;
-    give_back(queue, std::move(overdue), ReturnedBy::loss);
+    requeue(queue, std::move(overdue), ReturnedBy::loss);
     consumers_.release(core_.all_unacked, 0);
     return next;
 }

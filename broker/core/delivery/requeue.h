@@ -38,7 +38,7 @@ public:
     /// Puts each message back into its place. One that has failed too often is dead-lettered, or
     /// goes to the tail so that it cannot block the others. A message that a client requeues to a
     /// quorum queue without a delivery limit also goes to the tail.
-    void give_back(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by);
+    void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by);
     /// Requeues unacknowledged messages for basic.recover.
     void return_range(UnackedList& list, DeliveryRange range);
     /// Requeues up to `most` unacknowledged messages of a slot whose channel ends. Those from

@@ -42,7 +42,7 @@ constexpr Milliseconds kBehindFor{20};
     };
     const auto flush_returned = [&] {
         if (queue && !returned.empty())
-            requeue_.give_back(
+            requeue_.requeue(
                 *queue,
                 std::exchange(returned, {}),
                 command.failed ? ReturnedBy::rejection : ReturnedBy::client);

@@ -19,7 +19,7 @@ public:
         dead_letters_.discard(queue, std::move(entry), DeathReason::rejected);
     }
     void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
-        requeue_.give_back(queue, std::move(entries), by);
+        requeue_.requeue(queue, std::move(entries), by);
     }
     /// Returns how much may be read from a publisher's socket at once. A backlog lowers it, because
     /// each turn would otherwise have thousands of publishes for one window of deliveries.

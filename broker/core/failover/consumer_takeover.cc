@@ -35,7 +35,7 @@ bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
     if (!entry || !entry->here) {
         // The queue is deleted, or has yet another leader. The client's node knows which.
-        if (entry && channel.remote && !sessions_.is_guest(*channel.session))
+        if (entry && channel.remote && !sessions_.is_forwarded(*channel.session))
             consumer_failover_.add(key_of(channel), command.slot);
         else
             core_.effects(channel.session->lane)

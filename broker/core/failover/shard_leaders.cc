@@ -14,6 +14,7 @@
 #include "broker/core/remote/remote_answers.h"
 #include "broker/core/remote/remote_mover.h"
 #include "broker/core/replication/shards.h"
+#include "protocol/base/assert.h"
 
 #include <algorithm>
 
@@ -114,6 +115,17 @@ std::optional<Milliseconds> ShardLeaders::next_deadline() const {
     return out;
 }
 
+void ShardLeaders::check_invariants() const {
+    for (const auto& [shard, place] : core_.topology.shards()) {
+        // Only the shard's Raft leader runs its queues.
+        ASSERT(place.server != core_.node.id || shards_.leading_term(shard));
+        const auto found = attaching_.find(shard);
+        ASSERT(place.attaching == (found != attaching_.end()));
+        if (!place.attaching) continue;
+        ASSERT(!found->second.awaited.empty() && shards_.leading_term(shard) == found->second.term);
+    }
+}
+
 void ShardLeaders::end_attaching(std::map<NodeId, Attaching>::iterator which) {
     const NodeId shard = which->first;
     attaching_.erase(which);
@@ -137,7 +149,7 @@ Result<void> ShardLeaders::handle(RemoteNode& peer, const PeerLeads& item) {
     return {};
 }
 
-void ShardLeaders::tell(RemoteNode& peer) {
+void ShardLeaders::announce_shards(RemoteNode& peer) {
     note_members();
     for (const auto& [shard, place] : core_.topology.shards()) {
         if (place.server == core_.node.id)
@@ -160,6 +172,7 @@ void ShardLeaders::lose(const RemoteNode& peer) {
 }
 
 void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
+    ASSERT(shards_.leading_term(shard) == term);
     // This node was stalled, and another one leads by now. The Raft group will report that soon.
     if (leaders_[shard].term > term) return;
     core_.log.log(
@@ -174,6 +187,7 @@ void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
 }
 
 void ShardLeaders::on_shard_lost(NodeId shard) {
+    ASSERT(!shards_.leading_term(shard));
     transactions_.finish_at_once();
     core_.log.log(
         LogLevel::info, "cluster: this node has stopped leading shard {:016x}", shard.value());
@@ -181,7 +195,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
     attaching_.erase(shard);
     core_.topology.note_attaching(shard, false);
     // Pending deliveries are sent first, while their seqs are still known.
-    forwarded_sessions_.tell_guests();
+    forwarded_sessions_.send_forwarded_effects();
     refuse_waiting();
     detached_.on_shard_lost(shard);
     disown(shard);
@@ -224,7 +238,7 @@ void ShardLeaders::disown(NodeId shard) {
             const QueueEntry* const queue = core_.topology.find_entry(one.queue);
             if (!queue || queue->home != shard) return;
             if (!channel.session->internal && one.entry.message->persistent())
-                remote_of(channel).pending_acks.in_hand[{slot, one.index}] = {
+                remote_of(channel).pending_acks.unacked[{slot, one.index}] = {
                     one.queue, one.entry.seq};
             one.queue = {};
         });
@@ -236,7 +250,7 @@ void ShardLeaders::disown(NodeId shard) {
     });
 }
 
-std::vector<storage::DeliveredAtStopEntry> ShardLeaders::handed_out(NodeId shard) {
+std::vector<storage::DeliveredAtStopEntry> ShardLeaders::unacknowledged(NodeId shard) {
     std::vector<storage::DeliveredAtStopEntry> out;
     core_.topology.for_each_entry([&](const QueueEntry& entry) {
         if (entry.home == shard && entry.here) out.push_back({entry.uid, entry.here->handed_out()});

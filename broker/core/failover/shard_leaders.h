@@ -65,15 +65,17 @@ public:
     void handle(const RemoteNode& peer, const PeerAttached& item);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
+    /// See Core::check_invariants().
+    void check_invariants() const;
     /// Announces the shards that this node leads to a node whose stream has begun.
-    void tell(RemoteNode& peer);
+    void announce_shards(RemoteNode& peer);
     /// Handles the end of the stream to a node.
     void lose(const RemoteNode& peer);
 
     void on_shard_gained(cluster::NodeId shard, cluster::Term term) override;
     void on_shard_lost(cluster::NodeId shard) override;
     void on_handover() override { transactions_.finish_at_once(); }
-    std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) override;
+    std::vector<storage::DeliveredAtStopEntry> unacknowledged(cluster::NodeId shard) override;
     void on_lease_regained(cluster::NodeId shard) override { resume_queues(shard); }
     void on_member_left(cluster::NodeId shard, cluster::NodeId node) override;
 

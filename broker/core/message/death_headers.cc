@@ -211,7 +211,8 @@ Table DeathHeaders::counted_up(const Death& death) const {
     const TableView table(death.table);
     const auto count = table.find("count");
     const std::int64_t before = count ? count->integer().value_or(0) : death.entries;
-    return with_count(table, death.counted, before + 1);
+    const bool can_grow = before < std::numeric_limits<std::int64_t>::max();
+    return with_count(table, death.counted, can_grow ? before + 1 : before);
 }
 
 bool DeathHeaders::forms_cycle(ByteView queue) const {
@@ -257,11 +258,12 @@ std::optional<Bytes> last_death_queue(const Message& message) {
 
 MessagePtr as_before_death(MessagePool& pool, const Message& message) {
     const TableView death = *last_death(message);
-    ByteView key = message.routing_key();
+    // A publisher can write any x-death, so the names in it may be too long.
+    ShortView key = message.routing_key();
     if (const auto keys = death.find("routing-keys"); keys && keys->array()) {
         bool is_first = true;
         ArrayView(*keys->array()).for_each([&](const FieldValue& one) {
-            if (std::exchange(is_first, false) && one.string()) key = *one.string();
+            if (std::exchange(is_first, false) && one.string()) key = ShortView::cut(one.raw);
         });
     }
     const Properties properties(message.properties());
@@ -269,7 +271,7 @@ MessagePtr as_before_death(MessagePool& pool, const Message& message) {
     changed.set_headers(with_cycle_check_reset(TableView(*properties.headers())));
     const Bytes built = changed.build();
     MessageParts parts;
-    parts.exchange = text_in(death, "exchange");
+    parts.exchange = ShortView::cut(text_in(death, "exchange"));
     parts.routing_key = key;
     parts.properties = built;
     parts.body_size = message.body().size();

@@ -183,8 +183,8 @@ MessageBuilder::MessageBuilder(MessagePool& pool, const MessageParts& parts)
     }
     auto* const message = new (memory) Message;
     message->chunk_ = chunk;
-    message->exchange_size_ = static_cast<std::uint8_t>(parts.exchange.size());
-    message->routing_key_size_ = static_cast<std::uint8_t>(parts.routing_key.size());
+    message->exchange_size_ = parts.exchange.size_byte();
+    message->routing_key_size_ = parts.routing_key.size_byte();
     message->head_size_ = static_cast<std::uint32_t>(head);
     message->priority_ = parts.priority;
     message->persistent_ = parts.persistent;

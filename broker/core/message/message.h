@@ -5,6 +5,7 @@
 #pragma once
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/short_view.h"
 
 #include <atomic>
 #include <cstdint>
@@ -18,8 +19,10 @@ class MessageChunk;
 
 class Message {
 public:
-    ByteView exchange() const { return {data(), exchange_size_}; }
-    ByteView routing_key() const { return {data() + exchange_size_, routing_key_size_}; }
+    ShortView exchange() const { return ShortView::sized(data(), exchange_size_); }
+    ShortView routing_key() const {
+        return ShortView::sized(data() + exchange_size_, routing_key_size_);
+    }
     /// Exchange and routing key in one piece: the key of a route cache.
     ByteView route() const { return {data(), std::size_t{exchange_size_} + routing_key_size_}; }
     /// Property flags and values, as in a content header frame after the body size.
@@ -155,9 +158,9 @@ private:
 };
 
 struct MessageParts {
-    ByteView exchange;     // at most 255 octets
-    ByteView routing_key;  // at most 255 octets
-    ByteView properties;   // from the property flags on
+    ShortView exchange;
+    ShortView routing_key;
+    ByteView properties;  // from the property flags on
     std::uint64_t body_size = 0;
     std::uint8_t priority = 0;
     bool persistent = false;

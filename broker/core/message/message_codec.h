@@ -18,14 +18,20 @@ struct StoredSizes {
     /// As Message::charge() will be.
     std::uint64_t charge = 0;
     std::uint64_t body_bytes = 0;
-    /// It has an expiration of its own.
+    /// The bytes in front of the body, including the prefix.
+    std::uint64_t head_bytes = 0;
+    /// It has an expiration of its own, or its properties could not be read.
     bool expires = false;
 };
 
-/// Of a stored message of `bytes` octets, from its first part, which holds all but the body. Errors as below.
+/// Measures a stored message of size `bytes` from its first part. Only a bad prefix is an error:
+/// the properties may be malformed, or go on beyond `first`.
 Result<StoredSizes> measure_message(ByteView first, std::uint64_t bytes);
 
 /// corrupt or unsupported where the bytes make no sense. The time of publishing is not part of it.
 Result<MessagePtr> decode_message(MessagePool& pool, ByteView stored);
+/// Returns a message whose properties decode_message() rejects, or null if more than that is wrong.
+/// Versions up to 0.3.0 have stored such messages. The result may only be stored again.
+MessagePtr decode_malformed_message(MessagePool& pool, ByteView stored);
 
 }  // namespace lvt::broker

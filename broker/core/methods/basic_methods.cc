@@ -36,6 +36,22 @@ constexpr std::size_t kRecoveredAtOnce = 20'000;
 
 AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, std::move(text)}; }
 
+/// A consumer that resumes after a failover has its share already, and is not refused.
+Done charge_consumer(
+    PinnedMemory& pinned, const Sessions& sessions, ChannelState& channel, const Consume& command) {
+    if (channel.consumer_memory.size() <= command.slot)
+        channel.consumer_memory.resize(command.slot + 1);
+    MemoryShare& share = channel.consumer_memory[command.slot];
+    const std::uint64_t size =
+        consumer_size(command.method->consumer_tag, command.method->arguments);
+    if (size <= share.bytes()) return {};
+    if (!sessions.is_always_admitted(*channel.session)) {
+        if (Done fits = pinned.check_client(size - share.bytes()); fits.has_error()) return fits;
+    }
+    pinned.charge_client(share, size - share.bytes());
+    return {};
+}
+
 }  // namespace
 
 Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
@@ -109,7 +125,8 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
 
 void BasicMethods::perform(ChannelState& channel, Consume& command) {
     if (channel.remote) channel.remote->pending_acks.forget_slot(command.slot);
-    const Done done = consume(channel, command);
+    Done done = charge_consumer(core_.pinned, sessions_, channel, command);
+    if (done.has_value()) done = consume(channel, command);
     if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
 }
 
@@ -157,7 +174,8 @@ Done BasicMethods::consume_stream(
     Consumer& consumer = add_consumer(channel, queue, command);
     consumer.cursor = std::move(*cursor);
     consumer.slow_start = {};
-    if (!resumed && sessions_.is_guest(*channel.session)) forwarded_.send_stream_start(consumer);
+    if (!resumed && sessions_.is_forwarded(*channel.session))
+        forwarded_.send_stream_start(consumer);
     if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
     core_.list_to_run(queue);
     return {};
@@ -197,6 +215,8 @@ Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const 
 }
 
 void BasicMethods::perform(ChannelState& channel, Cancel& command) {
+    if (command.slot < channel.consumer_memory.size())
+        channel.consumer_memory[command.slot].clear();
     if (channel.remote && remote_.cancel(channel, command)) return;
     Consumer* const consumer = command.slot ? channel.consumer(command.slot) : nullptr;
     Queue* const queue = consumer ? cancel(channel, *consumer, command) : nullptr;
@@ -240,7 +260,7 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
         count_taken_back(*queue, channel, unacked.was_delivered);
         taken_back.push_back(std::move(unacked.entry));
     });
-    if (queue) requeue_.give_back(*queue, std::move(taken_back), ReturnedBy::broker);
+    if (queue) requeue_.requeue(*queue, std::move(taken_back), ReturnedBy::broker);
     consumers_.release(channel.credit, count);
     return queue;
 }
@@ -333,7 +353,10 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
         sessions_.reply(channel, amqp::BasicGetEmpty{});
         return {};
     }
-    if (!queue.order.has_first() && queue.is_stopped() && !queue.entry.replicated) {
+    // If this replica is damaged, the get waits for the next leader. A message that was stored
+    // malformed is the same on all replicas.
+    const bool awaits_replica = queue.entry.replicated && !core_.findings.damaged_replica.empty();
+    if (!queue.order.has_first() && queue.is_stopped() && !awaits_replica) {
         return basic_refused(fmt::format(
             "queue '{}' in vhost '{}' is stopped by damaged messages",
             queue.entry.name,
@@ -350,7 +373,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
             most));
     }
     const bool held_back = dispatcher_.is_held_back(queue);
-    const bool closed = !held_back && (!dispatcher_.may_hand_out(queue) ||
+    const bool closed = !held_back && (!dispatcher_.may_deliver(queue) ||
                                        (queue.order.has_first() && !queue.is_first_committed()));
     if (held_back || closed || queue.behind || !queue.order.has_first()) {
         // The method runs again when the queue is ready for it.

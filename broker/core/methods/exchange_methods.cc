@@ -3,6 +3,7 @@
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/new_features.h"
+#include "broker/core/methods/event_access.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/topology/argument_check.h"
 #include "broker/core/topology/argument_rules.h"
@@ -25,20 +26,13 @@ Done check_supported(const Topology& topology, const MetadataCommand& command) {
     return AmqpError{ReplyCode::precondition_failed, std::move(missing)};
 }
 
-/// Events describe all virtual hosts and users, so read permission alone is not enough by default.
-Done check_event_reader(const CoreContext& core, const SessionState& session) {
-    if (session.owner || core.options.features.events_for_all_readers) return {};
-    if (const User* const user = core.topology.find_user(session.user)) {
-        for (const Bytes& tag : user->tags)
-            if (tag == "monitoring" || tag == "administrator") return {};
-    }
-    return AmqpError{
-        ReplyCode::access_refused,
-        fmt::format(
-            "binding to exchange '{}' refused for user '{}': it needs the tag monitoring, or "
-            "event_exchange.all_readers = true",
-            kEventExchange,
-            session.user)};
+bool has_exchange_type(
+    const CoreContext& core, const VirtualHost& vhost, const amqp::ExchangeDeclare& method) {
+    if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) return false;
+    if (!core.observer) return true;
+    const PutExchange put{
+        vhost.name(), method.exchange, method.type, false, false, false, method.arguments};
+    return core.observer->check_definition(put).empty();
 }
 
 std::size_t count_hash_words(ByteView key) {
@@ -66,7 +60,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
         sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
         return {};
     }
-    if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) {
+    if (!has_exchange_type(core_, vhost, method)) {
         const bool closes = core_.options.compatibility.unknown_exchange_type_closes_connection;
         AmqpError error{
             closes ? ReplyCode::command_invalid : ReplyCode::precondition_failed,
@@ -97,9 +91,6 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
     Done allowed = check_new_exchange(
         core_.topology, core_.options.rules.limits, vhost.name(), name, method.type);
     if (allowed.has_error()) return allowed;
-    Done fits = check_definition_room(
-        core_.topology, core_.options.definition_bytes_max, exchange_size(name, method.arguments));
-    if (fits.has_error()) return fits;
     PutExchange put{
         vhost.name(),
         name,
@@ -110,6 +101,8 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
         method.arguments};
     Done supported = check_supported(core_.topology, put);
     if (supported.has_error()) return supported;
+    Done fits = core_.pinned.check_definitions(added_size(core_.topology, put));
+    if (fits.has_error()) return fits;
     return changes_.make<amqp::ExchangeDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
@@ -157,7 +150,8 @@ Done ExchangeMethods::check_new_binding(
     if (!binding.to_queue && binding.destination == kEventExchange)
         return reserved_name("exchange", kEventExchange);
     if (source.name() == kEventExchange) {
-        Done allowed = check_event_reader(core_, session);
+        Done allowed = check_event_reader(
+            core_, session, fmt::format("binding to exchange '{}'", kEventExchange));
         if (allowed.has_value()) allowed = check_supported(core_.topology, binding);
         if (allowed.has_error()) return allowed;
     }
@@ -224,8 +218,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     if (valid.has_value())
         valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));
     if (valid.has_error()) return valid.error();
-    const Done fits =
-        check_definition_room(topology, core_.options.definition_bytes_max, binding_size(key));
+    const Done fits = core_.pinned.check_definitions(added_size(topology, *command(PutBinding{})));
     if (fits.has_error()) return fits.error();
     return command(PutBinding{});
 }

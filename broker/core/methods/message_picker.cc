@@ -35,7 +35,7 @@ void MessagePicker::perform(ChannelState& channel, Pick& command) {
     MessageSearch& search = *command.search;
     Queue* const queue = core_.topology.find_queue(search.queue);
     const bool delivers = queue && !queue->stream && !queue->paused && !queue->is_damaged() &&
-                          dispatcher_.may_hand_out(*queue) && !dispatcher_.is_held_back(*queue);
+                          dispatcher_.may_deliver(*queue) && !dispatcher_.is_held_back(*queue);
     if (!delivers) {
         reads_.erase(search.queue);
         search.at_end = true;
@@ -56,17 +56,17 @@ bool MessagePicker::step(ChannelState& channel, Queue& queue, Pick& command) {
     Seq end = queue_end;
     const auto read = reads_.extract(queue.uid);
     if (read && read.mapped().channel == channel.incarnation) {
-        const PagedPeek& look = *read.mapped().look;
-        candidates = look.entries;
-        end = std::min(end, look.covered);
+        const PagedPeek& peek = *read.mapped().peek;
+        candidates = peek.entries;
+        end = std::min(end, peek.covered);
     } else if (const auto absent = find_absent(queue.order, search.from)) {
         const QueuedMessage* const resident = queue.order.find_from(search.from);
         if (!resident || resident->seq >= absent->from) {
             search.from = absent->from;
             reads_[queue.uid] = {
                 channel.incarnation,
-                absent->page ? paging_.look(queue, *absent->page)
-                             : paging_.look(queue, absent->from, kSearchReadBytes)};
+                absent->page ? paging_.peek(queue, *absent->page)
+                             : paging_.peek(queue, absent->from, kSearchReadBytes)};
             return false;
         }
         end = absent->from;

@@ -27,7 +27,7 @@ private:
     struct Read {
         /// The ChannelState::incarnation of the channel that has asked for it.
         std::uint64_t channel = 0;
-        std::shared_ptr<const PagedPeek> look;
+        std::shared_ptr<const PagedPeek> peek;
     };
 
     /// Returns false if the step must wait for the disk.

@@ -225,7 +225,8 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     }
     if (asks || died) {
         amqp::PropertiesBuilder changed(properties);
-        if (asks) changed.set_text(amqp::property::kReplyTo, channel.reply_name);
+        if (asks)
+            changed.set_text(amqp::property::kReplyTo, ShortView::asserted(channel.reply_name));
         if (died) changed.set_headers(with_cycle_check_reset(headers));
         command.message = with_properties(core_.pool, *command.message, changed.build());
     }

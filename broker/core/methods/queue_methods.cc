@@ -1,5 +1,6 @@
 #include "broker/core/methods/queue_methods.h"
 
+#include "broker/core/api/link_queues.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
@@ -8,6 +9,7 @@
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/message/reply_to.h"
+#include "broker/core/methods/event_access.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/argument_check.h"
@@ -72,6 +74,31 @@ bool wait_for_consumers(
     return true;
 }
 
+/// Returns precondition_failed if the virtual host has reached its limit of queues.
+Done check_queue_limit(const Topology& topology, const VirtualHost& vhost, ByteView name) {
+    const auto limit = find_limit(topology.definitions(vhost.name()).limits, "max-queues");
+    if (!limit || vhost.queues().size() < *limit) return {};
+    return AmqpError{
+        ReplyCode::precondition_failed,
+        fmt::format(
+            "cannot declare queue '{}': queue limit in vhost '{}' ({}) is reached",
+            name,
+            vhost.name(),
+            *limit)};
+}
+
+/// A client could otherwise escape an operator policy by declaring a parking queue.
+Done check_purpose(
+    const Topology& topology, const SessionState& session, const amqp::QueueDeclare& declare) {
+    if (session.owner || !has_purpose(declare.arguments, kParkingPurpose)) return {};
+    if (topology.rights_of(session).has_tag("administrator")) return {};
+    return AmqpError{
+        ReplyCode::access_refused,
+        fmt::format(
+            "cannot declare queue '{}': x-internal-purpose 'parking' is reserved for links",
+            declare.queue)};
+}
+
 }  // namespace
 
 amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView name) {
@@ -109,7 +136,12 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_readable(ChannelState& channel,
     const Done permission =
         check_right(core_.topology, *channel.session, Right::read, "queue", *resolved);
     if (permission.has_error()) return permission.error();
-    return find_accessible(channel, *resolved);
+    auto found = find_accessible(channel, *resolved);
+    if (found.has_error() || !has_purpose((*found)->arguments, kEventsPurpose)) return found;
+    const Done allowed = check_event_reader(
+        core_, *channel.session, fmt::format("access to the events in queue '{}'", *resolved));
+    if (allowed.has_error()) return allowed.error();
+    return found;
 }
 
 Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) {
@@ -163,10 +195,8 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     if (limit.has_error()) return limit;
     Done allowed = check_new_queue(
         core_.topology, core_.options.rules.limits, name, declared_type(method.arguments));
+    if (allowed.has_value()) allowed = check_purpose(core_.topology, session, method);
     if (allowed.has_error()) return allowed;
-    Done fits = check_definition_room(
-        core_.topology, core_.options.definition_bytes_max, queue_size(name, method.arguments));
-    if (fits.has_error()) return fits;
     const auto dead_letters =
         exchange_argument(method.arguments, "x-dead-letter-exchange", "queue", name, vhost.name());
     if (dead_letters.has_error()) return dead_letters.error();
@@ -186,6 +216,8 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     put.is_stream = declared_type(put.arguments) == QueueType::stream;
     if (Bytes missing = put.is_stream ? missing_support(core_.topology, put) : ""; !missing.empty())
         return AmqpError{ReplyCode::precondition_failed, std::move(missing)};
+    Done fits = core_.pinned.check_definitions(added_size(core_.topology, put));
+    if (fits.has_error()) return fits;
     put.home = placement_for(core_, put);
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });

@@ -1,6 +1,5 @@
 #include "broker/core/methods/session_methods.h"
 
-#include "broker/auth/password_hash.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/session_events.h"
 #include "broker/core/context/sessions.h"
@@ -19,45 +18,6 @@ namespace lvt::broker {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
-
-void SessionMethods::perform(LaneIndex lane, Login& command) {
-    LoginRequest& request = *command.request;
-    const User* const user = core_.topology.find_user(request.user);
-    LoginDecided decided{command.session};
-    // An unknown user takes as long to reject as a wrong password.
-    const bool proved =
-        request.owner || request.internal || request.by_certificate
-            ? user != nullptr || request.owner
-            : verify_password(request.password, user ? user->password_hash : ByteView());
-    if (!proved) {
-        decided.reason = request.by_certificate ? "there is no such user" : "invalid credentials";
-    } else if (
-        !request.internal && !request.loopback &&
-        core_.options.loopback_users.contains(request.user)) {
-        decided.reason = "user can only log in via localhost";
-    } else {
-        decided.accepted = true;
-        decided.impersonator =
-            request.owner ||
-            (user &&
-             std::find(user->tags.begin(), user->tags.end(), "impersonator") != user->tags.end());
-        SessionState* const session = &sessions_.add(lane, command.session);
-        session->user = request.user;
-        session->mechanism = request.mechanism;
-        session->peer = request.peer;
-        session->local = request.local;
-        session->stats =
-            request.stats ? std::move(request.stats) : std::make_shared<const ConnectionStats>();
-        session->connected_at = core_.now.wall;
-        session->internal = request.internal;
-        session->owner = request.owner;
-    }
-    if (!request.internal)
-        ++(decided.accepted ? core_.stats.auth_attempts_succeeded
-                            : core_.stats.auth_attempts_failed);
-    log_login_event(core_.events, request, decided.reason);
-    core_.effects(lane).push_back(decided);
-}
 
 void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     VhostRequest& request = *command.request;
@@ -86,8 +46,8 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     }
     const Done limits = client_limits_.check_connection(*session, *vhost);
     if (limits.has_error()) return refuse(limits.error().code, limits.error().text);
-    const User* const user = core_.topology.find_user(session->user);
-    if (!session->owner && (!user || !user->permissions.contains(request.vhost))) {
+    if (!session->owner &&
+        !core_.topology.rights_of(*session).permissions.contains(request.vhost)) {
         return refuse(
             ReplyCode::not_allowed,
             fmt::format(
@@ -98,6 +58,12 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
             ReplyCode::connection_forced,
             "broker forced connection closure with reason 'shutdown'");
     }
+    const std::uint64_t size = connection_size(request.client_properties, request.tls != nullptr);
+    if (!sessions_.is_always_admitted(*session)) {
+        if (const Done fits = core_.pinned.check_client(size); fits.has_error())
+            return refuse(ReplyCode::not_allowed, "connection refused: " + fits.error().text);
+    }
+    core_.pinned.charge_client(session->memory, size);
     sessions_.join(*session, *vhost);
     session->client_properties = std::move(request.client_properties);
     session->tls = std::move(request.tls);

@@ -1,4 +1,4 @@
-// SessionMethods: login, and the opening and closing of connections and channels.
+// SessionMethods: the opening and closing of connections and channels.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -35,7 +35,6 @@ public:
           transactions_(transactions),
           basic_(basic) {}
 
-    void perform(LaneIndex lane, Login& command);
     void perform(LaneIndex lane, OpenVhost& command);
     void perform(LaneIndex lane, OpenChannel& command);
     void perform(LaneIndex lane, CloseChannel& command);

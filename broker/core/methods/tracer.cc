@@ -20,7 +20,7 @@ constexpr std::uint64_t kUnansweredBytesMax = 4 * kPeerUnansweredBytesMax;
 amqp::Table described(const Message& message) {
     const amqp::Properties properties(message.properties());
     amqp::Table out;
-    const auto text = [&](const char* name, std::optional<ByteView> value) {
+    const auto text = [&](ShortView name, std::optional<ByteView> value) {
         if (value) out.add_string(name, *value);
     };
     text("cluster_id", properties.cluster_id());
@@ -42,7 +42,7 @@ amqp::Table described(const Message& message) {
     return out;
 }
 
-void add_texts(amqp::Table& table, ByteView name, const std::vector<ByteView>& values) {
+void add_texts(amqp::Table& table, ShortView name, const std::vector<ByteView>& values) {
     Bytes array;
     for (const ByteView value : values) amqp::append_value(array, {'S', value});
     table.add_value(name, {'A', array});
@@ -103,10 +103,9 @@ void Tracer::on_delivered(
 }
 
 void Tracer::trace(ChannelState& channel, Bytes key, const amqp::Table& headers, ByteView body) {
-    constexpr std::size_t kKeyMax = 255;
-    if (key.size() > kKeyMax) key.resize(kKeyMax);
     const Bytes properties = amqp::PropertiesBuilder().set_headers(headers).build();
-    const MessageParts parts{kTraceExchange, key, properties, body.size(), 0, false};
+    const MessageParts parts{
+        kTraceExchange, ShortView::cut(key), properties, body.size(), 0, false};
     MessagePtr message = MessageBuilder::build(core_.pool, parts, body);
     message.mutable_get()->set_published_at_ms(core_.wall_ms());
     VirtualHost& vhost = *channel.session->vhost;

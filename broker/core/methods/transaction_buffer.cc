@@ -1,6 +1,7 @@
 #include "broker/core/methods/transaction_buffer.h"
 
 #include "broker/core/context/sessions.h"
+#include "broker/core/queue/heap_size.h"
 
 #include <fmt/format.h>
 
@@ -10,7 +11,8 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
     TransactedPublish& added = channel.transaction.publishes.emplace_back();
     added.publish = std::move(command);
     const Message& message = *added.publish.message;
-    std::uint64_t size = sizeof added + message.charge();
+    // The vector of publishes may have twice the capacity that it needs.
+    std::uint64_t size = 2 * sizeof added + message.charge();
     const bool pins = core_.options.compatibility.pins_transaction_routes;
     if (!message.exchange().empty() || pins) {
         const auto add_name = [&](const QueueEntry& queue) {
@@ -19,7 +21,7 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
                 added.pinned.push_back(queue.uid);
             else
                 added.queues.push_back(queue.name);
-            size += sizeof(Bytes) + queue.name.size();
+            size += 2 * sizeof(Bytes) + heap_size(queue.name);
         };
         for (const Queue* const queue : route.queues) add_name(queue->entry);
         for (const QueueEntry* const queue : route.elsewhere) add_name(*queue);
@@ -28,32 +30,39 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
         if (queue->entry.replicated) channel.transaction.replicated.insert(queue->uid);
     for (const QueueEntry* const queue : route.elsewhere)
         if (queue->replicated) channel.transaction.replicated.insert(queue->uid);
-    channel.transaction.memory.add(bytes_, size);
-    const std::uint64_t limit = core_.options.transaction_bytes_max;
-    if (limit != 0 && bytes_ > limit) end_largest();
+    core_.pinned.charge_transaction(channel.transaction.memory, size);
+    if (!core_.pinned.transactions_fit()) end_largest(core_.pinned.describe());
 }
 
-void TransactionBuffer::end_largest() {
+void TransactionBuffer::relieve_alarm(std::uint64_t excess_bytes) {
+    const std::uint64_t consumable =
+        core_.topology.resident_bytes() + core_.all_unacked.used + sessions_.got_bytes();
+    if (consumable < excess_bytes && excess_bytes <= core_.pinned.transaction_bytes())
+        end_largest("it keeps the memory above vm_memory_high_watermark");
+}
+
+void TransactionBuffer::end_largest(ByteView reason) {
     ChannelState* largest = nullptr;
     for (const auto& lane : sessions_.all()) {
         for (const auto& session : lane) {
             if (!session || session->closing) continue;
             for (const auto& [id, channel] : session->channels) {
+                // A commit that has begun cannot be rolled back.
+                if (channel->transaction.under_way) continue;
                 if (!largest ||
                     channel->transaction.memory.bytes() > largest->transaction.memory.bytes())
                     largest = channel.get();
             }
         }
     }
-    if (!largest) return;
+    if (!largest || largest->transaction.publishes.empty()) return;
     sessions_.fail(
         *largest,
         {amqp::ReplyCode::resource_error,
          fmt::format(
-             "this transaction has {} bytes and is rolled back: all that await their tx.commit may "
-             "take {} (three quarters of vm_memory_high_watermark)",
+             "this transaction has {} bytes and is rolled back: {}",
              largest->transaction.memory.bytes(),
-             core_.options.transaction_bytes_max),
+             reason),
          amqp::BasicPublish::kClassId,
          amqp::BasicPublish::kMethodId});
 }

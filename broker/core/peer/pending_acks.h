@@ -36,21 +36,21 @@ struct PendingAcks {
     std::map<cluster::NodeId, OfShard> shards;
     /// This has the message of each delivery that the leader may not know by its index, and that no
     /// RemoteUnacked lists.
-    std::map<std::pair<ConsumerSlot, DeliveryIndex>, storage::Target> in_hand;
+    std::map<std::pair<ConsumerSlot, DeliveryIndex>, storage::Target> unacked;
     /// A leader was asked to hold deliveries of the channel (DetachedDeliveries).
     bool has_detached = false;
 
-    /// Removes [first, end) of the slot from `in_hand`, and calls take(storage::Target) for each.
+    /// Removes [first, end) of the slot from `unacked`, and calls take(storage::Target) for each.
     template <class Take>
     void take_unacked_targets(
         ConsumerSlot slot, DeliveryIndex first, DeliveryIndex end, Take&& take) {
-        for (auto at = in_hand.lower_bound({slot, first});
-             at != in_hand.end() && at->first < std::pair(slot, end);
-             at = in_hand.erase(at))
+        for (auto at = unacked.lower_bound({slot, first});
+             at != unacked.end() && at->first < std::pair(slot, end);
+             at = unacked.erase(at))
             take(at->second);
     }
     void forget_slot(ConsumerSlot slot) {
-        in_hand.erase(in_hand.lower_bound({slot, 0}), in_hand.lower_bound({slot + 1, 0}));
+        unacked.erase(unacked.lower_bound({slot, 0}), unacked.lower_bound({slot + 1, 0}));
     }
 };
 

@@ -75,6 +75,8 @@ struct AwaitedPublish {
         Waiter::ConfirmRun seqnos;
     };
     std::variant<Run, RemoteWaitPtr, RemoteMove> what;
+    /// The publishes go only to exclusive or non-durable queues, which end with the node.
+    bool is_transient = false;
 };
 
 /// A publish to a shard that has no answer: another node may come to serve it.

@@ -94,6 +94,7 @@ public:
             if (!ring_[at].settled) visit(ring_[at]);
     }
     std::uint64_t count() const { return count_; }
+    void shrink_to_fit() { ring_.empty() ? ring_.clear() : ring_.fit(); }
     /// The end of a range with so many at most, from the first one on.
     DeliveryIndex end_of_first(std::size_t most) const {
         return most < ring_.size() ? ring_[most].index : next_index_;

@@ -46,8 +46,8 @@ void append_entry(Bytes& page, const QueuedMessage& entry, std::uint64_t publish
         .properties_bytes = static_cast<std::uint32_t>(message.properties().size()),
         .delivery_count = entry.delivery_count,
         .return_count = entry.return_count,
-        .exchange_bytes = static_cast<std::uint8_t>(message.exchange().size()),
-        .routing_key_bytes = static_cast<std::uint8_t>(message.routing_key().size()),
+        .exchange_bytes = message.exchange().size_byte(),
+        .routing_key_bytes = message.routing_key().size_byte(),
         .priority = message.priority(),
         .delivered = entry.delivered,
         .persistent = message.persistent(),
@@ -60,8 +60,8 @@ QueuedMessage read_entry(MessagePool& pool, ByteReader& in) {
     PagedHead head;
     std::memcpy(&head, in.view(sizeof head).data(), sizeof head);
     MessageParts parts;
-    parts.exchange = in.view(head.exchange_bytes);
-    parts.routing_key = in.view(head.routing_key_bytes);
+    parts.exchange = in.short_view(head.exchange_bytes);
+    parts.routing_key = in.short_view(head.routing_key_bytes);
     parts.properties = in.view(head.properties_bytes);
     parts.body_size = head.body_bytes;
     parts.priority = head.priority;
@@ -121,7 +121,10 @@ LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch) {
         Result<MessagePtr> message = decode_message(pool, stored.content);
         if (message.has_value())
             message->mutable_get()->set_published_at_ms(stored.header.published_at_ms);
-        loaded.messages.push_back({stored.seq, stored.header, std::move(message)});
+        MessagePtr malformed =
+            message.has_error() ? decode_malformed_message(pool, stored.content) : MessagePtr();
+        loaded.messages.push_back(
+            {stored.seq, stored.header, std::move(message), std::move(malformed)});
     }
     return loaded;
 }

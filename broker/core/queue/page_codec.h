@@ -44,6 +44,8 @@ struct LoadedBatch {
         storage::MessageHeader header;
         /// corrupt or unsupported where the octets make no sense.
         Result<MessagePtr> message;
+        /// It is set if the error is that of malformed properties. See decode_malformed_message().
+        MessagePtr malformed = {};
     };
     storage::QueueUid queue;
     std::vector<Stored> messages;

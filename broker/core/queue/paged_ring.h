@@ -33,6 +33,7 @@ class PagedRing {
 public:
     bool empty() const { return front_.empty() && !paged_; }
     std::size_t size() const { return front_.size() + (paged_ ? paged_->size() : 0); }
+    void shrink_to_fit() { front_.empty() ? front_.clear() : front_.fit(); }
     /// The first one is in memory.
     bool has_front() const { return !front_.empty(); }
     QueuedMessage& front() { return front_.front(); }

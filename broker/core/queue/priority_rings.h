@@ -21,6 +21,8 @@ public:
     /// Returns whether a quorum queue treats the message as one of high priority.
     bool is_high(const Message& message) const { return quorum_ && message.priority() >= kHigh; }
     void add_high_ring() { higher_.resize(1); }
+    /// Makes the two priorities of a quorum queue take their next turns as they would in `other`.
+    void continue_run_of(const PriorityRings& other) { high_run_ = other.high_run_; }
     /// Returns the ring of priority 0, which is the only one in a queue without priorities.
     PagedRing& lowest() { return lowest_; }
     const PagedRing& lowest() const { return lowest_; }
@@ -73,6 +75,10 @@ public:
     std::optional<storage::PageId> wanted_page() const;
     /// Returns a page that holds the first message of some priority.
     std::optional<storage::PageId> hidden_page() const;
+    void shrink_to_fit() {
+        lowest_.shrink_to_fit();
+        for (PagedRing& ring : higher_) ring.shrink_to_fit();
+    }
 
 private:
     static constexpr std::uint8_t kHigh = 5;

@@ -179,6 +179,11 @@ public:
     }
     /// Returns true if the store has more messages, and less than about kLowBytes precede them.
     bool runs_low() const;
+    /// Frees the capacity that an earlier backlog has left.
+    void shrink_to_fit() {
+        head_.shrink_to_fit();
+        tail_.shrink_to_fit();
+    }
 
 private:
     static constexpr std::uint64_t kLowBytes = 512 * 1024;

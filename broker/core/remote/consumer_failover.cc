@@ -68,7 +68,7 @@ bool ConsumerFailover::consume_again(
     if (queue.here) {
         for (const ClaimedMessage& one : command.claims->messages) {
             if (one.state == ClaimState::held && !queue.is_stream)
-                channel.remote->pending_acks.in_hand[{slot, one.index}] = {queue.uid, one.seq};
+                channel.remote->pending_acks.unacked[{slot, one.index}] = {queue.uid, one.seq};
         }
         (void)queue_limits_.reserve(*queue.here, command.claims->messages);
         // The attach must precede the acks that the client sent while its channel was waiting.

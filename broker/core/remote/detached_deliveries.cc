@@ -35,7 +35,7 @@ void DetachedDeliveries::announce(NodeId shard) {
     sessions_.for_each_channel([&](ChannelState& channel) {
         if (!channel.remote) return;
         RemoteChannel& remote = *channel.remote;
-        for (const auto& [delivery, message] : remote.pending_acks.in_hand) {
+        for (const auto& [delivery, message] : remote.pending_acks.unacked) {
             // An active consumer claims its own deliveries when it attaches to the leader.
             const RemoteConsumer* const consumer = remote.consumer(delivery.first);
             if ((consumer && consumer->again) || !is_of_shard(message.queue)) continue;
@@ -51,7 +51,7 @@ void DetachedDeliveries::announce(NodeId shard) {
     send(item);
 }
 
-void DetachedDeliveries::give_back(
+void DetachedDeliveries::return_to_queue(
     ChannelState& channel, ConsumerSlot slot, DeliveryRange range, DetachedAction action) {
     RemoteChannel& remote = *channel.remote;
     std::vector<TargetRun> runs;

@@ -40,7 +40,7 @@ public:
     void announce(cluster::NodeId shard);
     /// Forgets the deliveries in `range`, and has the leader requeue those that it holds.
     /// Requires channel.remote, and that `action` is `requeue` or `release`.
-    void give_back(
+    void return_to_queue(
         ChannelState& channel, ConsumerSlot slot, DeliveryRange range, DetachedAction action);
     /// Does nothing if the shard has no leader, or if the leader's version lacks the item.
     void send(const PeerDetached& item);

@@ -1,6 +1,7 @@
 #include "broker/core/remote/forwarded_publishes.h"
 
 #include "broker/core/delivery/enqueuer.h"
+#include "protocol/base/assert.h"
 
 #include <algorithm>
 
@@ -18,19 +19,26 @@ void await_commit(RemoteNode& peer, cluster::NodeId shard) {
         peer.uncommitted.push_back({shard, peer.received, peer.received});
 }
 
+bool is_deleted(const Topology& topology, storage::QueueUid uid) {
+    return uid < topology.next_queue_uid() && topology.find_entry(uid) == nullptr;
+}
+
 }  // namespace
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
     std::vector<Queue*> queues = std::exchange(queues_, {});
+    // A queue that this node does not know yet, or does not lead, counts as rejecting the message.
+    bool misses_queue = false;
     for (const storage::QueueUid uid : uids) {
-        if (Queue* const queue = core_.topology.find_queue(uid)) queues.push_back(queue);
+        if (Queue* const queue = core_.topology.find_queue(uid))
+            queues.push_back(queue);
+        else
+            misses_queue = misses_queue || !is_deleted(core_.topology, uid);
     }
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
-    // A queue that this node does not know yet counts as rejecting the message.
-    const Published out{
-        queues.size() < uids.size() || !enqueued.rejected_by.empty(), enqueued.stored};
+    const Published out{misses_queue || !enqueued.rejected_by.empty(), enqueued.stored};
     queues.clear();
     queues_ = std::move(queues);
     return out;
@@ -109,6 +117,7 @@ void ForwardedPublishes::answer(RemoteNode& peer) {
 
 void ForwardedPublishes::send_batch_answer(RemoteNode& peer, const Waiter::PublishedFor& done) {
     if (!peer.up || peer.stream != done.stream) return;
+    ASSERT(done.up_to <= peer.received);
     std::deque<RemoteNode::Uncommitted>& runs = peer.uncommitted;
     while (!runs.empty() && runs.front().last <= done.up_to) runs.pop_front();
     if (!runs.empty()) runs.front().first = std::max(runs.front().first, done.up_to + 1);

@@ -213,7 +213,7 @@ void ForwardedSessions::send_stream_start(const Consumer& consumer) {
         StreamStart{forwarded.theirs, channel.id, consumer.slot, consumer.cursor->place});
 }
 
-void ForwardedSessions::tell_guests() {
+void ForwardedSessions::send_forwarded_effects() {
     EffectBatch& batch = core_.effects(sessions_.forwarded_lane());
     for (LaneEffect& effect : batch) {
         const SessionId id = session_of(effect);

@@ -33,7 +33,7 @@ public:
     Result<void> handle(RemoteNode& peer, StreamAttach& item) { return handle(peer, item.attach); }
     Result<void> handle(RemoteNode& peer, PeerDirectReply& item);
     /// Sends the turn's effects for forwarded sessions to their nodes.
-    void tell_guests();
+    void send_forwarded_effects();
     /// Tells the client's node to retry at the queue's next leader. Returns false if that node's
     /// version cannot.
     bool send_not_leader(const ChannelState& channel);

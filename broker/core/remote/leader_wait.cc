@@ -31,10 +31,10 @@ bool reaches_majority(const Peers& peers, const Topology& topology) {
 
 Done LeaderWait::wait(
     ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command) {
-    if (command && sessions_.is_guest(*channel.session) &&
+    if (command && sessions_.is_forwarded(*channel.session) &&
         forwarded_sessions_.send_not_leader(channel))
         return {};
-    if (!command || channel.server_given_up || sessions_.is_guest(*channel.session))
+    if (!command || channel.server_given_up || sessions_.is_forwarded(*channel.session))
         return peers_.unreachable(queue);
     wait(channel, std::move(*command));
     return {};
@@ -86,7 +86,7 @@ bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& comman
 bool LeaderWait::wait_for_deletion(
     ChannelState& channel, const QueueEntry& queue, const amqp::Method& method) {
     if (queue.persistent || queue.here || peers_.reachable_home(queue)) return false;
-    if (channel.server_given_up || sessions_.is_guest(*channel.session)) return false;
+    if (channel.server_given_up || sessions_.is_forwarded(*channel.session)) return false;
     if (!reaches_majority(peers_, core_.topology)) return false;
     wait(channel, perform_again(channel, method));
     if (!retry_at_) retry_at_ = core_.now.monotonic + kDeletionRetry;

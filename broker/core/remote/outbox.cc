@@ -1,5 +1,7 @@
 #include "broker/core/remote/outbox.h"
 
+#include "protocol/base/assert.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -49,9 +51,11 @@ void note_published(
     if (is_unconfirmed) last->unconfirmed = peer.published;
 }
 
-void await_last_publish(RemoteNode& peer, const RemoteWaitPtr& wait) {
+void await_last_publish(RemoteNode& peer, const RemoteWaitPtr& wait, bool is_transient) {
+    // Otherwise no answer would ever end the wait.
+    ASSERT(peer.published > peer.answered);
     ++wait->awaited;
-    peer.awaited.push_back({peer.published, wait});
+    peer.awaited.push_back({peer.published, wait, is_transient});
 }
 
 void await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait) {

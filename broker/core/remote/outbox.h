@@ -20,7 +20,7 @@ void note_published(
     FlowControl& flow_control, ChannelState& channel, RemoteNode& peer, bool with_barrier = false,
     bool is_unconfirmed = false);
 /// Adds the answer to the last publish that was sent to the node to `wait`.
-void await_last_publish(RemoteNode& peer, const RemoteWaitPtr& wait);
+void await_last_publish(RemoteNode& peer, const RemoteWaitPtr& wait, bool is_transient = false);
 /// Adds the answers to all publishes of the channel to `wait`.
 void await_publishes(const RemoteChannel& remote, const RemoteWaitPtr& wait);
 

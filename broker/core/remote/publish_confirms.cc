@@ -4,12 +4,17 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/confirms.h"
 #include "broker/core/remote/remote_mover.h"
+#include "protocol/base/assert.h"
 
 #include <algorithm>
 
 namespace lvt::broker {
 
 namespace {
+
+/// This covers an election of the cluster's leader, and the deletion that it then proposes.
+constexpr Milliseconds kTransientDeletionTimeout{5000};
+constexpr Milliseconds kTransientDeletionCheck{50};
 
 /// Returns what awaits the answer to this publish, or to a later one.
 std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number) {
@@ -23,18 +28,20 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
     auto* const run = is_there ? std::get_if<AwaitedPublish::Run>(&found->what) : nullptr;
     if (!run || found->number - number > run->seqnos.last - run->seqnos.first) return std::nullopt;
     const ChannelKey key = run->channel;
+    const bool is_transient = found->is_transient;
     const std::uint64_t seqno = run->seqnos.last - (found->number - number);
     const Waiter::ConfirmRun before{run->seqnos.first, seqno - 1};
     run->seqnos.first = seqno + 1;
     if (run->seqnos.first > run->seqnos.last) found = peer.awaited.erase(found);
     if (before.first <= before.last)
-        peer.awaited.insert(found, {number - 1, AwaitedPublish::Run{key, before}});
+        peer.awaited.insert(found, {number - 1, AwaitedPublish::Run{key, before}, is_transient});
     return AwaitedPublish::Run{key, {seqno, seqno}};
 }
 
 }  // namespace
 
 void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
+    ASSERT(wait->awaited > 0);
     wait->refused |= refused;
     if (--wait->awaited > 0 || !wait->then) return;
     Waiter then = *std::exchange(wait->then, std::nullopt);
@@ -111,8 +118,10 @@ void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
 
 std::optional<AwaitedPublish> PublishConfirms::withdraw(RemoteNode& peer, const KeptPublish& kept) {
     const std::uint64_t bytes = kept.publish.message->charge();
-    std::ranges::lower_bound(peer.unanswered, kept.number, {}, &RemoteNode::Unanswered::number)
-        ->bytes -= bytes;
+    const auto batch =
+        std::ranges::lower_bound(peer.unanswered, kept.number, {}, &RemoteNode::Unanswered::number);
+    ASSERT(batch != peer.unanswered.end() && batch->bytes >= bytes);
+    batch->bytes -= bytes;
     peer.unanswered_bytes -= bytes;
     if (const auto run = take_out(peer, kept.number)) return AwaitedPublish{0, *run};
     const auto found = awaited_at(peer, kept.number);
@@ -137,13 +146,57 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
     peer.published = peer.answered = 0;
     peer.unanswered.clear();
     peer.unanswered_bytes = 0;
+    outages_[peer.id].has_exited = false;
+    outages_[peer.id].deleted_by = core_.now.monotonic + kTransientDeletionTimeout;
     for (AwaitedPublish& lost : all) {
         if (auto* const move = std::get_if<RemoteMove>(&lost.what))
             mover_.forward_move(std::move(*move));
+        else if (lost.is_transient)
+            miss_transient(peer.id, std::move(lost));
         else
             finish_publish(lost, true);
     }
     flow_control_.release_if_any();
+}
+
+void PublishConfirms::miss_transient(cluster::NodeId node, AwaitedPublish publish) {
+    Outage& outage = outages_[node];
+    if (outage.has_exited || core_.now.monotonic >= outage.deleted_by)
+        return finish_publish(publish, !outage.has_exited);
+    outage.undecided.push_back(std::move(publish));
+    if (!next_check_) next_check_ = core_.now.monotonic + kTransientDeletionCheck;
+}
+
+void PublishConfirms::on_node_gone(cluster::NodeId node) {
+    Outage& outage = outages_[node];
+    outage.has_exited = true;
+    decide(outage, false);
+}
+
+void PublishConfirms::on_timer() {
+    const Milliseconds now = core_.now.monotonic;
+    if (!next_check_ || now < *next_check_) return;
+    next_check_.reset();
+    for (auto& [node, outage] : outages_) {
+        if (outage.undecided.empty()) continue;
+        const bool queues_remain = has_transient_queues(node);
+        if (queues_remain && now < outage.deleted_by)
+            next_check_ = now + kTransientDeletionCheck;
+        else
+            decide(outage, queues_remain);
+    }
+}
+
+bool PublishConfirms::has_transient_queues(cluster::NodeId node) const {
+    bool found = false;
+    core_.topology.for_each_entry([&](const QueueEntry& queue) {
+        found = found || (queue.home == node && !queue.persistent);
+    });
+    return found;
+}
+
+void PublishConfirms::decide(Outage& outage, bool lost) {
+    for (AwaitedPublish& one : std::exchange(outage.undecided, {})) finish_publish(one, lost);
 }
 
 void PublishConfirms::send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack) {

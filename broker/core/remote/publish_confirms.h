@@ -3,13 +3,15 @@
 //
 // When a node is lost, unanswered publishes to its unreplicated queues are nacked. Publishes to
 // replicated queues are not: PublishRetries withdraws them, and their confirms wait for the next
-// leader.
+// leader. Neither are those to exclusive and non-durable queues that have died with the node.
 #pragma once
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 
+#include <map>
 #include <optional>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -38,8 +40,25 @@ public:
     static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
     /// Nacks the unanswered publishes to the unreplicated queues of a node whose stream has ended.
     void lose_publishes(RemoteNode& peer);
+    /// Handles a publish that has missed transient queues of an unreachable node. It is confirmed
+    /// if these turn out to have died, and nacked if the node may still serve them.
+    void miss_transient(cluster::NodeId node, AwaitedPublish publish);
+    /// Reports that the process of a node whose stream has ended is known to have exited.
+    void on_node_gone(cluster::NodeId node);
+    void on_timer();
+    std::optional<Milliseconds> next_deadline() const { return next_check_; }
 
 private:
+    /// Describes the last end of the stream to a node.
+    struct Outage {
+        bool has_exited = false;
+        /// The majority deletes the transient queues of a lost node before this monotonic time.
+        Milliseconds deleted_by{0};
+        std::vector<AwaitedPublish> undecided;
+    };
+
+    bool has_transient_queues(cluster::NodeId node) const;
+    void decide(Outage& outage, bool lost);
     void send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack);
 
     CoreContext& core_;
@@ -47,6 +66,8 @@ private:
     FlowControl& flow_control_;
     RemoteMover& mover_;
     WaiterListener& listener_;
+    std::map<cluster::NodeId, Outage> outages_;
+    std::optional<Milliseconds> next_check_;
 };
 
 }  // namespace lvt::broker

@@ -6,6 +6,7 @@
 #include "broker/core/remote/outbox.h"
 #include "broker/core/remote/publish_confirms.h"
 #include "broker/core/replication/shards.h"
+#include "protocol/base/assert.h"
 
 #include <algorithm>
 
@@ -78,7 +79,7 @@ void PublishRetries::retry_pending() {
             items.pop_front();
             // The next leader cannot tell whether a full queue has rejected an import.
             if (!has_leader || item.publish.is_checked_import)
-                give_up(item);
+                abandon(item);
             else if (peer)
                 retry(*peer, item);
             else
@@ -95,6 +96,19 @@ std::optional<Milliseconds> PublishRetries::next_deadline() const {
     return out;
 }
 
+void PublishRetries::check_invariants() const {
+    for (std::size_t i = 0; i < own_.size(); ++i) {
+        ASSERT(i == 0 || own_[i - 1].ticket <= own_[i].ticket);
+        ASSERT(shards_.leading_term(own_[i].item.publish.shard));
+    }
+    for (const auto& [shard, items] : items_) {
+        ASSERT(!items.empty() && items.back().item.publish.mark <= marks_.at(shard));
+        // A leader takes a publish for a duplicate if it has seen a higher number.
+        for (std::size_t i = 1; i < items.size(); ++i)
+            ASSERT(items[i - 1].item.publish.mark < items[i].item.publish.mark);
+    }
+}
+
 void PublishRetries::retry(RemoteNode& peer, Item& item) {
     send_to_shard(peer, std::move(item.publish), item.unconfirmed);
     if (item.awaited) peer.awaited.push_back({peer.published, std::move(item.awaited->what)});
@@ -106,7 +120,7 @@ void PublishRetries::retry_here(Item& item) {
     keep_own(std::move(item), refused);
 }
 
-void PublishRetries::give_up(Item& item) {
+void PublishRetries::abandon(Item& item) {
     if (item.awaited) confirms_.finish_publish(*item.awaited, true);
     if (item.unconfirmed) sessions_.fail_unconfirmed(*item.unconfirmed);
 }

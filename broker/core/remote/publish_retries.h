@@ -62,6 +62,8 @@ public:
     /// Returns true if the shard has pending retries, which new publishes must wait for.
     bool holds(cluster::NodeId shard) const { return items_.contains(shard); }
     std::optional<Milliseconds> next_deadline() const;
+    /// See Core::check_invariants().
+    void check_invariants() const;
 
 private:
     struct Waiting {
@@ -79,7 +81,7 @@ private:
     void await_leader(Item item);
     void retry(RemoteNode& peer, Item& item);
     void retry_here(Item& item);
-    void give_up(Item& item);
+    void abandon(Item& item);
 
     CoreContext& core_;
     Sessions& sessions_;

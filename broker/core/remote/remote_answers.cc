@@ -121,7 +121,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, GotMessage& item) {
 Result<void> RemoteAnswers::handle(RemoteNode& peer, ShardGot& item) {
     ChannelState* const channel = client_of(peer, item.got.session, item.got.channel);
     if (channel && channel->remote->asked == &peer)
-        channel->remote->pending_acks.in_hand[{0, channel->gets.next_index()}] = {
+        channel->remote->pending_acks.unacked[{0, channel->gets.next_index()}] = {
             channel->remote->asked_queue, item.seq};
     return handle(peer, item.got);
 }

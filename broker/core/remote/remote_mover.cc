@@ -4,6 +4,7 @@
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
+#include "protocol/base/assert.h"
 
 #include <algorithm>
 #include <iterator>
@@ -122,6 +123,7 @@ void RemoteMover::settle_move(const RemoteMove& move) {
         original.misses = true;
     else if (original.death)
         std::ranges::copy(move.queues, std::back_inserter(original.death->arrived));
+    ASSERT(original.awaited > 0);
     if (--original.awaited > 0) return;
     Queue* const queue = core_.topology.find_queue(original.queue);
     // A queue that was rebuilt meanwhile has the message again, or another one with its seq.
@@ -133,7 +135,7 @@ void RemoteMover::settle_move(const RemoteMove& move) {
     if (original.death && original.misses)
         return dead_letters_.hold(*queue, std::move(*original.death));
     if (original.sent && original.misses)
-        return dead_letters_.give_back(*queue, std::move(*original.sent));
+        return dead_letters_.requeue(*queue, std::move(*original.sent));
     if (original.death) ++core_.stats.deaths_arrived;
     core_.settle(*queue, original.seq, *original.message);
 }

@@ -10,6 +10,7 @@
 #include "broker/core/delivery/enqueuer.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/remote/outbox.h"
+#include "broker/core/remote/publish_confirms.h"
 #include "broker/core/remote/publish_retries.h"
 
 #include <boost/container/small_vector.hpp>
@@ -56,6 +57,10 @@ struct RemotePublishes::Parts {
     Nodes peers;
     /// Those of `peers` that store the message in a queue that is not replicated.
     Nodes storing;
+    /// Those of `peers` with a queue that is not replicated and outlives their process.
+    Nodes durable;
+    /// This unreachable node has an exclusive or non-durable queue that the message is routed to.
+    cluster::NodeId missed_node;
     bool refused = false;
     /// A replicated queue has no leader.
     bool misses_leader = false;
@@ -88,14 +93,23 @@ bool RemotePublishes::publish(
     for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
     const bool reached = !route.queues.empty() || !parts.peers.empty();
     if (!reached) return_unreached(channel, command, message);
-    const bool refused = parts.refused || !reached;
+    // A message that has missed only transient queues is not lost if those have died.
+    const bool may_be_dead = !reached && !parts.refused && !parts.is_import;
+    const bool refused = parts.refused || (!reached && !may_be_dead);
     const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
     const std::size_t count = parts.count();
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
     if (seqno && !refused && count > 0 && (stored || count > 1))
         wait = confirm_when_all(channel, seqno, stored);
     send_parts(parts, channel, wait, refused || wait ? 0 : seqno);
-    if (seqno && refused)
+    if (may_be_dead && wait) {
+        ++wait->awaited;
+        confirms_.miss_transient(parts.missed_node, {0, wait});
+    }
+    if (seqno && may_be_dead)
+        confirms_.miss_transient(
+            parts.missed_node, {0, AwaitedPublish::Run{key_of(channel), {seqno, seqno}}});
+    else if (seqno && refused)
         nack_publish(core_, channel, seqno);
     else if (seqno && count == 0)
         confirm_publish(core_, channel, seqno, stored);
@@ -117,7 +131,9 @@ void RemotePublishes::add_elsewhere(
         // The publish is nacked, so that the queue lacks no confirmed message when its node
         // returns.
         parts.refused |= queue.persistent;
+        if (!queue.persistent) parts.missed_node = queue.home;
         (queue.replicated ? parts.misses_leader : parts.misses_owner) |= stores;
+        if (core_.observer) core_.observer->on_refused(queue, *parts.message, "unavailable");
         return;
     }
     const auto add_once = [peer](Parts::Nodes& nodes) {
@@ -129,6 +145,7 @@ void RemotePublishes::add_elsewhere(
     if (queue.replicated) return parts.add(parts.led_elsewhere, queue);
     peer->outgoing.queues.push_back(queue.uid);
     if (stores) add_once(parts.storing);
+    if (queue.persistent || parts.is_import) add_once(parts.durable);
 }
 
 void RemotePublishes::send_parts(
@@ -156,9 +173,11 @@ void RemotePublishes::send_parts(
     }
     for (RemoteNode* const peer : parts.peers) {
         const bool has_own = !peer->outgoing.queues.empty();
+        const bool is_transient =
+            has_own && std::ranges::find(parts.durable, peer) == parts.durable.end();
         if (has_own) {
             send_publish(*peer, parts.message, parts.is_awaited);
-            if (wait) await_last_publish(*peer, wait);
+            if (wait) await_last_publish(*peer, wait, is_transient);
         }
         const bool stores = std::ranges::find(parts.storing, peer) != parts.storing.end();
         note_published(
@@ -167,7 +186,7 @@ void RemotePublishes::send_parts(
             *peer,
             !has_own && takes_claims(*peer),
             stores && parts.loss_ends_connection());
-        if (seqno) confirm_across(channel, seqno, *peer);
+        if (seqno) confirm_across(channel, seqno, *peer, is_transient);
     }
 }
 
@@ -195,19 +214,20 @@ RemoteWaitPtr RemotePublishes::confirm_when_all(
 
 /// Confirms the publish when the node answers the last publish that was sent to it.
 void RemotePublishes::confirm_across(
-    const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer) const {
+    const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer, bool is_transient) const {
     const ChannelKey key = key_of(channel);
     if (!peer.awaited.empty()) {
         AwaitedPublish& last = peer.awaited.back();
         auto* const run = std::get_if<AwaitedPublish::Run>(&last.what);
         if (run && last.number + 1 == peer.published && run->seqnos.last + 1 == seqno &&
-            run->channel.incarnation == key.incarnation) {
+            run->channel.incarnation == key.incarnation && last.is_transient == is_transient) {
             last.number = peer.published;
             run->seqnos.last = seqno;
             return;
         }
     }
-    peer.awaited.push_back({peer.published, AwaitedPublish::Run{key, {seqno, seqno}}});
+    peer.awaited.push_back(
+        {peer.published, AwaitedPublish::Run{key, {seqno, seqno}}, is_transient});
 }
 
 }  // namespace lvt::broker

@@ -12,6 +12,7 @@ class DeadLetters;
 class Enqueuer;
 class FlowControl;
 class Peers;
+class PublishConfirms;
 class PublishRetries;
 class Sessions;
 
@@ -19,14 +20,16 @@ class RemotePublishes {
 public:
     RemotePublishes(
         CoreContext& core, Sessions& sessions, Peers& peers, FlowControl& flow_control,
-        Enqueuer& enqueuer, DeadLetters& dead_letters, PublishRetries& retries)
+        Enqueuer& enqueuer, DeadLetters& dead_letters, PublishRetries& retries,
+        PublishConfirms& confirms)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
           flow_control_(flow_control),
           enqueuer_(enqueuer),
           dead_letters_(dead_letters),
-          retries_(retries) {}
+          retries_(retries),
+          confirms_(confirms) {}
 
     /// Returns false if a queue rejected the message or is unavailable. If `transaction` is not
     /// null, it collects the answers in place of a confirm.
@@ -44,7 +47,9 @@ private:
         Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno);
     void return_unreached(ChannelState& channel, const Publish& command, const MessagePtr& message);
     RemoteWaitPtr confirm_when_all(const ChannelState& channel, std::uint64_t seqno, bool stored);
-    void confirm_across(const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer) const;
+    void confirm_across(
+        const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer,
+        bool is_transient) const;
 
     CoreContext& core_;
     Sessions& sessions_;
@@ -53,6 +58,7 @@ private:
     Enqueuer& enqueuer_;
     DeadLetters& dead_letters_;
     PublishRetries& retries_;
+    PublishConfirms& confirms_;
 };
 
 }  // namespace lvt::broker

@@ -8,6 +8,7 @@
 #include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/outbox.h"
 #include "broker/core/topology/topology_errors.h"
+#include "protocol/base/assert.h"
 
 #include <algorithm>
 #include <limits>
@@ -16,6 +17,19 @@ namespace lvt::broker {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
+
+namespace {
+
+/// Earlier versions have accepted queue names over HTTP that no method can carry to another node.
+AmqpError not_forwardable(const QueueEntry& queue) {
+    return {
+        ReplyCode::precondition_failed,
+        fmt::format(
+            "the queue's name has {} bytes, so it can only be used on the node that leads it",
+            queue.name.size())};
+}
+
+}  // namespace
 
 Shadow& RemoteQueues::open_stub(SessionState& session, RemoteNode& peer) {
     if (!session.remote) session.remote = std::make_unique<RemoteSession>();
@@ -28,6 +42,7 @@ Shadow& RemoteQueues::open_stub(SessionState& session, RemoteNode& peer) {
     }
     const std::uint32_t slot = peer.free_shadows.back();
     peer.free_shadows.pop_back();
+    ASSERT(!peer.shadows[slot]);
     auto& stub = peer.shadows[slot] = std::make_unique<Shadow>();
     stub->id = {slot, ++peer.last_shadow_epoch};
     stub->lane = session.lane;
@@ -42,7 +57,7 @@ Shadow& RemoteQueues::open_stub(SessionState& session, RemoteNode& peer) {
 RemoteChannel::Place* RemoteQueues::reach(ChannelState& channel, const QueueEntry& queue) {
     RemoteNode* const peer = peers_.reachable_home(queue);
     // A forwarded session is never forwarded again. The client's own node handles that case.
-    if (!peer || sessions_.is_guest(*channel.session)) return nullptr;
+    if (!peer || sessions_.is_forwarded(*channel.session)) return nullptr;
     Shadow& stub = open_stub(*channel.session, *peer);
     stub.homes.insert(queue.home);
     if (RemoteChannel::Place* const there = remote_of(channel).place(peer)) return there;
@@ -89,6 +104,7 @@ void RemoteQueues::await_answer(
 template <class M>
 Done RemoteQueues::forward_method(
     ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
+    if (!ShortView::of(queue.name)) return not_forwardable(queue);
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;
     if (queue.replicated) {
@@ -139,6 +155,7 @@ Done RemoteQueues::get(
 }
 
 Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const Consume& command) {
+    if (!ShortView::of(queue.name)) return not_forwardable(queue);
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;
     if (queue.replicated) {
@@ -204,14 +221,14 @@ void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
 
 void RemoteQueues::release_from(ChannelState& channel, ConsumerSlot slot, DeliveryIndex first) {
     const DeliveryRange rest{first, std::numeric_limits<DeliveryIndex>::max()};
-    detached_.give_back(channel, slot, rest, DetachedAction::release);
+    detached_.return_to_queue(channel, slot, rest, DetachedAction::release);
 }
 
 /// Records the settlement for the next leader of a replicated queue.
 void RemoteQueues::note_settled(ChannelState& channel, const Settle& command) {
     const DeliveryIndex end = command.first + command.count;
     if (command.outcome == Outcome::requeue) {
-        return detached_.give_back(
+        return detached_.return_to_queue(
             channel, command.slot, {command.first, end}, DetachedAction::requeue);
     }
     std::vector<storage::TargetRun> of_deleted;
@@ -278,7 +295,7 @@ bool RemoteQueues::settle(ChannelState& channel, const Settle& command) {
 void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
     RemoteChannel& remote = *channel.remote;
     if (channel.mode == ChannelMode::transaction) {
-        const auto give_back = [&](ConsumerSlot slot, DeliveryIndex end) {
+        const auto return_to_queue = [&](ConsumerSlot slot, DeliveryIndex end) {
             for (const DeliveryRange range : outside_transaction(channel, slot, end)) {
                 (void)settle(
                     channel,
@@ -291,15 +308,15 @@ void RemoteQueues::recover(ChannelState& channel, const Recover& command) {
             }
         };
         for (const SlotProgress& slot : command.progress) {
-            if (slot.slot) give_back(slot.slot, slot.encoded);
+            if (slot.slot) return_to_queue(slot.slot, slot.encoded);
         }
-        return give_back(0, channel.gets.next_index());
+        return return_to_queue(0, channel.gets.next_index());
     }
     remote.gets.clear();
     DetachedDeliveries& detached = detached_;
-    detached.give_back(channel, 0, {0, channel.gets.next_index()}, DetachedAction::requeue);
+    detached.return_to_queue(channel, 0, {0, channel.gets.next_index()}, DetachedAction::requeue);
     for (const SlotProgress& slot : command.progress)
-        detached.give_back(channel, slot.slot, {0, slot.encoded}, DetachedAction::requeue);
+        detached.return_to_queue(channel, slot.slot, {0, slot.encoded}, DetachedAction::requeue);
     for (const RemoteChannel::Place& place : remote.places) {
         tell(
             *place.peer,

@@ -1,5 +1,7 @@
 #include "broker/core/replication/committed_entries.h"
 
+#include "protocol/base/assert.h"
+
 #include <unordered_map>
 #include <utility>
 
@@ -10,6 +12,7 @@ using cluster::LogIndex;
 void CommittedEntries::add(
     LogIndex index, cluster::Term term, std::vector<QueueLogEntry> changes, bool has_pieces,
     Milliseconds now) {
+    ASSERT(entries_.empty() || entries_.back().index < index);
     const bool is_mid_message = changes.empty() && (has_pieces || pieces_term_ == term);
     pieces_term_ = is_mid_message ? std::optional(term) : std::nullopt;
     entries_.push_back({index, std::move(changes), has_pieces, is_mid_message, now});

@@ -78,7 +78,7 @@ bool is_stale_migration(const Topology& topology, const MetadataCommand& command
     return shard != topology.shards().end() && shard->second.members.size() > 1;
 }
 
-const QueueMigration& MigrationWatch::look(const Topology& topology, Replicate which) {
+const QueueMigration& MigrationWatch::update(const Topology& topology, Replicate which) {
     const std::pair now{topology.placement_epoch(), which};
     if (seen_ != now) found_ = plan_migration(topology, which);
     seen_ = now;

@@ -35,7 +35,7 @@ bool is_stale_migration(const Topology& topology, const MetadataCommand& command
 class MigrationWatch {
 public:
     /// The result is valid until the next call.
-    const QueueMigration& look(const Topology& topology, Replicate which);
+    const QueueMigration& update(const Topology& topology, Replicate which);
 
 private:
     std::optional<std::pair<std::uint64_t, Replicate>> seen_;

@@ -102,13 +102,13 @@ void ShardCatchUp::handle(RemoteNode& member, const PeerAsksMessages& item) {
     reads_.push_back({{&member, member.stream, {}}, item});
 }
 
-void ShardCatchUp::go_on() {
+void ShardCatchUp::resume() {
     std::erase_if(states_, [this](const auto& one) { return try_reply(one.first, one.second); });
     while (!reads_.empty() && try_reply(reads_.front())) reads_.pop_front();
 }
 
 bool ShardCatchUp::try_reply(const Requester& requester, const PeerAsksShard& asked) {
-    if (!requester.is_connected()) return true;
+    if (!requester.is_connected() || shards_.has_diverged(asked.shard)) return true;
     if (!core_.commits.durable(requester.ticket)) return false;
     PeerShardState state;
     state.shard = asked.shard;
@@ -159,7 +159,7 @@ bool ShardCatchUp::on_read(const LoadedBatch& batch) {
 bool ShardCatchUp::is_damaged(const LoadedBatch& batch) {
     const QueueEntry* const queue = core_.topology.find_entry(batch.queue);
     if (!queue || !queue->record()) return false;
-    const std::vector<Seq> unreadable = find_unreadable(*queue, batch, batch.from, batch.covered);
+    const std::vector<Seq> unreadable = find_lost(*queue, batch);
     if (batch.damage.empty() && unreadable.empty()) return false;
     note_damage(core_, *queue, batch, unreadable.empty() ? batch.from : unreadable.front());
     return true;
@@ -172,9 +172,10 @@ void ShardCatchUp::answer(const Read& read, const LoadedBatch& batch) {
     storage::RecordWriter out;
     for (const LoadedBatch::Stored& stored : batch.messages) {
         if (!record || !record->lives(stored.seq)) continue;
-        if (stored.message.has_error()) continue;
+        // A malformed message is copied too, because only the operator may discard it.
+        if (stored.message.has_error() && !stored.malformed) continue;
         const storage::Target target{batch.queue, stored.seq};
-        const Message& message = **stored.message;
+        const Message& message = stored.malformed ? *stored.malformed : **stored.message;
         const std::uint64_t body_id = is_in_pieces(message) ? shards_.new_body_id() : 0;
         write_whole(out, message, {&target, 1}, stored.header, body_id);
     }

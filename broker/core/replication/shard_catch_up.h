@@ -44,7 +44,7 @@ public:
     /// Returns false if another component requested the batch.
     bool on_read(const LoadedBatch& batch);
     /// Continues with the pending requests. It is called at the end of a turn.
-    void go_on();
+    void resume();
 
 private:
     struct Copy {

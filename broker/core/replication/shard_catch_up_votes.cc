@@ -16,6 +16,8 @@ namespace {
 constexpr std::size_t kBytesWhileBehind = 64 * 1024 * 1024;
 /// The member stands for election this much later than members that could run the queues at once.
 constexpr std::uint64_t kCandidacyDelayMs = 1500;
+/// The same holds for a node that has not joined, which can take a few seconds.
+constexpr std::uint64_t kUnjoinedDelayMs = 5000;
 
 }  // namespace
 
@@ -60,7 +62,9 @@ void Shards::save_log(Shard& shard, const cluster::Snapshot& snapshot) {
 
 std::uint64_t Shards::next_tick_ms(const Shard& shard) const {
     const std::uint64_t deadline = shard.group.deadline_ms();
-    if (!shard.is_behind() || shard.group.state() != cluster::GroupState::follower) return deadline;
+    if (shard.group.state() != cluster::GroupState::follower || shard.group.has_diverged())
+        return deadline;
+    if (!shard.is_behind()) return deadline + (shard.awaits_join ? kUnjoinedDelayMs : 0);
     if (shard.is_standby(core_.node.id)) return std::numeric_limits<std::uint64_t>::max();
     return deadline + kCandidacyDelayMs;
 }

@@ -22,8 +22,25 @@ void read_marks(ByteView bytes, PublishMarks& marks) {
     for (ByteReader in(bytes); !in.done();) {
         const cluster::NodeId node{in.u64()};
         const std::uint64_t starts = in.u64();
-        marks[node] = {starts, in.u64()};
+        const std::uint64_t number = in.u64();
+        if (node != cluster::NodeId{}) marks[node] = {starts, number};
     }
+}
+
+void append_term_bounds(Bytes& to, const cluster::TermBounds& bounds) {
+    ByteWriter out(to);
+    for (const cluster::LogPosition& bound : bounds)
+        out.u64(0), out.u64(bound.index.value()), out.u64(bound.term.value());
+}
+
+cluster::TermBounds read_term_bounds(ByteView state) {
+    cluster::TermBounds bounds;
+    for (ByteReader in(state); in.rest().size() >= kMarkBytes;) {
+        const cluster::NodeId node{in.u64()};
+        const cluster::LogPosition bound{cluster::LogIndex{in.u64()}, cluster::Term{in.u64()}};
+        if (node == cluster::NodeId{}) bounds.push_back(bound);
+    }
+    return bounds;
 }
 
 Bytes make_shard_entry(Bytes payload, const PublishMarks& marks, std::uint64_t index) {

@@ -4,10 +4,15 @@
 //   commit payload | { u64 node, u64 start number, u64 last publish } * | u32 count | u64 index
 //
 // `index` is the position in the metadata group's log that the queues require. The state of a
-// snapshot holds only the marks.
+// snapshot holds the marks, and then the log's TermBounds:
+//
+//   { u64 node, u64 start number, u64 last publish } * | { u64 0, u64 index, u64 term } *
+//
+// Version 0.3.0 reads the bounds as marks of a node 0, and may copy the last one into its entries.
 #pragma once
 
 #include "broker/core/topology/topology.h"
+#include "cluster/raft/history.h"
 #include "protocol/base/bytes.h"
 
 #include <deque>
@@ -20,6 +25,8 @@ using PublishMarks = std::map<cluster::NodeId, AppliedLog::Mark>;
 
 void append_marks(Bytes& to, const PublishMarks& marks);
 void read_marks(ByteView bytes, PublishMarks& marks);
+void append_term_bounds(Bytes& to, const cluster::TermBounds& bounds);
+cluster::TermBounds read_term_bounds(ByteView state);
 
 Bytes make_shard_entry(Bytes payload, const PublishMarks& marks, std::uint64_t index);
 

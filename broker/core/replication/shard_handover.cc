@@ -31,7 +31,7 @@ void Shards::log_delivered(Shard& shard) {
         if (!changes.empty())
             entries.push_back(make_shard_entry(changes.take(), {}, core_.topology.applied().index));
     };
-    for (const storage::DeliveredAtStopEntry& one : listener_.handed_out(shard.id)) {
+    for (const storage::DeliveredAtStopEntry& one : listener_.unacknowledged(shard.id)) {
         if (one.runs.size() > kDeliveredRunsMax) continue;
         changes.delivered_at_stop(one.queue, one.runs);
         if (changes.size() >= kDeliveredEntryBytes) end_one();
@@ -74,9 +74,11 @@ bool Shards::hand_over(NodeId id, NodeId to) {
     if (found == shards_.end() || to == core_.node.id) return false;
     Shard& shard = *found->second;
     // A leader whose disk hangs may never open the shard, so only its Raft state counts here.
-    if (shard.group.state() != cluster::GroupState::leader) return false;
+    if (shard.group.state() != cluster::GroupState::leader || shard.listens_first) return false;
     const ShardPlace::Member* const successor = core_.topology.shards().at(id).find(to);
-    if (!successor || successor->part != ShardPart::keeps || !successor->online) return false;
+    if (!successor || successor->part != ShardPart::keeps) return false;
+    // A node that has not joined has no streams, which would tell it who is online.
+    if (!successor->online && !shard.awaits_join) return false;
     if (shard.group.configuration().role_of(to) != cluster::Role::voter) return false;
     begin_handover(shard);
     const bool begun = shard.group.transfer(now_ms(shard), to).has_value();

@@ -26,6 +26,8 @@ bool add_members(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms
         const std::optional<Role> role = group.configuration().role_of(member.id);
         if (role == Role::voter) continue;
         is_joining = true;
+        // A member that is down would hold up the other changes, or weaken the majority as a voter.
+        if (role && !member.online) continue;
         if (!role) {
             (void)group.add(now_ms, member.id);
             continue;

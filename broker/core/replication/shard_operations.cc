@@ -30,7 +30,8 @@ std::vector<ShardStatus> Shards::status() const {
              group.log().snapshot_index(),
              shard->commit_time,
              group.log().bytes(),
-             cluster::LogIndex{core_.commits.recorded(id)}});
+             cluster::LogIndex{core_.commits.recorded(id)},
+             shard->has_diverged()});
     }
     return out;
 }

@@ -1,9 +1,11 @@
 #include "broker/core/replication/shard_placement.h"
 
+#include "broker/core/api/retired_shards.h"
 #include "broker/core/context/core_context.h"
 #include "broker/core/peer/remote_peers.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/topology/replicate_parameter.h"
+#include "cluster/node/lineage.h"
 
 #include <algorithm>
 #include <tuple>
@@ -15,22 +17,59 @@ using Places = std::map<NodeId, ShardPlace>;
 
 namespace {
 
-/// Returns the node with the fewest shards, or 0 if there is none. The candidates are the nodes
-/// that have left this shard if `has_left` is set, and otherwise those that were never in it.
+bool has_other_identity(const ShardPlace& place, NodeId node, ShardPart part) {
+    return std::ranges::any_of(place.members, [&](const ShardPlace::Member& member) {
+        return member.part == part && cluster::is_other_identity(member.id, node);
+    });
+}
+
+/// Returns the other nodes that this one knows to be down. Only other nodes have a name.
+std::set<NodeId> find_offline(const Places& shards) {
+    std::set<NodeId> found;
+    for (const auto& [id, place] : shards) {
+        for (const ShardPlace::Member& member : place.members)
+            if (!member.online && !member.name.empty()) found.insert(member.id);
+    }
+    return found;
+}
+
+/// Returns the repaired node whose old replica leaves, or else the node with the fewest shards, or
+/// 0 if there is none. Running nodes are preferred. The candidates are the nodes that have left
+/// this shard if `has_left` is set, and otherwise those that were never in it.
 NodeId newcomer(
     const ShardPlace& place, const std::vector<NodeId>& nodes,
-    const std::map<NodeId, std::size_t>& kept, bool has_left) {
+    const std::map<NodeId, std::size_t>& kept, const std::set<NodeId>& offline, bool has_left) {
     NodeId out;
-    std::size_t fewest = 0;
+    std::tuple<bool, bool, std::size_t> best;
     for (const NodeId node : nodes) {
         if (place.has(node) || (place.find(node) != nullptr) != has_left) continue;
+        // One failing disk must not cost a shard two replicas.
+        if (has_other_identity(place, node, ShardPart::keeps)) continue;
+        // The shard's leader may have removed the old replica before its successor is chosen.
+        const bool is_heir = has_other_identity(place, node, ShardPart::leaves) ||
+                             has_other_identity(place, node, ShardPart::left);
         const auto found = kept.find(node);
         const std::size_t count = found == kept.end() ? 0 : found->second;
-        if (out != NodeId{} && count >= fewest) continue;
+        const std::tuple rank(!is_heir, offline.contains(node), count);
+        if (out != NodeId{} && rank >= best) continue;
         out = node;
-        fewest = count;
+        best = rank;
     }
     return out;
+}
+
+/// Returns true if a running node that leaves or has left the shard is a better replica than
+/// `next`: because that is down, or because the node was restored to an ID before its last repair.
+bool has_better_former(
+    const ShardPlace& place, const std::vector<NodeId>& nodes, const std::set<NodeId>& offline,
+    NodeId next) {
+    return std::ranges::any_of(nodes, [&](NodeId node) {
+        const ShardPlace::Member* const member = place.find(node);
+        if (!member || member->part == ShardPart::keeps || offline.contains(node)) return false;
+        if (has_other_identity(place, node, ShardPart::keeps)) return false;
+        return offline.contains(next) || (has_other_identity(place, node, ShardPart::leaves) &&
+                                          !cluster::is_same_node(next, node));
+    });
 }
 
 /// Returns true if the shard has a leader, or can be expected to elect one soon.
@@ -88,8 +127,10 @@ std::vector<MetadataCommand> place_shards(
     const Places& shards, const std::vector<NodeId>& nodes, const std::set<NodeId>& alone,
     const std::set<NodeId>& understaffed) {
     std::map<NodeId, std::size_t> kept = count_replicas(shards);
+    const std::set<NodeId> offline = find_offline(shards);
     std::vector<MetadataCommand> out;
     for (const auto& [id, place] : shards) {
+        if (is_retired(place)) continue;
         if (place.members.size() == 1 && alone.contains(place.members.front().id)) continue;
         ShardPlace after = place;
         std::vector<ChangeShard> changes;
@@ -102,8 +143,9 @@ std::vector<MetadataCommand> place_shards(
         const bool takes_back =
             !changes.empty() || understaffed.contains(id) || place.staying_replicas() == 0;
         while (after.staying_replicas() < ShardPlace::kCopies) {
-            NodeId next = newcomer(after, nodes, kept, false);
-            if (next == NodeId{} && takes_back) next = newcomer(after, nodes, kept, true);
+            NodeId next = newcomer(after, nodes, kept, offline, false);
+            if (takes_back && (next == NodeId{} || has_better_former(after, nodes, offline, next)))
+                next = newcomer(after, nodes, kept, offline, true);
             if (next == NodeId{}) break;
             after.change(next, ShardPart::keeps);
             ++kept[next];
@@ -126,9 +168,10 @@ std::optional<MetadataCommand> found_shards(
         bool has_one = false;
         bool has_small = false;
         for (const auto& [id, place] : shards) {
-            if (place.members.front().id != nodes[i]) continue;
+            const NodeId founder = place.members.front().id;
+            if (!cluster::is_same_node(founder, nodes[i])) continue;
             has_one = has_one || !is_further_shard(id);
-            has_small = has_small || place.members.size() == 1;
+            has_small = has_small || (founder == nodes[i] && place.members.size() == 1);
         }
         if (has_one && (!is_alone || !further || has_small)) continue;
         FoundShards::Shard& shard = found.shards.emplace_back();

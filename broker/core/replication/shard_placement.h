@@ -31,8 +31,9 @@ std::vector<MetadataCommand> place_shards(
     const std::set<cluster::NodeId>& alone = {},
     const std::set<cluster::NodeId>& understaffed = {});
 
-/// Founds a shard for each node that has none, so that each leads its share. A shard's members are
-/// consecutive in the ring of all nodes. Two nodes have shards of two until a third joins.
+/// Founds a shard for each node that has none, so that each leads its share. A repaired node has
+/// that of its earlier ID. A shard's members are consecutive in the ring of all nodes. Two nodes
+/// have shards of two until a third joins.
 ///
 /// The nodes in `alone` start as the only member of their shards. If such a shard has grown and
 /// `further` is set, the node founds another.

@@ -1,5 +1,6 @@
 #include "broker/core/replication/shard_sharing.h"
 
+#include "broker/core/api/retired_shards.h"
 #include "broker/core/replication/shard_placement.h"
 
 #include <algorithm>
@@ -14,7 +15,7 @@ namespace {
 bool has_left_any(const ShardSharing::Places& shards, NodeId node) {
     return std::ranges::any_of(shards, [node](const auto& shard) {
         const ShardPlace::Member* const member = shard.second.find(node);
-        return member && member->part != ShardPart::keeps;
+        return member && member->part != ShardPart::keeps && !is_retired(shard.second);
     });
 }
 

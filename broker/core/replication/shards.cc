@@ -1,6 +1,7 @@
 #include "broker/core/replication/shards.h"
 
 #include "broker/core/replication/shard_members.h"
+#include "cluster/node/start_number.h"
 
 #include <algorithm>
 #include <limits>
@@ -50,13 +51,15 @@ Result<void> Shards::restore(GroupLogs logs, Lsn last) {
 
 void Shards::on_definitions() {
     for (const auto& [id, place] : core_.topology.shards()) {
+        // Old definitions do not show whether such a shard has a history by now.
+        if (awaits_join_ && founds_alone(place)) continue;
         if (!shards_.contains(id)) join(id, place, std::nullopt);
     }
     for (const auto& [id, shard] : shards_) {
         // The topology may know more members than before.
         shard->noted.reset();
         // A single member has no heartbeat that would trigger this check.
-        if (shard->group.state() == GroupState::leader) change_members(*shard);
+        if (shard->group.state() == GroupState::leader && !is_out(id)) change_members(*shard);
         advance(*shard);
     }
 }
@@ -64,7 +67,9 @@ void Shards::on_definitions() {
 void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log) {
     // A node keeps the log of a shard that it has left, because it may rejoin.
     if (!place.find(core_.node.id) || (!log && !place.has(core_.node.id))) return;
-    if (!log && place.find(core_.node.id)->founder) {
+    // Queues enter a shard only under a leader, so their founder has lost its log in a rollback.
+    const bool has_lost_log = founds_alone(place) && place.members.size() > 1 && place.queues > 0;
+    if (!log && place.find(core_.node.id)->founder && !has_lost_log) {
         std::vector<cluster::Member> founders;
         for (const ShardPlace::Member& member : place.members)
             if (member.founder) founders.push_back({member.id, cluster::Role::voter});
@@ -79,6 +84,8 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     options.trailing_bytes = trailing_bytes();
     options.lease = true;
     options.tells_commit = false;
+    options.first_term = cluster::first_term_of(core_.node.starts);
+    options.read_term_bounds = read_term_bounds;
     options.seed = static_cast<std::uint32_t>(core_.random.next());
     const bool is_new = log->last() == LogIndex{1};
     auto shard = std::make_unique<Shard>(id, options, std::move(*log));
@@ -90,6 +97,7 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     const cluster::LogStore& kept = shard->group.log();
     shard->group.start(
         now_ms(*shard), std::clamp(shard->applied, kept.snapshot_index(), kept.last()));
+    shard->group.settle(shard->applied);
     if (is_new && place.members.front().id == core_.node.id) shard->elects_at = core_.now.monotonic;
     note_voters(*shard);
     shards_[id] = std::move(shard);
@@ -190,7 +198,12 @@ Lsn Shards::agreed() {
 
 void Shards::receive(cluster::Message message) {
     const auto found = shards_.find(NodeId{message.group.value()});
-    if (found == shards_.end() || is_out(found->first)) return;
+    if (found == shards_.end() || is_out(found->first) || has_diverged(found->first)) return;
+    if (Shard& shard = *found->second; shard.listens_first) {
+        shard.is_superseded = std::holds_alternative<cluster::AppendEntries>(message.body);
+        if (shard.is_superseded) report_divergence(shard, shard.group.log().last());
+        return;
+    }
     if (found->second->is_behind() && !admits_while_behind(*found->second, message)) return;
     if (is_backed_up(*found->second, message)) return;
     if (const auto* const install = std::get_if<cluster::InstallSnapshot>(&message.body))
@@ -210,6 +223,10 @@ void Shards::on_timer() {
             shard->hands_over_until <= core_.now.monotonic) {
             // A single member has no heartbeat that would open the shard again.
             shard->hands_over_until = {};
+            if (shard->listens_first && !shard->is_superseded) {
+                shard->listens_first = false;
+                change_members(*shard);
+            }
             advance(*shard);
         }
         if (shard->elects_at && *shard->elects_at <= core_.now.monotonic) {
@@ -263,6 +280,7 @@ void Shards::handle_output(Shard& shard) {
     cluster::GroupOutput out = shard.group.take();
     log_rolled_back(core_.log, shard.id, out);
     for (const NodeId node : out.rolled_back) core_.findings.rolled_back.push_back(node);
+    if (out.diverged_at) report_divergence(shard, *out.diverged_at);
     if (!out.record.empty()) {
         unfollowed_bytes_ += out.record.size();
         if (unfollowed_bytes_ > kUnfollowedBytesMax) {
@@ -278,7 +296,7 @@ void Shards::handle_output(Shard& shard) {
     // copied the messages. Without its vote, no leader could be elected to copy from.
     const bool is_silent = shard.is_behind() && shard.is_standby(core_.node.id);
     for (cluster::Outgoing& message : out.messages)
-        if (!is_silent || !cluster::tells_what_is_stored(message.bytes))
+        if (!shard.listens_first && (!is_silent || !cluster::tells_what_is_stored(message.bytes)))
             core_.output.group_messages.push_back({message.to, std::move(message.bytes)});
     if (!out.committed.empty()) shard.committed = out.committed.back().index;
     if (shard.measured && shard.measured->first <= shard.committed) {
@@ -286,20 +304,6 @@ void Shards::handle_output(Shard& shard) {
         shard.measured.reset();
     }
     note_marks(shard);
-}
-
-void Shards::note_marks(Shard& shard) {
-    const cluster::LogStore& log = shard.group.log();
-    if (shard.marked < log.snapshot_index()) {
-        shard.marked = log.snapshot_index();
-        read_marks(log.snapshot()->state, shard.marks);
-    }
-    while (shard.marked < std::min(shard.committed, log.last())) {
-        shard.marked = next(shard.marked);
-        const cluster::Entry& entry = log.at(shard.marked);
-        if (entry.type == cluster::EntryType::command)
-            read_marks(ShardEntry(entry.data).marks, shard.marks);
-    }
 }
 
 bool Shards::is_news(NodeId id, ClusterNode from, std::uint64_t mark, std::uint64_t position) {
@@ -367,16 +371,6 @@ void Shards::shorten_log(Shard& shard, std::size_t trailing_bytes) {
     cut_log(shard, trailing_bytes);
 }
 
-/// Drops the entries that are in this node's commits from the log.
-void Shards::cut_log(Shard& shard, std::size_t trailing_bytes) {
-    // After a copy this node may have more than its log.
-    const LogIndex index = std::min(shard.applied, shard.group.applied());
-    if (index <= shard.group.log().snapshot_index()) return;
-    Bytes marks;
-    append_marks(marks, shard.marks);
-    shard.group.take_snapshot(now_ms(shard), index, std::move(marks), trailing_bytes);
-}
-
 void Shards::note_committed(const QueueLogEntry& change) {
     const auto* const messages = std::get_if<MessagesEntry>(&change);
     Queue* const queue = messages ? core_.topology.find_queue(messages->queue) : nullptr;
@@ -410,6 +404,7 @@ void Shards::update_role(Shard& shard) {
     if (shard.leads_term && (!leads || *shard.leads_term != term)) lose(shard);
     if (!leads) shard.opening_term.reset();
     if (!leads || shard.leads_term || shard.opening_term == term) return;
+    if (shard.awaits_join || shard.listens_first) return;
     if (core_.now.monotonic < shard.hands_over_until || shard.group.can_submit().has_error())
         return;
     // The shard opens only when an entry of this term is committed, and with it all earlier ones.
@@ -432,6 +427,7 @@ void Shards::open(NodeId id, cluster::Term term) {
     Shard& shard = *shards_.at(id);
     if (shard.opening_term != term || shard.group.term() != term) return;
     shard.opening_term.reset();
+    ASSERT(!shard.leads_term);
     shard.leads_term = term;
     shard.taken = TakenPublishes(shard.marks);
     ++led_count_;
@@ -451,6 +447,7 @@ void Shards::note_lease(const Shard& shard) {
 }
 
 void Shards::lose(Shard& shard) {
+    ASSERT(shard.leads_term && led_count_ > 0);
     shard.leads_term.reset();
     shard.measured.reset();
     shard.unsubmitted = {};
@@ -472,6 +469,7 @@ bool Shards::may_grow(Shard& shard) {
 }
 
 void Shards::change_members(Shard& shard) {
+    if (shard.listens_first) return;
     if (shard.is_behind()) {
         if (core_.now.monotonic >= shard.next_handover) hand_over(shard);
         return;

@@ -30,7 +30,7 @@ public:
     /// This node is about to submit its last entries and hand a shard over.
     virtual void on_handover() = 0;
     /// Returns the delivered messages of each queue, for the shard's next leader.
-    virtual std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId shard) = 0;
+    virtual std::vector<storage::DeliveredAtStopEntry> unacknowledged(cluster::NodeId shard) = 0;
     /// This node holds the lease again, so no other node can be leading the shard.
     virtual void on_lease_regained(cluster::NodeId shard) = 0;
     /// A member that was due to leave has been removed from the shard's Raft group.
@@ -52,6 +52,10 @@ public:
     /// Returns true if the log starts after what this node has applied. The node must then copy the
     /// queues first.
     bool is_behind(cluster::NodeId shard) const;
+    /// Returns true if the leader's log contradicts this node's replica.
+    bool has_diverged(cluster::NodeId shard) const;
+    /// Returns how many more entries of the metadata group the shards that this node leads need.
+    std::uint64_t missing_definitions() const;
     /// Returns the index at which the log of a lagging shard begins.
     std::uint64_t log_begin(cluster::NodeId shard) const {
         return shards_.at(shard)->group.log().snapshot_index().value();
@@ -75,11 +79,17 @@ public:
         return found == shards_.end() ? std::nullopt : found->second->leads_term;
     }
     std::vector<ShardStatus> status() const;
+    /// See Core::check_invariants().
+    void check_invariants() const;
 
     // The following functions handle events. They take the time from the context.
 
     /// Joins new shards and applies entries that waited for their queues, after definitions change.
     void on_definitions();
+    /// See Core::hold_shards().
+    void await_join();
+    /// Reports that this node's definitions have proved to be the cluster's.
+    void on_joined();
     void receive(cluster::Message message);
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
@@ -155,7 +165,16 @@ private:
         cluster::NodeId left;
         /// The configuration that was last recorded in the topology.
         std::optional<cluster::Configuration> noted;
+        /// The replica is from before the start, and may refer to definitions that the cluster has
+        /// lost. Until the node has joined, it stands for election late and runs no queues.
+        bool awaits_join = false;
+        /// The node has elected itself as the only voter. After a rollback the shard may have other
+        /// voters, so it stays silent until it has listened for their leader.
+        bool listens_first = false;
+        /// Such a leader exists.
+        bool is_superseded = false;
 
+        bool has_diverged() const { return is_superseded || group.has_diverged(); }
         bool is_behind() const { return applied < group.log().snapshot_index(); }
         /// Returns true if the node is not a voter. It becomes one only after it has caught up.
         bool is_standby(cluster::NodeId self) const {
@@ -192,6 +211,9 @@ private:
     /// Returns the group's time at which its timer is due.
     std::uint64_t next_tick_ms(const Shard& shard) const;
     void join(cluster::NodeId id, const ShardPlace& place, std::optional<cluster::LogStore> log);
+    /// Returns true if this node is or was the only founder, which needs no vote to lead.
+    bool founds_alone(const ShardPlace& place) const;
+    void hold(Shard& shard) const;
     void end_entry(Shard& shard, std::uint64_t written);
     /// Submits the waiting entries. Entries with pieces are submitted only while the log has fewer
     /// than `pieces_ahead` uncommitted entries.
@@ -200,6 +222,7 @@ private:
     /// Handles the group's output, applies committed entries, and updates the role and the lease.
     void advance(Shard& shard);
     void handle_output(Shard& shard);
+    void report_divergence(Shard& shard, cluster::LogIndex index);
     /// Queues the committed entries for a commit, as far as their queues are known.
     void apply(Shard& shard);
     /// Adds the committed entries that arrived up to `added_until` to the next commit.
@@ -243,6 +266,8 @@ private:
     std::deque<Unstored> unstored_;
     std::deque<Awaited> awaited_;
     storage::Lsn durable_;
+    /// The node has restarted, and its definitions may be old.
+    bool awaits_join_ = false;
 };
 
 }  // namespace lvt::broker

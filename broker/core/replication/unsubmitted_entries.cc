@@ -1,5 +1,7 @@
 #include "broker/core/replication/unsubmitted_entries.h"
 
+#include "protocol/base/assert.h"
+
 #include <utility>
 
 namespace lvt::broker {
@@ -33,6 +35,7 @@ void UnsubmittedEntries::add_pieces(Write write, std::uint64_t index) {
 }
 
 bool UnsubmittedEntries::end_commit() {
+    ASSERT(!is_in_commit_ || !entries_.empty());
     if (is_in_commit_) entries_.back().ends_commit = true;
     return std::exchange(is_in_commit_, false);
 }

@@ -147,7 +147,7 @@ void StreamReader::read(Queue& queue, StreamCursor& cursor) {
     const std::size_t share =
         std::clamp(kAllBatchesBytes / (batches_.size() + 1), kBatchBytesMin, kBatchBytesMax);
     const std::size_t bytes = is_seeking(cursor) ? 1 : share;
-    cursor.batch = paging_.look(queue, std::exchange(cursor.wanted, 0), bytes);
+    cursor.batch = paging_.peek(queue, std::exchange(cursor.wanted, 0), bytes);
     cursor.last_read = ++reads_;
     batches_.emplace_back(queue.uid, cursor.batch);
 }

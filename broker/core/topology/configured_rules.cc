@@ -52,7 +52,7 @@ bool pattern_matches(const std::string& pattern, ByteView vhost) {
 
 amqp::Table table_of_numbers(const VhostDefaults::Numbers& numbers) {
     amqp::Table table;
-    for (const auto& [key, value] : numbers) table.add_long(key, value);
+    for (const auto& [key, value] : numbers) table.add_long(ShortView::cut(key), value);
     return table;
 }
 
@@ -74,7 +74,8 @@ void append_defaults_of(
     std::set<Bytes>& users, std::vector<MetadataCommand>& out) {
     for (const auto& [name, limits] : defaults.limits) {
         if (!pattern_matches(limits.vhost_pattern, vhost)) continue;
-        out.emplace_back(PutLimits{false, vhost, table_of_numbers(limits.values)});
+        if (!limits.values.empty())
+            out.emplace_back(PutLimits{false, vhost, table_of_numbers(limits.values)});
         break;
     }
     for (const auto& [name, policy] : defaults.policies)

@@ -89,8 +89,9 @@ bool Exchange::unbind(const BindingKey& key) {
         bucket->second.erase(at->second);
         if (bucket->second.empty()) direct_.erase(bucket);
     }
+    const std::uint64_t held = binding_size(name_, type_, key) + trie_bytes();
     if (type_ == ExchangeType::topic) topic_.erase(key.routing_key, at->second);
-    memory.remove(std::min(memory.bytes(), binding_size(at->first)));
+    memory.remove(std::min(memory.bytes(), held - trie_bytes()));
     bindings_.erase(at);
     return true;
 }

@@ -104,6 +104,9 @@ public:
     bool unbind(const BindingKey& key);
     /// precondition_failed where this exchange's type can make nothing of the binding.
     amqp::AmqpResult<void> check_binding(const BindingKey& key) const;
+    /// Returns the memory of the index that the bindings of a topic exchange share.
+    std::uint64_t trie_bytes() const { return topic_.memory_bytes(); }
+    void clear_cache() { topic_.clear_cache(); }
     /// In the order of their keys.
     const std::map<BindingKey, Destination>& bindings() const { return bindings_; }
 

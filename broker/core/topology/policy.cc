@@ -72,7 +72,7 @@ const Policies::value_type* find_policy(
 
 amqp::Table merge_definitions(
     const Policies::value_type* policy, const Policies::value_type* operator_policy) {
-    std::map<ByteView, amqp::FieldValue> merged;
+    std::map<ShortView, amqp::FieldValue> merged;
     if (policy) {
         for (const auto& [name, value] : policy->second.definition.view()) merged[name] = value;
     }

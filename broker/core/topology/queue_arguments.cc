@@ -82,7 +82,8 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-dead-letter-exchange",
      .argument = {.value = kText, .types = kNotStream},
      .policy = {.value = kText, .what = "dead letter exchange name", .types = kNotStream},
-     .effect = &QueueSettings::dead_letter_exchange},
+     .effect = &QueueSettings::dead_letter_exchange,
+     .is_name = true},
     {.name = "x-dead-letter-routing-key",
      .argument =
          {.value = kText,
@@ -90,7 +91,8 @@ constexpr QueueArgument kQueueArguments[] = {
           .refusal = "routing_key_but_no_dlx_defined",
           .needs = "x-dead-letter-exchange"},
      .policy = {.value = kText, .what = "dead letter routing key", .types = kNotStream},
-     .effect = &QueueSettings::dead_letter_routing_key},
+     .effect = &QueueSettings::dead_letter_routing_key,
+     .is_name = true},
     {.name = "x-dead-letter-strategy",
      .argument =
          {.value = kStrategy, .types = QueueTypes::quorum, .refusal = "invalid_dlx_strategy"},
@@ -271,7 +273,8 @@ constexpr QueueArgument kQueueArguments[] = {
      .effect = kNoEffect},
     {.name = "alternate-exchange",
      .policy = {.value = kText, .what = "alternate exchange name"},
-     .effect = &Exchange::alternate},
+     .effect = &Exchange::alternate,
+     .is_name = true},
     // The core ignores these three keys. broker/transfer starts federation links for them.
     {.name = "federation-upstream",
      .policy = {.value = kText, .what = "federation upstream name", .is_new = true},
@@ -348,6 +351,27 @@ const QueueArgument* find_policy_key(ByteView key) {
             return one.policy.value.exists() && one.policy_key() == key;
         });
     return found == std::end(kQueueArguments) ? nullptr : found;
+}
+
+bool holds_long_name(const amqp::TableView::Entry& entry) {
+    if (ShortView::of(entry.second.string().value_or(""))) return false;
+    return std::ranges::any_of(queue_arguments(), [&](const QueueArgument& row) {
+        return row.is_name && (entry.first == row.name || entry.first == row.policy_key());
+    });
+}
+
+amqp::Table with_names_cut(const amqp::Table& table) {
+    amqp::Table out;
+    for (const auto& entry : table.view()) {
+        amqp::FieldValue value = entry.second;
+        if (holds_long_name(entry)) value.raw = ShortView::cut(value.raw);
+        out.add_value(entry.first, value);
+    }
+    return out;
+}
+
+bool cuts_long_names(const amqp::Table& after, const amqp::Table& before) {
+    return after != before && after == with_names_cut(before);
 }
 
 QueueType declared_type(const amqp::Table& arguments) {

@@ -105,6 +105,8 @@ struct QueueArgument {
     ArgumentRule argument = {};
     PolicyRule policy = {};
     ArgumentEffect effect;
+    /// The value is the name of an exchange or a routing key: see definitions/long_names.h.
+    bool is_name = false;
 
     ByteView policy_key() const { return name.substr(name.starts_with("x-") ? 2 : 0); }
 };
@@ -114,6 +116,14 @@ std::span<const QueueArgument> queue_arguments();
 
 /// Returns null if policies have no such key.
 const QueueArgument* find_policy_key(ByteView key);
+
+/// Returns true if the argument or policy key holds a name, and that name has more than 255 bytes.
+bool holds_long_name(const amqp::TableView::Entry& entry);
+/// Returns the arguments or the policy with such names cut to 255 bytes.
+amqp::Table with_names_cut(const amqp::Table& table);
+/// Returns true if with_names_cut() changes `before` to `after`. This is the only change that the
+/// arguments of an existing queue allow.
+bool cuts_long_names(const amqp::Table& after, const amqp::Table& before);
 
 /// Combines the validated `arguments` (x-...) with `policy`, the merged policy and operator policy
 /// (keys without x-). Of two numbers the smaller wins, and otherwise the argument wins. A value of

@@ -7,6 +7,9 @@ namespace {
 
 using amqp::FieldValue;
 
+/// A policy may name any time. A century is as good as a longer one, and no timer overflows with it.
+constexpr std::uint64_t kCenturyMs = std::uint64_t{100} * 365 * 24 * 60 * 60 * 1000;
+
 std::optional<std::uint64_t> count_of(const std::optional<FieldValue>& value) {
     if (!value || !value->integer() || *value->integer() < 0) return std::nullopt;
     return static_cast<std::uint64_t>(*value->integer());
@@ -70,6 +73,8 @@ QueueSettings make_queue_settings(
         if (is_stream && write.policy) write.argument.reset();
         std::visit(write, row.effect);
     }
+    for (auto* const time : {&out.message_ttl_ms, &out.expires_ms, &out.consumer_timeout_ms})
+        if (*time > kCenturyMs) *time = kCenturyMs;
     for (const auto& limit : {arguments.find("x-delivery-limit"), policy.find("delivery-limit")})
         out.lifts_delivery_limit |= limit && limit->integer().value_or(0) < 0;
     return out;

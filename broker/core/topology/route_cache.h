@@ -29,6 +29,13 @@ public:
     Route& room();
     /// The route in room() is that of all messages like this one, the last that find() was asked for.
     void keep(const Message& message);
+    /// Forgets all routes, and frees their memory.
+    void clear() {
+        last_ = nullptr;
+        entries_ = std::vector<Entry>();
+        hashes_ = std::vector<std::size_t>();
+        next_ = 0;
+    }
 
 private:
     struct Entry {

@@ -1,5 +1,6 @@
 #include "broker/core/topology/topic_trie.h"
 
+#include "broker/core/queue/heap_size.h"
 #include "protocol/base/assert.h"
 #include "protocol/base/string_hash.h"
 
@@ -134,22 +135,26 @@ struct TopicTrie::Node {
         if (word == "#") return hash;
         return words[Bytes(word)];
     }
-    void insert(std::optional<ByteView> rest, Destination destination) {
+    void insert(std::optional<ByteView> rest, Destination destination, std::uint64_t& bytes) {
         const auto word = next_word(rest);
         if (!word) return destinations.insert(destination);
         auto& next = child(*word);
-        if (!next) next = std::make_unique<Node>();
+        if (!next) {
+            next = std::make_unique<Node>();
+            bytes += node_size(*word);
+        }
         next->is_hash = *word == "#";
-        next->insert(rest, destination);
+        next->insert(rest, destination, bytes);
     }
-    void erase(std::optional<ByteView> rest, Destination destination) {
+    void erase(std::optional<ByteView> rest, Destination destination, std::uint64_t& bytes) {
         const auto word = next_word(rest);
         if (!word) return destinations.erase(destination);
         auto& next = child(*word);
         ASSERT(next);
-        next->erase(rest, destination);
+        next->erase(rest, destination, bytes);
         if (!next->empty()) return;
         next.reset();
+        bytes -= node_size(*word);
         if (*word != "*" && *word != "#") words.erase(words.find(*word));
     }
     /// The child `#` matches no word here, and its own as well.
@@ -171,14 +176,22 @@ struct TopicTrie::Node {
 TopicTrie::TopicTrie() : root_(std::make_unique<Node>()) {}
 TopicTrie::~TopicTrie() = default;
 
+std::uint64_t TopicTrie::node_size(ByteView word) {
+    // A node has an entry in its parent's hash table, and may need that table's first buckets.
+    constexpr std::uint64_t kIndexBytes = 192;
+    return sizeof(Node) + kIndexBytes + heap_size(word);
+}
+
+void TopicTrie::clear_cache() { root_->known.reset(); }
+
 void TopicTrie::insert(ByteView pattern, Destination destination) {
     root_->known.reset();
-    root_->insert(all_words(pattern), destination);
+    root_->insert(all_words(pattern), destination, memory_bytes_);
 }
 
 void TopicTrie::erase(ByteView pattern, Destination destination) {
     root_->known.reset();
-    root_->erase(all_words(pattern), destination);
+    root_->erase(all_words(pattern), destination, memory_bytes_);
 }
 
 /// To all nodes whose patterns match the key. A word costs no more than there are nodes.

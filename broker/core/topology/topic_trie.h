@@ -24,11 +24,18 @@ public:
     /// Appends the destinations of every pattern that matches. One may appear more than once.
     void match(ByteView routing_key, std::vector<Destination>& out) const;
 
+    /// Returns the memory of all nodes except the root. Patterns share the nodes of their prefixes.
+    std::uint64_t memory_bytes() const { return memory_bytes_; }
+    static std::uint64_t node_size(ByteView word);
+    /// Frees the results of recent matches.
+    void clear_cache();
+
 private:
     struct Node;
     void walk(ByteView routing_key) const;
 
     std::unique_ptr<Node> root_;
+    std::uint64_t memory_bytes_ = 0;
     /// Reused by match().
     struct Walk {
         std::vector<const Node*> here;

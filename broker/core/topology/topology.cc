@@ -1,5 +1,6 @@
 #include "broker/core/topology/topology.h"
 
+#include "broker/core/api/retired_shards.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 
@@ -49,7 +50,8 @@ PutQueue definition_of(const QueueEntry& queue) {
 Result<void> Topology::apply(const MetadataCommand& command, std::vector<Bytes>* orphaned) {
     orphaned_ = orphaned;
     ++epoch_;
-    return std::visit(
+    definition_bytes_ -= size_in_reach(*this, command);
+    Result<void> applied = std::visit(
         [&](const auto& c) -> Result<void> {
             if constexpr (requires { users_.apply(c); }) {
                 if constexpr (requires { c.vhost; }) {
@@ -61,6 +63,8 @@ Result<void> Topology::apply(const MetadataCommand& command, std::vector<Bytes>*
             }
         },
         command);
+    definition_bytes_ += size_in_reach(*this, command);
+    return applied;
 }
 
 VirtualHost* Topology::find_vhost(ByteView name) const {
@@ -121,7 +125,7 @@ Result<void> Topology::apply_one(const PutExchange& command) {
     exchange->matches_integers_with_floats = compatibility_.matches_integers_with_floats;
     exchange->delays = command.type == kDelayedMessageType;
     exchange->arguments = command.arguments;
-    exchange->memory.add(definition_bytes_, exchange_size(command.name, command.arguments));
+    exchange->memory.add(definition_bytes_, exchange_size(command));
     refresh_policy(*exchange, command.vhost);
     vhost->exchanges_.emplace(command.name, std::move(exchange));
     return {};
@@ -208,6 +212,12 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     VirtualHost* const vhost = find_vhost(command.vhost);
     if (!vhost) return {};
     if (QueueEntry* const found = vhost->find_queue(command.name)) {
+        if (found->uid == command.uid && cuts_long_names(command.arguments, found->arguments)) {
+            found->arguments = command.arguments;
+            found->settings =
+                make_queue_settings(found->arguments, found->policy, found->is_stream);
+            return {};
+        }
         // It was there before its node founded the cluster.
         if (found->home.value() == 0) {
             found->home = found->server = command.home;
@@ -232,7 +242,7 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     queue->auto_delete = command.auto_delete;
     queue->exclusive = command.exclusive;
     queue->arguments = command.arguments;
-    queue->memory.add(definition_bytes_, queue_size(command.name, command.arguments));
+    queue->memory.add(definition_bytes_, queue_size(command));
     queue->is_stream = command.is_stream;
     queue->settings = make_queue_settings(queue->arguments, queue->policy, queue->is_stream);
     if (refresh_policy(*queue))
@@ -299,8 +309,12 @@ Result<void> Topology::apply_one(const PutBinding& command) {
     const Ends ends = find_ends(vhost, command);
     if (!ends.found()) return {};
     const BindingKey key = key_of(command);
-    if (!ends.source->bind(key, ends.destination)) return {};
-    ends.source->memory.add(definition_bytes_, binding_size(key));
+    Exchange& source = *ends.source;
+    const std::uint64_t trie_bytes = source.trie_bytes();
+    if (!source.bind(key, ends.destination)) return {};
+    source.memory.add(
+        definition_bytes_,
+        binding_size(source.name(), source.type(), key) + source.trie_bytes() - trie_bytes);
     ends.bound_from().push_back(ends.source);
     return {};
 }
@@ -396,7 +410,14 @@ Result<void> Topology::apply_one(const FoundShards& command) {
 
 Result<void> Topology::apply_one(const ChangeShard& command) {
     const auto shard = shards_.find(command.shard);
-    if (shard == shards_.end() || !shard->second.change(command.node, command.part)) return {};
+    if (shard == shards_.end() || is_retired(shard->second)) return {};
+    if (command.node == cluster::NodeId{}) {
+        bool is_used = false;
+        for_each_entry([&](const QueueEntry& queue) { is_used |= queue.home == command.shard; });
+        if (is_used) return {};
+        for (ShardPlace::Member& member : shard->second.members) member.part = ShardPart::left;
+    }
+    if (!shard->second.change(command.node, command.part)) return {};
     ++placement_epoch_;
     if (command.part == ShardPart::keeps && command.node == node_)
         std::ranges::find(shard->second.members, node_, &ShardPlace::Member::id)->online = true;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/auth/permissions.h"
+#include "broker/auth/principal.h"
 #include "broker/core/api/metadata_command.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/users.h"
@@ -62,7 +63,7 @@ public:
 
     /// Octets of ready messages in memory, all queues together.
     std::uint64_t resident_bytes() const { return resident_bytes_; }
-    /// Of memory, about: queues, exchanges and bindings.
+    /// Returns the memory of all definitions (see definition_size.h).
     std::uint64_t definition_bytes() const { return definition_bytes_; }
     /// Drops so many bindings to the queue, where it has many more. False where it has not: the rest is for DeleteQueue.
     bool unbind_most(QueueEntry& queue, std::size_t count);
@@ -73,6 +74,10 @@ public:
 
     VirtualHost* find_vhost(ByteView name) const;
     const User* find_user(ByteView name) const { return users_.find(name); }
+    /// Returns no rights at all for a principal that has neither its own nor a record.
+    const Rights& rights_of(const Principal& principal) const {
+        return principal.rights ? *principal.rights : users_.rights_of(principal.user);
+    }
     QueueEntry* find_entry(storage::QueueUid uid) const;
     /// Null also where its messages are at another node.
     Queue* find_queue(storage::QueueUid uid) const {
@@ -101,8 +106,10 @@ public:
     const AppliedLog& applied() const { return applied_; }
     /// Returns whether every member of the cluster, running or not, understands `level`. It turns
     /// true at the same log index on all nodes and stays true. A single node supports every level.
-    bool supports(FeatureLevel level) const {
-        return node_.value() == 0 || feature_level_ >= level;
+    bool supports(FeatureLevel level) const { return feature_level() >= level; }
+    /// Returns the cluster's level. A single broker has the highest one.
+    FeatureLevel feature_level() const {
+        return node_.value() == 0 ? kFeatureLevel : feature_level_;
     }
 
     // Shards. Who serves them is no definition: each node hears it by itself.

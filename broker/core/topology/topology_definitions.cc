@@ -1,5 +1,8 @@
 // The part of the topology that is about how things behave: policies, topic permissions, limits, descriptions.
+#include "broker/core/api/link_queues.h"
 #include "broker/core/topology/topology.h"
+
+#include <algorithm>
 
 namespace lvt::broker {
 const VhostDefinitions& Topology::definitions(ByteView vhost) const {
@@ -59,16 +62,28 @@ Result<void> Topology::apply_one(const DeleteGlobalParameter& command) {
 
 namespace {
 
+/// An operator policy's length limits stay, because a full parking queue rejects publishes.
+amqp::Table without_discarding_keys(const amqp::Table& policy) {
+    constexpr ByteView kKeys[] = {
+        "delivery-limit", "expires", "message-ttl", "overflow", "poison-returns"};
+    amqp::Table out;
+    for (const auto& [key, value] : policy.view())
+        if (std::ranges::count(kKeys, ByteView(key)) == 0) out.add_value(key, value);
+    return out;
+}
+
 /// True where something has changed.
 template <class Resource>
 bool refresh(
     Resource& resource, ByteView name, PolicySubject subject, const VhostDefinitions& all,
-    const Compatibility& compatibility) {
-    const auto* const policy = find_policy(all.policies, subject, name, compatibility);
+    const Compatibility& compatibility, bool keeps_messages = false) {
+    const auto* const policy =
+        keeps_messages ? nullptr : find_policy(all.policies, subject, name, compatibility);
     const auto* const operators = find_policy(all.operator_policies, subject, name, compatibility);
     resource.policy_name = policy ? policy->first : Bytes();
     resource.operator_policy_name = operators ? operators->first : Bytes();
     amqp::Table merged = merge_definitions(policy, operators);
+    if (keeps_messages) merged = without_discarding_keys(merged);
     if (merged == resource.policy) return false;
     resource.policy = std::move(merged);
     return true;
@@ -78,7 +93,9 @@ bool refresh(
 
 bool Topology::refresh_policy(QueueEntry& queue) {
     const PolicySubject subject = policy_subject(queue.settings.type);
-    return refresh(queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_);
+    const bool parks = has_purpose(queue.arguments, kParkingPurpose);
+    return refresh(
+        queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_, parks);
 }
 
 void Topology::refresh_policy(Exchange& exchange, ByteView vhost) {

@@ -46,13 +46,23 @@ AmqpError home_is_down(const QueueEntry& queue, ByteView home) {
             queue.vhost->name())};
 }
 
+constexpr std::string_view kNoLeaderText =
+    "has no leader: a majority of its replicas is unreachable";
+
 AmqpError no_leader_error(const QueueEntry& queue) {
     return {
         ReplyCode::not_found,
-        fmt::format(
-            "queue '{}' in vhost '{}' has no leader: a majority of its replicas is unreachable",
-            queue.name,
-            queue.vhost->name())};
+        fmt::format("queue '{}' in vhost '{}' {}", queue.name, queue.vhost->name(), kNoLeaderText)};
+}
+
+AmqpError no_majority_error() {
+    return {
+        ReplyCode::precondition_failed,
+        "the cluster has no majority: the change cannot be committed now"};
+}
+
+bool lacks_majority(const AmqpError& error) {
+    return error.text == no_majority_error().text || error.text.ends_with(kNoLeaderText);
 }
 
 Bytes without_line_ends(ByteView name) {

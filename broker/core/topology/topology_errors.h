@@ -17,6 +17,11 @@ amqp::AmqpError locked(const QueueEntry& queue);
 amqp::AmqpError home_is_down(const QueueEntry& queue, ByteView home);
 /// Of a replicated one: nobody has a majority.
 amqp::AmqpError no_leader_error(const QueueEntry& queue);
+/// Returns the error for a change of the definitions that no majority has committed in time.
+amqp::AmqpError no_majority_error();
+/// Returns whether a majority was missing, so that the same request may succeed later. AMQP has no
+/// reply code for that.
+bool lacks_majority(const amqp::AmqpError& error);
 
 /// Names the method in an error that has none yet.
 template <class M>

@@ -1,5 +1,9 @@
 // These parts of Topology assign a queue to its shard, and create its Queue on this node.
+#include "broker/core/api/retired_shards.h"
 #include "broker/core/topology/topology.h"
+#include "cluster/node/lineage.h"
+
+#include <algorithm>
 
 namespace lvt::broker {
 
@@ -16,8 +20,14 @@ Queue* Topology::make_here(QueueEntry& entry) {
 }
 
 void Topology::attach_to_shard(QueueEntry& queue) {
-    const auto shard = shards_.find(queue.home);
+    auto shard = shards_.find(queue.home);
     if (shard == shards_.end()) return;
+    if (is_retired(shard->second)) {
+        // The retirement has overtaken the declaration. All nodes choose the same other shard.
+        shard = std::ranges::max_element(
+            shards_, {}, [](const auto& one) { return one.second.staying_replicas(); });
+        queue.home = shard->first;
+    }
     queue.replicated = true;
     queue.shard = &shard->second;
     queue.server = shard->second.server;
@@ -25,7 +35,13 @@ void Topology::attach_to_shard(QueueEntry& queue) {
 }
 
 void Topology::move_to_node(QueueEntry& queue, cluster::NodeId home) {
-    if (home.value() == 0 || home == queue.home || queue.here) return;
+    if (home.value() == 0 || home == queue.home) return;
+    if (queue.here) {
+        // This node was rolled back to before a repair. It keeps the messages for the next one,
+        // but must agree with the other members on the owner.
+        if (cluster::is_same_node(home, node_)) queue.home = home;
+        return;
+    }
     queue.home = queue.server = home;
     note_placement(queue);
     const std::unique_ptr<QueueRecord> restored = std::move(queue.replica);

@@ -42,6 +42,12 @@ const User* Users::find(ByteView name) const {
     return found == users_.end() ? nullptr : &found->second;
 }
 
+const Rights& Users::rights_of(ByteView name) const {
+    static const Rights kNone;
+    const Rights* const user = find(name);
+    return user ? *user : kNone;
+}
+
 Result<void> Users::apply(const PutUser& command) {
     User& user = users_[command.name];
     user.name = command.name;

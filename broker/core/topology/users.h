@@ -9,15 +9,9 @@
 
 namespace lvt::broker {
 
-struct User {
+struct User : Rights {
     Bytes name;
     Bytes password_hash;
-    std::vector<Bytes> tags;
-    /// The key is the virtual host. Without an entry, the user has no access to it.
-    std::map<Bytes, Permissions, std::less<>> permissions;
-    /// The keys are the virtual host and the exchange. Without an entry, any routing key is
-    /// allowed.
-    std::map<Bytes, std::map<Bytes, TopicPermissions, std::less<>>, std::less<>> topic_permissions;
     /// See PutLimits.
     amqp::Table limits;
 };
@@ -31,6 +25,8 @@ class Users {
 public:
     /// Returns null if the user does not exist.
     const User* find(ByteView name) const;
+    /// A user that does not exist has empty rights.
+    const Rights& rights_of(ByteView name) const;
     const std::map<Bytes, User, std::less<>>& all() const { return users_; }
 
     // These ignore commands about users that do not exist. They return `invalid` and change nothing

@@ -19,6 +19,8 @@ struct VhostParameter {
     bool operator==(const VhostParameter&) const = default;
 };
 
+inline constexpr ByteView kShovelComponent = "shovel";
+inline constexpr ByteView kUpstreamComponent = "federation-upstream";
 /// This component holds SQS access keys. A value is `{"user":"NAME","secret":"SECRET"}`.
 inline constexpr ByteView kAccessKeyComponent = "sqs-key";
 /// This component holds the SQS attributes and tags of a queue.

@@ -1,0 +1,74 @@
+// PinnedMemory: the one budget for everything that can be neither paged out nor consumed. It lies
+// below the memory watermark, so that consuming can always end a memory alarm.
+//
+// Definitions may take seven eighths of it. Clients and transactions share the rest, and each of
+// the two can always have a sixteenth. So consumers can connect however much is defined.
+//
+// Only the node that receives a request checks the budget, before it proposes anything. Recovery
+// and committed changes are charged but never refused, so all replicas apply the same changes.
+#pragma once
+
+#include "broker/core/queue/memory_share.h"
+#include "broker/core/topology/topology.h"
+#include "protocol/amqp/amqp_error.h"
+
+#include <cstdint>
+
+namespace lvt::broker {
+
+class PinnedMemory {
+public:
+    /// `topology` must outlive this object, and this object every share that it charges.
+    PinnedMemory(const Topology& topology, std::uint64_t limit)
+        : topology_(topology), limit_(limit) {}
+
+    /// A limit of 0 means none. What exceeds a new limit stays.
+    void set_limit(std::uint64_t bytes) { limit_ = bytes; }
+
+    /// Returns the memory of definitions, including those that are accepted but not yet applied.
+    std::uint64_t definition_bytes() const { return topology_.definition_bytes() + reserved_; }
+    std::uint64_t client_bytes() const { return clients_; }
+    std::uint64_t transaction_bytes() const { return transactions_; }
+
+    void reserve_for_definitions(MemoryShare& share, std::uint64_t bytes) {
+        share.add(reserved_, bytes);
+    }
+    void charge_client(MemoryShare& share, std::uint64_t bytes) { share.add(clients_, bytes); }
+    void charge_transaction(MemoryShare& share, std::uint64_t bytes) {
+        share.add(transactions_, bytes);
+    }
+
+    /// Returns precondition_failed if `bytes` more of definitions do not fit. 0 bytes always fit.
+    amqp::AmqpResult<void> check_definitions(std::uint64_t bytes) const;
+    /// The definitions that the configuration names are refused only if they exceed three budgets,
+    /// which is about all memory.
+    amqp::AmqpResult<void> check_configured_definitions(std::uint64_t bytes) const;
+    /// Returns precondition_failed if a connection, channel or consumer of `bytes` does not fit.
+    amqp::AmqpResult<void> check_client(std::uint64_t bytes) const;
+    bool transactions_fit() const { return fits(transactions_, 0); }
+
+    /// Returns a sentence about the budget and its use, for error messages.
+    Bytes describe() const;
+
+private:
+    std::uint64_t total() const { return definition_bytes() + clients_ + transactions_; }
+    /// Checks `bytes` more for clients or transactions, which have `own` bytes already.
+    bool fits(std::uint64_t own, std::uint64_t bytes) const {
+        return limit_ == 0 || own + bytes <= limit_ / 16 || total() + bytes <= limit_;
+    }
+    amqp::AmqpError refusal(std::uint64_t bytes) const;
+
+    const Topology& topology_;
+    std::uint64_t limit_;
+    std::uint64_t reserved_ = 0;
+    std::uint64_t clients_ = 0;
+    std::uint64_t transactions_ = 0;
+};
+
+// These functions estimate the memory of clients, in the core and in their lane together.
+
+std::uint64_t connection_size(const amqp::Table& client_properties, bool has_tls);
+std::uint64_t channel_size();
+std::uint64_t consumer_size(ByteView tag, const amqp::Table& arguments);
+
+}  // namespace lvt::broker

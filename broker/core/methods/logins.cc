@@ -1,0 +1,74 @@
+#include "broker/core/methods/logins.h"
+
+#include "broker/core/context/session_events.h"
+
+#include <utility>
+
+namespace lvt::broker {
+
+void Logins::perform(LaneIndex lane, Login& command) {
+    LoginRequest& request = *command.request;
+    const SessionId id = command.session;
+    if (request.principal || request.owner || request.internal)
+        return decide(lane, id, request, {request.principal.value_or(Principal{request.user})});
+    core_.output.logins.push_back(
+        {lane,
+         id,
+         {request.user, std::move(request.password), request.loopback, request.by_certificate}});
+    pending_.emplace(std::tuple(lane, id.slot, id.epoch), std::move(command.request));
+}
+
+void Logins::on_result(LaneIndex lane, SessionId id, LoginResult result) {
+    auto pending = pending_.extract({lane, id.slot, id.epoch});
+    if (!pending.empty()) decide(lane, id, *pending.mapped(), std::move(result));
+}
+
+void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginResult result) {
+    // The record may have been deleted since the principal was authenticated.
+    if (result.principal && !result.principal->rights && !request.owner &&
+        !core_.topology.find_user(result.principal->user))
+        result.principal.reset();
+    LoginDecided decided{id, result.principal.has_value()};
+    if (result.principal) {
+        SessionState& session = sessions_.add(lane, id);
+        static_cast<Principal&>(session) = std::move(*result.principal);
+        session.protocol = request.protocol;
+        session.mechanism = request.mechanism;
+        session.peer = request.peer;
+        session.local = request.local;
+        session.stats =
+            request.stats ? std::move(request.stats) : std::make_shared<const ConnectionStats>();
+        session.connected_at = core_.now.wall;
+        session.internal = request.internal;
+        session.owner = request.owner;
+        session.renounces_monitoring = request.renounces_monitoring;
+        if (session.expires_at) expiries_[{*session.expires_at, session.number}] = {lane, id, {}};
+        *decided.user = request.user = session.user;
+        decided.impersonator =
+            !request.renounces_impersonator &&
+            (request.owner || core_.topology.rights_of(session).has_tag(kImpersonatorTag));
+    } else {
+        *decided.reason = result.refusal.empty() ? "invalid credentials" : result.refusal;
+    }
+    if (!request.internal)
+        ++(decided.accepted ? core_.stats.auth_attempts_succeeded
+                            : core_.stats.auth_attempts_failed);
+    log_login_event(core_.events, request, *decided.reason);
+    core_.effects(lane).push_back(std::move(decided));
+}
+
+void Logins::forget(LaneIndex lane, SessionId id) {
+    pending_.erase({lane, id.slot, id.epoch});
+    const SessionState* const session = sessions_.find(lane, id);
+    if (session && session->expires_at) expiries_.erase({*session->expires_at, session->number});
+}
+
+void Logins::close_expired() {
+    while (!expiries_.empty() && expiries_.begin()->first.first <= core_.now.wall) {
+        const ChannelKey key = expiries_.extract(expiries_.begin()).mapped();
+        if (SessionState* const session = sessions_.find(key.lane, key.session))
+            sessions_.force_close(*session, "the credentials have expired");
+    }
+}
+
+}  // namespace lvt::broker
