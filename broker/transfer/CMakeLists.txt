@@ -3,7 +3,10 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 leveret_library(leveret_transfer
     SOURCES
         amqp/outbound_socket.cc
+        amqp/body_reservation.cc
+        amqp/carried_message.cc
         amqp/endpoint.cc
+        amqp/link_login.cc
         amqp/link_uri.cc
         amqp/transfer.cc
     COLD_SOURCES
@@ -14,11 +17,26 @@ leveret_library(leveret_transfer
         federation/upstream.cc
         link_kinds.cc
         links/bridge.cc
+        links/intake.cc
+        links/link_access.cc
+        links/link_budget.cc
+        links/link_progress.cc
         links/link_runner.cc
         links/link_status.cc
         links/link_supervisor.cc
         links/parameter_reader.cc
+        links/parking.cc
+        links/size_check.cc
+        links/source_gate.cc
+        shovel/exclusive_queue.cc
+        shovel/own_queues.cc
         shovel/shovel.cc
         shovel/shovel_properties.cc
         shovel/shovel_settings.cc
+        shovel/stream_filter.cc
+        shovel/stream_source.cc
     LIBRARIES leveret_client leveret_net Boost::json)
+if(NOT LEVERET_LINKS)
+    set_target_properties(leveret_transfer_cold PROPERTIES
+        SOURCES "absent_links.cc;links/link_access.cc")
+endif()

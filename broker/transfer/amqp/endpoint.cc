@@ -1,6 +1,6 @@
 #include "broker/transfer/amqp/endpoint.h"
 
-#include "broker/core/api/direct_login.h"
+#include "broker/transfer/amqp/link_login.h"
 #include "broker/transfer/amqp/outbound_socket.h"
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/frame_decoder.h"
@@ -24,38 +24,12 @@ constexpr Milliseconds kEndpointTick{500};
 constexpr Milliseconds kReplyTimeout{60'000};
 constexpr Milliseconds kBackgroundCloseTimeout{3000};
 
-amqp::Table link_client_properties(ByteView name) {
-    amqp::Table capabilities;
-    for (const ByteView one :
-         {"authentication_failure_close",
-          "basic.nack",
-          "connection.blocked",
-          "consumer_cancel_notify",
-          "exchange_exchange_bindings",
-          "publisher_confirms"})
-        capabilities.add_bool(one, true);
-    amqp::Table properties;
-    properties.add_string("product", "leveret").add_string("connection_name", name);
-    return properties.add_table("capabilities", capabilities);
-}
-
-amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name) {
-    const AmqpUrl& url = uri.url;
-    amqp::ConnectionStartOk login;
-    login.client_properties = link_client_properties(name);
-    login.locale = "en_US";
-    login.mechanism = url.mechanism;
-    if (uri.local && !uri.has_password) {
-        login.mechanism = kDirectMechanism;
-        if (uri.has_user) login.response = url.user;
-    } else if (url.mechanism == "PLAIN") {
-        login.response = fmt::format("{}{}{}{}", '\0', url.user, '\0', url.password);
-    } else if (url.mechanism == "AMQPLAIN") {
-        amqp::Table fields;
-        login.response =
-            fields.add_string("LOGIN", url.user).add_string("PASSWORD", url.password).bytes();
-    }
-    return login;
+bool has_no_wait(const amqp::Method& method) {
+    const auto of = [](const auto& one) {
+        if constexpr (requires { one.no_wait; }) return bool{one.no_wait};
+        return false;
+    };
+    return std::visit(of, method);
 }
 
 /// Returns the lower of two limits, where 0 is no limit.
@@ -78,7 +52,7 @@ public:
 
     void begin() {
         output().append(amqp::kProtocolHeader);
-        heard_at_ = sent_at_ = waiting_since_ = now();
+        received_at_ = sent_at_ = waiting_since_ = now();
         arm();
     }
 
@@ -100,6 +74,8 @@ public:
     void call_all(
         std::uint16_t number, const std::shared_ptr<std::vector<amqp::Method>>& methods,
         std::size_t next, const Done& done) {
+        for (; next + 1 < methods->size() && has_no_wait((*methods)[next]); ++next)
+            send(number, (*methods)[next]);
         call(number, (*methods)[next], [this, number, methods, next, done](const Reply& reply) {
             if (reply.has_value() && next + 1 < methods->size())
                 return call_all(number, methods, next + 1, done);
@@ -127,11 +103,36 @@ public:
         method.mandatory = mandatory;
         send(number, std::move(method));
         amqp::encode_header_frame(output(), number, message.body.size(), message.properties);
-        amqp::encode_body_frames(output(), number, message.body, frame_max_);
+        const std::size_t part = frame_max_ - amqp::kFrameOverheadBytes;
+        ByteView rest = message.body;
+        for (; rest.size() > part; rest.remove_prefix(part)) {
+            amqp::encode_body_frames(output(), number, rest.substr(0, part), frame_max_);
+            split_output();
+        }
+        amqp::encode_body_frames(output(), number, rest, frame_max_);
     }
 
     void listen(std::uint16_t number, ChannelEvents events) {
-        channels_[number].events = std::make_shared<ChannelEvents>(std::move(events));
+        Channel& channel = channels_[number];
+        channel.events = std::make_shared<ChannelEvents>(std::move(events));
+        if (channel.has_large_body) discard_body(channel);
+    }
+
+    void pause(bool paused) {
+        pause_wanted_ = paused;
+        pause_reading(paused || undecided_ || !unread_.empty());
+    }
+
+    void continue_body(bool keep) {
+        Channel* const channel = std::exchange(undecided_, nullptr);
+        if (!channel) return;
+        channel->discards_body = !keep;
+        if (keep) channel->message.body.reserve(undecided_bytes_);
+        if (unread_.empty()) return pause(pause_wanted_);
+        context().loop.post([this, self = shared_from_this()] {
+            if (!undecided_ && !unread_.empty()) on_input(std::exchange(unread_, {}));
+            pause(pause_wanted_);
+        });
     }
 
     void close(Done done) {
@@ -140,7 +141,9 @@ public:
         phase_ = Phase::closing;
         waiting_since_ = now();
         write(0, amqp::ConnectionClose{200, "done", 0, 0});
-        pause_reading(false);
+        for (auto& [number, channel] : channels_)
+            if (channel.has_large_body) discard_body(channel);
+        pause(false);
     }
 
     void abandon() {
@@ -170,6 +173,9 @@ private:
         bool open = false;
         amqp::CommandAssembler assembler;
         CarriedMessage message;
+        /// The message is a delivery that on_large_body has announced.
+        bool has_large_body = false;
+        bool discards_body = false;
         std::deque<Call> calls;
         /// It is shared, because an event may replace the events.
         std::shared_ptr<ChannelEvents> events;
@@ -179,6 +185,10 @@ private:
     void arm() { timer_.arm_at_latest(now() + kEndpointTick, now()); }
 
     void write(std::uint16_t number, const amqp::Method& method) {
+        if (const char* const field = amqp::long_field(method)) {
+            return break_later(fmt::format(
+                "the {} of {} has more than 255 bytes", field, amqp::method_name(method)));
+        }
         amqp::encode_method_frame(output(), number, method);
     }
 
@@ -199,12 +209,12 @@ private:
         const auto self = shared_from_this();
         const Milliseconds time = now();
         free_idle_output();
-        if (is_paused()) heard_at_ = waiting_since_ = time;
+        if (is_paused()) received_at_ = waiting_since_ = time;
         const Milliseconds timeout =
             phase_ == Phase::opening ? Milliseconds(uri_.url.connection_timeout_ms) : kReplyTimeout;
         if ((phase_ != Phase::open || pending_calls_ > 0) && time - waiting_since_ > timeout)
             return on_broken("the server does not answer");
-        if (heartbeat_.count() > 0 && time - heard_at_ > 2 * heartbeat_ + kEndpointTick)
+        if (heartbeat_.count() > 0 && time - received_at_ > 2 * heartbeat_ + kEndpointTick)
             return on_broken("the server has missed its heartbeats");
         if (heartbeat_.count() > 0 && time - sent_at_ >= heartbeat_ / 2 && unsent_bytes() == 0)
             output().append("\x08\0\0\0\0\0\0\xCE", amqp::kFrameOverheadBytes);
@@ -223,9 +233,14 @@ private:
     }
 
     void on_input(ByteView input) override {
-        heard_at_ = now();
+        received_at_ = now();
         if (!greeted_ && input.starts_with("AMQP")) return on_broken("the server lacks AMQP 0-9-1");
         while (phase_ != Phase::ended) {
+            if (undecided_) {
+                unread_ = input;
+                pause_reading(true);
+                return end_turn();
+            }
             const auto frame = decoder_.next(input);
             if (frame.has_error())
                 return on_broken(greeted_ ? frame.error().text : "the server does not speak AMQP");
@@ -236,7 +251,7 @@ private:
 
     void on_frame(const amqp::Frame& frame) {
         // On a slow link, a reply may wait long behind deliveries.
-        if (phase_ != Phase::opening && !counted_) waiting_since_ = heard_at_;
+        if (phase_ != Phase::opening && !counted_) waiting_since_ = received_at_;
         const auto found = channels_.find(frame.channel);
         if (frame.channel != 0 && found == channels_.end())
             return on_broken("the server uses a channel that is not open");
@@ -246,12 +261,33 @@ private:
         if (step->kind == amqp::AssemblyStep::Kind::content_header) {
             if (step->body_size > kCarriedBodyMax) return on_broken("a message is too large");
             channel.message = {{}, {}, Bytes(step->properties.bytes()), {}, false};
-            channel.message.body.reserve(step->body_size);
+            begin_body(channel, step->body_size);
         }
-        channel.message.body.append(step->body);
+        if (!channel.discards_body) channel.message.body.append(step->body);
         if (!step->complete) return;
+        channel.has_large_body = false;
+        if (std::exchange(channel.discards_body, false)) return;
         if (frame.channel == 0) return on_connection_method(channel.assembler.method());
         on_method(frame.channel, channel, channel.assembler.method());
+    }
+
+    void begin_body(Channel& channel, std::uint64_t size) {
+        if (size <= kEndpointFrameMax ||
+            !std::holds_alternative<amqp::BasicDeliver>(channel.assembler.method()))
+            return channel.message.body.reserve(size);
+        channel.has_large_body = true;
+        undecided_ = &channel;
+        undecided_bytes_ = size;
+        const bool is_wanted = phase_ == Phase::open && channel.events;
+        if (is_wanted && channel.events->on_large_body)
+            return notify(channel, &ChannelEvents::on_large_body, size);
+        continue_body(is_wanted && channel.events->on_delivery);
+    }
+
+    void discard_body(Channel& channel) {
+        if (undecided_ == &channel) continue_body(false);
+        channel.discards_body = true;
+        Bytes().swap(channel.message.body);
     }
 
     void on_connection_method(const amqp::Method& method) {
@@ -376,10 +412,16 @@ private:
     amqp::FrameDecoder decoder_{8 * kEndpointFrameMax};
     Channel control_;
     std::map<std::uint16_t, Channel> channels_;
+    /// This channel's large body waits for continue_body().
+    Channel* undecided_ = nullptr;
+    std::uint64_t undecided_bytes_ = 0;
+    /// This input came behind that body's header.
+    Bytes unread_;
+    bool pause_wanted_ = false;
     std::uint32_t frame_max_ = kEndpointFrameMax;
     std::size_t pending_calls_ = 0;
     Milliseconds heartbeat_{0};
-    Milliseconds heard_at_{0};
+    Milliseconds received_at_{0};
     Milliseconds sent_at_{0};
     Milliseconds waiting_since_{0};
     std::shared_ptr<std::size_t> counted_;
@@ -426,7 +468,9 @@ void AmqpEndpoint::listen(std::uint16_t channel, ChannelEvents events) {
 
 void AmqpEndpoint::close(Done done) { connection_->close(std::move(done)); }
 
-void AmqpEndpoint::pause_reading(bool paused) { connection_->pause_reading(paused); }
+void AmqpEndpoint::pause_reading(bool paused) { connection_->pause(paused); }
+
+void AmqpEndpoint::continue_body(bool keep) { connection_->continue_body(keep); }
 
 std::size_t AmqpEndpoint::unsent_bytes() const { return connection_->unsent_bytes(); }
 

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,10 +29,16 @@ struct CarriedMessage {
     Bytes properties;
     Bytes body;
     bool redelivered = false;
+    // A shovel moves here what its parameter overwrites, so that it can park the source's message.
+    std::optional<Bytes> original_exchange = {};
+    std::optional<Bytes> original_routing_key = {};
+    std::optional<Bytes> original_properties = {};
 };
 
 /// Receives what a broker sends on a channel without being asked. Each member may be empty.
 struct ChannelEvents {
+    /// A delivery's body exceeds one frame. Input waits for AmqpEndpoint::continue_body().
+    std::function<void(std::uint64_t size)> on_large_body;
     std::function<void(std::uint64_t tag, CarriedMessage&& message)> on_delivery;
     std::function<void(CarriedMessage&& message)> on_return;
     std::function<void(std::uint64_t number, bool multiple, bool accepted)> on_confirm;
@@ -75,7 +82,8 @@ public:
     /// order. If the broker closes the channel, all its pending calls get that error. `on_reply`
     /// may be empty. After channel.close, the channel must not be used until the reply.
     void call(std::uint16_t channel, const amqp::Method& method, OnReply on_reply);
-    /// Calls the methods one after the other, and stops at the first error.
+    /// Calls the methods one after the other, and stops at the first error. Those with no_wait are
+    /// sent at once; the last one must have a reply.
     void call_all(std::uint16_t channel, std::vector<amqp::Method> methods, Done done);
     /// Sends a method that has no reply.
     void send(std::uint16_t channel, const amqp::Method& method);
@@ -87,6 +95,8 @@ public:
 
     /// While reading is paused, the broker's messages and replies wait in the socket.
     void pause_reading(bool paused);
+    /// Reads or discards the body of on_large_body. listen() and close() discard it too.
+    void continue_body(bool keep);
     /// Returns the bytes that wait for the socket.
     std::size_t unsent_bytes() const;
     /// Returns the reason of connection.blocked, or an empty string.

@@ -20,6 +20,9 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::size_t kClientReadBytes = 128 * 1024;
+/// Reads are smaller while memory is short, because each transfer may keep what one read brings.
+constexpr std::size_t kSparingReadBytes = 16 * 1024;
+constexpr std::size_t kOutputPartBytes = 512 * 1024;
 
 bool would_block() { return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR; }
 
@@ -100,8 +103,10 @@ void OutboundSocket::on_readable() {
     if (phase_ == Phase::handshake) return shake_hands();
     if (phase_ != Phase::open || paused_) return;
     std::array<char, kClientReadBytes> buffer;
-    const ssize_t size = tls_ ? tls_->receive(buffer.data(), buffer.size())
-                              : ::recv(socket_->fd(), buffer.data(), buffer.size(), 0);
+    const bool is_short = context_.held_bytes > context_.held_bytes_max + context_.turn_bytes;
+    const std::size_t most = is_short ? kSparingReadBytes : buffer.size();
+    const ssize_t size =
+        tls_ ? tls_->receive(buffer.data(), most) : ::recv(socket_->fd(), buffer.data(), most, 0);
     if (size > 0)
         on_input({buffer.data(), static_cast<std::size_t>(size)});
     else if (tls_ && !tls_->failure().empty())
@@ -138,11 +143,23 @@ Bytes& OutboundSocket::output() {
     return output_;
 }
 
+void OutboundSocket::split_output() {
+    if (output_.size() < kOutputPartBytes) return;
+    earlier_bytes_ += output_.size();
+    earlier_.emplace_back().swap(output_);
+    count_output();
+}
+
+void OutboundSocket::count_output() {
+    const std::size_t bytes = phase_ == Phase::closed ? 0 : unsent_bytes();
+    context_.held_bytes += bytes - std::exchange(counted_bytes_, bytes);
+}
+
 void OutboundSocket::flush() {
     if (phase_ != Phase::open) return;
     flush_pending_ = false;
-    if (output_.empty()) return;
-    const ByteView rest = ByteView(output_).substr(sent_);
+    if (unsent_bytes() == 0) return;
+    const ByteView rest = ByteView(earlier_.empty() ? output_ : earlier_.front()).substr(sent_);
     const ssize_t size =
         tls_ ? tls_->send(rest) : ::send(socket_->fd(), rest.data(), rest.size(), MSG_NOSIGNAL);
     if (size < 0 && !would_block()) {
@@ -153,8 +170,14 @@ void OutboundSocket::flush() {
         return;
     }
     sent_ += static_cast<std::size_t>(std::max<ssize_t>(size, 0));
-    if (sent_ >= unsent_bytes()) output_.erase(0, std::exchange(sent_, 0));
-    if (!output_.empty()) {
+    if (earlier_.empty()) {
+        if (sent_ >= unsent_bytes()) output_.erase(0, std::exchange(sent_, 0));
+    } else if (sent_ == earlier_.front().size()) {
+        earlier_bytes_ -= std::exchange(sent_, 0);
+        earlier_.pop_front();
+    }
+    count_output();
+    if (unsent_bytes() > 0) {
         flush_pending_ = true;
         socket_->wait_writable(shared_from_this());
     }
@@ -170,6 +193,10 @@ void OutboundSocket::break_later(std::string reason) {
 void OutboundSocket::close_socket() {
     if (std::exchange(phase_, Phase::closed) == Phase::open && tls_) tls_->say_goodbye();
     socket_.reset();
+    earlier_.clear();
+    output_.clear();
+    earlier_bytes_ = sent_ = 0;
+    count_output();
 }
 
 }  // namespace lvt::broker

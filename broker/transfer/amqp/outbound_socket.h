@@ -5,6 +5,7 @@
 #include "broker/net/io/event_loop.h"
 #include "broker/transfer/amqp/endpoint_context.h"
 
+#include <deque>
 #include <optional>
 
 namespace lvt::broker {
@@ -22,7 +23,9 @@ public:
     void adopt(OwnedFd socket);
     /// Returns the buffer to append to. It is written when the loop's current handler has ended.
     Bytes& output();
-    std::size_t unsent_bytes() const { return output_.size() - sent_; }
+    /// Starts a new buffer if the present one is large. Each is freed as soon as it is written.
+    void split_output();
+    std::size_t unsent_bytes() const { return earlier_bytes_ + output_.size() - sent_; }
     void pause_reading(bool paused);
     /// Closes the socket. No event follows.
     void close_socket();
@@ -53,6 +56,8 @@ private:
     void shake_hands();
     void wait_for_input();
     void flush();
+    /// Brings this socket's part of EndpointContext::held_bytes up to date.
+    void count_output();
 
     EndpointContext& context_;
     AmqpUrl url_;
@@ -61,8 +66,13 @@ private:
     std::optional<WatchedSocket> socket_;
     std::unique_ptr<TlsStream> tls_;
     Phase phase_ = Phase::connecting;
+    /// These buffers are written before `output_`.
+    std::deque<Bytes> earlier_;
+    std::size_t earlier_bytes_ = 0;
     Bytes output_;
+    /// This is an offset into the first buffer.
     std::size_t sent_ = 0;
+    std::size_t counted_bytes_ = 0;
     bool flush_pending_ = false;
     bool paused_ = false;
 };

@@ -1,6 +1,9 @@
 #include "broker/transfer/amqp/transfer.h"
 
+#include "broker/transfer/amqp/carried_message.h"
 #include "protocol/amqp/properties.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -9,31 +12,21 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr ByteView kOffsetKey = "x-stream-offset";
 /// Nothing is published while this much waits for the destination's socket.
 constexpr std::size_t kUnsentBytesMax = 256 * 1024;
 /// After a refusal, messages go one at a time for this long, so that none overtakes a refused one.
 constexpr Milliseconds kCarefulPeriod{1000};
-
-std::optional<std::int64_t> stream_offset_of(const CarriedMessage& message) {
-    const auto headers = amqp::Properties(message.properties).headers();
-    const auto offset = headers ? amqp::TableView(*headers).find(kOffsetKey) : std::nullopt;
-    return offset ? offset->integer() : std::nullopt;
-}
-
-amqp::Table without_offset(const amqp::Table& arguments) {
-    amqp::Table out;
-    for (const auto& [name, value] : arguments.view())
-        if (name != kOffsetKey) out.add_value(name, value);
-    return out;
-}
-
-bool starts_at_end(const amqp::Table& arguments) {
-    const auto offset = arguments.find(kOffsetKey);
-    return !offset || offset->string() == "next" || offset->string() == "last";
-}
+constexpr std::uint32_t kTrialGrowth = 8;
 
 }  // namespace
+
+std::string too_large_text(std::uint64_t size, std::uint64_t limit) {
+    return fmt::format(
+        "a message of {} bytes is too large for this node's memory: links carry at most {} bytes, "
+        "a quarter of vm_memory_high_watermark",
+        size,
+        limit);
+}
 
 Transfer::Transfer(
     EndpointContext& context, TransferOptions options, TransferProgress progress, Events events)
@@ -53,9 +46,11 @@ void Transfer::attach_source(AmqpEndpoint& source, Subscription subscription) {
     subscription_ = std::move(subscription);
     attachment_ = std::make_shared<bool>();
     ChannelEvents events;
+    events.on_large_body = std::bind_front(&Transfer::on_large_body, this);
     events.on_delivery = std::bind_front(&Transfer::on_delivery, this);
     events.on_turn_end = [this] { advance(); };
     events.on_cancel = [this] {
+        doubt_queue();
         fail_source({0, "the consumer was cancelled: its queue is deleted or down", false});
     };
     events.on_closed = std::bind_front(&Transfer::fail_source, this);
@@ -69,20 +64,31 @@ void Transfer::fail_source(const EndpointError& error) {
     const bool is_queue = tries_offset_ && error.code == 406 &&
                           error.text.find(kOffsetKey) != std::string::npos &&
                           !subscription_.arguments.find(kOffsetKey);
+    if (error.code == static_cast<int>(amqp::ReplyCode::not_found)) doubt_queue();
     AmqpEndpoint& source = *source_;
     detach_source();
     if (!is_queue) return events_.on_source_failed(error);
-    options_.may_be_stream = false;
+    forget_stream();
+    attach_source(source, subscription_);
+}
+
+void Transfer::forget_stream() {
+    is_queue_ = true;
     progress_.offset.reset();
+    progress_.mark.reset();
     if (progress_.started_at) progress_.started_at = 0;
     for (Held& one : held_) one.offset.reset();
-    attach_source(source, subscription_);
+}
+
+void Transfer::doubt_queue() {
+    if (progress_.started_at == 0 && !progress_.offset) progress_.started_at = 1;
 }
 
 void Transfer::detach_source() {
     if (!source_) return;
     source_->listen(kTransferChannel, {});
     std::exchange(source_, nullptr)->pause_reading(false);
+    end_large_body();
     attachment_.reset();
     consumer_tag_.clear();
     consuming_ = cancelling_ = tries_offset_ = false;
@@ -91,8 +97,10 @@ void Transfer::detach_source() {
     if (options_.ack_mode == AckMode::no_ack || subscription_.is_exclusive) return;
     std::ranges::fill(sent_, nullptr);
     in_flight_ = next_ = 0;
+    first_is_aside_ = false;
     while (!held_.empty() && held_.front().state == State::confirmed) drop_first();
-    const bool stalled = stalled_ || (destination_ && !destination_->blocked_reason().empty());
+    const bool stalled =
+        stalled_ || held_back_ || (destination_ && !destination_->blocked_reason().empty());
     // A stream has no delivery limit, so it needs no probe.
     const std::size_t kept = stalled && !progress_.offset ? 1 : 0;
     for (; held_.size() > kept; held_.pop_back()) release(held_.back());
@@ -103,6 +111,8 @@ void Transfer::detach_source() {
     }
     held_.front().state = State::waiting;
     held_.front().is_probe = true;
+    trial_prefetch_ = 1;
+    moved_on_trial_ = 0;
 }
 
 void Transfer::attach_destination(AmqpEndpoint& destination) {
@@ -125,6 +135,7 @@ void Transfer::detach_destination() {
     if (!destination_) return;
     std::exchange(destination_, nullptr)->listen(kTransferChannel, {});
     stalled_ = stalled_ || in_flight_ > 0;
+    was_first_alone_ = in_flight_ == 1 && !refusal_;
     for (Held* const one : std::exchange(sent_, {}))
         if (one) one->state = State::waiting;
     first_number_ = window_ = 1;
@@ -145,6 +156,35 @@ void Transfer::pause(bool paused) {
     update_consumer();
 }
 
+void Transfer::hold_back(bool held_back) {
+    held_back_ = held_back;
+    moved_on_trial_ = 0;
+    update_consumer();
+}
+
+void Transfer::set_first_aside() { first_is_aside_ = true; }
+
+void Transfer::end_aside(bool stored) {
+    if (std::exchange(first_is_aside_, false) && stored) {
+        std::ranges::find(held_, State::waiting, &Held::state)->state = State::confirmed;
+        stalled_ = false;
+    }
+    if (!stored) return;
+    refusal_.reset();
+    refusal_reported_ = false;
+    advance();
+}
+
+void Transfer::suspend(bool suspended) {
+    suspended_ = suspended;
+    update_consumer();
+}
+
+void Transfer::check_memory() {
+    reservation_.update(bytes_with_output());
+    if (large_body_ > 0) advance();
+}
+
 void Transfer::set_prefetch(std::uint16_t prefetch) {
     options_.prefetch = prefetch;
     if (!consumer_tag_.empty()) cancel();
@@ -155,8 +195,38 @@ void Transfer::set_remaining(std::uint64_t count) {
     update_consumer();
 }
 
+void Transfer::set_last_offset(std::int64_t offset) {
+    progress_.last_offset = offset;
+    const std::int64_t count = offset + 1 - progress_.offset.value_or(0);
+    set_remaining(static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0)));
+}
+
 void Transfer::rewind() {
     if (progress_.offset) progress_.offset = 0;
+    progress_.mark.reset();
+    if (std::exchange(progress_.last_offset, std::nullopt)) progress_.remaining.reset();
+}
+
+bool Transfer::holds_other_than_first(Refusal refusal) const {
+    const CarriedMessage* const first = first_held();
+    if (!first) return false;
+    const auto headers = amqp::Properties(first->properties).headers();
+    return std::ranges::any_of(held_, [&](const Held& one) {
+        const CarriedMessage& other = one.message;
+        if (other.exchange != first->exchange || other.routing_key != first->routing_key)
+            return true;
+        if (refusal == Refusal::unroutable)
+            return amqp::Properties(other.properties).headers() != headers;
+        return other.properties != first->properties || other.body.size() < first->body.size();
+    });
+}
+
+bool Transfer::holds_much_smaller_than_first() const {
+    const CarriedMessage* const first = first_held();
+    return first && std::ranges::any_of(held_, [&](const Held& one) {
+               return one.state == State::waiting &&
+                      2 * one.message.body.size() < first->body.size();
+           });
 }
 
 const CarriedMessage* Transfer::first_held() const {
@@ -172,7 +242,7 @@ bool Transfer::has_enough() const {
 void Transfer::update_consumer() {
     if (!source_ || cancelling_) return;
     const bool probing = !held_.empty() && held_.front().is_probe;
-    const bool wanted = !paused_ && !probing && !has_enough();
+    const bool wanted = !paused_ && !held_back_ && !suspended_ && !probing && !has_enough();
     if (wanted && consumer_tag_.empty()) subscribe();
     if (!wanted && !consumer_tag_.empty()) cancel();
 }
@@ -191,9 +261,12 @@ void Transfer::cancel() {
 void Transfer::subscribe() {
     amqp::BasicQos qos;
     qos.prefetch_count = options_.prefetch;
-    const std::uint64_t most = options_.prefetch > 0 ? options_.prefetch : UINT16_MAX;
-    if (progress_.remaining)
-        qos.prefetch_count = static_cast<std::uint16_t>(std::min(*progress_.remaining, most));
+    std::uint64_t most = options_.prefetch > 0 ? options_.prefetch : UINT16_MAX;
+    if (trial_prefetch_ >= most) trial_prefetch_ = 0;
+    if (trial_prefetch_ > 0) most = trial_prefetch_;
+    if (progress_.remaining || trial_prefetch_ > 0)
+        qos.prefetch_count =
+            static_cast<std::uint16_t>(std::min(progress_.remaining.value_or(most), most));
     source_->call(kTransferChannel, qos, nullptr);
     amqp::BasicConsume consume;
     consume.queue = subscription_.queue;
@@ -224,20 +297,85 @@ amqp::Table Transfer::consumer_arguments() {
     return given;
 }
 
+void Transfer::on_large_body(std::uint64_t size) {
+    if (has_enough()) return source_->continue_body(false);
+    if (size > context_.body_bytes_max &&
+        (options_.ack_mode == AckMode::no_ack || subscription_.is_exclusive)) {
+        too_large_ = size;
+        return source_->continue_body(false);
+    }
+    large_body_ = size;
+    large_body_at_ = context_.clock.now().monotonic;
+    largest_body_ = std::max(largest_body_, size);
+}
+
+/// Earlier messages are acknowledged before a body that never fits ends the source, so that they
+/// are not delivered again.
+void Transfer::admit_body() {
+    const std::uint64_t held = bytes_with_output();
+    if (large_body_ > context_.body_bytes_max) {
+        if (!held_.empty()) return;
+        too_large_ = large_body_;
+        return fail_source({0, too_large_text(too_large_, context_.body_bytes_max), false});
+    }
+    if (held > 0 && held_bytes_ > options_.held_bytes_max) return;
+    if (reservation_.reserve(large_body_, held)) source_->continue_body(true);
+}
+
+void Transfer::end_large_body() {
+    large_body_ = 0;
+    reservation_.cancel();
+}
+
+std::uint64_t Transfer::bytes_with_output() const {
+    return held_bytes_ + (destination_ ? destination_->unsent_bytes() : 0);
+}
+
 void Transfer::on_delivery(std::uint64_t tag, CarriedMessage&& message) {
+    if (large_body_ > 0) end_large_body();
     // Such a delivery is requeued when the channel closes.
     if (has_enough()) return;
     Held& one = held_.emplace_back();
     one.message = std::move(message);
     if (options_.ack_mode != AckMode::no_ack) one.tag = tag;
-    if (options_.may_be_stream) one.offset = stream_offset_of(one.message);
-    if (one.offset < 0 || one.offset == INT64_MAX) one.offset.reset();
-    if (!progress_.offset) progress_.offset = one.offset;
+    if (options_.may_be_stream && !is_queue_) one.offset = stream_offset_of(one.message);
+    if (one.offset && !note_offset(one)) return held_.pop_back();
     if (progress_.started_at) progress_.started_at = 0;
     if (options_.rewrite && !options_.rewrite(one.message)) one.state = State::confirmed;
+    if (passed_probe_) [[unlikely]] {
+        if (one.message.redelivered && passed_probe_ == delivery_hash_of(one.message))
+            one.state = State::confirmed;
+        passed_probe_.reset();
+    }
     one.bytes = sizeof one + one.message.properties.size() + one.message.body.size();
+    if (one.message.original_properties) one.bytes += one.message.original_properties->size();
     held_bytes_ += one.bytes;
     context_.held_bytes += one.bytes;
+}
+
+/// Returns false if the message lies beyond the transfer's end. It is the last of the held ones.
+bool Transfer::note_offset(Held& one) {
+    const std::int64_t offset = one.offset.value_or(0);
+    if (progress_.last_offset) {
+        const std::int64_t after = *progress_.last_offset - offset;
+        progress_.remaining =
+            after < 0 ? held_.size() - 1 : held_.size() + static_cast<std::uint64_t>(after);
+        if (after < 0) return false;
+    }
+    one.checksum = checksum_of(one.message);
+    if (!progress_.offset) progress_.offset = offset;
+    if (!progress_.mark) progress_.mark = StreamMark{offset, one.checksum};
+    return true;
+}
+
+/// After the source has ended a wait, as RabbitMQ does at its consumer timeout, the transfer takes
+/// only an eighth of what has just passed without a wait. Otherwise a slow destination would let
+/// the last messages of a full prefetch time out again and again.
+void Transfer::widen_prefetch(std::uint64_t moved) {
+    moved_on_trial_ += moved;
+    if (moved_on_trial_ < std::uint64_t{trial_prefetch_} * kTrialGrowth * kTrialGrowth) return;
+    trial_prefetch_ *= kTrialGrowth;
+    if (!consumer_tag_.empty()) cancel();
 }
 
 /// A return has no publish number, so it is matched by content. Equal messages are
@@ -285,17 +423,20 @@ void Transfer::on_confirm(std::uint64_t number, bool multiple, bool accepted) {
 void Transfer::advance() {
     publish();
     const std::uint64_t moved = acknowledge();
+    if (trial_prefetch_ > 0 && !held_back_) widen_prefetch(moved);
     update_consumer();
+    reservation_.update(bytes_with_output());
+    if (large_body_ > 0 && !reservation_.is_reserved()) admit_body();
     const bool full =
         held_bytes_ > options_.held_bytes_max || context_.held_bytes > context_.held_bytes_max;
-    if (source_) source_->pause_reading(full && !held_.empty());
+    if (source_) source_->pause_reading(full && !held_.empty() && !reservation_.is_reserved());
     if (moved > 0) events_.on_moved(moved);
     if (!refusal_ || in_flight_ > 0 || std::exchange(refusal_reported_, true)) return;
     if (const CarriedMessage* const first = first_held()) events_.on_refused(*refusal_, *first);
 }
 
 void Transfer::publish() {
-    if (!destination_ || refusal_) return;
+    if (!destination_ || refusal_ || first_is_aside_) return;
     const bool confirms = options_.ack_mode == AckMode::on_confirm;
     for (; next_ < held_.size(); ++next_) {
         Held& one = held_[next_];
@@ -337,7 +478,11 @@ std::uint64_t Transfer::acknowledge() {
 
 void Transfer::drop_first() {
     const Held& first = held_.front();
-    if (first.offset) progress_.offset = *first.offset + 1;
+    if (first.offset) {
+        progress_.offset = *first.offset + 1;
+        progress_.mark = StreamMark{*first.offset, first.checksum};
+    }
+    if (first.is_probe) passed_probe_ = delivery_hash_of(first.message);
     if (!first.is_probe && progress_.remaining > 0u) --*progress_.remaining;
     release(first);
     held_.pop_front();

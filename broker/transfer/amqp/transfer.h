@@ -4,10 +4,13 @@
 // source, and is published again after resume() or at the next destination.
 #pragma once
 
+#include "broker/transfer/amqp/body_reservation.h"
 #include "broker/transfer/amqp/endpoint.h"
+#include "broker/transfer/amqp/transfer_progress.h"
 
 #include <deque>
 #include <optional>
+#include <utility>
 
 namespace lvt::broker {
 
@@ -15,6 +18,7 @@ enum class AckMode : std::uint8_t { on_confirm, on_publish, no_ack };
 
 /// A transfer uses this channel of both endpoints. Declarations belong on other channels.
 inline constexpr std::uint16_t kTransferChannel = 1;
+inline constexpr std::uint16_t kSetupChannel = kTransferChannel + 1;
 
 struct TransferOptions {
     AckMode ack_mode = AckMode::on_confirm;
@@ -41,25 +45,17 @@ struct Subscription {
     amqp::Table arguments = {};
     /// The queue ends with the connection, so the transfer keeps what it has received.
     bool is_exclusive = false;
+    /// The queue may end with its last consumer.
+    bool may_be_auto_delete = false;
 };
 
-/// This is what a transfer needs to continue in another process.
-struct TransferProgress {
-    /// The first offset of a stream that the destination has not confirmed.
-    std::optional<std::int64_t> offset;
-    /// The transfer ends after this many more messages.
-    std::optional<std::uint64_t> remaining;
-    /// This is the first consumer's time in seconds (see TransferOptions::remembers_start). It is 0
-    /// once a delivery or a rejection has shown that it is not needed.
-    std::optional<std::int64_t> started_at;
-
-    bool operator==(const TransferProgress&) const = default;
-};
+/// Explains that a body exceeds EndpointContext::body_bytes_max.
+[[nodiscard]] std::string too_large_text(std::uint64_t size, std::uint64_t limit);
 
 /// Only the loop's thread may use it.
 class Transfer {
 public:
-    enum class Refusal : std::uint8_t { unroutable, nacked };
+    enum class Refusal : std::uint8_t { unroutable, nacked, rejected };
 
     /// Each member must be set. None may destroy the transfer.
     struct Events {
@@ -93,22 +89,62 @@ public:
     void resume();
     /// A paused transfer has no consumer. It still forwards the messages that it has received.
     void pause(bool paused);
+    /// Does the same as pause(), for a destination that takes no messages. The two are independent.
+    void hold_back(bool held_back);
+    /// Stops publishing, so that first_held() can be stored elsewhere. Nothing may be in flight.
+    void set_first_aside();
+    /// Publishes again. If the message was `stored`, it is acknowledged as if it had been confirmed.
+    void end_aside(bool stored);
+    /// Is like pause(), but independent of it. SourceGate uses it.
+    void suspend(bool suspended);
+    /// Retries a body that waits for memory. It must be called regularly if the context has limits.
+    void check_memory();
     /// Replaces the consumer. Earlier deliveries stay unacknowledged, so the order is preserved.
     void set_prefetch(std::uint16_t prefetch);
     /// Ends the transfer after `count` more messages. Later deliveries stay at the source.
     void set_remaining(std::uint64_t count);
-    /// The source has been created again, so a stream's offsets start at 0. It must be detached.
+    /// Ends the transfer with this offset of a stream.
+    void set_last_offset(std::int64_t offset);
+    /// The source is not the stream that was read, so the transfer continues with its oldest
+    /// message. The source must be detached.
     void rewind();
+    /// The source is a queue, whose messages merely have the header of a stream.
+    void forget_stream();
+    /// The source may have been replaced. If it was a queue and is a stream now, all messages of
+    /// that stream are new, so the transfer starts with the oldest.
+    void doubt_queue();
+    /// Undoes forget_stream(), which holds for one connection.
+    void expect_stream() { is_queue_ = false; }
 
     const TransferProgress& progress() const { return progress_; }
     /// Returns whether the source has accepted the consumer, or is attached and not needed.
-    bool is_ready() const { return source_ && (consuming_ || paused_); }
+    bool is_ready() const { return source_ && (consuming_ || paused_ || held_back_); }
+    bool is_held_back() const { return held_back_; }
+    /// Returns whether no message is held, and none is on its way from a cancelled consumer.
+    bool is_drained() const { return held_.empty() && !cancelling_; }
+    bool is_paused() const { return paused_; }
+    bool is_suspended() const { return suspended_; }
+    /// Returns the size of the largest body that has arrived or waited since the last call. Those
+    /// that fit one frame count as 0.
+    std::uint64_t take_largest_body() { return std::exchange(largest_body_, large_body_); }
+    /// Returns the size of a body above the limit since the last call, or 0. It has detached the
+    /// source, unless the source cannot keep it anyway; then it was discarded.
+    std::uint64_t take_too_large() { return std::exchange(too_large_, 0); }
+    std::optional<Milliseconds> waits_for_memory_since() const {
+        return reservation_.is_queued() ? std::optional(large_body_at_) : std::nullopt;
+    }
     /// Returns the number of received messages that are not acknowledged yet.
     std::size_t held() const { return held_.size(); }
     /// Returns the first of them that is not confirmed, or null.
     const CarriedMessage* first_held() const;
     /// Returns the number of publishes that await their confirm.
     std::size_t in_flight() const { return in_flight_; }
+    /// Returns whether first_held() was the only publish in flight when the destination was lost.
+    bool was_first_alone() const { return was_first_alone_; }
+    /// Returns whether a later held message might escape the refusal of first_held().
+    bool holds_other_than_first(Refusal refusal) const;
+    /// Returns whether a later held message has less than half the size of first_held().
+    bool holds_much_smaller_than_first() const;
 
 private:
     enum class State : std::uint8_t { waiting, sent, returned, confirmed };
@@ -118,6 +154,8 @@ private:
         std::uint64_t tag = 0;
         std::uint64_t bytes = 0;
         std::optional<std::int64_t> offset;
+        /// It is set only with `offset`.
+        std::uint32_t checksum = 0;
         State state = State::waiting;
         /// It is left from an earlier connection to the source, which will deliver it again.
         bool is_probe = false;
@@ -129,6 +167,12 @@ private:
     void subscribe();
     amqp::Table consumer_arguments();
     void on_delivery(std::uint64_t tag, CarriedMessage&& message);
+    bool note_offset(Held& one);
+    void widen_prefetch(std::uint64_t moved);
+    void on_large_body(std::uint64_t size);
+    void admit_body();
+    void end_large_body();
+    std::uint64_t bytes_with_output() const;
     void on_return(const CarriedMessage& message);
     void on_confirm(std::uint64_t number, bool multiple, bool accepted);
     void fail_source(const EndpointError& error);
@@ -153,7 +197,23 @@ private:
     bool cancelling_ = false;
     /// basic.consume was sent with an offset or a time, and has no reply yet.
     bool tries_offset_ = false;
+    /// The source has rejected an offset.
+    bool is_queue_ = false;
     bool paused_ = false;
+    bool held_back_ = false;
+    /// Unless it is 0, this replaces a larger prefetch count (see widen_prefetch()).
+    std::uint32_t trial_prefetch_ = 0;
+    std::uint64_t moved_on_trial_ = 0;
+    /// This identifies a confirmed probe until the source has delivered its next message.
+    std::optional<std::size_t> passed_probe_;
+    bool suspended_ = false;
+
+    BodyReservation reservation_{context_, [this] { advance(); }};
+    /// This is the size of the large body that waits or is being read, or 0.
+    std::uint64_t large_body_ = 0;
+    Milliseconds large_body_at_{0};
+    std::uint64_t largest_body_ = 0;
+    std::uint64_t too_large_ = 0;
 
     std::deque<Held> held_;
     std::uint64_t held_bytes_ = 0;
@@ -170,6 +230,8 @@ private:
     bool refusal_reported_ = false;
     /// The destination has refused or failed, and has confirmed nothing since.
     bool stalled_ = false;
+    bool first_is_aside_ = false;
+    bool was_first_alone_ = false;
 };
 
 }  // namespace lvt::broker

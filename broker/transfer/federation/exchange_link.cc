@@ -2,6 +2,7 @@
 
 #include "broker/core/core.h"
 #include "broker/transfer/federation/hops.h"
+#include "broker/transfer/links/parking.h"
 
 #include <fmt/format.h>
 
@@ -13,6 +14,7 @@ constexpr ByteView kFirstSuffix = " A";
 constexpr ByteView kSecondSuffix = " B";
 /// The link repeats its bindings after this many reconnect delays, in case they were deleted.
 constexpr int kDelaysPerRebind = 6;
+constexpr std::size_t kBindingsPerBatch = 500;
 
 bool has_code(const EndpointError* error, amqp::ReplyCode code) {
     return error && error->code == static_cast<int>(code);
@@ -38,12 +40,17 @@ public:
             return forward_to_exchange(target_, peer_, message);
         };
         options.prepare_source = std::bind_front(&ExchangeLink::prepare, this);
+        parking_.emplace(context, options, target_.upstream->downstream);
+        options.park = std::bind_front(&Parking::park, &*parking_);
         bridge_.emplace(context, std::move(options));
     }
 
     void refresh() override {
         if (!bridge_) return;
         bridge_->refresh();
+        parking_->refresh();
+        const std::string parked = parking_->warning();
+        context_.status.details["warning"] = parked.empty() ? warning_ : parked;
         if (idle_ && bridge_->source() && now() >= rebind_at_) bind_all([this] { synchronise(); });
     }
 
@@ -56,6 +63,7 @@ public:
 
     void retire(const std::function<void()>& done) override {
         bridge_.reset();
+        parking_.reset();
         aside_.reset();
         if (target_.upstream->keeps_resources) return done();
         // If a policy changes to another name for the same upstream, the new link needs the queue.
@@ -134,7 +142,7 @@ private:
         call({declare}, [this](const EndpointError* error) {
             // A queue with other arguments is kept, because it may hold messages.
             const bool differs = has_code(error, amqp::ReplyCode::precondition_failed);
-            context_.status.details["warning"] = differs ? error->text : name_warning();
+            warning_ = differs ? error->text : name_warning();
             then([this] { choose_suffix(); })(differs ? nullptr : error);
         });
     }
@@ -201,9 +209,13 @@ private:
 
     void bind_all(const Step& next) {
         idle_ = false;
-        rebind_at_ = now() + kDelaysPerRebind * target_.upstream->reconnect_delay;
+        // The pause starts at the end, so that a long repetition does not run without a break.
+        const Step bound = [this, next] {
+            rebind_at_ = now() + kDelaysPerRebind * target_.upstream->reconnect_delay;
+            next();
+        };
         const amqp::QueueBind bind{.queue = queue_, .exchange = internal_name(suffix_)};
-        call({bind}, then([this, next] { send_changes({}, next); }));
+        call({bind}, then([this, bound] { send_changes({}, bound); }));
     }
 
     /// Sends changes until the upstream has the bindings that are wanted.
@@ -223,7 +235,8 @@ private:
         call(std::move(methods), then(next));
     }
 
-    /// Adds a method for each binding that only `from` has. With bind-nowait, it sends the method.
+    /// Adds a method for each binding that only `from` has. Only the last of a batch has a reply,
+    /// because a round trip for each binding would take minutes for many thousands.
     template <class Change>
     void add_changes(
         const FederatedBindings& from, const FederatedBindings& except,
@@ -233,16 +246,13 @@ private:
             auto arguments =
                 forward_binding(target_, peer_, suffix_, amqp::TableView(binding.second));
             if (!arguments) continue;
-            Change change{
+            const bool ends_batch = (methods.size() + 1) % kBindingsPerBatch == 0;
+            methods.emplace_back(Change{
                 .destination = internal_name(suffix_),
                 .source = declare_.exchange,
                 .routing_key = binding.first,
-                .no_wait = target_.upstream->bind_nowait,
-                .arguments = std::move(*arguments)};
-            if (change.no_wait)
-                bridge_->source()->send(kBindingChannel, change);
-            else
-                methods.emplace_back(std::move(change));
+                .no_wait = target_.upstream->bind_nowait || !ends_batch,
+                .arguments = std::move(*arguments)});
         }
     }
 
@@ -261,7 +271,9 @@ private:
     Milliseconds rebind_at_{0};
     std::function<void(Subscription)> ready_;
     std::unique_ptr<AmqpEndpoint> aside_;
-    /// It is empty once the link retires.
+    std::string warning_;
+    // These two are empty once the link retires.
+    std::optional<Parking> parking_;
     std::optional<Bridge> bridge_;
 };
 

@@ -1,12 +1,13 @@
 #include "broker/transfer/federation/federation.h"
 
+#include "broker/core/api/nested_json.h"
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
 #include "broker/transfer/federation/exchange_link.h"
 #include "broker/transfer/federation/queue_link.h"
+#include "broker/transfer/links/link_access.h"
 #include "storage/crc32c.h"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
@@ -15,19 +16,30 @@ namespace {
 
 namespace json = boost::json;
 
+/// A running link has two connections and a status, apart from the messages that it moves.
+constexpr std::uint64_t kFederationLinkBytes = 32 * 1024;
+/// It has its own copies of the upstream's URIs.
+constexpr std::uint64_t kFederationUriBytes = 2048;
+/// Each plan needs this much of the watermark, so that plans and listings stay far below it.
+constexpr std::uint64_t kWatermarkPerPlan = 16 * 1024;
+constexpr std::uint64_t kPlansMin = 1024;
+
 /// This is one upstream of a policy.
 struct ChosenUpstream {
-    std::shared_ptr<const Upstream> upstream;
-    /// This is its JSON value with the overrides of a set. It is empty if it is not defined.
+    std::shared_ptr<Upstream> upstream;
+    /// This is its JSON value with the overrides of a set, and its rights. It is empty if the
+    /// upstream is not defined.
     Bytes value;
     std::string fault;
+    /// These are the upstream's parameter and that of its set. There is none if it is not defined.
+    std::vector<VhostParameter> parameters = {};
+    std::string warning = {};
 };
 
 std::optional<json::value> stored_value(const Topology& topology, const VhostParameter& parameter) {
     const auto found = topology.global_parameters().find(global_name(parameter).value_or(""));
     if (found == topology.global_parameters().end()) return std::nullopt;
-    boost::system::error_code error;
-    return json::parse(found->second, error);
+    return parse_nested_json(found->second);
 }
 
 ChosenUpstream unusable_upstream(ByteView name, std::string fault) {
@@ -46,7 +58,7 @@ ChosenUpstream choose_upstream(
             value->get_object()[entry.key()] = entry.value();
     auto upstream = std::make_shared<Upstream>();
     const ParameterCheck check = read_upstream(parameter, *value, *upstream);
-    return {upstream, json::serialize(*value), check.fault};
+    return {upstream, json::serialize(*value), check.fault, {parameter}};
 }
 
 std::vector<ChosenUpstream> choose_set(
@@ -58,9 +70,11 @@ std::vector<ChosenUpstream> choose_set(
     const ParameterCheck check = check_upstream_set(parameter, *value);
     if (!check.fault.empty()) return {unusable_upstream(name, check.fault)};
     std::vector<ChosenUpstream> out;
-    for (const json::value& entry : value->get_array())
-        out.push_back(choose_upstream(
+    for (const json::value& entry : value->get_array()) {
+        ChosenUpstream& chosen = out.emplace_back(choose_upstream(
             topology, vhost, entry.at("upstream").get_string(), entry.get_object()));
+        if (!chosen.parameters.empty()) chosen.parameters.push_back(parameter);
+    }
     return out;
 }
 
@@ -105,6 +119,17 @@ bool is_link_queue_used(
         });
 }
 
+void prepare_upstream(const LinkPlanning& planning, ChosenUpstream& chosen) {
+    if (chosen.parameters.empty()) return;
+    LinkPlan common;
+    common.fault = chosen.fault;
+    prepare_uris(planning, chosen.parameters, chosen.upstream->uris, common);
+    prepare_uris(planning, chosen.parameters, {&chosen.upstream->downstream, 1}, common);
+    chosen.value += common.settings;
+    chosen.fault = common.fault;
+    chosen.warning = common.warning;
+}
+
 /// Plans the links of one virtual host.
 class FederationPlanner {
 public:
@@ -112,15 +137,30 @@ public:
         : planning_(planning), vhost_(vhost), plans_(out) {
         for (const auto& entry : planning.topology.definitions(vhost).policies) {
             auto chosen = choose_upstreams(planning.topology, vhost, entry.second.definition);
+            for (ChosenUpstream& one : chosen) prepare_upstream(planning, one);
             if (!chosen.empty()) by_policy_[entry.first] = std::move(chosen);
         }
     }
 
     bool has_upstreams() const { return !by_policy_.empty(); }
 
+    /// Adds one plan that reports the links which were too many to plan.
+    void report_omitted() {
+        if (omitted_ == 0) return;
+        LinkPlan& plan = plans_.emplace_back();
+        plan.id = {Bytes(kFederationKind), vhost_, "further links"};
+        plan.stands_for_omitted = true;
+        plan.fault = fmt::format(
+            "{} further links do not run and are not listed, because they do not fit the memory "
+            "that vm_memory_high_watermark allows",
+            omitted_);
+        plan.details = {{"id", "00000000"}, {"type", "queue"}, {"queue", ""}, {"upstream", ""}};
+    }
+
     void plan(const Exchange& exchange) {
         const auto found = by_policy_.find(exchange.policy_name);
         if (found == by_policy_.end() || exchange.internal || exchange.name().empty()) return;
+        if (omits(found->second)) return;
         const auto bindings = std::make_shared<FederatedBindings>();
         for (const auto& entry : exchange.bindings())
             bindings->emplace(entry.first.routing_key, entry.first.arguments);
@@ -155,6 +195,7 @@ public:
             (type != QueueType::classic && type != QueueType::quorum) ||
             queue.arguments.find("x-internal-purpose"))
             return;
+        if (omits(found->second)) return;
         for (const ChosenUpstream& chosen : found->second) {
             const FederationTarget target =
                 target_of(chosen, found->first, queue.name, chosen.upstream->queue);
@@ -174,6 +215,13 @@ public:
     }
 
 private:
+    bool omits(const std::vector<ChosenUpstream>& upstreams) {
+        const std::uint64_t most = std::max(planning_.watermark / kWatermarkPerPlan, kPlansMin);
+        if (planning_.watermark == 0 || plans_.size() + upstreams.size() <= most) return false;
+        omitted_ += upstreams.size();
+        return true;
+    }
+
     FederationTarget target_of(
         const ChosenUpstream& chosen, const Bytes& policy, const Bytes& name,
         const std::optional<Bytes>& upstream_name) const {
@@ -202,7 +250,10 @@ private:
         LinkPlan& plan = plans_.emplace_back();
         plan.id = {Bytes(kFederationKind), vhost_, name};
         plan.settings = chosen.value;
+        plan.unpaid_bytes = kFederationLinkBytes + 2 * chosen.value.size() +
+                            kFederationUriBytes * upstream.uris.size();
         plan.fault = chosen.fault;
+        plan.warning = chosen.warning;
         if (is_defined) plan.parameters = {{vhost_, Bytes(kUpstreamComponent), upstream.name}};
         plan.details = {
             {"id", fmt::format("{:08x}", storage::crc32c(0, vhost_ + '\0' + name))},
@@ -220,6 +271,7 @@ private:
     std::vector<LinkPlan>& plans_;
     std::map<Bytes, std::vector<ChosenUpstream>> by_policy_;
     std::set<Bytes> names_;
+    std::uint64_t omitted_ = 0;
 };
 
 }  // namespace
@@ -230,6 +282,7 @@ void plan_federation(const LinkPlanning& planning, std::vector<LinkPlan>& plans)
         if (!planner.has_upstreams()) continue;
         for (const auto& exchange : entry.second->exchanges()) planner.plan(*exchange.second);
         for (const auto& queue : entry.second->queues()) planner.plan(*queue.second);
+        planner.report_omitted();
     }
 }
 

@@ -47,7 +47,7 @@ void add_hops(
     Bytes array;
     amqp::append_value(array, {'F', latest.bytes()});
     for (const amqp::FieldValue& hop : earlier) amqp::append_value(array, hop);
-    table.add_value(field, {'A', array});
+    table.add_value(ShortView::asserted(field), {'A', array});
 }
 
 amqp::TableView carried_headers(const CarriedMessage& message) {

@@ -4,6 +4,7 @@
 #include "broker/core/topology/topology.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/transfer/federation/hops.h"
+#include "broker/transfer/links/parking.h"
 
 #include <algorithm>
 
@@ -38,10 +39,13 @@ public:
           target_(std::move(target)),
           declare_(std::move(declare)),
           timer_(context.endpoints.loop, [this] { check_demand(); }),
+          parking_(context, options(), target_.upstream->downstream),
           bridge_(context, options()) {}
 
     void refresh() override {
         bridge_.refresh();
+        parking_.refresh();
+        context_.status.details["warning"] = parking_.warning();
         check_demand();
     }
 
@@ -49,6 +53,7 @@ private:
     BridgeOptions options() {
         BridgeOptions out = target_.bridge_options();
         out.paused = true;
+        out.destination_queue = target_.name;
         out.transfer.rewrite = [this](CarriedMessage& message) {
             forward_to_queue(target_, peer_, message);
             delay_ = kDemandDelayMin;
@@ -56,6 +61,7 @@ private:
             return true;
         };
         out.prepare_source = std::bind_front(&QueueLink::prepare, this);
+        out.park = [this](auto&&... arguments) { parking_.park(arguments...); };
         return out;
     }
 
@@ -97,6 +103,7 @@ private:
     bool demand_ = false;
     Milliseconds delay_ = kDemandDelayMin;
     LoopTimer timer_;
+    Parking parking_;
     Bridge bridge_;
 };
 

@@ -1,7 +1,10 @@
 #include "broker/transfer/federation/upstream.h"
 
+#include "broker/core/topology/topology.h"
+
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <limits>
 
 namespace lvt::broker {
@@ -55,8 +58,14 @@ ParameterCheck read_upstream(
     ParameterReader reader(value, parameter.name);
     out.name = parameter.name;
     out.uris = reader.uris("uri", parameter.vhost);
+    out.downstream.local = out.downstream.has_vhost = true;
+    out.downstream.url.virtual_host = parameter.vhost;
+    out.downstream.shown = "amqp://";
     read_upstream_options(reader, out);
-    return reader.finish();
+    ParameterCheck check = reader.finish();
+    check.reads_events =
+        out.exchange == kEventExchange && std::ranges::any_of(out.uris, &LinkUri::is_direct);
+    return check;
 }
 
 ParameterCheck check_upstream_set(
@@ -73,7 +82,9 @@ ParameterCheck check_upstream_set(
         Upstream upstream;
         upstream.name = reader.text("upstream").value_or("");
         read_upstream_options(reader, upstream);
-        check = reader.finish();
+        check.fault = reader.finish().fault;
+        // The upstream's URI may change later.
+        check.reads_events |= upstream.exchange == kEventExchange;
         if (!check.fault.empty()) break;
     }
     return check;
@@ -84,14 +95,10 @@ Bytes FederationTarget::connection_name() const {
 }
 
 BridgeOptions FederationTarget::bridge_options() const {
-    LinkUri here;
-    here.local = here.has_vhost = true;
-    here.url.virtual_host = vhost;
-    here.shown = "amqp://";
     BridgeOptions options;
     options.name = connection_name();
     options.source_uris = upstream->uris;
-    options.destination_uris = {here};
+    options.destination_uris = {upstream->downstream};
     options.reconnect_delay = upstream->reconnect_delay;
     options.transfer.ack_mode = upstream->ack_mode;
     options.transfer.prefetch = upstream->prefetch;

@@ -13,6 +13,8 @@ inline constexpr ByteView kUpstreamSetComponent = "federation-upstream-set";
 struct Upstream {
     Bytes name;
     std::vector<LinkUri> uris;
+    /// This is the link's end at this broker.
+    LinkUri downstream;
     // If one of these two is missing, the downstream's name applies.
     std::optional<Bytes> exchange;
     std::optional<Bytes> queue;

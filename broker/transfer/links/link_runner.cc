@@ -19,9 +19,16 @@ constexpr Milliseconds kRetireTimeout{5000};
 /// A link starts when earlier connections have closed, because their unacknowledged messages must
 /// be requeued first. It does not wait longer than this.
 constexpr Milliseconds kStartTimeout{3000};
+constexpr int kRoundsBeforeSkip = 8;
 constexpr Milliseconds kRateInterval{1000};
 /// A link logs the same error at most once in this time.
 constexpr Milliseconds kErrorLogInterval{60'000};
+// These divide the memory watermark into the limits of EndpointContext. A body may be in memory
+// four times: at the source with its successor, in the link, and at the destination.
+constexpr std::uint64_t kHeldDivisor = 16;
+constexpr std::uint64_t kBodyDivisor = 4;
+constexpr std::uint64_t kBodyLimitMin = 16 * 1024 * 1024;
+constexpr std::uint64_t kAssumedWatermark = 1024 * 1024 * 1024;
 
 }  // namespace
 
@@ -39,6 +46,7 @@ struct LinkRunner::Entry {
     std::uint64_t rate_base = 0;
     Milliseconds logged_at{0};
     bool logs_running = true;
+    std::optional<Milliseconds> warned_at;
 
     void end() {
         link.reset();
@@ -50,7 +58,6 @@ struct LinkRunner::Entry {
 LinkRunner::LinkRunner(Parts parts)
     : parts_(std::move(parts)), endpoints_(loop_, parts_.clock), timer_(loop_, [this] { tick(); }) {
     shared_->loop = &loop_;
-    endpoints_.held_bytes_max = parts_.held_bytes_max;
     endpoints_.connect_local = [this](bool trusted) { return connect_local(trusted); };
     thread_ = named_thread("links", [this] { run_guarded(loop_, parts_.on_fatal); });
 }
@@ -80,16 +87,35 @@ Result<OwnedFd> LinkRunner::connect_local(bool trusted) const {
     return OwnedFd(ends[1]);
 }
 
-void LinkRunner::apply(std::vector<Wanted> wanted, std::set<LinkId> defined) {
+void LinkRunner::set_limits(std::uint64_t watermark) {
+    endpoints_.held_bytes_max = (watermark > 0 ? watermark : kAssumedWatermark) / kHeldDivisor;
+    endpoints_.body_bytes_max =
+        watermark > 0 ? std::max(watermark / kBodyDivisor, kBodyLimitMin) : UINT64_MAX;
+}
+
+void LinkRunner::apply(
+    std::vector<Wanted> wanted, std::set<LinkId> defined, std::uint64_t watermark) {
     const std::lock_guard lock(shared_->mutex);
     ++shared_->unapplied;
     shared_->idle = false;
-    loop_.post([this, wanted = std::move(wanted), defined = std::move(defined)] {
+    loop_.post([this, wanted = std::move(wanted), defined = std::move(defined), watermark] {
+        set_limits(watermark);
         replace(wanted, defined);
         tick();
         const std::lock_guard applied(shared_->mutex);
         --shared_->unapplied;
     });
+}
+
+void LinkRunner::skip_delays(Milliseconds duration) {
+    std::function<void()> skip = [this, duration] {
+        for (const auto& [link, shorten] : endpoints_.delay_skippers) shorten(duration);
+    };
+    // The loop polls its sockets between two posts. So a link first notices a connection that has
+    // just been lost, and the delay that this begins is shortened too.
+    for (int round = 0; round < kRoundsBeforeSkip; ++round)
+        skip = [this, then = std::move(skip)] { loop_.post(then); };
+    loop_.post(std::move(skip));
 }
 
 std::vector<LinkRunner::Report> LinkRunner::reports() const {
@@ -111,6 +137,7 @@ void LinkRunner::replace(const std::vector<Wanted>& wanted, const std::set<LinkI
         if (!entry) entry = std::make_unique<Entry>();
         const bool runs = entry->link && !entry->end_at;
         if (runs && entry->report.settings == one.plan.settings) {
+            if (one.is_durable) entry->context->stored_queues = one.progress.queues;
             entry->link->update(one.plan);
             continue;
         }
@@ -140,25 +167,30 @@ void LinkRunner::replace(const std::vector<Wanted>& wanted, const std::set<LinkI
 void LinkRunner::start(Entry& entry, Time now) {
     const Wanted next = *std::exchange(entry.next, std::nullopt);
     // After a restart, the progress in memory is newer than the stored one.
-    const bool continues = !entry.report.settings.empty() && !entry.report.finished &&
-                           entry.report.source == next.plan.source;
-    const TransferProgress progress = continues ? entry.report.progress : next.progress;
+    LinkProgress progress = entry.report.settings.empty() ? next.progress : entry.report.progress;
+    if (entry.report.finished) progress.transfer = {};
+    progress = carry_over(std::move(progress), next.plan.source, next.plan.stream);
     LinkStatus status;
     status.id = next.plan.id;
     status.details = next.plan.details;
     status.changed_at = now.wall;
     entry = {};
-    entry.report = {status, next.plan.settings, next.plan.source, progress, false};
+    entry.report = {status, next.plan.settings, progress, false};
     entry.rate_since = now.monotonic;
     entry.context =
-        std::make_shared<LinkContext>(LinkContext{endpoints_, status, progress, {}, {}});
-    entry.context->finish = [this, &entry] {
-        entry.report.finished = true;
+        std::make_shared<LinkContext>(LinkContext{endpoints_, source_turns_, status, progress});
+    if (next.is_durable) entry.context->stored_queues = next.progress.queues;
+    entry.context->store_progress = [this] {
         loop_.post([this] {
             tick();
-            parts_.core_loop.post(parts_.on_finished);
+            parts_.core_loop.post(parts_.on_change);
         });
     };
+    entry.context->finish = [&entry] {
+        entry.report.finished = true;
+        entry.context->store_progress();
+    };
+    entry.context->warn = [this, &entry](const std::string& text) { warn(entry, text); };
     entry.context->ask_core = [this, alive = std::weak_ptr(entry.context)](auto read) {
         parts_.core_loop.post(
             [shared = shared_, &core = parts_.core, alive, read = std::move(read)] {
@@ -170,7 +202,23 @@ void LinkRunner::start(Entry& entry, Time now) {
                 });
             });
     };
+    if (!next.plan.warning.empty()) log(status.id, LogLevel::warning, next.plan.warning);
     entry.link = next.plan.start(*entry.context, next.plan);
+}
+
+void LinkRunner::log(const LinkId& id, LogLevel level, ByteView text) const {
+    parts_.log.log(
+        level, "{} '{}' in vhost '{}': {}", id.kind, log_text(id.name), log_text(id.vhost), text);
+}
+
+void LinkRunner::warn(Entry& entry, const std::string& text) const {
+    const Time now = parts_.clock.now();
+    LinkStatus& status = entry.context->status;
+    status.last_error = log_text(text, kLogLineMax);
+    status.last_error_at = now.wall;
+    if (entry.warned_at && now.monotonic - *entry.warned_at < kRateInterval) return;
+    entry.warned_at = now.monotonic;
+    log(status.id, LogLevel::warning, status.last_error);
 }
 
 void LinkRunner::observe(Entry& entry, Time now) const {
@@ -185,28 +233,18 @@ void LinkRunner::observe(Entry& entry, Time now) const {
         entry.rate_base = status.forwarded;
         entry.rate_since = now.monotonic;
     }
-    const auto log = [&](LogLevel level, ByteView text) {
-        const LinkId& id = status.id;
-        parts_.log.log(
-            level,
-            "{} '{}' in vhost '{}': {}",
-            id.kind,
-            log_text(id.name),
-            log_text(id.vhost),
-            text);
-    };
     if (!status.error.empty()) {
         const Milliseconds pause =
             status.error == status.last_error ? kErrorLogInterval : kRateInterval;
         if (status.last_error.empty() || now.monotonic - entry.logged_at >= pause) {
-            log(LogLevel::warning, status.error);
+            log(status.id, LogLevel::warning, status.error);
             entry.logged_at = now.monotonic;
             entry.logs_running = true;
         }
         status.last_error = status.error;
         status.last_error_at = now.wall;
     } else if (status.state == LinkState::running && std::exchange(entry.logs_running, false)) {
-        log(LogLevel::info, "running");
+        log(status.id, LogLevel::info, "running");
     }
     entry.report.status = status;
     entry.report.progress = entry.context->progress;
@@ -229,6 +267,8 @@ void LinkRunner::tick() {
         observe(*entry, now);
         reports.push_back(entry->report);
     }
+    // A destination at this broker has a copy of each message that it has not confirmed.
+    memory_bytes_ = 2 * endpoints_.held_bytes + source_turns_.loaded_bytes;
     std::erase_if(entries_, [](const auto& one) { return !one.second->link && !one.second->next; });
     timer_.arm_at_latest(now.monotonic + kRunnerTick, now.monotonic);
     const std::lock_guard lock(shared_->mutex);

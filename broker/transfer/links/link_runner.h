@@ -2,9 +2,10 @@
 #pragma once
 
 #include "broker/net/io/event_loop.h"
-#include "broker/transfer/links/link.h"
+#include "broker/transfer/links/source_gate.h"
 #include "protocol/base/log_sink.h"
 
+#include <atomic>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -19,22 +20,23 @@ public:
         EventLoop& core_loop;
         const Clock& clock;
         LogSink& log;
-        std::uint64_t held_bytes_max = 0;
         // These two run on the core's thread.
         std::function<void(OwnedFd socket, bool trusted)> serve;
-        std::function<void()> on_finished;
+        /// A link has finished, or its progress must be stored.
+        std::function<void()> on_change;
         FatalHandler on_fatal;
     };
     struct Wanted {
         LinkPlan plan;
-        TransferProgress progress;
+        /// This is the stored progress, which a crash may still undo unless `is_durable`.
+        LinkProgress progress;
+        bool is_durable = false;
     };
     struct Report {
         LinkStatus status;
-        /// These two are those of the link's plan.
+        /// This is that of the link's plan.
         Bytes settings;
-        Bytes source;
-        TransferProgress progress;
+        LinkProgress progress;
         bool finished = false;
     };
 
@@ -45,7 +47,10 @@ public:
     LinkRunner& operator=(const LinkRunner&) = delete;
 
     /// Runs exactly the `wanted` links. A running link that is not among the `defined` retires.
-    void apply(std::vector<Wanted> wanted, std::set<LinkId> defined);
+    /// The links' limits derive from the memory `watermark`, where 0 means that there is none.
+    void apply(std::vector<Wanted> wanted, std::set<LinkId> defined, std::uint64_t watermark);
+    /// Estimates the memory that the links hold, and that this broker's queues hold for them.
+    std::uint64_t memory_bytes() const { return memory_bytes_; }
     /// The reports are at most a few hundred milliseconds old.
     std::vector<Report> reports() const;
     /// Returns true if the last apply() wanted no link, and all have ended.
@@ -53,6 +58,8 @@ public:
     /// Ends all links, and waits up to half a second for their connections. reports() then has
     /// their last progress.
     void stop();
+    /// See LinkSupervisor::skip_delays().
+    void skip_delays(Milliseconds duration);
 
 private:
     struct Entry;
@@ -67,8 +74,11 @@ private:
     };
 
     void replace(const std::vector<Wanted>& wanted, const std::set<LinkId>& defined);
+    void set_limits(std::uint64_t watermark);
     void tick();
     void start(Entry& entry, Time now);
+    void log(const LinkId& id, LogLevel level, ByteView text) const;
+    void warn(Entry& entry, const std::string& text) const;
     void observe(Entry& entry, Time now) const;
     Result<OwnedFd> connect_local(bool trusted) const;
 
@@ -76,6 +86,8 @@ private:
     const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
     EventLoop loop_;
     EndpointContext endpoints_;
+    SourceTurns source_turns_;
+    std::atomic<std::uint64_t> memory_bytes_{0};
     LoopTimer timer_;
     std::map<LinkId, std::unique_ptr<Entry>> entries_;
     std::optional<Milliseconds> stop_at_;

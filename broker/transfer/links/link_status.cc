@@ -30,17 +30,18 @@ void visit_status_fields(Status& status, const Visit& visit) {
 struct StatusWriter {
     amqp::Table& table;
 
-    void operator()(ByteView key, const std::string& value) const { table.add_string(key, value); }
-    void operator()(ByteView key, Milliseconds value) const { table.add_long(key, value.count()); }
-    void operator()(ByteView key, LinkState value) const {
+    void operator()(ShortView key, const std::string& value) const { table.add_string(key, value); }
+    void operator()(ShortView key, Milliseconds value) const { table.add_long(key, value.count()); }
+    void operator()(ShortView key, LinkState value) const {
         table.add_long(key, static_cast<std::int64_t>(value));
     }
-    void operator()(ByteView key, std::optional<std::uint64_t> value) const {
+    void operator()(ShortView key, std::optional<std::uint64_t> value) const {
         if (value) table.add_long(key, static_cast<std::int64_t>(*value));
     }
-    void operator()(ByteView key, const LinkDetails& details) const {
+    void operator()(ShortView key, const LinkDetails& details) const {
         amqp::Table fields;
-        for (const auto& [name, value] : details) fields.add_string(name, value);
+        for (const auto& [name, value] : details)
+            fields.add_string(ShortView::asserted(name), value);
         table.add_table(key, fields);
     }
 };

@@ -3,10 +3,8 @@
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
 #include "broker/net/amqp/core_thread.h"
+#include "broker/transfer/links/link_budget.h"
 #include "broker/transfer/links/link_runner.h"
-
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 
 #include <algorithm>
 #include <future>
@@ -20,6 +18,9 @@ constexpr Milliseconds kSaveInterval{1000};
 constexpr Milliseconds kLastSaveTimeout{1000};
 /// Links run this long without a leader, so that an election does not restart them.
 constexpr Milliseconds kElectionGrace{5000};
+constexpr const char* kNoRoomForLink =
+    "the link does not fit the memory that vm_memory_high_watermark leaves for definitions, links "
+    "and clients; it starts when there is room";
 
 using LinkCommands = std::vector<MetadataCommand>;
 
@@ -51,28 +52,8 @@ bool can_run(const Topology& topology, const LinkPlan& plan) {
     return plan.fault.empty() && !is_stopped(topology, plan);
 }
 
-Bytes encode_progress(const LinkRunner::Report& report) {
-    boost::json::object fields{{"source", report.source}};
-    if (report.progress.offset) fields["offset"] = *report.progress.offset;
-    if (report.progress.remaining) fields["remaining"] = *report.progress.remaining;
-    if (report.progress.started_at) fields["started_at"] = *report.progress.started_at;
-    return boost::json::serialize(fields);
-}
-
-TransferProgress stored_progress(const Topology& topology, const LinkPlan& plan) {
-    boost::system::error_code error;
-    const auto value = boost::json::parse(stored(topology, LinkRecord::progress, plan.id), error);
-    const boost::json::object* const fields = value.if_object();
-    const boost::json::value* const source = fields ? fields->if_contains("source") : nullptr;
-    TransferProgress progress;
-    if (!source || *source != boost::json::string_view(plan.source)) return progress;
-    if (const auto* const offset = fields->if_contains("offset"); offset && offset->is_int64())
-        progress.offset = offset->get_int64();
-    if (const auto* const count = fields->if_contains("remaining"); count && count->is_int64())
-        progress.remaining = static_cast<std::uint64_t>(count->get_int64());
-    if (const auto* const time = fields->if_contains("started_at"); time && time->is_int64())
-        progress.started_at = time->get_int64();
-    return progress;
+LinkProgress stored_progress(const Topology& topology, const LinkId& id) {
+    return decode_link_progress(stored(topology, LinkRecord::progress, id));
 }
 
 /// A link stays with its owner while that is available, unless its preferred node is. Otherwise it
@@ -145,6 +126,16 @@ public:
         return runner_ ? runner_->reports() : std::vector<LinkRunner::Report>();
     }
 
+    void skip_delays(Milliseconds duration) {
+        const std::lock_guard lock(mutex_);
+        if (runner_) runner_->skip_delays(duration);
+    }
+
+    std::uint64_t memory_bytes() const {
+        const std::lock_guard lock(mutex_);
+        return runner_ ? runner_->memory_bytes() : 0;
+    }
+
     /// Returns the status of a link that no node reports.
     LinkStatus status_of(const LinkPlan& plan, const LinkMembers& cluster) const {
         LinkStatus status;
@@ -165,6 +156,8 @@ public:
             status.error = "this node does not reach the majority of its cluster";
         else if (owner ? !owner->available : !parts.members && !parts.is_serving())
             status.error = fmt::format("node {} is down or does not accept clients", status.node);
+        else if (budget.is_refused(plan.id))
+            status.error = kNoRoomForLink;
         if (!status.error.empty()) status.state = LinkState::failed;
         status.last_error = status.error;
         if (!status.error.empty()) status.last_error_at = status.changed_at;
@@ -196,10 +189,13 @@ public:
     std::vector<LinkPlan> sorted_plans() const {
         std::vector<LinkPlan> plans = parts.plan();
         for (LinkPlan& plan : plans) {
-            for (const VhostParameter& one : plan.parameters)
-                plan.source +=
-                    ' ' +
+            for (const VhostParameter& one : plan.parameters) {
+                const Bytes started =
                     stored(topology(), LinkRecord::started, {one.component, one.vhost, one.name});
+                const Bytes created = started.substr(0, started.find(kSetAgainSeparator));
+                plan.source += ' ' + (plan.is_finite ? started : created);
+                plan.stream += ' ' + created;
+            }
             plan.settings += plan.source + ' ' + stored(topology(), LinkRecord::restart, plan.id);
             if (plan.fault.empty() && is_of_backup(plan))
                 plan.fault = "serve --isolated runs no link of a backup; restart it to run it";
@@ -214,6 +210,7 @@ public:
     }
 
     const Parts parts;
+    LinkBudget budget{parts.core};
 
 private:
     bool is_of_backup(const LinkPlan& plan) const {
@@ -230,15 +227,22 @@ private:
         const bool awaits_leader = cluster.reaches_voters && now < grace_until_;
         const bool may_run = (cluster.has_majority || awaits_leader) && parts.is_serving();
         const Bytes self = owner_value(topology().node());
-        std::vector<LinkRunner::Wanted> wanted;
+        std::vector<const LinkPlan*> own;
         std::set<LinkId> defined;
         for (const LinkPlan& plan : plans) {
             defined.insert(plan.id);
             const bool owned =
                 !parts.members || stored(topology(), LinkRecord::owner, plan.id) == self;
-            if (may_run && owned && can_run(topology(), plan))
-                wanted.push_back({plan, stored_progress(topology(), plan)});
+            if (may_run && owned && can_run(topology(), plan)) own.push_back(&plan);
         }
+        budget.charge(own);
+        std::vector<LinkRunner::Wanted> wanted;
+        for (const LinkPlan* const plan : own)
+            if (!budget.is_refused(plan->id))
+                wanted.push_back({*plan, stored_progress(topology(), plan->id), !writing_});
+        keep_omitted(plans, defined);
+        started_.clear();
+        for (const LinkRunner::Wanted& one : wanted) started_.push_back(one.plan.id);
         if (cluster.has_majority && !writing_) {
             const std::vector<LinkRunner::Report> running = reports();
             const bool saves = now >= saved_at_ + kSaveInterval || wanted.size() < running.size();
@@ -249,10 +253,19 @@ private:
             if (cluster.leads) delete_unused_records(topology(), defined, commands);
             write(std::move(commands));
         }
-        if (run(std::move(wanted), std::move(defined)))
+        if (run(std::move(wanted), std::move(defined)) || !own.empty())
             timer_->arm_at_latest(now + kSaveInterval, now);
         else if (!has_link_records(topology()))
             timer_.reset();
+    }
+
+    /// A link that was merely not planned must not retire, which would delete its queue.
+    void keep_omitted(const std::vector<LinkPlan>& plans, std::set<LinkId>& defined) const {
+        for (const LinkPlan& plan : plans) {
+            if (!plan.stands_for_omitted) continue;
+            for (const LinkId& id : started_)
+                if (id.kind == plan.id.kind && id.vhost == plan.id.vhost) defined.insert(id);
+        }
     }
 
     /// Returns whether the links' thread exists afterwards.
@@ -268,11 +281,10 @@ private:
                 parts.thread.loop(),
                 parts.clock,
                 parts.log,
-                parts.held_bytes_max,
                 parts.serve,
                 [this] { check(); },
                 parts.on_fatal});
-        runner_->apply(std::move(wanted), std::move(defined));
+        runner_->apply(std::move(wanted), std::move(defined), parts.watermark());
         return true;
     }
 
@@ -286,10 +298,15 @@ private:
             if (report.finished) {
                 for (const VhostParameter& parameter : plan->parameters)
                     commands.emplace_back(DeleteGlobalParameter{*global_name(parameter)});
-            } else if (saves && report.progress != stored_progress(topology(), *plan)) {
-                commands.emplace_back(PutGlobalParameter{
-                    record_of(LinkRecord::progress, plan->id), encode_progress(report)});
+                continue;
             }
+            const LinkProgress& progress = report.progress;
+            if (!saves && progress.queues.empty()) continue;
+            const LinkProgress old = stored_progress(topology(), plan->id);
+            const bool differs = progress != old && !(progress.is_empty() && old.is_empty());
+            if (saves ? differs : progress.queues != old.queues)
+                commands.emplace_back(PutGlobalParameter{
+                    record_of(LinkRecord::progress, plan->id), encode_link_progress(progress)});
         }
     }
 
@@ -310,6 +327,8 @@ private:
     Milliseconds grace_until_{0};
     Milliseconds saved_at_{0};
     bool writing_ = false;
+    /// The last reconcile() wanted these links to run.
+    std::vector<LinkId> started_;
     /// These are the settings of the links at the start (see Parts::inspects_backup).
     std::optional<std::map<LinkId, Bytes>> of_backup_;
     mutable std::mutex mutex_;
@@ -322,6 +341,10 @@ LinkSupervisor::LinkSupervisor(Parts parts) : state_(std::make_unique<State>(std
 LinkSupervisor::~LinkSupervisor() = default;
 
 void LinkSupervisor::check() { state_->check(); }
+
+std::uint64_t LinkSupervisor::memory_bytes() const { return state_->memory_bytes(); }
+
+void LinkSupervisor::skip_delays(Milliseconds duration) { state_->skip_delays(duration); }
 
 void LinkSupervisor::stop() { state_->stop(); }
 
@@ -337,7 +360,7 @@ std::vector<LinkStatus> LinkSupervisor::local() const {
     }
     const LinkMembers cluster = state_->members();
     for (const LinkPlan& plan : plans)
-        if (cluster.leads && !can_run(state_->topology(), plan))
+        if (can_run(state_->topology(), plan) ? state_->budget.is_refused(plan.id) : cluster.leads)
             statuses.push_back(state_->status_of(plan, cluster));
     return statuses;
 }
@@ -355,6 +378,9 @@ void LinkSupervisor::list(Statuses done) const {
             // Around a move, the previous owner may report the link too.
             for (auto [at, end] = reported.equal_range(plan.id); at != end; ++at)
                 if (at->second.node == status.node) status = at->second;
+            if (plan.warning.empty()) continue;
+            std::string& warning = status.details["warning"];
+            warning += (warning.empty() ? "" : "; ") + plan.warning;
         }
         done(std::move(statuses));
     };

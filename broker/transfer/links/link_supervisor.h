@@ -41,12 +41,13 @@ public:
     using Statuses = std::function<void(std::vector<LinkStatus>)>;
 
     struct Parts {
-        const Core& core;
+        Core& core;
         CoreThread& thread;
         const Clock& clock;
         LogSink& log;
         std::string node_name;
-        std::uint64_t held_bytes_max = 0;
+        /// Returns the memory watermark in bytes, or 0 if there is none.
+        std::function<std::uint64_t()> watermark = nullptr;
         /// The links that exist at the start would take messages from the original broker's peers,
         /// so each waits for a restart or a change.
         bool inspects_backup = false;
@@ -70,16 +71,21 @@ public:
 
     /// Reports every link of the cluster, sorted by ID. `done` may run within this call.
     void list(Statuses done) const;
-    /// Returns the links that this node runs. It adds those that cannot run (`stopped`, or with a
+    /// Returns the links that this node owns. It adds those that cannot run (`stopped`, or with a
     /// wrong definition) if it is alone or leads, so that each link counts once in a cluster.
     std::vector<LinkStatus> local() const;
     /// Restarts the link on its owner, or starts it if it is `stopped`. The outcome is `done`,
     /// `not_found`, or a refusal with a text. `done` may run within this call.
     void restart(const LinkId& id, std::function<void(AdminReply)> done);
 
+    /// Estimates the memory that this node uses for its links.
+    std::uint64_t memory_bytes() const;
+
     /// Must be called when the topology, the cluster or is_serving() may have changed. It does
     /// its work later, so it may be called within a turn of the core.
     void check();
+    /// Shortens the reconnect delays that are running, because the test kit has moved its clock.
+    void skip_delays(Milliseconds duration);
     /// Ends all links and their thread. Any thread but the core's may call it.
     void stop();
 

@@ -92,6 +92,11 @@ std::vector<LinkUri> ParameterReader::uris(ByteView key, ByteView default_vhost)
         if (object_) refuse(fmt::format("Key \"{}\" not found in {}", key, name_));
         return uris;
     }
+    constexpr std::size_t kUrisMax = 1000;
+    if (value->is_array() && value->get_array().size() > kUrisMax) {
+        refuse(fmt::format("\"{}\" has more than {} URIs", key, kUrisMax));
+        return uris;
+    }
     const json::array texts = value->is_array() ? value->get_array() : json::array(1, *value);
     if (texts.empty()) refuse_value(key, "a URI or a list of URIs");
     for (const json::value& text : texts) {
@@ -102,7 +107,7 @@ std::vector<LinkUri> ParameterReader::uris(ByteView key, ByteView default_vhost)
             continue;
         }
         if (!uri->has_vhost) uri->url.virtual_host = default_vhost;
-        if (uri->local) check_.local_vhosts.push_back(uri->url.virtual_host);
+        check_.uris.push_back(*uri);
         uris.push_back(std::move(*uri));
     }
     return uris;

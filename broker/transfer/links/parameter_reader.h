@@ -17,8 +17,10 @@ struct ParameterCheck {
     std::string fault;
     /// RabbitMQ accepts the value, but it cannot run here. An import keeps it with a warning.
     std::string unsupported;
-    /// URIs without a host name these. The user who sets the parameter needs access to them.
-    std::vector<Bytes> local_vhosts;
+    /// These are all valid URIs of the parameter.
+    std::vector<LinkUri> uris;
+    /// A link may bind to amq.rabbitmq.event of this broker without a password.
+    bool reads_events = false;
 };
 
 /// A getter returns nothing, or its default, for a key that is missing or wrong.

@@ -29,11 +29,12 @@ ByteView overwrite_property(
     const std::int64_t number = value.integer().value_or(-1);
     const auto* const text = std::ranges::find(kTextProperties, name, &TextProperty::first);
     if (text != std::end(kTextProperties)) {
-        if (!value.string() || value.raw.size() > 255) return "a string of at most 255 bytes";
+        const std::optional<ShortView> checked = ShortView::of(value.raw);
+        if (!value.string() || !checked) return "a string of at most 255 bytes";
         if (name == "expiration" &&
             (value.raw.empty() || value.raw.find_first_not_of("0123456789") != ByteView::npos))
             return "a string of digits";
-        properties.set_text(text->second, value.raw);
+        properties.set_text(text->second, *checked);
     } else if (name == "delivery_mode") {
         if (number != 1 && number != 2) return "1 or 2";
         properties.set_delivery_mode(static_cast<std::uint8_t>(number));

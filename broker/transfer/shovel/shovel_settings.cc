@@ -86,7 +86,8 @@ ShovelSettings read_shovel_settings(
         reader.flag(spelling(reader, "dest-", "add-forward-headers")).value_or(false);
     settings.timestamp_header =
         reader.flag(spelling(reader, "dest-", "add-timestamp-header")).value_or(false);
-    settings.drops_unroutable = reader.choice("dest-unroutable", {"keep", "drop"}) == 1;
+    settings.undeliverable =
+        static_cast<Undeliverable>(reader.choice("dest-unroutable", {"park", "keep", "drop"}));
     settings.check = reader.finish();
     return settings;
 }

@@ -16,6 +16,9 @@ struct ShovelEnd {
     bool predeclared = false;
 };
 
+/// These are the values of dest-unroutable.
+enum class Undeliverable : std::uint8_t { park, keep, drop };
+
 struct ShovelSettings {
     ShovelEnd source;
     ShovelEnd destination;
@@ -30,7 +33,9 @@ struct ShovelSettings {
     amqp::Table publish_properties;
     bool forward_headers = false;
     bool timestamp_header = false;
-    bool drops_unroutable = false;
+    Undeliverable undeliverable = Undeliverable::park;
+    /// The planner sets this local URI, through which parked messages are read.
+    LinkUri parking_reader;
     /// The other members mean nothing if this has a fault, or is unsupported.
     ParameterCheck check;
 };

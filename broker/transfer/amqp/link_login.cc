@@ -1,0 +1,48 @@
+#include "broker/transfer/amqp/link_login.h"
+
+#include "broker/core/api/direct_login.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+namespace {
+
+amqp::Table link_client_properties(ByteView name) {
+    amqp::Table capabilities;
+    for (const ByteView one :
+         {"authentication_failure_close",
+          "basic.nack",
+          "connection.blocked",
+          "consumer_cancel_notify",
+          "exchange_exchange_bindings",
+          "publisher_confirms"})
+        capabilities.add_bool(ShortView::asserted(one), true);
+    amqp::Table properties;
+    properties.add_string("product", "leveret").add_string("connection_name", name);
+    return properties.add_table("capabilities", capabilities);
+}
+
+}  // namespace
+
+amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name) {
+    const AmqpUrl& url = uri.url;
+    amqp::ConnectionStartOk login;
+    login.client_properties = link_client_properties(name);
+    if (uri.lifts_size_limit) login.client_properties.add_bool(kLiftsSizeLimit, true);
+    login.locale = "en_US";
+    login.mechanism = url.mechanism;
+    if (uri.is_direct()) {
+        login.mechanism = kDirectMechanism;
+        login.response = direct_response(uri);
+    } else if (url.mechanism == "PLAIN") {
+        login.response = fmt::format("{}{}{}{}", '\0', url.user, '\0', url.password);
+    } else if (url.mechanism == "AMQPLAIN") {
+        amqp::Table fields;
+        login.response =
+            fields.add_string("LOGIN", url.user).add_string("PASSWORD", url.password).bytes();
+    }
+    return login;
+}
+
+}  // namespace lvt::broker

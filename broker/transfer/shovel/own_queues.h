@@ -1,0 +1,61 @@
+// OwnQueues manages the queue in which a shovel collects the messages of its src-exchange.
+//
+// The source names the queue, so its user needs the permissions of an exclusive queue and no
+// others. The name is stored before the queue is bound, so that no crash strands a message.
+#pragma once
+
+#include "broker/transfer/links/link.h"
+#include "broker/transfer/shovel/shovel_settings.h"
+
+namespace lvt::broker {
+
+/// Only the links' thread may use it.
+class OwnQueues {
+public:
+    /// Gets the queue's name and count. The name is empty if the shovel has no queue here.
+    using Ready = std::function<void(const amqp::QueueDeclareOk&)>;
+    using Failed = std::function<void(const std::string&)>;
+
+    /// `end` must outlive it.
+    OwnQueues(LinkContext& context, const ShovelEnd& end, Milliseconds rebind_delay, Failed failed)
+        : context_(context), end_(end), rebind_delay_(rebind_delay), failed_(std::move(failed)) {}
+
+    /// Finds or declares the queue at this source, and gives it the binding of `end`. If `end` has
+    /// no exchange, it only removes the binding of a queue that an earlier parameter has left.
+    void prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready);
+    void forget_source();
+    /// Continues prepare() once the name is stored, and repeats the binding.
+    void refresh();
+    /// Describes a failed binding, or a queue that the shovel has but does not read, if any.
+    std::string warning() const;
+    /// Deletes the queues that are reachable with the present URIs. The others expire.
+    void delete_all(const Bytes& connection_name, const std::function<void()>& done);
+
+private:
+    std::vector<OwnQueue>& queues() const { return context_.progress.queues; }
+    void find(std::size_t index);
+    void declare(bool as_classic);
+    void use(const amqp::QueueDeclareOk& queue);
+    amqp::QueueBind binding() const;
+    void bind();
+    void bind_again();
+    void on_bound();
+    void unbind_old();
+
+    LinkContext& context_;
+    const ShovelEnd& end_;
+    const Milliseconds rebind_delay_;
+    const Failed failed_;
+    AmqpEndpoint* source_ = nullptr;
+    Bytes uri_;
+    Ready ready_;
+    /// The queue in use is also the first of queues().
+    amqp::QueueDeclareOk queue_;
+    bool awaits_storing_ = false;
+    /// It is set while the queue is bound and no reply is awaited.
+    std::optional<Milliseconds> rebind_at_;
+    std::string rebind_error_;
+    std::vector<std::unique_ptr<AmqpEndpoint>> deleting_;
+};
+
+}  // namespace lvt::broker
