@@ -7,6 +7,7 @@ set_target_properties(leveret PROPERTIES BUILD_RPATH "$ORIGIN/leveret.libs")
 target_sources(leveret PRIVATE arc4random.cc)
 
 install(FILES share/leveret.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT runtime)
+install(FILES share/alerts.yml DESTINATION ${CMAKE_INSTALL_DATADIR}/leveret COMPONENT runtime)
 install(FILES share/leveret.bash RENAME leveret
     DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions COMPONENT runtime)
 install(FILES share/_leveret

@@ -19,6 +19,7 @@ from email.utils import formatdate, parseaddr
 from pathlib import Path
 
 from installed import ROOT, build_directory, install, version
+from manual import copy_manual, debian_changes
 
 DEBIAN = ROOT / "packaging/debian"
 NOBODY = "Local build", "nobody@leveret.example"
@@ -101,9 +102,11 @@ def write_documents(root: Path, package: str) -> None:
     documents = root / "usr/share/doc" / package
     documents.mkdir(parents=True)
     shutil.copy(DEBIAN / "copyright", documents)
+    if package == "leveret":
+        copy_manual(documents)
     said = f"""leveret ({version()}) bookworm; urgency=medium
 
-  * See CHANGELOG.md of the source.
+{debian_changes(version())}
 
  -- {maintainer()}  {formatdate(time.time())}
 """

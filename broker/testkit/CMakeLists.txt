@@ -2,16 +2,22 @@ leveret_library(leveret_testkit COLD CORE_HEADERS
     SOURCES
         client.cc
         event.cc
+        event_filter.cc
         fault_injector.cc
         fault_injector_triggers.cc
         fault_rules.cc
+        feature_gate.cc
         kit.cc
         node_probe.cc
         nodes.cc
+        queue_browse.cc
+        queue_queries.cc
         record.cc
         recorder.cc
         recorder_commands.cc
         recorder_effects.cc
         request.cc
         settle.cc
+        sqs_faults.cc
+        words.cc
     LIBRARIES leveret_management leveret_sqs leveret_net leveret_session)

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -55,6 +56,10 @@ struct Subscription {
     bool drops = false;
     /// A fault rule cancels the consumer.
     bool is_faulted = false;
+    /// The broker has accepted its basic.consume.
+    bool is_accepted = false;
+
+    bool is_serving() const { return is_active && is_accepted; }
 };
 
 struct Delivery {
@@ -65,6 +70,10 @@ struct Delivery {
     bool is_held = true;
     /// The client has settled it in a transaction that is still open.
     std::optional<broker::Outcome> uncommitted = {};
+    /// A client has had the message before.
+    bool is_redelivery = false;
+    /// This was Client::faults at the time of the delivery.
+    std::uint64_t faults_before = 0;
 };
 
 struct ClientChannel {
@@ -83,6 +92,11 @@ struct ClientChannel {
     bool is_transactional = false;
     bool is_closing = false;
 
+    bool has_active(ByteView tag) const {
+        return !is_closing && std::ranges::any_of(consumers, [tag](const auto& one) {
+            return one.second.is_active && one.second.tag == tag;
+        });
+    }
     const Bytes& resolve(const Bytes& queue) const { return queue.empty() ? last_queue : queue; }
 };
 
@@ -94,12 +108,28 @@ struct Client {
     std::string_view protocol;
     /// It has opened its virtual host, and has not begun to close.
     bool is_open = false;
+    /// A fault rule has closed, cut or silenced the connection, or has closed one of its channels.
+    bool is_faulted = false;
+    /// A fault rule has closed one of its channels, and it has not opened another one since.
+    bool lacks_channel = false;
+    /// Counts how often a rule has fired for the connection.
+    std::uint64_t faults = 0;
+    /// It has acknowledged no message that it got after the last fault. So what it requeues, it
+    /// requeues because of that fault.
+    bool is_recovering = false;
     /// The lane closes these channels, or the connection for 0, with a command that is still to come.
     std::map<broker::ChannelId, amqp::AmqpError> errors;
     std::map<broker::ChannelId, ClientChannel> channels;
 
     bool is_amqp() const { return protocol == "amqp"; }
+    bool is_link() const {
+        return name.starts_with("Shovel ") || name.starts_with("Federation link ");
+    }
     bool is_sqs() const { return protocol == "sqs"; }
+    /// A client that works on has recovered, and may then leave without being waited for.
+    void note_ack(const Delivery& delivery) {
+        if (delivery.faults_before == faults) is_recovering = is_faulted = lacks_channel = false;
+    }
     /// Returns null if the channel does not exist or is closing.
     ClientChannel* open_channel(broker::ChannelId channel) {
         const auto found = channels.find(channel);

@@ -1,15 +1,11 @@
-// Event: one entry of the record. EventFilter selects events.
+// Event: one entry of the record.
 #pragma once
 
 #include "broker/core/message/message.h"
-#include "broker/testkit/request.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include <string_view>
-#include <utility>
-#include <vector>
+#include <cstdint>
 
 namespace lvt::testkit {
 
@@ -27,17 +23,8 @@ struct Event {
     Bytes to_text() const;
 };
 
-class EventFilter {
-public:
-    explicit EventFilter(Request& request);
-
-    bool matches(const Event& event) const;
-    Bytes to_text() const;
-
-private:
-    std::vector<std::pair<std::string_view, boost::json::array>> conditions_;
-};
-
+/// Adds the message's `properties`, `body` and `body_encoding`.
+void put_message(boost::json::object& out, const broker::Message& message);
 /// Returns " key=value" for each field.
 Bytes fields_text(const boost::json::object& fields);
 

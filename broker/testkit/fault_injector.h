@@ -102,7 +102,7 @@ private:
     std::optional<Fault> fire(
         const broker::LaneCommand& command, broker::SessionId id, Target& target);
     std::optional<Fault> fire(const broker::Deliver& deliver, Target& target);
-    std::optional<Fault> fire(Trigger trigger, const Client* client, const Target& target);
+    std::optional<Fault> fire(Trigger trigger, Client* client, const Target& target);
     void describe(
         const Client& client, const ClientChannel& channel, const broker::LaneCommand& command,
         Trigger& trigger, Target& target) const;

@@ -21,6 +21,12 @@ std::string_view trigger_name(const broker::LaneCommand& command) {
     return std::holds_alternative<broker::OpenVhost>(command) ? "connection.open" : "";
 }
 
+bool ends_consumers(FaultAction action) {
+    return action == FaultAction::lose_confirm || action == FaultAction::lose_ack ||
+           action == FaultAction::close || action == FaultAction::cut ||
+           action == FaultAction::silence;
+}
+
 void add_consumed_queues(const ClientChannel& channel, std::vector<Bytes>& queues) {
     for (const auto& [slot, consumer] : channel.consumers)
         if (consumer.is_active) queues.push_back(consumer.queue);
@@ -28,8 +34,7 @@ void add_consumed_queues(const ClientChannel& channel, std::vector<Bytes>& queue
 
 }  // namespace
 
-std::optional<Fault> FaultInjector::fire(
-    Trigger trigger, const Client* client, const Target& target) {
+std::optional<Fault> FaultInjector::fire(Trigger trigger, Client* client, const Target& target) {
     trigger.node = recorder_.node();
     if (client) {
         trigger.connection = client->name;
@@ -41,6 +46,16 @@ std::optional<Fault> FaultInjector::fire(
     }
     std::optional<Fault> fault = rules_.fire(trigger);
     if (!fault) return fault;
+    if (client) {
+        ++client->faults;
+        client->is_recovering = true;
+    }
+    if (client && ends_consumers(fault->action)) {
+        client->is_faulted = true;
+        // The recorder will not see the command, so it knows no consumer yet.
+        if (trigger.on == "basic.consume")
+            recorder_.note_lost(*client, Delivery{trigger.queues.front(), {}, {}});
+    }
     boost::json::object& fields = recorder_.add("fault", client, target.channel, target.message);
     fields["fault"] = fault->id;
     fields["action"] = action_name(fault->action);

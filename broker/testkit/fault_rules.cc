@@ -25,7 +25,12 @@ constexpr std::string_view kActionNames[] = {
     "refuse",
     "hold",
     "block",
-    "cancel"};
+    "cancel",
+    "throttle",
+    "fail",
+    "lose_reply",
+    "fail_entry",
+    "duplicate"};
 
 struct TriggerKind {
     std::string_view name;
@@ -56,10 +61,33 @@ constexpr TriggerKind kTriggerKinds[] = {
     {"confirm.select", ""},
     {"tx.select", ""},
     {"tx.commit", ""},
-    {"tx.rollback", ""}};
+    {"tx.rollback", ""},
+    {"sqs", "q"},
+    {"sqs.SendMessage", "q"},
+    {"sqs.SendMessageBatch", "q"},
+    {"sqs.ReceiveMessage", "q"},
+    {"sqs.DeleteMessage", "q"},
+    {"sqs.DeleteMessageBatch", "q"},
+    {"sqs.ChangeMessageVisibility", "q"},
+    {"sqs.ChangeMessageVisibilityBatch", "q"},
+    {"sqs.CreateQueue", "q"},
+    {"sqs.DeleteQueue", "q"},
+    {"sqs.PurgeQueue", "q"},
+    {"sqs.GetQueueUrl", "q"},
+    {"sqs.GetQueueAttributes", "q"},
+    {"sqs.SetQueueAttributes", "q"},
+    {"sqs.ListQueues", ""}};
+
+FaultStage stage_of(FaultAction action) {
+    if (action == FaultAction::lose_reply) return FaultStage::sqs_reply;
+    if (action == FaultAction::fail_entry) return FaultStage::sqs_entry;
+    if (action == FaultAction::duplicate) return FaultStage::sqs_delete;
+    return action < FaultAction::throttle ? FaultStage::amqp : FaultStage::sqs_request;
+}
 
 /// Returns the default trigger of an action.
 const char* usual_trigger(FaultAction action, bool names_client) {
+    if (stage_of(action) != FaultStage::amqp) return "sqs";
     if (action == FaultAction::nack || action == FaultAction::lose_confirm) return "basic.publish";
     if (action == FaultAction::lose_ack) return "basic.ack";
     if (action == FaultAction::refuse) return names_client ? "connection.open" : "connect";
@@ -68,6 +96,7 @@ const char* usual_trigger(FaultAction action, bool names_client) {
 
 bool goes_with(FaultAction action, std::string_view on) {
     const bool settles = on == "basic.ack" || on == "basic.reject";
+    if (on.starts_with("sqs") == (stage_of(action) == FaultStage::amqp)) return false;
     switch (action) {
         case FaultAction::nack:
         case FaultAction::lose_confirm:
@@ -84,6 +113,13 @@ bool goes_with(FaultAction action, std::string_view on) {
             return on != "connect";
         case FaultAction::block:
             return on != "connect" && on != "connection.open";
+        case FaultAction::fail_entry:
+            return on == "sqs" || on.ends_with("Batch");
+        case FaultAction::duplicate:
+            return on == "sqs" || on.starts_with("sqs.DeleteMessage");
+        case FaultAction::throttle:
+        case FaultAction::fail:
+        case FaultAction::lose_reply:
         case FaultAction::cut:
         case FaultAction::silence:
             break;
@@ -94,7 +130,7 @@ bool goes_with(FaultAction action, std::string_view on) {
 amqp::AmqpError read_close_error(Request& request) {
     constexpr int codes[] = {
         311, 312, 313, 320, 402, 403, 404, 405, 406, 501, 502, 503, 504, 505, 506, 530, 540, 541};
-    const std::optional<Bytes> scope = request.text("scope");
+    const std::optional<Bytes> scope = request.word("scope", words_of("channel connection"));
     const std::uint64_t code = request.number("code", 999).value_or(scope == "channel" ? 406 : 320);
     amqp::AmqpError error{
         static_cast<amqp::ReplyCode>(code),
@@ -102,33 +138,39 @@ amqp::AmqpError read_close_error(Request& request) {
     error.hard = scope == "connection";
     if (std::ranges::find(codes, static_cast<int>(code)) == std::end(codes))
         request.reject(fmt::format("'code' must be one of {}", fmt::join(codes, ", ")));
-    else if (scope && scope != "channel" && scope != "connection")
-        request.reject("'scope' must be channel or connection");
     else if (scope == "channel" && error.closes_connection())
         request.reject(fmt::format("the code {} closes the connection, not a channel", code));
     return error;
 }
 
+bool read_is_unavailable(Request& request) {
+    const std::uint64_t code = request.number("code", 999).value_or(500);
+    if (code != 500 && code != 503) request.reject("'code' must be 500 or 503");
+    return code == 503;
+}
+
 }  // namespace
 
+WordList action_names() { return kActionNames; }
 std::string_view action_name(FaultAction action) { return kActionNames[static_cast<int>(action)]; }
 
 Bytes FaultRules::Rule::contradiction() const {
     const auto* const kind = std::ranges::find(kTriggerKinds, on, &TriggerKind::name);
     if (kind == std::end(kTriggerKinds)) {
-        Bytes names;
-        for (const TriggerKind& one : kTriggerKinds) names += fmt::format(" {}", one.name);
-        return fmt::format("unknown trigger '{}'; the triggers are{}", on, names);
+        std::vector<std::string_view> names;
+        for (const TriggerKind& one : kTriggerKinds) names.push_back(one.name);
+        return check_word("trigger", on, names);
     }
     if (!goes_with(fault.action, on))
         return fmt::format("'{}' cannot be done on '{}'", action_name(fault.action), on);
     const auto lacks = [&](char filter) { return kind->filters.find(filter) == ByteView::npos; };
-    const char* const useless = exchange && lacks('e')          ? "exchange"
-                                : routing_key && lacks('k')     ? "routing_key"
-                                : queue && lacks('q')           ? "queue"
-                                : connection && on == "connect" ? "connection"
-                                : vhost && on == "connect"      ? "vhost"
-                                                                : nullptr;
+    const bool lacks_client = on == "connect" || on.starts_with("sqs");
+    const char* const useless = exchange && lacks('e')       ? "exchange"
+                                : routing_key && lacks('k')  ? "routing_key"
+                                : queue && lacks('q')        ? "queue"
+                                : connection && lacks_client ? "connection"
+                                : vhost && lacks_client      ? "vhost"
+                                                             : nullptr;
     return useless ? fmt::format("'{}' has no {} to filter by", on, useless) : Bytes();
 }
 
@@ -141,10 +183,10 @@ bool FaultRules::Rule::matches(const Trigger& trigger) const {
                                (fault.action == FaultAction::hold && on == "basic.publish");
     const bool is_meant = on != "now" || trigger.rule == fault.id ||
                           (trigger.rule == 0 && fault.action == FaultAction::block);
-    return on == trigger.on && is_meant && (!needs_confirm || trigger.is_confirmed) &&
-           allows(node, trigger.node) && allows(connection, trigger.connection) &&
-           allows(vhost, trigger.vhost) && allows(exchange, trigger.exchange) &&
-           allows(routing_key, trigger.routing_key) &&
+    return (on == trigger.on || on == "sqs") && stage_of(fault.action) == trigger.stage &&
+           is_meant && (!needs_confirm || trigger.is_confirmed) && allows(node, trigger.node) &&
+           allows(connection, trigger.connection) && allows(vhost, trigger.vhost) &&
+           allows(exchange, trigger.exchange) && allows(routing_key, trigger.routing_key) &&
            (!queue || std::ranges::find(trigger.queues, *queue) != trigger.queues.end());
 }
 
@@ -157,6 +199,11 @@ json::object FaultRules::Rule::to_json() const {
     out["fired"] = fired;
     out["released"] = released;
     out["description"] = fmt::format("rule {}:{}", fault.id, fields_text(given));
+    if (!is_unfired()) return out;
+    out["problem"] = fmt::format(
+        "a fault rule {}: {}",
+        fired == 0 ? "never fired" : fmt::format("fired only {} of {} times", fired, times),
+        ByteView(out["description"].get_string()));
     return out;
 }
 
@@ -165,11 +212,12 @@ std::optional<Answer> FaultRules::add(
     constexpr std::uint64_t count_max = std::numeric_limits<std::uint32_t>::max();
     Request request(object);
     Rule rule;
-    const auto* const name = std::ranges::find(kActionNames, request.text("do").value_or(""));
-    if (name == std::end(kActionNames)) {
-        const Bytes reason = fmt::format("'do' must be one of {}", fmt::join(kActionNames, ", "));
-        return Answer::failure(400, "invalid", reason);
+    const std::optional<Bytes> given = request.word("do", kActionNames);
+    if (!given) {
+        request.reject(fmt::format("'do' must be one of {}", fmt::join(kActionNames, ", ")));
+        return request.error();
     }
+    const auto* const name = std::ranges::find(kActionNames, *given);
     const auto action = rule.fault.action = static_cast<FaultAction>(name - kActionNames);
     rule.node = request.number("node", nodes - 1);
     rule.connection = request.text("connection");
@@ -187,6 +235,8 @@ std::optional<Answer> FaultRules::add(
     rule.times = request.number("times", count_max).value_or(lasts ? 0 : 1);
     if (action == FaultAction::nack) rule.fault.stores = request.flag("store").value_or(false);
     if (action == FaultAction::close) rule.fault.error = read_close_error(request);
+    if (action == FaultAction::fail || action == FaultAction::fail_entry)
+        rule.fault.is_unavailable = read_is_unavailable(request);
     if (Bytes reason = rule.contradiction(); !reason.empty()) request.reject(std::move(reason));
     if (auto error = request.finish()) return error;
     for (const auto& field : object)
@@ -242,7 +292,7 @@ json::array FaultRules::list(bool only_unfired) const {
     const std::lock_guard lock(mutex_);
     json::array out;
     for (const auto& [id, rule] : rules_)
-        if (!only_unfired || rule.fired == 0) out.push_back(rule.to_json());
+        if (!only_unfired || rule.is_unfired()) out.push_back(rule.to_json());
     return out;
 }
 

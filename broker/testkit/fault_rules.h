@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/testkit/answer.h"
+#include "broker/testkit/words.h"
 #include "protocol/amqp/amqp_error.h"
 
 #include <boost/json/array.hpp>
@@ -11,6 +12,7 @@
 #include <mutex>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace lvt::testkit {
@@ -25,9 +27,20 @@ enum class FaultAction : std::uint8_t {
     refuse,
     hold,
     block,
-    cancel
+    cancel,
+    // The following actions apply to SQS.
+    throttle,
+    fail,
+    lose_reply,
+    fail_entry,
+    duplicate
 };
 
+/// An SQS request passes several stages. Each action belongs to one, and counts only its triggers.
+enum class FaultStage : std::uint8_t { amqp, sqs_request, sqs_entry, sqs_delete, sqs_reply };
+
+/// The names are in the order of FaultAction.
+WordList action_names();
 std::string_view action_name(FaultAction action);
 
 /// This is what a rule does when it fires.
@@ -38,6 +51,8 @@ struct Fault {
     bool stores = false;
     /// This is the error of `close`. It says whether the channel or the connection is closed.
     amqp::AmqpError error;
+    /// An SQS failure has the status 503 instead of 500.
+    bool is_unavailable = false;
 };
 
 /// This is something that happens, and that a rule may match.
@@ -53,6 +68,37 @@ struct Trigger {
     bool is_confirmed = false;
     /// For `now`, this is the rule that has just been added. 0 stands for a new connection.
     std::uint64_t rule = 0;
+    FaultStage stage = FaultStage::amqp;
+};
+
+/// This is what rules and events know of an SQS request.
+struct SqsSubject {
+    Bytes trigger;
+    Bytes vhost;
+    /// It is empty if the action names no queue.
+    Bytes queue;
+    /// The client has sent the request to this node.
+    unsigned node = 0;
+};
+
+/// These deletes of SQS clients have no reply yet. A rule matches the request, which only the
+/// client's node sees, but fires at the queue's leader, which alone knows whether a handle is valid.
+/// Any thread may use it.
+class OpenDeletes {
+public:
+    void add(const Bytes& handle, const SqsSubject& subject) {
+        const std::lock_guard lock(mutex_);
+        open_[handle] = subject;
+    }
+    std::optional<SqsSubject> take(ByteView handle) {
+        const std::lock_guard lock(mutex_);
+        auto entry = open_.extract(Bytes(handle));
+        return entry ? std::optional(std::move(entry.mapped())) : std::nullopt;
+    }
+
+private:
+    std::mutex mutex_;
+    std::map<Bytes, SqsSubject> open_;
 };
 
 /// Any thread may use it.
@@ -73,6 +119,7 @@ public:
 
     /// Returns the rule, or `not_found`.
     Answer describe(std::uint64_t id) const;
+    /// An unfired rule has never fired, or fewer times than it asks for.
     boost::json::array list(bool only_unfired) const;
 
 private:
@@ -95,6 +142,7 @@ private:
         bool released = false;
 
         bool is_active() const { return !released && (times == 0 || fired < times); }
+        bool is_unfired() const { return fired == 0 || fired < times; }
         bool matches(const Trigger& trigger) const;
         /// Returns why the rule could never fire, or nothing.
         Bytes contradiction() const;

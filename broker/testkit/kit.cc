@@ -2,6 +2,7 @@
 
 #include "broker/management/json/json_values.h"
 #include "broker/testkit/kit_state.h"
+#include "broker/testkit/queue_queries.h"
 #include "broker/testkit/request.h"
 #include "broker/testkit/settle.h"
 
@@ -78,14 +79,27 @@ Bytes report_bindings(Nodes& nodes, const Record::Events& events) {
     return out;
 }
 
+Bytes report_unfired(const json::array& rules) {
+    Bytes never;
+    Bytes seldom;
+    for (const json::value& rule : rules) {
+        if (rule.at("fired") == 0)
+            never += fmt::format("  {}\n", ByteView(rule.at("description").get_string()));
+        else
+            seldom += fmt::format("  {}\n", ByteView(rule.at("problem").get_string()));
+    }
+    return (never.empty() ? "" : "Fault rules that never fired:\n" + never) +
+           (seldom.empty() ? "" : "Fault rules that fired too seldom:\n" + seldom);
+}
+
 }  // namespace
 
-Kit::Kit(KitOptions options) : state_(std::make_unique<KitState>(options.record_bytes_max)) {}
+Kit::Kit(const KitOptions& options) : state_(std::make_unique<KitState>(options)) {}
 Kit::~Kit() = default;
 
 Answer Kit::events(const json::object& object) {
     Request request(object);
-    const EventFilter filter(request);
+    const EventFilter filter(request, state_->nodes.size());
     const std::uint64_t after = request.number("after", kNumberMax).value_or(0);
     const std::uint64_t count = request.number("count", kNumberMax).value_or(0);
     const Milliseconds timeout = request.timeout();
@@ -93,6 +107,9 @@ Answer Kit::events(const json::object& object) {
     read_input(*state_);
     return state_->record.find(filter, after, count, timeout);
 }
+
+Answer Kit::messages(const json::object& object) { return list_messages(*state_, object); }
+Answer Kit::consumers(const json::object& object) { return await_consumers(*state_, object); }
 
 Answer Kit::settle(const json::object& object) {
     Request request(object);
@@ -179,6 +196,7 @@ Answer Kit::reset() {
     // The second pass drops what the first one has requeued, or what was between two nodes.
     empty_queues();
     state_->record.clear();
+    state_->lost_consumers.clear();
     const std::lock_guard lock(state_->clock_mutex);
     state_->clock.set_frozen(false);
     answer.body["last"] = state_->record.last();
@@ -203,14 +221,13 @@ Answer Kit::report(const json::object& object) {
     for (const NodeStatus& node : nodes)
         for (const Bytes& sentence : node.held) held += fmt::format("  {}\n", sentence);
     if (!held.empty()) text += "Unfinished:\n" + held;
-    if (!unfired.empty()) text += "Fault rules that never fired:\n";
-    for (const json::value& rule : unfired)
-        text += fmt::format("  {}\n", ByteView(rule.at("description").get_string()));
+    text += report_unfired(unfired);
     return {
         200,
         {{"events", events_json(events)},
          {"queues", std::move(queues)},
          {"unfired", unfired},
+         {"warnings", broker::json_texts(state_->warnings.all())},
          {"text", broker::json_text(text)}}};
 }
 
@@ -222,6 +239,12 @@ void Kit::note_node(unsigned node, const char* action) {
         {"node", node},
         {"action", action}};
     state_->record.append(events);
+}
+
+void Kit::prepare_outage(unsigned node, bool keeps_clients) {
+    state_->nodes.for_each([&](NodeProbe& probe) {
+        if (probe.node() == node) probe.prepare_outage(keeps_clients);
+    });
 }
 
 void Kit::note_isolated(unsigned node, bool isolated) {

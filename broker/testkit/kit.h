@@ -5,10 +5,10 @@
 #pragma once
 
 #include "broker/testkit/answer.h"
+#include "broker/testkit/kit_options.h"
 
 #include <boost/json/object.hpp>
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 
@@ -16,15 +16,10 @@ namespace lvt::testkit {
 
 struct KitState;
 
-struct KitOptions {
-    /// The record drops its oldest events when it takes more memory than this.
-    std::size_t record_bytes_max = 64 * 1024 * 1024;
-};
-
 /// Any thread but those of a node may call it, and several may do so at once. The calls block.
 class Kit {
 public:
-    explicit Kit(KitOptions options = {});
+    explicit Kit(const KitOptions& options = {});
     /// Requires that all its nodes are destroyed, and that no call is in progress.
     ~Kit();
     Kit(const Kit&) = delete;
@@ -32,6 +27,10 @@ public:
 
     /// Returns the events that match a filter. With `count`, it first waits for that many.
     Answer events(const boost::json::object& request);
+    /// Returns the ready messages of a queue in the order of delivery, and changes nothing.
+    Answer messages(const boost::json::object& request);
+    /// Waits until a queue has a number of consumers.
+    Answer consumers(const boost::json::object& request);
     /// Waits until all work is done, or says who holds what.
     Answer settle(const boost::json::object& request);
     /// Freezes, advances, resumes or just reads the time of messages and queues.
@@ -45,11 +44,13 @@ public:
 
     /// Releases and forgets all rules, empties the queues and the record, and resumes the clock.
     Answer reset();
-    /// Returns the last events, the queues and the rules that never fired, as data and as text.
+    /// Returns the last events, the queues and the unfired rules, as data and as text.
     Answer report(const boost::json::object& request);
 
     /// Records an event of kind `node`, with an `action` such as "crash".
     void note_node(unsigned node, const char* action);
+    /// Must be called before the node is stopped or crashed, or with `keeps_clients` isolated.
+    void prepare_outage(unsigned node, bool keeps_clients);
     /// Records that the node's links are cut or restored. Settle ignores links that are cut.
     void note_isolated(unsigned node, bool isolated);
     /// Makes all waiting and later calls fail with `closed`.

@@ -1,21 +1,18 @@
-// KitState: what the nodes of a kit share.
+// KitState: the nodes of a kit, and what they share.
 #pragma once
 
-#include "broker/testkit/fault_rules.h"
-#include "broker/testkit/kit_clock.h"
 #include "broker/testkit/nodes.h"
-#include "broker/testkit/record.h"
+#include "broker/testkit/shared_state.h"
 
 #include <mutex>
 
 namespace lvt::testkit {
 
-struct KitState {
-    explicit KitState(std::size_t record_bytes_max) : record(record_bytes_max) {}
+struct KitState : SharedState {
+    explicit KitState(const KitOptions& options) : SharedState(options), vhost(options.vhost) {}
 
-    KitClock clock;
-    Record record;
-    FaultRules rules;
+    /// Calls that name no virtual host mean this one.
+    const Bytes vhost;
     Nodes nodes;
     /// A call holds this while it changes the clock.
     std::mutex clock_mutex;

@@ -6,17 +6,18 @@
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/sqs/endpoint.h"
+#include "broker/testkit/celery.h"
+#include "broker/testkit/queue_browse.h"
 
 #include <algorithm>
 #include <map>
 
 namespace lvt::testkit {
 
-NodeProbe::NodeProbe(
-    unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules)
+NodeProbe::NodeProbe(unsigned node, broker::Core& core, SharedState& kit)
     : core_(core),
-      rules_(rules),
-      recorder_(node, core, clock, record, [this] { thread_->call([](broker::Core&, Time) {}); }) {
+      kit_(kit),
+      recorder_(node, core, kit, [this] { thread_->call([](broker::Core&, Time) {}); }) {
     core.set_observer(recorder_);
 }
 
@@ -27,7 +28,48 @@ void NodeProbe::connect(
     lane_ = &lane;
     sqs_ = sqs;
     arm_sqs_ = std::move(arm_sqs);
-    thread.set_tap(injector_.emplace(core_, thread, lane, recorder_, rules_));
+    if (sqs) sqs_faults_.emplace(*sqs, recorder_, kit_);
+    thread.set_tap(injector_.emplace(core_, thread, lane, recorder_, kit_.rules));
+}
+
+std::shared_ptr<QueueBrowse> NodeProbe::browse(
+    ByteView vhost, ByteView queue, std::uint64_t count, bool is_isolated) {
+    const broker::VirtualHost* const host = core_.topology().find_vhost(vhost);
+    const broker::QueueEntry* const entry = host ? host->find_queue(queue) : nullptr;
+    if (!entry || !entry->here || (entry->replicated && is_isolated)) return {};
+    auto made =
+        std::make_shared<QueueBrowse>(core_, *thread_, kit_.clock, recorder_, *entry, count);
+    std::erase_if(browses_, [](const auto& one) { return one.expired(); });
+    browses_.push_back(made);
+    made->read_from(0);
+    return made;
+}
+
+bool NodeProbe::has_begun(const QueueBrowse& browse) const {
+    return std::ranges::any_of(browses_, [&](auto& one) { return one.lock().get() == &browse; });
+}
+
+std::size_t NodeProbe::count_consumers(ByteView vhost, ByteView queue) {
+    std::size_t count = 0;
+    for (const auto& [key, client] : recorder_.clients()) {
+        if (!client.is_amqp() || client.vhost != vhost) continue;
+        for (const auto& [id, channel] : client.channels) {
+            for (const auto& [slot, consumer] : channel.consumers)
+                if (!channel.is_closing && consumer.is_serving() && consumer.queue == queue)
+                    ++count;
+        }
+    }
+    return count;
+}
+
+void NodeProbe::prepare_outage(bool keeps_clients) {
+    core_.topology().for_each_queue(
+        [&](const broker::Queue& queue) { kit_.features.note_failover(queue.entry); });
+    if (keeps_clients) return;
+    for (const auto& [key, client] : recorder_.clients()) {
+        for (const auto& [id, channel] : client.channels)
+            if (!channel.unacked.empty()) recorder_.note_lost(client, channel);
+    }
 }
 
 void NodeProbe::fire_now(const Fault& fault) {
@@ -110,6 +152,7 @@ NodeStatus NodeProbe::inspect() {
 }
 
 void NodeProbe::list_queues(NodeStatus& out) const {
+    const auto fetched = recorder_.fetched_ahead();
     core_.topology().for_each_entry([&](const broker::QueueEntry& entry) {
         NodeStatus::Queue& listed = out.queues.emplace_back();
         listed.vhost = entry.vhost->name();
@@ -125,6 +168,11 @@ void NodeProbe::list_queues(NodeStatus& out) const {
         listed.consumers = queue.consumers.size();
         listed.has_deliveries = queue.stream ? has_messages_to_deliver(queue)
                                              : listed.ready > 0 && !queue.paused && !queue.delayed;
+        const auto found = fetched.find(entry.uid);
+        if (found == fetched.end()) return;
+        listed.fetched_ahead = std::min<std::uint64_t>(found->second.size(), listed.unacked);
+        listed.ready += listed.fetched_ahead;
+        listed.unacked -= listed.fetched_ahead;
     });
 }
 
@@ -143,6 +191,12 @@ void NodeProbe::list_clients(NodeStatus& out) {
                     count == 1 ? "" : "s",
                     holder.second));
             }
+            if (std::ranges::any_of(channel.unacked, [](const auto& one) {
+                    return one.second.message && has_celery_eta(*one.second.message);
+                }))
+                out.held.emplace_back(
+                    "a Celery worker waits for a countdown or eta in real time, which the kit's "
+                    "clock does not move");
             if (!channel.unconfirmed.empty())
                 out.held.push_back(fmt::format("{} waits for a confirm", client.describe({})));
             for (const auto& [slot, consumer] : channel.consumers) {

@@ -4,8 +4,10 @@
 #include "broker/core/api/pending_work.h"
 #include "broker/testkit/fault_injector.h"
 #include "broker/testkit/recorder.h"
+#include "broker/testkit/sqs_faults.h"
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -14,6 +16,8 @@ class Endpoint;
 }  // namespace lvt::sqs
 
 namespace lvt::testkit {
+
+class QueueBrowse;
 
 /// This is the state of a node at the end of one turn.
 struct NodeStatus {
@@ -32,6 +36,8 @@ struct NodeStatus {
         std::size_t consumers = 0;
         /// It has ready messages that a consumer would get.
         bool has_deliveries = false;
+        /// This part of `ready` is in the SQS endpoint, where only SQS clients can get it.
+        std::uint64_t fetched_ahead = 0;
     };
     struct Consumer {
         Bytes vhost;
@@ -57,8 +63,7 @@ struct NodeStatus {
 class NodeProbe {
 public:
     /// Makes itself the observer of `core`. All must outlive its last use.
-    NodeProbe(
-        unsigned node, broker::Core& core, const Clock& clock, Record& record, FaultRules& rules);
+    NodeProbe(unsigned node, broker::Core& core, SharedState& kit);
 
     /// The SQS endpoint and the lane's sessions report to the recorder.
     Recorder& recorder() { return recorder_; }
@@ -67,6 +72,12 @@ public:
     void connect(
         broker::CoreThread& thread, broker::Lane& lane, sqs::Endpoint* sqs,
         std::function<void()> arm_sqs);
+
+    /// The function gets each step of the clock, for delays that run in real time too. It must be set
+    /// before the thread starts.
+    void set_on_advance(std::function<void(Milliseconds)> call) { on_advance_ = std::move(call); }
+    /// Requires connect() with an endpoint.
+    sqs::RequestTap& sqs_tap() { return *sqs_faults_; }
 
     unsigned node() const { return recorder_.node(); }
     void post(std::function<void()> action) { thread_->loop().post(std::move(action)); }
@@ -79,6 +90,16 @@ public:
     bool has_input();
     /// Returns the bindings of the exchange as text, or nothing if there is no such exchange.
     std::optional<Bytes> describe_bindings(ByteView vhost, ByteView exchange) const;
+    /// Begins to read the queue's messages. Returns null if this node does not have them. An
+    /// isolated node is about to lose those of replicated queues.
+    std::shared_ptr<QueueBrowse> browse(
+        ByteView vhost, ByteView queue, std::uint64_t count, bool is_isolated);
+    bool has_begun(const QueueBrowse& browse) const;
+    /// Counts the consumers of the queue among this node's AMQP clients.
+    std::size_t count_consumers(ByteView vhost, ByteView queue);
+    /// See Kit::prepare_outage().
+    void prepare_outage(bool keeps_clients);
+    void note_advance(Milliseconds step) const { on_advance_(step); }
     void fire_now(const Fault& fault);
     void release(std::uint64_t rule);
     /// Releases the rules for a reset, and drops the messages that they hold back. Some of those are
@@ -94,13 +115,16 @@ private:
     void list_connections(NodeStatus& out);
 
     broker::Core& core_;
-    FaultRules& rules_;
+    SharedState& kit_;
     Recorder recorder_;
     broker::CoreThread* thread_ = nullptr;
     broker::Lane* lane_ = nullptr;
     sqs::Endpoint* sqs_ = nullptr;
     std::function<void()> arm_sqs_;
+    std::function<void(Milliseconds)> on_advance_;
     std::optional<FaultInjector> injector_;
+    std::optional<SqsFaults> sqs_faults_;
+    std::vector<std::weak_ptr<QueueBrowse>> browses_;
     /// So many requests to empty the queues have no answer yet.
     int emptying_ = 0;
 };

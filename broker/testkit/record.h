@@ -1,7 +1,7 @@
 // Record: the events of all nodes in one order, within a limit of memory.
 #pragma once
 
-#include "broker/testkit/event.h"
+#include "broker/testkit/event_filter.h"
 
 #include <condition_variable>
 #include <deque>

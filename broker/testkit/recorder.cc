@@ -3,6 +3,7 @@
 #include "broker/core/context/session_state.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
+#include "broker/core/topology/topology.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
 #include "broker/sqs/endpoint.h"
@@ -32,6 +33,15 @@ void put_route(json::object& fields, const broker::Route& route) {
 
 }  // namespace
 
+Recorder::Recorder(
+    unsigned node, const broker::Core& core, SharedState& kit, std::function<void()> request_turn)
+    : node_(node),
+      core_(core),
+      kit_(kit),
+      clock_(kit.clock),
+      record_(kit.record),
+      request_turn_(std::move(request_turn)) {}
+
 Client* Recorder::find(broker::LaneIndex lane, broker::SessionId id) {
     const auto found = clients_.find({lane, id.slot, id.epoch});
     return found == clients_.end() ? nullptr : &found->second;
@@ -47,6 +57,45 @@ const broker::ChannelState* Recorder::find_in_core(
 void Recorder::forget_deliveries() {
     for (auto& [key, client] : clients_)
         for (auto& [id, channel] : client.channels) channel.unacked.clear();
+}
+
+void Recorder::note_lost(const Client& client, const ClientChannel& channel) {
+    if (!client.is_amqp() || channel.is_closing) return;
+    for (const auto& [key, delivery] : channel.unacked) note_lost(client, delivery);
+    for (const auto& [slot, consumer] : channel.consumers)
+        if (consumer.is_active) note_lost(client, Delivery{consumer.queue, consumer.tag, {}});
+}
+
+void Recorder::note_lost(const Client& client, const Delivery& delivery) {
+    // Without a rule, the cause is the outage of a node, which a transient message may not outlive.
+    const bool is_due = (client.is_sqs() || delivery.tag.empty()) && delivery.message &&
+                        (client.is_sqs() || client.faults > 0 || delivery.message->persistent());
+    kit_.lost_consumers.add(
+        client.vhost,
+        delivery.queue,
+        {client.describe(delivery.tag), client.is_link()},
+        is_due ? &*delivery.message : nullptr);
+}
+
+std::map<storage::QueueUid, std::vector<broker::MessagePreview>> Recorder::fetched_ahead() const {
+    std::map<storage::QueueUid, std::vector<broker::MessagePreview>> out;
+    for (const auto& [key, client] : clients_) {
+        if (!client.is_sqs()) continue;
+        for (const auto& [id, channel] : client.channels) {
+            const broker::ChannelState* const state = find_in_core(sqs_lane_, client.id, id);
+            if (!state || channel.is_closing) continue;
+            for (const auto& [place, delivery] : channel.unacked) {
+                broker::Consumer* const consumer = state->consumer(place.first);
+                const auto* const found = consumer ? consumer->unacked.find(place.second) : nullptr;
+                if (!found || delivery.is_held || !delivery.message) continue;
+                out[found->queue].push_back(
+                    {.position = found->entry.seq,
+                     .message = delivery.message,
+                     .redelivered = delivery.is_redelivery});
+            }
+        }
+    }
+    return out;
 }
 
 broker::MessagePtr Recorder::copy_for_record(const broker::Message& message) {
@@ -86,6 +135,13 @@ json::object& Recorder::add_of_queue(
 
 json::object& Recorder::add_of_delivery(
     std::string_view kind, const Place& place, const Delivery& delivery) {
+    const bool is_poll = !place.client.is_amqp() || delivery.tag.empty();
+    if (kind == "deliver" && is_poll && delivery.message) {
+        kit_.lost_consumers.note_poll(place.client.vhost, delivery.queue, *delivery.message);
+    } else if ((kind == "deliver" || kind == "consume") && place.channel.has_active(delivery.tag)) {
+        // Another node's effects may arrive after their consumer is lost, and prove no return.
+        kit_.lost_consumers.remove(place.client.vhost, delivery.queue);
+    }
     json::object& fields = add(kind, &place.client, place.id, delivery.message);
     fields["queue"] = json_text(delivery.queue);
     if (place.client.is_amqp() && !delivery.tag.empty())
@@ -96,7 +152,12 @@ json::object& Recorder::add_of_delivery(
 void Recorder::add_outcome(const Place& place, const Delivery& delivery, broker::Outcome outcome) {
     const bool is_ack = outcome == broker::Outcome::ack;
     json::object& fields = add_of_delivery(is_ack ? "ack" : "reject", place, delivery);
-    if (!is_ack) fields["requeue"] = outcome == broker::Outcome::requeue;
+    if (is_ack) return place.client.note_ack(delivery);
+    const bool requeues = outcome == broker::Outcome::requeue;
+    fields["requeue"] = requeues;
+    // The consumer may be on its way out. If it stays, the redelivery ends the loss.
+    if (requeues && place.client.is_recovering && !delivery.tag.empty())
+        note_lost(place.client, delivery);
 }
 
 void Recorder::add_close(
@@ -113,6 +174,8 @@ void Recorder::add_close(
 
 void Recorder::add_cancel(const Place& place, const Subscription& consumer, bool by_client) {
     if (!place.client.is_amqp()) return;
+    if (consumer.is_faulted || place.client.lacks_channel)
+        note_lost(place.client, Delivery{consumer.queue, consumer.tag, {}});
     add_of_delivery("cancel", place, {consumer.queue, consumer.tag, {}})["by"] =
         by_client ? "client" : "broker";
 }
@@ -123,6 +186,7 @@ void Recorder::add_method(const Place& place, const ClientChannel::Awaited& done
     if (kind == "consume") {
         Subscription& consumer = place.channel.consumers[done.slot];
         consumer.queue = place.channel.resolve(consumer.queue);
+        consumer.is_accepted = true;
         if (!place.client.is_amqp()) return;
         add_of_delivery(kind, place, {consumer.queue, consumer.tag, {}})["auto_ack"] =
             consumer.no_ack;
@@ -135,6 +199,15 @@ void Recorder::add_method(const Place& place, const ClientChannel::Awaited& done
     if (names.exchange) fields["exchange"] = json_text(*names.exchange);
     if (names.destination) fields["destination"] = json_text(*names.destination);
     if (names.routing_key) fields["routing_key"] = json_text(*names.routing_key);
+    if (kind == "delete" && names.queue)
+        kit_.lost_consumers.remove(place.client.vhost, place.channel.resolve(*names.queue));
+    if (kind == "purge" && names.queue)
+        kit_.lost_consumers.note_gone(place.client.vhost, place.channel.resolve(*names.queue), {});
+    if (kind == "bind" && names.exchange) {
+        broker::PutBinding binding;
+        binding.source = *names.exchange;
+        (void)kit_.features.check(binding);
+    }
 }
 
 void Recorder::on_published(
@@ -160,6 +233,7 @@ void Recorder::on_discarded(
     const broker::QueueEntry& queue, const broker::Message& message, broker::DeathReason reason) {
     constexpr const char* reasons[] = {"rejected", "expired", "maxlen", "delivery_limit"};
     const broker::MessagePtr copy = copy_for_record(message);
+    kit_.lost_consumers.note_gone(queue.vhost->name(), queue.name, &message);
     if (reason == broker::DeathReason::expired) add_of_queue("expire", queue, copy);
     const auto& exchange = queue.settings.dead_letter_exchange;
     json::object& fields = add_of_queue(exchange ? "dead_letter" : "drop", queue, copy);
@@ -168,6 +242,19 @@ void Recorder::on_discarded(
     fields["dead_letter_exchange"] = json_text(*exchange);
     fields["queues"] = json::array();
 }
+
+void Recorder::on_refused(
+    const broker::QueueEntry& queue, const broker::Message& message, const char* reason) {
+    json::object& fields = add_of_queue("drop", queue, copy_for_record(message));
+    fields["reason"] = reason;
+    fields["refused"] = true;
+}
+
+Bytes Recorder::check_definition(const broker::MetadataCommand& command) {
+    return kit_.features.check(command);
+}
+
+void Recorder::on_settings(broker::QueueEntry& queue) { kit_.features.adjust(queue); }
 
 void Recorder::on_forwarded(
     const broker::QueueEntry& from, const broker::Message& message, const broker::Route& route) {
@@ -181,6 +268,7 @@ void Recorder::on_forwarded(
 }
 
 void Recorder::on_unused(const broker::QueueEntry& queue, const char* reason) {
+    kit_.lost_consumers.remove(queue.vhost->name(), queue.name);
     if (!queue.going) add_of_queue("delete", queue, {})["reason"] = reason;
 }
 
@@ -201,6 +289,7 @@ void Recorder::on_lease(
     }
     ++own_activity_;
     delivery.is_held = event == sqs::LeaseEvent::received || event == sqs::LeaseEvent::resumed;
+    delivery.is_redelivery = true;
     if (event == sqs::LeaseEvent::resumed) return;
     const Place place{sqs_lane_, *client, id, *channel};
     if (event == sqs::LeaseEvent::received) {
@@ -214,11 +303,26 @@ void Recorder::on_lease(
     request_turn_();
 }
 
+bool Recorder::keeps_message(
+    broker::SessionId session, broker::ChannelId id, const sqs::Lease& lease,
+    ByteView receipt_handle) {
+    Client* const client = find(sqs_lane_, session);
+    ClientChannel* const channel = client ? client->open_channel(id) : nullptr;
+    if (!channel) return false;
+    // A reset forgets the deliveries whose messages it drops.
+    const auto found = channel->unacked.find({lease.slot, lease.index});
+    if (found == channel->unacked.end() || !on_delete_(receipt_handle)) return false;
+    note_lost(*client, found->second);
+    return true;
+}
+
 void Recorder::on_redrive(
     broker::SessionId session, ByteView source, ByteView target, const broker::MessagePtr& original,
     const broker::MessagePtr& copy) {
     redriven_.push_back(copy);
-    json::object& fields = add("dead_letter", find(sqs_lane_, session), {}, original);
+    const Client* const client = find(sqs_lane_, session);
+    if (client) kit_.lost_consumers.note_gone(client->vhost, Bytes(source), &*original);
+    json::object& fields = add("dead_letter", client, {}, original);
     fields["queue"] = json_text(source);
     fields["reason"] = "delivery_limit";
     fields["dead_letter_exchange"] = "";

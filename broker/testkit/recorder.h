@@ -7,9 +7,10 @@
 
 #include "broker/core/context/core_observer.h"
 #include "broker/core/core.h"
+#include "broker/core/message/message_preview.h"
 #include "broker/sqs/queues/lease_observer.h"
 #include "broker/testkit/client.h"
-#include "broker/testkit/record.h"
+#include "broker/testkit/shared_state.h"
 
 #include <functional>
 #include <map>
@@ -25,13 +26,8 @@ public:
 
     /// `request_turn` must make the core run a turn soon, so that flush() is called.
     Recorder(
-        unsigned node, const broker::Core& core, const Clock& clock, Record& record,
-        std::function<void()> request_turn)
-        : node_(node),
-          core_(core),
-          clock_(clock),
-          record_(record),
-          request_turn_(std::move(request_turn)) {}
+        unsigned node, const broker::Core& core, SharedState& kit,
+        std::function<void()> request_turn);
 
     /// Must be called before the core applies the command. `by_client` is true for the client's
     /// own connection.close.
@@ -43,6 +39,15 @@ public:
     void flush() { record_.append(events_); }
     /// Forgets the unacknowledged messages, which a reset has dropped.
     void forget_deliveries();
+    /// Makes settle wait for the client's return to the queues that the channel receives from.
+    void note_lost(const Client& client, const ClientChannel& channel);
+    /// Does the same for one delivery, or for a consumer if it has no message.
+    void note_lost(const Client& client, const Delivery& delivery);
+    /// Returns the visible messages of each queue that the SQS endpoint has fetched ahead, and that
+    /// the core therefore counts as unacknowledged.
+    std::map<storage::QueueUid, std::vector<broker::MessagePreview>> fetched_ahead() const;
+    /// The function gets the receipt handle of each valid delete, and returns true for a duplicate.
+    void set_on_delete(std::function<bool(ByteView)> call) { on_delete_ = std::move(call); }
 
     /// Begins an event, and returns its fields until the next one. `client` may be null.
     boost::json::object& add(
@@ -62,16 +67,24 @@ public:
     void on_discarded(
         const broker::QueueEntry& queue, const broker::Message& message,
         broker::DeathReason reason) override;
+    void on_refused(
+        const broker::QueueEntry& queue, const broker::Message& message,
+        const char* reason) override;
     void on_forwarded(
         const broker::QueueEntry& from, const broker::Message& message,
         const broker::Route& route) override;
     void on_unused(const broker::QueueEntry& queue, const char* reason) override;
+    Bytes check_definition(const broker::MetadataCommand& command) override;
+    void on_settings(broker::QueueEntry& queue) override;
 
     // LeaseObserver
     const Clock& message_clock() const override { return message_clock_; }
     void on_lease(
         broker::SessionId session, broker::ChannelId channel, const sqs::Lease& lease,
         sqs::LeaseEvent event) override;
+    bool keeps_message(
+        broker::SessionId session, broker::ChannelId channel, const sqs::Lease& lease,
+        ByteView receipt_handle) override;
     void on_redrive(
         broker::SessionId session, ByteView source, ByteView target,
         const broker::MessagePtr& original, const broker::MessagePtr& copy) override;
@@ -111,6 +124,8 @@ private:
     void add_method(const Place& place, const ClientChannel::Awaited& done);
 
     // recorder_commands.cc
+    /// Marks the channel as closing. `by_client` is false if the client had no choice.
+    void begin_close(Client& client, ClientChannel& channel, bool by_client);
     void add_client(broker::LaneIndex lane, const broker::Login& login);
     void take(const Place& place, const broker::Publish& command);
     void take(const Place& place, const broker::Settle& command);
@@ -137,10 +152,12 @@ private:
 
     const unsigned node_;
     const broker::Core& core_;
+    SharedState& kit_;
     const Clock& clock_;
     const MessageClock message_clock_{clock_};
     Record& record_;
     const std::function<void()> request_turn_;
+    std::function<bool(ByteView)> on_delete_;
     broker::MessagePool pool_;
     std::map<ClientKey, Client> clients_;
     std::vector<Event> events_;

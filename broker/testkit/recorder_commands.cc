@@ -30,13 +30,15 @@ void Recorder::on_command(broker::LaneIndex lane, const broker::LaneCommand& any
     } else if (std::holds_alternative<broker::CloseSession>(any)) {
         add_close(*client, id, client->take_error(id), by_client);
         client->is_open = false;
-        for (auto& [number, channel] : client->channels) channel.is_closing = true;
+        for (auto& [number, channel] : client->channels) begin_close(*client, channel, by_client);
     } else if (std::holds_alternative<broker::OpenChannel>(any)) {
         client->channels[id] = {};
+        client->lacks_channel = false;
     } else if (std::holds_alternative<broker::CloseChannel>(any)) {
         const std::optional<amqp::AmqpError> error = client->take_error(id);
         if (!client->open_channel(id) || !find_in_core(lane, client->id, id)) return;
-        client->channels[id].is_closing = true;
+        begin_close(*client, client->channels[id], !error);
+        if (client->is_faulted && error) client->lacks_channel = true;
         add_close(*client, id, error, true);
     } else if (ClientChannel* const channel = client->open_channel(id)) {
         // The core ignores the commands that follow a failed one.
@@ -47,6 +49,14 @@ void Recorder::on_command(broker::LaneIndex lane, const broker::LaneCommand& any
         };
         std::visit(visit, any);
     }
+}
+
+void Recorder::begin_close(Client& client, ClientChannel& channel, bool by_client) {
+    // Many workers react to any error by closing their connection and starting again.
+    if ((client.is_faulted && !by_client) || client.lacks_channel ||
+        (client.is_recovering && !channel.unacked.empty()))
+        note_lost(client, channel);
+    channel.is_closing = true;
 }
 
 void Recorder::add_client(broker::LaneIndex lane, const broker::Login& login) {

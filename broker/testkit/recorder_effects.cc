@@ -1,5 +1,6 @@
 // Recorder: the effects that clients get.
 #include "broker/management/json/json_values.h"
+#include "broker/testkit/celery.h"
 #include "broker/testkit/recorder.h"
 
 #include <algorithm>
@@ -51,6 +52,8 @@ void Recorder::on_effect(broker::LaneIndex lane, const broker::LaneEffect& any) 
 void Recorder::deliver(const Place& place, const broker::Deliver& effect, Delivery delivery) {
     if (place.channel.is_closing) return;
     delivery.is_held = !place.client.is_sqs();
+    delivery.is_redelivery = effect.redelivered;
+    delivery.faults_before = place.client.faults;
     if (delivery.is_held) {
         boost::json::object& fields = add_of_delivery("deliver", place, delivery);
         fields["redelivered"] = effect.redelivered;
@@ -63,7 +66,8 @@ void Recorder::give(const Place& place, const broker::Deliver& effect) {
     const auto found = place.channel.consumers.find(effect.slot);
     if (found == place.channel.consumers.end() || found->second.drops) return;
     const Subscription& consumer = found->second;
-    if (effect.no_ack && place.client.is_amqp()) {
+    if (effect.no_ack && place.client.is_amqp() &&
+        !is_celery_housekeeping(consumer.queue, *effect.message)) {
         record_.note_auto_ack(
             fmt::format("{} on queue '{}'", place.client.describe(consumer.tag), consumer.queue));
     }

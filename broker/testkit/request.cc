@@ -38,6 +38,24 @@ std::optional<Bytes> Request::text(std::string_view key) {
     return std::nullopt;
 }
 
+std::optional<Bytes> Request::word(std::string_view key, WordList valid) {
+    std::optional<Bytes> given = text(key);
+    if (!given || std::ranges::count(valid, *given) > 0) return given;
+    reject(fmt::format(
+        "'{}' must be one of {}, got '{}'; did you mean '{}'?",
+        key,
+        fmt::join(valid, ", "),
+        *given,
+        nearest_word(*given, valid)));
+    return std::nullopt;
+}
+
+const json::object* Request::object(std::string_view key) {
+    const json::value* const value = take(key);
+    if (value && !value->is_object()) reject(fmt::format("'{}' must be an object", key));
+    return value ? value->if_object() : nullptr;
+}
+
 std::optional<json::array> Request::list(std::string_view key, json::kind kind) {
     const json::value* const value = take(key);
     if (!value) return std::nullopt;
@@ -65,10 +83,17 @@ void Request::reject(Bytes reason) {
 std::optional<Answer> Request::finish() {
     for (const auto& entry : object_) {
         const std::string_view key = entry.key();
-        if (std::ranges::find(known_, key) != known_.end()) continue;
-        error_ = fmt::format("unknown key '{}'; the keys are {}", key, fmt::join(known_, ", "));
+        Bytes problem = known_.empty()
+                            ? fmt::format("unknown field '{}'; this call takes none", key)
+                            : check_word("key", key, known_);
+        if (problem.empty()) continue;
+        error_ = std::move(problem);
         break;
     }
+    return error();
+}
+
+std::optional<Answer> Request::error() const {
     if (error_.empty()) return std::nullopt;
     return Answer::failure(400, "invalid", error_);
 }

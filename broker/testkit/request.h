@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/testkit/answer.h"
+#include "broker/testkit/words.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
 
@@ -24,11 +25,16 @@ public:
     std::optional<std::uint64_t> number(std::string_view key, std::uint64_t max);
     std::optional<bool> flag(std::string_view key);
     std::optional<Bytes> text(std::string_view key);
+    std::optional<Bytes> word(std::string_view key, WordList valid);
+    /// Returns null if the key is absent or its value is not an object.
+    const boost::json::object* object(std::string_view key);
     /// Reads one value of this kind, or a list of them. `int64` stands for all whole numbers.
     std::optional<boost::json::array> list(std::string_view key, boost::json::kind kind);
     Milliseconds timeout();
 
     void reject(Bytes reason);
+    /// Returns the first rejection, whatever keys have not been read.
+    std::optional<Answer> error() const;
     /// Returns the first error, which may be a key that has not been read.
     std::optional<Answer> finish();
 

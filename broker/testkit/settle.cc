@@ -12,6 +12,9 @@ namespace lvt::testkit {
 namespace {
 
 using Statuses = std::vector<NodeStatus>;
+/// The messages of these queues wait for a consumer that a fault has taken away. The key is the
+/// virtual host and the name, and the value is a sentence that says so.
+using Deserted = std::map<std::pair<Bytes, Bytes>, Bytes>;
 
 /// Only a heal ends the work on a link that is cut, so it counts as that of a client.
 void list_streams(const Statuses& nodes, const SettleOptions& options, std::vector<Bytes>& out) {
@@ -85,6 +88,37 @@ void list_backlogs(const Statuses& nodes, const SettleOptions& options, std::vec
     for (const Bytes& name : missing) out.push_back(fmt::format("no node has a queue '{}'", name));
 }
 
+Deserted find_deserted(const KitState& kit, const Statuses& nodes, const SettleOptions& options) {
+    Deserted out;
+    if (!options.includes_clients || options.ignores_lost_consumers) return out;
+    for (const NodeStatus& node : nodes) {
+        for (const NodeStatus::Queue& queue : node.queues) {
+            if (!queue.has_deliveries && queue.fetched_ahead == 0) continue;
+            const auto consumer = kit.lost_consumers.find(queue.vhost, queue.name);
+            if (consumer && !(consumer->is_link && options.ignores_lost_links))
+                out[{queue.vhost, queue.name}] = fmt::format(
+                    "queue '{}' has {} ready, and {} has not returned after a fault (pass "
+                    "ignore_lost_consumers if it is not meant to)",
+                    queue.name,
+                    queue.ready,
+                    consumer->description);
+        }
+    }
+    return out;
+}
+
+void give_up(KitState& kit, const Deserted& queues, Milliseconds timeout) {
+    for (const auto& [queue, sentence] : queues) {
+        kit.warnings.add(
+            "deserted " + queue.second,
+            fmt::format(
+                "settle has waited {} ms in vain: {}. With the option strict, this is a failure",
+                timeout.count(),
+                sentence));
+        kit.lost_consumers.remove(queue.first, queue.second);
+    }
+}
+
 std::vector<Bytes> list_busy(KitState& kit, const Statuses& nodes, const SettleOptions& options) {
     std::vector<Bytes> out;
     for (const NodeStatus& node : nodes) {
@@ -130,12 +164,50 @@ Answer not_settled(std::vector<Bytes> busy, Milliseconds timeout) {
     return answer;
 }
 
+/// Waits for one timeout. If that passes, and all other work was done at some time, it sets
+/// `only_left` to the queues that are still deserted.
+Answer run_rounds(
+    KitState& kit, const SettleOptions& options, std::optional<Milliseconds>* next_deadline_in,
+    Deserted& only_left) {
+    // The first rounds follow each other at once, and are made however slow the machine is.
+    constexpr int quick_rounds = 8;
+    const Milliseconds deadline = kit.clock.now().monotonic + options.timeout;
+    std::optional<Statuses> idle;
+    bool was_only_deserted = false;
+    for (int round = 1;; ++round) {
+        if (kit.nodes.is_closed()) return Answer::closed();
+        Statuses nodes = inspect_nodes(kit);
+        if (auto refusal = refuse_auto_acks(kit, options)) return std::move(*refusal);
+        std::vector<Bytes> busy = list_busy(kit, nodes, options);
+        Deserted deserted = find_deserted(kit, nodes, options);
+        was_only_deserted = was_only_deserted || (busy.empty() && !deserted.empty());
+        for (const auto& [queue, sentence] : deserted) busy.push_back(sentence);
+        if (busy.empty() && idle && is_unchanged(*idle, nodes, options)) {
+            for (const NodeStatus& node : nodes) {
+                if (!next_deadline_in || !node.next_deadline_in) continue;
+                *next_deadline_in = std::min(
+                    next_deadline_in->value_or(Milliseconds::max()), *node.next_deadline_in);
+            }
+            return {};
+        }
+        const bool needs_second_round = busy.empty() && !idle;
+        idle = busy.empty() ? std::optional(std::move(nodes)) : std::nullopt;
+        if (round < quick_rounds || needs_second_round) continue;
+        if (kit.clock.now().monotonic >= deadline) {
+            if (was_only_deserted) only_left = std::move(deserted);
+            return not_settled(std::move(busy), options.timeout);
+        }
+        if (!idle) kit.nodes.pause(Milliseconds(std::min(round / quick_rounds, 5)));
+    }
+}
+
 }  // namespace
 
 SettleOptions SettleOptions::read(Request& request) {
     SettleOptions options;
     options.timeout = request.timeout();
     options.ignores_auto_ack = request.flag("ignore_auto_ack").value_or(false);
+    options.ignores_lost_consumers = request.flag("ignore_lost_consumers").value_or(false);
     const auto names = request.list("empty", boost::json::kind::string);
     for (const auto& name : names.value_or(boost::json::array()))
         options.empty.emplace_back(name.get_string());
@@ -160,30 +232,12 @@ void read_input(KitState& kit) {
 
 Answer wait_until_settled(
     KitState& kit, const SettleOptions& options, std::optional<Milliseconds>* next_deadline_in) {
-    // The first rounds follow each other at once, and are made however slow the machine is.
-    constexpr int quick_rounds = 8;
-    const Milliseconds deadline = kit.clock.now().monotonic + options.timeout;
-    std::optional<Statuses> idle;
-    for (int round = 1;; ++round) {
-        if (kit.nodes.is_closed()) return Answer::closed();
-        Statuses nodes = inspect_nodes(kit);
-        if (auto refusal = refuse_auto_acks(kit, options)) return std::move(*refusal);
-        std::vector<Bytes> busy = list_busy(kit, nodes, options);
-        if (busy.empty() && idle && is_unchanged(*idle, nodes, options)) {
-            for (const NodeStatus& node : nodes) {
-                if (!next_deadline_in || !node.next_deadline_in) continue;
-                *next_deadline_in = std::min(
-                    next_deadline_in->value_or(Milliseconds::max()), *node.next_deadline_in);
-            }
-            return {};
-        }
-        const bool needs_second_round = busy.empty() && !idle;
-        idle = busy.empty() ? std::optional(std::move(nodes)) : std::nullopt;
-        if (round < quick_rounds || needs_second_round) continue;
-        if (kit.clock.now().monotonic >= deadline)
-            return not_settled(std::move(busy), options.timeout);
-        if (!idle) kit.nodes.pause(Milliseconds(std::min(round / quick_rounds, 5)));
-    }
+    Deserted only_left;
+    Answer answer = run_rounds(kit, options, next_deadline_in, only_left);
+    if (only_left.empty() || kit.features.is_strict()) return answer;
+    give_up(kit, only_left, options.timeout);
+    // The wait for the lost consumers has used up the time that other clients need to fall idle.
+    return run_rounds(kit, options, next_deadline_in, only_left);
 }
 
 Answer advance_clock(KitState& kit, Milliseconds duration, const SettleOptions& options) {
@@ -191,8 +245,10 @@ Answer advance_clock(KitState& kit, Milliseconds duration, const SettleOptions& 
     Milliseconds left = duration;
     for (std::uint64_t steps = 0;; ++steps) {
         std::optional<Milliseconds> next;
+        SettleOptions of_step = options;
+        of_step.ignores_lost_links = left > Milliseconds(0);
         Answer answer = steps < steps_max
-                            ? wait_until_settled(kit, options, &next)
+                            ? wait_until_settled(kit, of_step, &next)
                             : Answer::timeout(fmt::format(
                                   "there were {} deadlines on the way, so messages probably expire "
                                   "in a loop",
@@ -207,6 +263,7 @@ Answer advance_clock(KitState& kit, Milliseconds duration, const SettleOptions& 
         if (!answer.is_ok() || left == Milliseconds(0)) return answer;
         const Milliseconds step = std::clamp(next.value_or(left), Milliseconds(1), left);
         kit.clock.advance(step);
+        kit.nodes.for_each([step](NodeProbe& node) { node.note_advance(step); });
         left -= step;
     }
 }

@@ -18,6 +18,10 @@ struct SettleOptions {
     /// Without it, only the nodes' own work counts, and clients may hold messages.
     bool includes_clients = true;
     bool ignores_auto_ack = false;
+    /// Without it, a queue with messages waits for a consumer that a fault has taken away.
+    bool ignores_lost_consumers = false;
+    /// It does not wait for a lost shovel or federation link, whose delay may need the clock to move.
+    bool ignores_lost_links = false;
     /// These queues must have no message, even if they have no consumer.
     std::vector<Bytes> empty = {};
     Milliseconds timeout{5000};

@@ -33,8 +33,14 @@ export interface TestOptions {
     nodes?: 1 | 3 | 5;
     /** Whose behaviour the broker has. The default is 'rabbitmq'. */
     like?: 'rabbitmq' | '3.13' | '4.2' | 'leveret';
+    /** Only the features of that RabbitMQ and of `plugins` exist. Otherwise their use warns. */
+    strict?: boolean;
+    /** The enabled plugins of that RabbitMQ, such as 'rabbitmq_delayed_message_exchange'. */
+    plugins?: string[];
     /** Keys and values as in leveret.conf. */
     settings?: Record<string, string | number | boolean>;
+    /** The URLs are amqps, and clients must trust `caFile`. */
+    tls?: boolean;
     /** The size limit of the record. */
     recordBytes?: number;
     /** Sends the broker's log to standard error. */
@@ -119,6 +125,8 @@ export interface Event extends Readonly<EventFields> {
     readonly destination?: string;
     readonly deadLetterExchange?: string;
     readonly delayed?: boolean;
+    /** The queue of a drop has not accepted the message. */
+    readonly refused?: boolean;
     readonly autoAck?: boolean;
     readonly user?: string;
     readonly on?: string;
@@ -127,7 +135,7 @@ export interface Event extends Readonly<EventFields> {
 }
 
 export interface Waiting {
-    /** In milliseconds of real time. The default is 5000. */
+    /** In milliseconds of real time. The default is 4000, which is less than that of Jest. */
     timeout?: number;
 }
 
@@ -140,6 +148,16 @@ export interface Filter extends Waiting,
     after?: number;
     /** The call waits until this many events match. */
     count?: number;
+    /** The message has each of these headers with this value. */
+    headers?: Record<string, unknown>;
+    /** The body is a JSON object with each of these keys. Nested objects match in the same way. */
+    json?: Record<string, unknown>;
+    /** It gets each event that matches the rest of the filter. */
+    predicate?: (event: Event) => unknown;
+}
+
+export interface MessageFilter extends Omit<Filter, 'predicate'> {
+    predicate?: (message: Message) => unknown;
 }
 
 export interface Settling extends Waiting {
@@ -147,6 +165,8 @@ export interface Settling extends Waiting {
     empty?: string[];
     /** An automatic ack hides when the work ends, so it is an error unless this is set. */
     ignoreAutoAck?: boolean;
+    /** The call does not wait for a consumer that a fault has taken away. */
+    ignoreLostConsumers?: boolean;
 }
 
 export interface Duration {
@@ -164,8 +184,8 @@ export interface Stepping extends Settling {
 
 export interface Rule extends Scope {
     do: 'nack' | 'lose_confirm' | 'lose_ack' | 'close' | 'cut' | 'silence' | 'refuse' | 'hold' |
-        'block' | 'cancel';
-    /** A method such as 'basic.publish', or 'now'. The default depends on the action. */
+        'block' | 'cancel' | 'throttle' | 'fail' | 'lose_reply' | 'fail_entry' | 'duplicate';
+    /** A method such as 'basic.publish' or 'sqs.SendMessage', or 'now'. */
     on?: string;
     /** How many matches pass before the rule fires. */
     skip?: number;
@@ -173,7 +193,7 @@ export interface Rule extends Scope {
     times?: number;
     /** Whether the queues get the message of a 'nack'. */
     store?: boolean;
-    /** The reply code, text and scope of a 'close'. By default the code decides the scope. */
+    /** The reply code, text and scope of a 'close'. The code of a 'fail' is 500 or 503. */
     code?: number;
     text?: string;
     scope?: 'channel' | 'connection';
@@ -196,6 +216,10 @@ export interface Node {
     readonly url: string;
     readonly sqsUrl: string;
     readonly managementUrl: string;
+    /** `leveret ctl --data-dir` takes this path. */
+    readonly ctlDir?: string;
+    /** Runs `leveret ctl` on this node, and resolves with its output. */
+    ctl(...words: string[]): Promise<string>;
     /** Closes the node's connections with code 320, and keeps everything durable. */
     stop(): Promise<void>;
     /** Drops the node's connections, and loses what it has not committed. */
@@ -212,10 +236,14 @@ export interface TestBroker {
     readonly httpUrl: string;
     readonly sqsUrl: string;
     readonly token: string;
+    /** It is set with the option `tls`. */
+    readonly caFile?: string;
     readonly nodes: Node[];
 
     /** Calls a route of the kit or of the HTTP API, and resolves with the parsed reply. */
     call(method: string, path: string, body?: unknown): Promise<any>;
+    /** Runs `leveret ctl` on the first node, and resolves with its output. */
+    ctl(...words: string[]): Promise<string>;
     /** Imports exchanges, queues, bindings and policies in the format of a definitions file. */
     define(definitions: object): Promise<void>;
     /**
@@ -224,15 +252,17 @@ export interface TestBroker {
      */
     publish(exchange: string, routingKey: string, body?: unknown, properties?: Properties):
         Promise<boolean>;
-    /** Resolves with the queue's first ready messages. They are requeued as redelivered. */
+    /** Resolves with the queue's first ready messages, and changes nothing. */
     messages(queue: string, count?: number): Promise<Message[]>;
+    /** Waits until the queue has a consumer, or `count` of them. */
+    waitForConsumer(queue: string, options?: Waiting & { count?: number }): Promise<void>;
 
     /** Resolves with the recorded events that match, oldest first. */
-    events(kind?: Kind | Filter, filter?: Filter): Promise<Event[]>;
+    events(kind?: Kind | Kind[] | Filter, filter?: Filter): Promise<Event[]>;
     /** Waits until an event matches, or `count` of them. Past events count too. */
-    expect(kind: Kind | Filter, filter?: Filter): Promise<Event[]>;
+    expect(kind: Kind | Kind[] | Filter, filter?: Filter): Promise<Event[]>;
     /** `name` is an exchange, or a queue that is addressed through the default exchange. */
-    published(name?: string, filter?: Filter): Promise<Message[]>;
+    published(name?: string, filter?: MessageFilter): Promise<Message[]>;
     /** Waits until consumers have acknowledged everything that they can receive. */
     settle(options?: Settling): Promise<void>;
 
@@ -260,7 +290,7 @@ export interface TestBroker {
 
     /** Resolves with the last events and the queues as text, also after close(). */
     report(): Promise<string>;
-    /** Rejects if a fault rule has never fired. */
+    /** Rejects if a fault rule has not fired as often as it asks for. */
     verify(): Promise<void>;
     /** Ends the broker for good. A second call does nothing. */
     close(): Promise<void>;
@@ -279,3 +309,4 @@ export function test(options?: TestOptions): Promise<TestBroker>;
 
 /** Runs `body` with a test broker. Prints the report if it throws, and calls verify() if not. */
 export function test<T>(options: TestOptions, body: (broker: TestBroker) => T): Promise<Awaited<T>>;
+export function test<T>(body: (broker: TestBroker) => T): Promise<Awaited<T>>;

@@ -9,7 +9,7 @@ const { spawn } = require('node:child_process');
 const { once } = require('node:events');
 const readline = require('node:readline');
 
-const { KitError, test } = require('./kit.js');
+const { KitError, test } = require('./kit_start.js');
 const { binary, hold } = require('./child.js');
 
 /** Of the log, in characters; what came last is kept. */

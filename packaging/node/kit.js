@@ -2,10 +2,13 @@
 // describes each method.
 'use strict';
 
-const { KitError, KitProcess } = require('./kit_process.js');
-const { fromProtocol, parseEvent, parseMessage, toProtocol } = require('./kit_values.js');
+const { checkArguments, checkKeys } = require('./kit_checks.js');
+const { findEvents, kindFilter } = require('./kit_events.js');
+const { KitError, runCtl } = require('./kit_process.js');
+const { fromProtocol, parseMessage, toProtocol, waiting } = require('./kit_values.js');
 
 /** @import * as Api from './index.d.ts' */
+/** @import { KitProcess } from './kit_process.js' */
 
 // Compilers that translate `await using` for older versions of Node.js use the registered symbols.
 /** @type {typeof Symbol.asyncDispose} */
@@ -13,6 +16,10 @@ const asyncDispose = Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
 
 /** @type {Record<string, number>} */
 const MILLISECONDS = { days: 864e5, hours: 36e5, minutes: 6e4, seconds: 1e3, milliseconds: 1 };
+
+/** The messages of these errors include the report. */
+const EXPLAINED = ['timeout', 'unfired'];
+const SETTLE_OPTIONS = ['timeout', 'empty', 'ignoreAutoAck', 'ignoreLostConsumers'];
 
 /** The HTTP API ignores any other property, which would hide a mistyped name. */
 const PROPERTIES = [
@@ -26,12 +33,12 @@ const PROPERTIES = [
  * @returns {Api.Node}
  */
 function makeNode(kit, fields) {
-    const { index, name, amqpUrl: url, sqsUrl, managementUrl } = fromProtocol(fields);
+    const { index, name, amqpUrl: url, sqsUrl, managementUrl, ctlDir } = fromProtocol(fields);
     const action = (/** @type {string} */ verb) => async () => {
         await kit.call('POST', `/test/nodes/${index}`, { do: verb });
     };
     return {
-        index, name, url, sqsUrl, managementUrl,
+        index, name, url, sqsUrl, managementUrl, ctlDir, ctl: (...words) => runCtl(ctlDir, words),
         stop: action('stop'), crash: action('crash'), start: action('start'),
         isolate: action('isolate'),
     };
@@ -52,6 +59,7 @@ class TestBroker {
         this.httpUrl = description.http_url;
         this.sqsUrl = description.sqs_url;
         this.token = description.token;
+        this.caFile = description.ca_file;
         this.nodes = /** @type {any[]} */ (description.nodes).map(one => makeNode(kit, one));
         this.urls = this.nodes.map(node => node.url);
     }
@@ -61,21 +69,29 @@ class TestBroker {
         try {
             return await this.#kit.call(method, path, body);
         } catch (error) {
-            if (!(error instanceof KitError) || error.code !== 'timeout') throw error;
+            if (!(error instanceof KitError) || !EXPLAINED.includes(error.code)) throw error;
             throw new KitError(`${error.message}\n\n${await this.report()}`, error.code);
         }
     }
 
-    /** @param {object} definitions */
-    async define(definitions) {
+    /** @type {Api.TestBroker['ctl']} */
+    ctl(...words) {
+        return this.nodes[0].ctl(...words);
+    }
+
+    /** @type {Api.TestBroker['define']} */
+    async define(definitions, ...more) {
+        checkArguments('define(definitions)', [definitions, ...more], 'object');
         await this.call('POST', '/api/definitions', definitions);
     }
 
     /** @type {Api.TestBroker['publish']} */
-    async publish(exchange, routingKey, body = '', properties = {}) {
+    async publish(exchange, routingKey, body = '', properties = {}, ...more) {
+        checkArguments('publish(exchange, routingKey, body, properties)',
+            [exchange, routingKey, body, properties, ...more], 'string', 'string',
+            'string|number|boolean|object|array|null', 'object');
         const given = toProtocol(properties);
-        const unknown = Object.keys(given).find(key => !PROPERTIES.includes(key));
-        if (unknown) throw new TypeError(`unknown property '${unknown}'`);
+        checkKeys('property', given, PROPERTIES);
         const raw = typeof body === 'string' || ArrayBuffer.isView(body);
         const data = ArrayBuffer.isView(body) ?
             Buffer.from(body.buffer, body.byteOffset, body.byteLength) :
@@ -90,58 +106,89 @@ class TestBroker {
     }
 
     /** @type {Api.TestBroker['messages']} */
-    async messages(queue, count = 1000) {
-        const path = `/api/queues/${this.#vhost}/${encodeURIComponent(queue)}/get`;
-        const query = { count, ackmode: 'ack_requeue_true', encoding: 'base64' };
-        const reply = /** @type {object[]} */ (await this.call('POST', path, query));
-        return reply.map(fields => parseMessage(fields, 'payload'));
+    async messages(queue, count = 1000, ...more) {
+        checkArguments('messages(queue, count)', [queue, count, ...more], 'string', 'number');
+        const reply = await this.call('POST', '/test/messages', { queue, count });
+        return reply.messages.map(parseMessage);
+    }
+
+    /** @type {Api.TestBroker['waitForConsumer']} */
+    async waitForConsumer(queue, options = {}, ...more) {
+        checkArguments('waitForConsumer(queue, { count, timeout })', [queue, options, ...more],
+            'string', 'object');
+        await this.call('POST', '/test/consumers', { ...waiting(options), queue });
     }
 
     /** @type {Api.TestBroker['events']} */
-    async events(kind = {}, filter = {}) {
-        const query = { ...(typeof kind === 'string' ? { kind } : kind), ...filter };
-        return (await this.call('POST', '/test/events', toProtocol(query))).events.map(parseEvent);
+    async events(kind = {}, filter = {}, ...more) {
+        checkArguments("events('publish', { queue })", [kind, filter, ...more],
+            'string|array|object', 'object');
+        return findEvents(this, { ...kindFilter(kind), ...filter });
     }
 
     /** @type {Api.TestBroker['expect']} */
-    expect(kind, filter = {}) {
-        return this.events({ count: 1, ...(typeof kind === 'string' ? { kind } : kind) }, filter);
+    async expect(kind, filter = {}, ...more) {
+        checkArguments("expect('publish', { count: 2 })", [kind, filter, ...more],
+            'string|array|object|undefined', 'object');
+        const given = { ...kindFilter(kind), ...filter };
+        const found = await findEvents(this, { ...given, count: given.count ?? 1 });
+        if (given.count === 0 && found.length > 0) {
+            throw new KitError(`expected no event, but ${found.length} match`, 'unexpected');
+        }
+        return found;
     }
 
     /** @type {Api.TestBroker['published']} */
-    async published(name, filter = {}) {
+    async published(name, filter = {}, ...more) {
+        checkArguments("published('orders', { routingKey })", [name, filter, ...more],
+            'string|undefined', 'object');
         if (name !== undefined && filter.count) {
             throw new TypeError("published() does not wait for a name; use expect('publish', ...)");
         }
-        const messages = (await this.events('publish', filter)).flatMap(one => one.message ?? []);
-        return messages.filter(({ exchange, routingKey }) =>
-            [undefined, exchange, exchange || routingKey].includes(name));
+        const { predicate: isWanted = () => true } = filter;
+        checkArguments('{ predicate: message => true }', [isWanted], 'function');
+        const predicate = (/** @type {Api.Event} */ { message }) => message &&
+            [undefined, message.exchange, message.exchange || message.routingKey].includes(name) &&
+            isWanted(message);
+        const events = await findEvents(this, { kind: 'publish', ...filter, predicate });
+        return events.flatMap(one => one.message ?? []);
     }
 
     /** @type {Api.TestBroker['settle']} */
-    async settle(options = {}) {
-        await this.call('POST', '/test/settle', toProtocol(options));
+    async settle(options = {}, ...more) {
+        checkArguments('settle({ timeout, empty })', [options, ...more], 'object');
+        await this.call('POST', '/test/settle', waiting(options));
     }
 
     /** @type {Api.TestBroker['advance']} */
-    async advance(duration, options = {}) {
-        const given = typeof duration === 'number' ? { milliseconds: duration } : duration;
-        const { settle, timeout, empty, ignoreAutoAck, ...units } = { ...given, ...options };
+    async advance(duration, options = {}, ...more) {
+        checkArguments('advance({ minutes: 5 }, { settle: true })', [duration, options, ...more],
+            'number|object', 'object');
+        const given = {
+            ...(typeof duration === 'number' ? { milliseconds: duration } : duration), ...options,
+        };
+        checkKeys('option', given, [...Object.keys(MILLISECONDS), 'settle', ...SETTLE_OPTIONS]);
+        const entries = Object.entries(given);
         let total = 0;
-        for (const [unit, amount = 0] of Object.entries(units)) {
-            total += amount * MILLISECONDS[unit];
+        for (const [unit, amount = 0] of entries.filter(([key]) => key in MILLISECONDS)) {
+            total += Number(amount) * MILLISECONDS[unit];
             if (!Number.isFinite(total)) throw new TypeError(`not a duration: ${amount} ${unit}`);
         }
-        const query = { advanceMs: Math.round(total), settle, timeout, empty, ignoreAutoAck };
-        await this.call('POST', '/test/clock', toProtocol(query));
+        if (entries.length === 0) throw new TypeError('advance() needs a duration');
+        const rest = entries.filter(([key]) => !(key in MILLISECONDS));
+        const query = waiting(Object.fromEntries(rest));
+        await this.call('POST', '/test/clock', { ...query, advance_ms: Math.round(total) });
     }
 
-    async freeze(frozen = true) {
+    /** @type {Api.TestBroker['freeze']} */
+    async freeze(frozen = true, ...more) {
+        checkArguments('freeze(false)', [frozen, ...more], 'boolean');
         await this.call('POST', '/test/clock', { freeze: frozen });
     }
 
     /** @type {Api.TestBroker['fault']} */
-    async fault(rule) {
+    async fault(rule, ...more) {
+        checkArguments("fault({ do: 'nack', times: 2 })", [rule, ...more], 'object');
         const { id } = await this.call('POST', '/test/faults', toProtocol(rule));
         const release = async () => { await this.call('DELETE', `/test/faults/${id}`); };
         const fired = async () => {
@@ -154,7 +201,8 @@ class TestBroker {
     }
 
     /** @type {Api.TestBroker['block']} */
-    block(rule = {}) {
+    async block(rule = {}, ...more) {
+        checkArguments('block({ connection })', [rule, ...more], 'object');
         return this.fault({ ...rule, do: 'block' });
     }
 
@@ -165,18 +213,32 @@ class TestBroker {
     }
 
     /** @type {Api.TestBroker['leaderOf']} */
-    async leaderOf(queue, options = {}) {
-        const reply = await this.call('POST', '/test/leader', toProtocol({ queue, ...options }));
+    async leaderOf(queue, options = {}, ...more) {
+        checkArguments('leaderOf(queue, { timeout })', [queue, options, ...more],
+            'string', 'object');
+        const reply = await this.call('POST', '/test/leader', { ...waiting(options), queue });
         return this.node(reply.node);
     }
 
     /** @param {number} index */
     async isolate(index) { await this.node(index).isolate(); }
     async heal() { await this.call('POST', '/test/heal'); }
-    async stop() { for (const node of this.nodes) await node.stop(); }
-    async crash() { for (const node of this.nodes) await node.crash(); }
-    async start() { for (const node of this.nodes) await node.start(); }
+    /** @param {unknown[]} given */
+    stop(...given) { return this.#onAllNodes('stop', given); }
+    /** @param {unknown[]} given */
+    crash(...given) { return this.#onAllNodes('crash', given); }
+    /** @param {unknown[]} given */
+    start(...given) { return this.#onAllNodes('start', given); }
     async reset() { await this.call('POST', '/test/reset'); }
+
+    /**
+     * @param {'stop' | 'crash' | 'start'} action
+     * @param {unknown[]} given
+     */
+    async #onAllNodes(action, given) {
+        checkArguments(`${action}() for all nodes, or node(1).${action}()`, given);
+        for (const node of this.nodes) await node[action]();
+    }
 
     /** @returns {Promise<string>} */
     async report() {
@@ -185,10 +247,7 @@ class TestBroker {
     }
 
     async verify() {
-        const { text, unfired } = await this.call('GET', '/test/report');
-        if (unfired.length === 0) return;
-        const rules = unfired.map((/** @type {any} */ rule) => rule.description).join('; ');
-        throw new KitError(`a fault rule never fired: ${rules}\n\n${text}`, 'unfired');
+        await this.call('POST', '/test/verify');
     }
 
     async close() {
@@ -196,7 +255,12 @@ class TestBroker {
         await this.#kit.close();
     }
 
-    async [asyncDispose]() {
+    [asyncDispose]() {
+        return this.finish();
+    }
+
+    /** Verifies the rules, and ends the broker in any case. */
+    async finish() {
         try {
             if (!this.#kit.closed) await this.verify();
         } finally {
@@ -205,54 +269,4 @@ class TestBroker {
     }
 }
 
-/**
- * @param {Api.TestOptions} options
- * @returns {Promise<TestBroker>}
- */
-async function startKit(options) {
-    const { context, definitions, settings = {}, log, ...flags } = options;
-    const inFile = typeof definitions === 'string';
-    const kit = new KitProcess([
-        ...Object.entries(toProtocol(flags)).filter(([, value]) => value !== undefined)
-            .flatMap(([key, value]) => [`--${key.replaceAll('_', '-')}`, String(value)]),
-        ...Object.entries(settings).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
-        ...(inFile ? ['--definitions', definitions] : []),
-        ...(log ? ['--log'] : []),
-    ]);
-    await kit.started();
-    const broker = new TestBroker(kit);
-    try {
-        if (definitions && !inFile) await broker.define(definitions);
-    } catch (error) {
-        await kit.close();
-        throw error;
-    }
-    context?.after(async () => {
-        if (context.passed !== false) return broker[asyncDispose]();
-        context.diagnostic(await broker.report());
-        return broker.close();
-    });
-    return broker;
-}
-
-/**
- * @param {Api.TestOptions} [options]
- * @param {(broker: Api.TestBroker) => unknown} [body]
- */
-async function test(options = {}, body = undefined) {
-    const broker = await startKit(options);
-    if (!body) return broker;
-    let result;
-    try {
-        result = await body(broker);
-    } catch (error) {
-        await broker.close();
-        const explained = error instanceof KitError && error.code === 'timeout';
-        if (!explained) console.error(await broker.report());
-        throw error;
-    }
-    await broker[asyncDispose]();
-    return result;
-}
-
-module.exports = { KitError, test };
+module.exports = { EXPLAINED, TestBroker };

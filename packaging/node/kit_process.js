@@ -1,14 +1,16 @@
 // The process `leveret test`, and calls of its JSON protocol.
 'use strict';
 
-const { spawn } = require('node:child_process');
+const { execFile, spawn } = require('node:child_process');
 const { once } = require('node:events');
 const http = require('node:http');
 const readline = require('node:readline');
 const { text } = require('node:stream/consumers');
 const { setTimeout: delay } = require('node:timers/promises');
+const { promisify } = require('node:util');
 
 const { binary, hold } = require('./child.js');
+const { exactJson } = require('./kit_checks.js');
 
 /** The end of the process's standard error is kept, up to this many characters. */
 const ERRORS_LENGTH_MAX = 4096;
@@ -48,6 +50,11 @@ class KitProcess {
             if (options.includes('--log')) process.stderr.write(output);
             this._errors = (this._errors + output).slice(-ERRORS_LENGTH_MAX);
         });
+        readline.createInterface({ input: this._child.stderr }).on('line', line => {
+            if (line.startsWith('leveret: warning: ') && !options.includes('--log')) {
+                process.stderr.write(`${line}\n`);
+            }
+        });
         this._gone = once(this._child, 'close');
         this._gone.catch(() => {}); // started() reports the error.
     }
@@ -73,7 +80,7 @@ class KitProcess {
      */
     async call(method, path, body) {
         if (this.closed) throw new KitError('the test broker is closed', 'unavailable');
-        const data = JSON.stringify(body) ?? '';
+        const data = (path.startsWith('/test') ? exactJson(body) : JSON.stringify(body)) ?? '';
         const headers = {
             authorization: `Bearer ${this.description.token}`,
             'content-type': 'application/json',
@@ -117,4 +124,22 @@ class KitProcess {
     }
 }
 
-module.exports = { KitError, KitProcess };
+/**
+ * Resolves with the output of `leveret ctl`.
+ * @param {string | undefined} directory
+ * @param {string[]} words
+ */
+async function runCtl(directory, words) {
+    if (!directory) {
+        throw new KitError('ctl needs a writable temporary directory; set TMPDIR', 'unavailable');
+    }
+    const running = promisify(execFile)(
+        binary, ['ctl', '--data-dir', directory, ...words], { maxBuffer: Infinity });
+    running.child.stdin?.end();
+    const { stdout } = await running.catch(error => {
+        throw new KitError(`ctl ended with ${error.code}: ${error.stdout}${error.stderr}`, 'ctl');
+    });
+    return stdout;
+}
+
+module.exports = { KitError, KitProcess, runCtl };

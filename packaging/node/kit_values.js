@@ -3,6 +3,11 @@
 
 /** @import * as Api from './index.d.ts' */
 
+/** The package waits less long than Jest and Vitest do, so that its explanation comes first. */
+const DEFAULT_TIMEOUT = 4000;
+/** The protocol accepts no longer timeout, so this one stands for Infinity. */
+const TIMEOUT_MAX = 86_400_000;
+
 /**
  * Returns a copy whose keys are renamed. Nested objects, such as headers, keep theirs.
  * @param {object} fields
@@ -19,6 +24,16 @@ function toProtocol(fields) {
         'timeout_ms' : key.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`));
 }
 
+/**
+ * Returns the request of a call that waits.
+ * @param {object & Api.Waiting} options
+ */
+function waiting(options) {
+    const request = toProtocol(options);
+    const timeout = request.timeout_ms ?? DEFAULT_TIMEOUT;
+    return { ...request, timeout_ms: timeout === Infinity ? TIMEOUT_MAX : timeout };
+}
+
 /** @param {object} fields */
 function fromProtocol(fields) {
     return withKeys(fields, key => key.replace(/_(.)/g, (_, letter) => letter.toUpperCase()));
@@ -26,12 +41,10 @@ function fromProtocol(fields) {
 
 /**
  * @param {any} fields
- * @param {string} key The body's name: `payload` in the HTTP API, and `body` in an event.
  * @returns {Api.Message}
  */
-function parseMessage(fields, key) {
-    const encoding = fields[`${key}_encoding`] === 'base64' ? 'base64' : 'utf8';
-    const body = Buffer.from(fields[key], encoding);
+function parseMessage(fields) {
+    const body = Buffer.from(fields.body, fields.body_encoding === 'base64' ? 'base64' : 'utf8');
     const properties = fromProtocol(fields.properties);
     const message = {
         exchange: fields.exchange, routingKey: fields.routing_key, body, text: body.toString(),
@@ -48,9 +61,9 @@ function parseMessage(fields, key) {
  */
 function parseEvent(fields) {
     const event = fromProtocol(fields);
-    if ('body' in fields) event.message = parseMessage(fields, 'body');
+    if ('body' in fields) event.message = parseMessage(fields);
     for (const key of ['body', 'bodyEncoding', 'properties']) delete event[key];
     return event;
 }
 
-module.exports = { fromProtocol, parseEvent, parseMessage, toProtocol };
+module.exports = { fromProtocol, parseEvent, parseMessage, toProtocol, waiting };

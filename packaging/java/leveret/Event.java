@@ -27,7 +27,7 @@ public final class Event {
     }
 
     public Message message() {
-        return fields.containsKey("body") ? new Message(fields, "body") : null;
+        return fields.containsKey("body") ? new Message(fields) : null;
     }
 
     /** Returns any field by its name in the protocol, such as {@code code} or {@code queues}. */

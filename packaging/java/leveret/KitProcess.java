@@ -7,19 +7,23 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.io.OutputStream;
+import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
 import java.net.Proxy;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /** The process {@code leveret test}, and calls of its JSON protocol. It ends with the JVM. */
 final class KitProcess {
     private final Process process;
     final Map<String, Object> description;
-    private String lastOutput = "";
+    private final BufferedReader lines;
+    private final StringBuffer lastOutput = new StringBuffer();
+    private final CompletableFuture<Void> outputEnded = new CompletableFuture<>();
 
     KitProcess(List<String> options) throws IOException {
         List<String> command = new ArrayList<>(List.of(Binary.path().toString(), "test"));
@@ -31,12 +35,17 @@ final class KitProcess {
             builder.redirectErrorStream(true);
         }
         process = builder.start();
+        lines = new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
         try {
             description = readDescription();
         } catch (IOException | RuntimeException error) {
-            close();
+            process.destroy();
+            process.onExit().join();
             throw error;
         }
+        Thread reader = new Thread(this::readOutput, "leveret output");
+        reader.setDaemon(true);
+        reader.start();
     }
 
     /** Returns the parsed reply, its text if it is not JSON, or null. A null body is not sent. */
@@ -66,8 +75,27 @@ final class KitProcess {
 
     /** Returns when the process has ended. */
     void close() {
-        process.destroy();
+        // Unlike Process.destroy(), this leaves the output open for the last warnings.
+        process.toHandle().destroy();
         process.onExit().join();
+        outputEnded.join();
+    }
+
+    private void readOutput() {
+        try (lines) {
+            lines.lines().forEach(this::take);
+        } catch (IOException | UncheckedIOException error) {
+            lastOutput.append('\n').append(error);
+        } finally {
+            outputEnded.complete(null);
+        }
+    }
+
+    private void take(String line) {
+        lastOutput.append('\n').append(line);
+        if (line.startsWith("leveret: warning: ")) {
+            System.err.println(line);
+        }
     }
 
     private static Object parse(String text) {
@@ -83,12 +111,8 @@ final class KitProcess {
         if (process.onExit().completeOnTimeout(null, 1, TimeUnit.SECONDS).join() == null) {
             return "the test broker does not reply: " + error;
         }
-        try {
-            lastOutput += new String(process.getInputStream().readAllBytes(), UTF_8);
-        } catch (IOException closed) {
-            return "the test broker is closed";
-        }
-        return "the test broker has ended with status " + process.exitValue() + "\n" + lastOutput;
+        outputEnded.join();
+        return "the test broker has ended with status " + process.exitValue() + lastOutput;
     }
 
     private HttpURLConnection send(String method, String path, byte[] data) throws IOException {
@@ -111,15 +135,12 @@ final class KitProcess {
     }
 
     private Map<String, Object> readDescription() throws IOException {
-        BufferedReader lines =
-            new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
-        StringBuilder output = new StringBuilder();
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             if (line.startsWith("{")) {
                 return Json.object(Json.parse(line));
             }
-            output.append('\n').append(line);
+            take(line);
         }
-        throw new IllegalStateException("the test broker did not start" + output);
+        throw new IllegalStateException("the test broker did not start" + lastOutput);
     }
 }

@@ -13,7 +13,7 @@ import org.opentest4j.TestAbortedException;
  * {@code @RegisterExtension static Leveret mq = Leveret.perClass();}
  *
  * <p>A test that fails prints the last events and the queues to standard error. A test that
- * passes fails after all if a fault rule never fired.
+ * passes fails after all if a fault rule has not fired as often as it asks for.
  */
 public final class Leveret extends TestBroker implements BeforeAllCallback,
         AfterTestExecutionCallback, AfterEachCallback, AfterAllCallback {

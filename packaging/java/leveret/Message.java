@@ -8,12 +8,9 @@ import java.util.Map;
 /** A message, with the exchange and the routing key that it was published with. */
 public final class Message {
     private final Map<String, Object> fields;
-    private final String key;
 
-    /** The key names the body: it is "payload" in the HTTP API, and "body" in an event. */
-    Message(Map<String, Object> fields, String key) {
+    Message(Map<String, Object> fields) {
         this.fields = fields;
-        this.key = key;
     }
 
     public String exchange() {
@@ -25,8 +22,8 @@ public final class Message {
     }
 
     public byte[] body() {
-        String text = (String) fields.get(key);
-        return "base64".equals(fields.get(key + "_encoding"))
+        String text = (String) fields.get("body");
+        return "base64".equals(fields.get("body_encoding"))
             ? Base64.getDecoder().decode(text) : text.getBytes(UTF_8);
     }
 

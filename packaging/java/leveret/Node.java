@@ -1,5 +1,11 @@
 package leveret;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 
 /** One node of a test broker. It keeps its ports and its store while it is down. */
@@ -27,6 +33,29 @@ public final class Node {
 
     public String managementUrl() {
         return (String) fields.get("management_url");
+    }
+
+    /** Runs {@code leveret ctl} on this node, and returns its output and its errors. */
+    public String ctl(String... words) {
+        String directory = (String) fields.get("ctl_dir");
+        if (directory == null) {
+            throw new KitError("ctl needs a writable temporary directory", "unavailable");
+        }
+        try {
+            List<String> command =
+                new ArrayList<>(List.of(Binary.path().toString(), "ctl", "--data-dir", directory));
+            command.addAll(List.of(words));
+            Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
+            process.getOutputStream().close();
+            String output = new String(process.getInputStream().readAllBytes(), UTF_8);
+            int status = process.onExit().join().exitValue();
+            if (status != 0) {
+                throw new KitError("ctl ended with " + status + ": " + output, "ctl");
+            }
+            return output;
+        } catch (IOException error) {
+            throw new UncheckedIOException("ctl did not run", error);
+        }
     }
 
     /** Closes the node's connections with code 320, and keeps everything durable. */

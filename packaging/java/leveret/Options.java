@@ -23,6 +23,21 @@ public final class Options {
         return with("--like", profile);
     }
 
+    /** Only the features of the profile's RabbitMQ and of the named plugins exist. */
+    public Options strict() {
+        return with("--strict");
+    }
+
+    /** Names an enabled plugin of that RabbitMQ, such as "rabbitmq_shovel". */
+    public Options plugin(String name) {
+        return with("--plugins", name);
+    }
+
+    /** The URLs are amqps, and clients must trust {@link TestBroker#caFile()}. */
+    public Options tls() {
+        return with("--tls");
+    }
+
     /** Sets a key of leveret.conf. */
     public Options set(String key, Object value) {
         return with("--set", key + "=" + value);

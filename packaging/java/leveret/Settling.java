@@ -24,6 +24,11 @@ public final class Settling {
         return with("ignore_auto_ack", true);
     }
 
+    /** The call does not wait for a consumer that a fault has taken away. */
+    public Settling ignoreLostConsumers() {
+        return with("ignore_lost_consumers", true);
+    }
+
     Settling with(String name, Object value) {
         Settling changed = new Settling();
         changed.fields.putAll(fields);

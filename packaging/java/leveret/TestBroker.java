@@ -8,11 +8,14 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URI;
 import java.net.URLEncoder;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 
 /**
  * A broker in memory with a record, a clock and faults that the test controls. It starts at its
@@ -20,12 +23,6 @@ import java.util.Map;
  * {@link Leveret} adds the extension. A call that fails throws {@link KitError}.
  */
 public class TestBroker implements AutoCloseable {
-    /** The HTTP API ignores any other property, which would hide a mistyped name. */
-    private static final List<String> PROPERTIES = List.of(
-        "content_type", "content_encoding", "headers", "delivery_mode", "priority",
-        "correlation_id", "reply_to", "expiration", "message_id", "timestamp", "type", "user_id",
-        "app_id", "cluster_id");
-
     private final Options options;
     private KitProcess process;
 
@@ -57,6 +54,16 @@ public class TestBroker implements AutoCloseable {
 
     public String token() {
         return describe("token");
+    }
+
+    /** Returns the CA's certificate in PEM format. It requires {@link Options#tls()}. */
+    public Path caFile() {
+        return Path.of(Objects.requireNonNull(describe("ca_file"), "the option tls is not set"));
+    }
+
+    /** Runs {@code leveret ctl} on the first node, and returns its output. */
+    public String ctl(String... words) {
+        return node(0).ctl(words);
     }
 
     /** Returns the properties that point Spring Boot's AMQP client at this broker. */
@@ -94,42 +101,81 @@ public class TestBroker implements AutoCloseable {
     /** The properties have the HTTP API's names, such as "headers" and "message_id". */
     public boolean publish(
             String exchange, String routingKey, byte[] body, Map<String, ?> properties) {
-        for (String key : properties.keySet()) {
-            if (!PROPERTIES.contains(key)) {
-                throw new IllegalArgumentException(
-                    "unknown property '" + key + "'; there are " + String.join(", ", PROPERTIES));
-            }
-        }
         Map<String, Object> all = new HashMap<>(properties);
         all.putIfAbsent("delivery_mode", 2);
         String path = pathOf("exchanges", exchange.isEmpty() ? "amq.default" : exchange);
-        return (Boolean) post(path + "/publish", Map.of(
-            "routing_key", routingKey, "properties", all,
-            "payload", Base64.getEncoder().encodeToString(body), "payload_encoding", "base64"))
-            .get("routed");
+        try {
+            return (Boolean) post(path + "/publish", Map.of(
+                "routing_key", routingKey, "properties", all,
+                "payload", Base64.getEncoder().encodeToString(body), "payload_encoding", "base64"))
+                .get("routed");
+        } catch (KitError error) {
+            if (error.getMessage().contains("unknown property")) {
+                throw new IllegalArgumentException(error.getMessage(), error);
+            }
+            throw error;
+        }
     }
 
-    /** Returns the queue's first 1,000 ready messages. They are requeued as redelivered. */
+    /** Returns the queue's first 1,000 ready messages, and changes nothing. */
     public List<Message> messages(String queue) {
-        Object reply = call("POST", pathOf("queues", queue) + "/get",
-            Map.of("count", 1000, "ackmode", "ack_requeue_true", "encoding", "base64"));
-        return Json.objects(reply).stream().map(one -> new Message(one, "payload"))
-            .collect(toList());
+        return messages(queue, 1000);
+    }
+
+    public List<Message> messages(String queue, int count) {
+        Map<String, Object> reply = post("/test/messages", Map.of("queue", queue, "count", count));
+        return Json.objects(reply.get("messages")).stream().map(Message::new).collect(toList());
+    }
+
+    /** Waits up to five seconds until the queue has a consumer. */
+    public void waitForConsumer(String queue) {
+        waitForConsumer(queue, 1, Duration.ofSeconds(5));
+    }
+
+    public void waitForConsumer(String queue, int count, Duration timeout) {
+        post("/test/consumers",
+            Map.of("queue", queue, "count", count, "timeout_ms", timeout.toMillis()));
     }
 
     /** Returns the recorded events that match, oldest first. */
     public List<Event> events(Filter filter) {
-        return Json.objects(post("/test/events", filter.fields).get("events")).stream()
-            .map(Event::new).collect(toList());
+        long began = System.nanoTime();
+        List<Event> found = new ArrayList<>();
+        // The broker cannot run a predicate, so each round asks it for the missing number.
+        for (Filter round = filter;;) {
+            Map<String, Object> reply = post("/test/events", round.fields);
+            Json.objects(reply.get("events")).stream().map(Event::new).filter(filter.predicate)
+                .forEach(found::add);
+            int count = (int) filter.number("count", 0);
+            if (found.size() >= count) {
+                return found;
+            }
+            Duration left = Duration.ofMillis(filter.number("timeout_ms", 5000))
+                .minusNanos(System.nanoTime() - began);
+            if (left.toMillis() <= 0) {
+                throw new KitError(found.size() + " of " + count
+                    + " expected events satisfy the predicate", "timeout");
+            }
+            round = filter.after((Long) reply.get("last")).count(count - found.size())
+                .timeout(left);
+        }
     }
 
-    /** Waits until an event matches, or the filter's count of them. Past events count too. */
+    /**
+     * Waits until an event matches, or the filter's count of them. Past events count too. A count
+     * of 0 fails if an event matches.
+     */
     public List<Event> expect(Filter filter) {
-        return events(filter.fields.containsKey("count") ? filter : filter.count(1));
+        List<Event> found = events(filter.fields.get("count") != null ? filter : filter.count(1));
+        if (filter.number("count", 1) == 0 && !found.isEmpty()) {
+            throw new KitError("expected no event, but " + found.size() + " match", "unexpected");
+        }
+        return found;
     }
 
     /** The name is an exchange, or a queue that is addressed through the default exchange. */
     public List<Message> published(String name) {
+        Objects.requireNonNull(name, "name");
         return events(Filter.kind("publish")).stream().map(Event::message)
             .filter(message -> name.equals(message.exchange())
                 || message.exchange().isEmpty() && name.equals(message.routingKey()))
@@ -240,15 +286,9 @@ public class TestBroker implements AutoCloseable {
         }
     }
 
-    /** Throws KitError if a fault rule has never fired. */
+    /** Throws KitError if a fault rule has not fired as often as it asks for. */
     public void verify() {
-        List<Map<String, Object>> unfired =
-            Json.objects(Json.object(call("GET", "/test/report", null)).get("unfired"));
-        if (!unfired.isEmpty()) {
-            String rules = unfired.stream().map(rule -> (String) rule.get("description"))
-                .collect(joining("; "));
-            throw new KitError("a fault rule never fired: " + rules, "unfired");
-        }
+        post("/test/verify", Map.of());
     }
 
     /** Ends the broker. The next use of this object starts a new one. */

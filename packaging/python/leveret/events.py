@@ -67,22 +67,22 @@ class Event:
     action: str = ""
     on: str = ""
     message: Message | None = None
+    refused: bool = False
 
     def __repr__(self) -> str:
         shown = (f"{name}={value!r}" for name, value in vars(self).items() if value)
         return f"Event({', '.join(shown)})"
 
 
-def parse_message(fields: Mapping[str, Any], key: str) -> Message:
-    """`key` names the body: it is `payload` in the HTTP API, and `body` in an event."""
-    binary = fields[f"{key}_encoding"] == "base64"
-    # The HTTP API writes empty properties as an empty list, as RabbitMQ does.
+def parse_message(fields: Mapping[str, Any]) -> Message:
+    """Converts a message in the format of the kit's protocol."""
+    binary = fields["body_encoding"] == "base64"
     return Message(fields["exchange"], fields["routing_key"],
-                   base64.b64decode(fields[key]) if binary else fields[key].encode(),
-                   dict(fields["properties"]))
+                   base64.b64decode(fields["body"]) if binary else fields["body"].encode(),
+                   fields["properties"])
 
 
 def parse_event(fields: Mapping[str, Any]) -> Event:
     """Converts an event in the format of the kit's protocol."""
     known = {name: fields[name] for name in Event.__dataclass_fields__ if name in fields}
-    return Event(**known, message=parse_message(fields, "body") if "body" in fields else None)
+    return Event(**known, message=parse_message(fields) if "body" in fields else None)

@@ -10,20 +10,26 @@ A duration is a number of seconds or a timedelta. Timeouts are in real time.
 from __future__ import annotations
 
 import base64
+import difflib
+import inspect
 import json as json_module
 import os
+import subprocess
 import sys
+import time
+from collections.abc import AsyncIterator, Iterator
 from datetime import timedelta
-from typing import Any, Mapping, Sequence, Union
+from typing import Any, Callable, Mapping, Sequence, Union
 from urllib.parse import quote
 
-from .broker import setting_text
+from .broker import binary, setting_text
 from .events import Event, Message, parse_event, parse_message
 from .kit_process import KitError, KitProcess
 
 Duration = Union[float, timedelta]
 
 _NO_JSON = object()
+_UNITS = ("weeks", "days", "hours", "minutes", "seconds", "milliseconds", "microseconds")
 # The HTTP API ignores any other property, which would hide a mistyped name.
 _PROPERTIES = ("content_type", "content_encoding", "headers", "delivery_mode", "priority",
                "correlation_id", "reply_to", "expiration", "message_id", "timestamp", "type",
@@ -31,15 +37,40 @@ _PROPERTIES = ("content_type", "content_encoding", "headers", "delivery_mode", "
 
 
 def _milliseconds(duration: Duration) -> int:
+    if isinstance(duration, bool) or not isinstance(duration, (int, float, timedelta)):
+        raise TypeError(f"a duration is a number of seconds or a timedelta, not {duration!r}")
     if not isinstance(duration, timedelta):
         duration = timedelta(seconds=duration)
     return round(duration / timedelta(milliseconds=1))
 
 
-def _settle_request(timeout: Duration, empty: Sequence[str],
-                    ignore_auto_ack: bool) -> dict[str, Any]:
-    return {"timeout_ms": _milliseconds(timeout), "ignore_auto_ack": ignore_auto_ack,
-            "empty": [empty] if isinstance(empty, str) else list(empty)}
+def _names(names: Sequence[str]) -> list[str]:
+    return [names] if isinstance(names, str) else list(names)
+
+
+def _require(name: str, value: object, *types: type) -> None:
+    if not isinstance(value, types):
+        expected = " or ".join(one.__name__ for one in types if one.__name__ != "NoneType")
+        raise TypeError(f"{name} must be a {expected}, not {value!r}")
+
+
+def _check_predicate(predicate: object) -> None:
+    if not callable(predicate) or any(is_lazy(predicate) for is_lazy in (
+            inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)):
+        raise TypeError(f"predicate must be a function that is not async, not {predicate!r}")
+
+
+def _is_true(verdict: object) -> bool:
+    """Rejects a result that is true before it has been computed."""
+    if inspect.isawaitable(verdict) or isinstance(verdict, (Iterator, AsyncIterator)):
+        raise TypeError(f"a predicate has returned {verdict!r}, which is always true")
+    return bool(verdict)
+
+
+def _settle_request(timeout: Duration, empty: Sequence[str], ignore_auto_ack: bool,
+                    ignore_lost_consumers: bool) -> dict[str, Any]:
+    return {"timeout_ms": _milliseconds(timeout), "empty": _names(empty),
+            "ignore_auto_ack": ignore_auto_ack, "ignore_lost_consumers": ignore_lost_consumers}
 
 
 class Fault:
@@ -78,6 +109,18 @@ class Node:
         self.url: str = fields["amqp_url"]
         self.sqs_url: str = fields["sqs_url"]
         self.management_url: str = fields["management_url"]
+        self.ctl_dir: str | None = fields.get("ctl_dir")
+
+    def ctl(self, *words: str) -> str:
+        """Runs `leveret ctl` on this node, and returns its output. A failure raises KitError."""
+        __tracebackhide__ = True
+        if self.ctl_dir is None:
+            raise KitError("ctl needs a writable temporary directory; set TMPDIR", "unavailable")
+        done = subprocess.run([binary(), "ctl", "--data-dir", self.ctl_dir, *words], check=False,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise KitError(f"ctl ended with {done.returncode}: {done.stdout}{done.stderr}", "ctl")
+        return done.stdout
 
     def stop(self) -> None:
         """Closes the node's connections with code 320, and keeps everything durable."""
@@ -106,8 +149,9 @@ class TestBroker:
     """A broker in memory for one test. It runs until close(), or until this program ends.
 
     `definitions` is a file, a folder, or the parsed content of such a file. `like` is
-    "rabbitmq", "3.13", "4.2" or "leveret". `settings` are keys and values as in leveret.conf.
-    `log` sends the broker's log to standard error.
+    "rabbitmq", "3.13", "4.2" or "leveret". With `strict`, only the features of that RabbitMQ and
+    of `plugins` exist. `settings` are keys and values as in leveret.conf. With `tls`, the URLs are
+    amqps, and clients must trust `ca_file`. `log` sends the broker's log to standard error.
 
     As a context manager, it prints report() if the block raises an exception, and calls
     verify() otherwise.
@@ -116,22 +160,30 @@ class TestBroker:
     __test__ = False  # This keeps pytest from collecting the class.
 
     def __init__(self, *, definitions: str | os.PathLike[str] | Mapping[str, Any] | None = None,
-                 nodes: int = 1, like: str = "rabbitmq",
-                 settings: Mapping[str, object] | None = None,
-                 record_bytes: int | None = None, log: bool = False) -> None:
+                 nodes: int = 1, like: str = "rabbitmq", strict: bool = False,
+                 plugins: Sequence[str] = (), settings: Mapping[str, object] | None = None,
+                 tls: bool = False, record_bytes: int | None = None, log: bool = False) -> None:
+        _require("definitions", definitions, str, os.PathLike, Mapping, type(None))
+        _require("like", like, str)
         options = ["--nodes", str(nodes), "--like", like]
+        for flag, is_set in {"strict": strict, "tls": tls, "log": log}.items():
+            _require(flag, is_set, bool, int, type(None))
+            options += [f"--{flag}"] if is_set else []
+        for plugin in _names(plugins):
+            options += ["--plugins", plugin]
         for key, value in (settings or {}).items():
             options += ["--set", f"{key}={setting_text(value)}"]
         if isinstance(definitions, (str, os.PathLike)):
             options += ["--definitions", os.fspath(definitions)]
         if record_bytes is not None:
             options += ["--record-bytes", str(record_bytes)]
-        self._process = KitProcess([*options, "--log"] if log else options)
+        self._process = KitProcess(options)
         description = self._process.description
         self.url: str = description["amqp_url"]
         self.http_url: str = description["http_url"]
         self.sqs_url: str = description["sqs_url"]
         self.token: str = description["token"]
+        self.ca_file: str | None = description.get("ca_file")
         self.nodes = [Node(self, fields) for fields in description["nodes"]]
         self.urls = [node.url for node in self.nodes]
         self._vhost = quote(description["vhost"], safe="")
@@ -147,6 +199,11 @@ class TestBroker:
         __tracebackhide__ = True
         return self._process.call(method, path, body)
 
+    def ctl(self, *words: str) -> str:
+        """Runs `leveret ctl` on the first node, and returns its output."""
+        __tracebackhide__ = True
+        return self.node(0).ctl(*words)
+
     def define(self, definitions: Mapping[str, Any]) -> None:
         """Imports exchanges, queues, bindings and policies in the format of a definitions file."""
         self.call("POST", "/api/definitions", dict(definitions))
@@ -161,7 +218,11 @@ class TestBroker:
         __tracebackhide__ = True
         for key in properties:
             if key not in _PROPERTIES:
-                raise TypeError(f"unknown property {key!r}; there are {', '.join(_PROPERTIES)}")
+                nearest, = difflib.get_close_matches(key, _PROPERTIES, 1, 0)
+                raise TypeError(f"unknown property {key!r}; did you mean {nearest!r}? "
+                                f"The choices are {', '.join(_PROPERTIES)}")
+        _require("exchange", exchange, str)
+        _require("routing_key", routing_key, str)
         if not isinstance(body, (str, bytes, bytearray, memoryview)):
             raise TypeError("a body is a string or bytes; pass other values as json=")
         if json is not _NO_JSON:
@@ -177,66 +238,120 @@ class TestBroker:
         return bool(reply["routed"])
 
     def messages(self, queue: str, count: int = 1000) -> list[Message]:
-        """Returns the queue's first ready messages. They are requeued as redelivered."""
+        """Returns the queue's first ready messages in the order of delivery. It changes nothing."""
         __tracebackhide__ = True
-        reply = self.call("POST", f"/api/queues/{self._vhost}/{quote(queue, safe='')}/get",
-                          {"count": count, "ackmode": "ack_requeue_true", "encoding": "base64"})
-        return [parse_message(fields, "payload") for fields in reply]
+        reply = self.call("POST", "/test/messages", {"queue": queue, "count": count})
+        return [parse_message(fields) for fields in reply["messages"]]
 
-    def events(self, kind: str | None = None, **where: Any) -> list[Event]:
+    def wait_for_consumer(self, queue: str, count: int = 1, timeout: Duration = 5) -> None:
+        """Waits until the queue has `count` consumers."""
+        __tracebackhide__ = True
+        self.call("POST", "/test/consumers",
+                  {"queue": queue, "count": count, "timeout_ms": _milliseconds(timeout)})
+
+    def events(self, kind: str | None = None, *, predicate: Callable[[Event], object] | None = None,
+               **where: Any) -> list[Event]:
         """Returns the recorded events that match, oldest first.
 
-        `where` has fields of Event, such as `queue`, and a list matches any of its values. With
-        `after`, only events with a higher number match. `count` and `timeout` wait as in expect().
+        `where` has fields of Event, such as `queue`, and a list matches any of its values. The
+        dictionaries `headers` and `json` name keys that the message's headers or body must have.
+        With `after`, only events with a higher number match. `predicate` gets each event that
+        matches the rest. `count` and `timeout` wait as in expect().
         """
         __tracebackhide__ = True
         if "timeout" in where:
             where["timeout_ms"] = _milliseconds(where.pop("timeout"))
         query = where if kind is None else {"kind": kind, **where}
-        return [parse_event(one) for one in self.call("POST", "/test/events", query)["events"]]
+        if predicate is None:
+            return [parse_event(one) for one in self.call("POST", "/test/events", query)["events"]]
+        _check_predicate(predicate)
+        return self._events_that_satisfy(predicate, query)
+
+    def _events_that_satisfy(self, predicate: Callable[[Event], object],
+                             query: dict[str, Any]) -> list[Event]:
+        """The broker cannot run a predicate, so each round asks it for the missing number."""
+        __tracebackhide__ = True
+        count = query.get("count") or 0
+        deadline = time.monotonic() + query.get("timeout_ms", 5000) / 1000
+        found: list[Event] = []
+        while True:
+            reply = self.call("POST", "/test/events", query)
+            found += [one for one in map(parse_event, reply["events"]) if _is_true(predicate(one))]
+            if len(found) >= count:
+                return found
+            left = deadline - time.monotonic()
+            if left <= 0:
+                raise KitError(f"{len(found)} of {count} expected events satisfy the predicate",
+                               "timeout")
+            query.update(after=reply["last"], count=count - len(found),
+                         timeout_ms=_milliseconds(left))
 
     def expect(self, kind: str | None = None, count: int = 1, timeout: Duration = 5,
                **where: Any) -> list[Event]:
-        """Waits until `count` events match, past ones included, and returns all that do."""
-        __tracebackhide__ = True
-        return self.events(kind, count=count, timeout=timeout, **where)
+        """Waits until `count` events match, past ones included, and returns all that do.
 
-    def published(self, name: str | None = None, **where: Any) -> list[Message]:
+        A count of 0 fails if an event matches.
+        """
+        __tracebackhide__ = True
+        _require("count", count, int)
+        found = self.events(kind, count=count, timeout=timeout, **where)
+        if count == 0 and found:
+            raise KitError(f"expected no event, but {len(found)} match", "unexpected")
+        return found
+
+    def published(self, name: str | None = None, *,
+                  predicate: Callable[[Message], object] | None = None,
+                  **where: Any) -> list[Message]:
         """Returns the messages published so far, oldest first. The filter is that of events().
 
         `name` is an exchange, or a queue that is addressed through the default exchange.
+        `predicate` gets each message.
         """
         __tracebackhide__ = True
+        _require("name", name, str, type(None))
         if name is not None and "count" in where:
             raise TypeError("published() does not wait for a name; use expect('publish', ...)")
-        return [event.message for event in self.events("publish", **where)
-                if event.message and name in (None, event.exchange,
-                                              event.exchange or event.routing_key)]
+        if predicate is not None:
+            _check_predicate(predicate)
+
+        def is_wanted(event: Event) -> object:
+            return (name in (None, event.exchange, event.exchange or event.routing_key)
+                    and event.message and (predicate is None or predicate(event.message)))
+
+        return [event.message for event in self.events("publish", predicate=is_wanted, **where)
+                if event.message]
 
     def settle(self, timeout: Duration = 5, *, empty: Sequence[str] = (),
-               ignore_auto_ack: bool = False) -> None:
+               ignore_auto_ack: bool = False, ignore_lost_consumers: bool = False) -> None:
         """Waits until consumers have acknowledged everything that they can receive.
 
         The queues in `empty` must be empty even if they have no consumer. An automatic ack hides
-        when the work ends, so it is an error unless `ignore_auto_ack` is set.
+        when the work ends, so it is an error unless `ignore_auto_ack` is set. It also waits for a
+        consumer that a fault has taken away, unless `ignore_lost_consumers` is set.
         """
         __tracebackhide__ = True
-        self.call("POST", "/test/settle", _settle_request(timeout, empty, ignore_auto_ack))
+        self.call("POST", "/test/settle",
+                  _settle_request(timeout, empty, ignore_auto_ack, ignore_lost_consumers))
 
     def advance(self, duration: Duration = 0, *, settle: bool = False,
                 timeout: Duration = 5, empty: Sequence[str] = (), ignore_auto_ack: bool = False,
-                **units: float) -> None:
+                ignore_lost_consumers: bool = False, **units: float) -> None:
         """Moves the clock by `duration` plus `units`, which are timedelta's, such as `minutes`.
 
         With `settle`, it settles before the first deadline on the way and after each one.
         """
         __tracebackhide__ = True
+        for unit in units:
+            if unit not in _UNITS:
+                nearest, = difflib.get_close_matches(unit, _UNITS, 1, 0)
+                raise TypeError(f"unknown argument {unit!r}; did you mean {nearest!r}?")
         total = _milliseconds(duration) + _milliseconds(timedelta(**units))
-        self.call("POST", "/test/clock", {"advance_ms": total, "settle": settle,
-                                          **_settle_request(timeout, empty, ignore_auto_ack)})
+        options = _settle_request(timeout, empty, ignore_auto_ack, ignore_lost_consumers)
+        self.call("POST", "/test/clock", {"advance_ms": total, "settle": settle, **options})
 
     def freeze(self, frozen: bool = True) -> None:
         """Stops the clock, so that only advance() moves it. freeze(False) lets it run again."""
+        _require("frozen", frozen, bool)
         self.call("POST", "/test/clock", {"freeze": frozen})
 
     def fault(self, do: str, **rule: Any) -> Fault:
@@ -293,12 +408,9 @@ class TestBroker:
             return str(error)
 
     def verify(self) -> None:
-        """Raises KitError if a fault rule has never fired."""
+        """Raises KitError if a fault rule has not fired as often as it asks for."""
         __tracebackhide__ = True
-        unfired = self.call("GET", "/test/report")["unfired"]
-        if unfired:
-            rules = "; ".join(rule["description"] for rule in unfired)
-            raise KitError(f"a fault rule never fired: {rules}", "unfired")
+        self.call("POST", "/test/verify")
 
     @property
     def closed(self) -> bool:

@@ -8,10 +8,16 @@ import http.client
 import json
 import os
 import subprocess
-from typing import Any, Sequence
+import sys
+from typing import Any, Callable, Sequence
 from urllib.parse import urlsplit
 
 from .broker import binary
+
+_WARNING = "leveret: warning: "
+# The last function gets the warnings of a test broker when that ends. The pytest plugin adds one.
+warning_handlers: list[Callable[[str], None]] = [
+    lambda text: print(_WARNING + text, file=sys.stderr)]
 
 
 class KitError(AssertionError):
@@ -88,6 +94,11 @@ class KitProcess:
         # In a forked child, this tells Popen that it has nothing to wait for.
         self._process.poll()
         assert self._process.stdout
+        if os.getpid() == self._owner and not self._process.stdout.closed:
+            self._last_output += self._process.stdout.read().decode(errors="replace")
+            for line in self._last_output.splitlines():
+                if line.startswith(_WARNING):
+                    warning_handlers[-1](line[len(_WARNING):])
         self._process.stdout.close()
 
     def _explain(self, error: Exception) -> str:
@@ -102,9 +113,8 @@ class KitProcess:
 
     def _read_description(self) -> dict[str, Any]:
         assert self._process.stdout
-        output = b""
         for line in self._process.stdout:
             if line.startswith(b"{"):
                 return dict(json.loads(line))
-            output += line
-        raise RuntimeError(f"the test broker did not start\n{output.decode(errors='replace')}")
+            self._last_output += line.decode(errors="replace")
+        raise RuntimeError(f"the test broker did not start\n{self._last_output}")

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import warnings
 from typing import Any, Generator, Iterator, Mapping
 
 import pytest
 
 from .broker import Broker
 from .kit import TestBroker
+from .kit_process import warning_handlers
 
 
 @pytest.fixture(scope="session")
@@ -68,14 +70,23 @@ def _brokers_of(item: pytest.Item) -> set[TestBroker]:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    def summarize(text: str) -> None:
+        """Adds to pytest's summary of warnings. `-W error` does not make it a failure."""
+        test = os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]
+        message = warnings.WarningMessage(UserWarning(text), UserWarning, "leveret", 0)
+        config.hook.pytest_warning_recorded.call_historic(kwargs={
+            "warning_message": message, "when": "runtest", "nodeid": test, "location": None})
+
+    warning_handlers.append(summarize)
+    config.add_cleanup(lambda: warning_handlers.remove(summarize))
     config.addinivalue_line(
-        "markers", "leveret(definitions, nodes, like, settings, record_bytes, log): "
-        "options of the test broker in the fixture mq")
+        "markers", "leveret(definitions, nodes, like, strict, plugins, settings, tls, "
+        "record_bytes, log): options of the test broker in the fixture mq")
 
 
 @pytest.hookimpl(trylast=True)  # type: ignore[misc]  # Debian's pluggy has no types.
 def pytest_runtest_call(item: pytest.Item) -> None:
-    """Runs after a test that has passed, and fails it if a fault rule never fired."""
+    """Runs after a test that has passed, and fails it if a fault rule is unfired."""
     __tracebackhide__ = True
     for broker in _brokers_of(item):
         broker.verify()
