@@ -1,6 +1,6 @@
 // The HTTP API, in the name of the user who has logged in.
 
-import {useEffect, useState} from './libraries.js';
+import {useEffect, useRef, useState} from './libraries.js';
 
 /** @typedef {{name: string, tags: string[]}} User */
 
@@ -16,18 +16,27 @@ export class Refusal extends Error {
   constructor(status, reason) {
     super(reason);
     this.status = status;
+    /**
+     * If a screen still shows an earlier response, this is the time of that response.
+     * @type {number | undefined}
+     */
+    this.staleSince = undefined;
   }
 }
 
 /**
  * Sends one request; `path` is behind /api. Resolves to its JSON, or null where there is none.
+ * `missing` replaces the broker's reason for a 404.
  * @param {string} path
  * @param {{method?: string, body?: unknown, login?: string, headers?: Record<string, string>,
- *          signal?: AbortSignal}} [options]
+ *          missing?: string, signal?: AbortSignal}} [options]
  * @returns {Promise<any>}
  */
 export async function ask(path, options = {}) {
   const login = options.login ?? sessionStorage.getItem(KEY) ?? '';
+  // A browser resolves these names as steps in the path, and would address another object.
+  if (/\/\.\.?(\/|$)/.test(path.split('?')[0]))
+    throw new Refusal(400, 'A browser cannot send the names "." and "..". Use leveret ctl.');
   let response;
   try {
     // Relative to the page: it may stand below any path.
@@ -47,6 +56,7 @@ export async function ask(path, options = {}) {
   const value = text && isJson ? JSON.parse(text) : null;
   if (response.ok) return value;
   if (response.status === 401 && value?.error === 'not_authorized' && !options.login) logOut();
+  if (response.status === 404 && options.missing) throw new Refusal(404, options.missing);
   throw new Refusal(response.status, value?.reason ?? `The broker replies ${response.status}.`);
 }
 
@@ -94,6 +104,7 @@ export const may = (user, tag) => user.tags.includes(tag) || user.tags.includes(
 export function usePolled(load, inputs, seconds = 5) {
   const [answer, setAnswer] = useState(/** @type {{value?: T, refusal?: Refusal}} */ ({}));
   const [round, setRound] = useState(0);
+  const loadedAt = useRef(/** @type {number | undefined} */ (undefined));
   useEffect(() => {
     const ending = new AbortController();
     let timer = 0;
@@ -102,10 +113,13 @@ export function usePolled(load, inputs, seconds = 5) {
       if (document.hidden) return;
       try {
         const value = await load(ending.signal);
-        if (!ending.signal.aborted) setAnswer({value});
+        if (ending.signal.aborted) return;
+        loadedAt.current = Date.now();
+        setAnswer({value});
       } catch (error) {
         if (ending.signal.aborted) return;
         if (!(error instanceof Refusal)) throw error;
+        error.staleSince = loadedAt.current;
         setAnswer(before => ({value: before.value, refusal: error}));
       }
       if (!ending.signal.aborted) timer = setTimeout(go, seconds * 1000);
@@ -117,5 +131,5 @@ export function usePolled(load, inputs, seconds = 5) {
       clearTimeout(timer);
     };
   }, [...inputs, round]);
-  return {...answer, refresh: () => setRound(round + 1)};
+  return {...answer, refresh: () => setRound(before => before + 1)};
 }

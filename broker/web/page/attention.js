@@ -15,6 +15,8 @@ const BEHIND_SECONDS = 60;
 // A consumer may work on its messages for so long before others that wait are worth a word.
 const HOLDS_SECONDS = 60;
 
+export const WHY_DOWN = 'its node is down, or its replicas have no leader';
+
 /**
  * @param {Api.ClusterNode} node
  * @returns {Sentence[]}
@@ -87,8 +89,7 @@ function ofQueue(queue) {
   /** @type {(kind: string, bad: boolean, text: string) => Sentence[]} */
   const say = (kind, bad, text) => [{key: `${kind} ${href}`, bad, subject: queue.name, text, href}];
   const waiting = queue.messages_ready;
-  if (queue.state === 'down')
-    return say('down', true, ' is unavailable: its node is down, or its replicas have no leader.');
+  if (queue.state === 'down') return say('down', true, ` is unavailable: ${WHY_DOWN}.`);
   const wait = waiting === 1 ? '1 message waits' : `${number(waiting)} messages wait`;
   if (queue.paused) return say('paused', false, `: its deliveries are paused. ${wait}.`);
   // A stream keeps the messages that its consumers have read.
@@ -109,27 +110,45 @@ function ofQueue(queue) {
  * @param {import('./link_rows.js').Link} link
  * @returns {Sentence[]}
  */
-function ofLink({key, kind, name, state, broken, error}) {
+function ofLink({key, kind, name, state, broken, error, href}) {
   if (!broken && state !== 'stopped') return [];
   const text = broken ? `fails: ${error}` : 'is stopped until an operator starts it.';
-  return [{key, bad: broken, subject: name, text: `: this ${kind} ${text}`, href: '#/links'}];
+  return [{key, bad: broken, subject: name, text: `: this ${kind} ${text}`, href}];
+}
+
+/**
+ * One sentence stands for all unavailable queues. A single one is named if possible.
+ * @param {number} count
+ * @param {Api.Queue[]} named
+ * @returns {Sentence[]}
+ */
+function ofUnavailable(count, named) {
+  if (count <= 1 && named.length >= count) return named.flatMap(ofQueue);
+  const text = count === 1 ? ' is unavailable, so the number of its messages is unknown.'
+    : ' are unavailable, so the number of their messages is unknown.';
+  const subject = counted(count, 'queue');
+  return [{key: 'unavailable', bad: true, subject, text, href: '#/queues?sort=state'}];
 }
 
 /**
  * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
  * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
- *          replicas?: Api.ReplicaGroup[], links?: import('./link_rows.js').Link[]}} facts
+ *          replicas?: Api.ReplicaGroup[], links?: import('./link_rows.js').Link[],
+ *          unavailable?: number}} facts
  * @returns {Sentence[]}
  */
-export function sentencesOf({nodes, queues, consumers, replicas = [], links = []}) {
+export function sentencesOf(facts) {
+  const {nodes, queues, consumers, replicas = [], links = [], unavailable = 0} = facts;
+  const down = queues.filter(one => one.state === 'down');
   const ready = new Map(queues.map(one => [path(one.vhost, one.name), one.messages_ready]));
   const all = [
     ...nodes.flatMap(ofNode),
     ...replicas.flatMap(ofReplicas),
+    ...ofUnavailable(Math.max(unavailable, down.length), down),
     ...links.flatMap(ofLink),
     ...consumers.flatMap(one =>
       ofConsumer(one, one.offset_lag ?? ready.get(path(one.queue.vhost, one.queue.name)))),
-    ...queues.flatMap(ofQueue),
+    ...queues.filter(one => one.state !== 'down').flatMap(ofQueue),
   ];
   return [...all.filter(one => one.bad), ...all.filter(one => !one.bad)];
 }

@@ -25,9 +25,9 @@ const PAGE = 20;
  * @param {Found} found
  * @param {number} count
  * @param {AbortSignal} signal
- * @param {(found: Found) => void} tell
+ * @param {(found: Found) => void} report
  */
-async function lookOn(at, search, found, count, signal, tell) {
+async function readPages(at, search, found, count, signal, report) {
   const wanted = found.messages.length + count;
   while (found.next !== null && found.messages.length < wanted) {
     const body = {
@@ -40,7 +40,7 @@ async function lookOn(at, search, found, count, signal, tell) {
       next: got.next,
       scanned: found.scanned + got.scanned,
     };
-    tell(found);
+    report(found);
   }
 }
 
@@ -71,7 +71,7 @@ function useFound(at, search, offset, time) {
     setBusy(true);
     setRefusal(undefined);
     try {
-      await lookOn(at, search, from, count, signal, one => {
+      await readPages(at, search, from, count, signal, one => {
         if (!signal.aborted) setFound(one);
       });
     } catch (error) {
@@ -87,7 +87,7 @@ function useFound(at, search, offset, time) {
   }, [at, search, offset, time]);
   return {
     found, refusal, isBusy, stop,
-    goOn: () => look(found ?? nothing, PAGE),
+    loadMore: () => look(found ?? nothing, PAGE),
     anew: () => look(nothing, Math.max(PAGE, found?.messages.length ?? 0)),
   };
 }
@@ -119,7 +119,7 @@ function progressOf({messages, next, scanned}, search, total, isStream) {
  */
 export function Browse({at, vhost, name, search, total, isStream, offset, time, onMoved,
   children}) {
-  const {found, refusal, isBusy, stop, goOn, anew} = useFound(at, search, offset, time);
+  const {found, refusal, isBusy, stop, loadMore, anew} = useFound(at, search, offset, time);
   const [marked, setMarked] = useState(/** @type {Set<number>} */ (new Set()));
   const messages = found?.messages ?? [];
   const chosen = messages.filter(one => marked.has(one.position));
@@ -161,5 +161,5 @@ export function Browse({at, vhost, name, search, total, isStream, offset, time, 
       ${!isStream && deathsOf(one).length > 0 && html`<button onClick=${() => sendBack(one)}>
         Send back to its queue</button>`}<//>`)}</ol>
     ${!isBusy && found && found.next !== null && html`<nav class="pages">
-      <button onClick=${goOn}>${search ? 'Search further' : 'More'}</button></nav>`}`;
+      <button onClick=${loadMore}>${search ? 'Search further' : 'More'}</button></nav>`}`;
 }

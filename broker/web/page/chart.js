@@ -1,7 +1,7 @@
 // Lines over time, with the present numbers as their legend.
 
 import {html, useEffect, useRef, useState} from './libraries.js';
-import {clock, number, rate, short} from './format.js';
+import {UNKNOWN, clock, number, rate, short} from './format.js';
 
 /** @import * as Api from './rows.js' */
 
@@ -84,14 +84,17 @@ function optionsOf(lines, width, point) {
 /**
  * `since` is the time at which the broker started. A chart keeps its first set of lines, so a
  * caller that changes the set must also change the chart's key.
+ * `known` says how much of what is counted the samples cover. With `none`, no line is drawn.
  * @param {{title: string, lines: Line[], perSecond?: boolean, since?: number,
- *          children?: unknown}} props
+ *          known?: 'all' | 'part' | 'none', children?: unknown}} props
  */
-export function Chart({title, lines, perSecond = false, since = 0, children}) {
+export function Chart({title, lines, perSecond = false, since = 0, known = 'all', children}) {
   const box = useRef(/** @type {HTMLElement | null} */ (null));
   const plot = useRef(/** @type {import('./plot.js').Plot | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null} */ (null));
-  const columns = columnsOf(lines, perSecond, since);
+  const [times, ...series] = columnsOf(lines, perSecond, since);
+  /** @type {ReturnType<typeof columnsOf>} */
+  const columns = [times, ...series.map(one => (known === 'none' ? one.map(() => null) : one))];
   const latest = useRef(columns);
   latest.current = columns;
 
@@ -122,13 +125,16 @@ export function Chart({title, lines, perSecond = false, since = 0, children}) {
     };
   }, []);
   useEffect(() => plot.current?.setData(columns),
-    [since, columns.map(one => one.at(-1)).join()]);
+    [since, known, columns.map(one => one.at(-1)).join()]);
 
   const at = pointed ?? columns[0].length - 1;
   /** @param {number | null | undefined} value */
   const shown = value => {
-    if (value === null) return '–';
-    return perSecond ? rate(value) || '0/s' : number(value ?? 0);
+    if (known === 'none' || (known === 'part' && !value)) return UNKNOWN;
+    // No response has arrived yet, or the time is before the broker's start.
+    if (value == null) return '–';
+    return (known === 'part' ? 'at least ' : '') +
+      (perSecond ? rate(value) || '0/s' : number(value));
   };
   return html`<section class="card chart">
     <header><h2>${title}</h2>

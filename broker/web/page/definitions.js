@@ -34,7 +34,7 @@ async function save(vhost) {
  * @param {File} file
  * @param {string} vhost
  */
-async function lookInto(file, vhost) {
+async function previewImport(file, vhost) {
   let content;
   try {
     content = JSON.parse(await file.text());
@@ -84,7 +84,7 @@ function Import({vhost}) {
     setWarnings([]);
     if (!file) return;
     await act(async () => {
-      const {content, changes} = await lookInto(file, vhost);
+      const {content, changes} = await previewImport(file, vhost);
       setFound({content, changes});
       return 'Nothing has been changed yet.';
     });
@@ -93,7 +93,8 @@ function Import({vhost}) {
   const send = async event => {
     event.preventDefault();
     const form = event.currentTarget;
-    const done = await act(() => ask(placeOf(vhost), {method: 'POST', body: found.content})
+    const headers = {prefer: 'return=representation'};
+    const done = await act(() => ask(placeOf(vhost), {method: 'POST', body: found.content, headers})
       .then(answer => {
         setWarnings(answer?.warnings ?? []);
         return answer ? 'The definitions are imported, with warnings.'

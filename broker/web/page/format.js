@@ -1,7 +1,16 @@
 // How numbers, times and sizes are written.
 
+/** This stands for a number that the broker cannot report. Such a number is never shown as 0. */
+export const UNKNOWN = 'unknown';
+
 /** @param {number | undefined | null} value */
 export const number = value => (value == null ? '' : Math.round(value).toLocaleString());
+
+/**
+ * Writes a sum that may lack some of its terms.
+ * @param {number} known
+ */
+export const atLeast = known => (known > 0 ? `at least ${number(known)}` : UNKNOWN);
 
 /**
  * "3.2/s"; nothing where nothing moves.

@@ -1,7 +1,7 @@
 // Reads shovels and federation links from the HTTP API into one form.
 
 import {ask} from './api.js';
-import {path} from './address.js';
+import {link, path} from './address.js';
 
 /** @import * as Api from './rows.js' */
 
@@ -9,7 +9,8 @@ import {path} from './address.js';
  * A link is `broken` while an error keeps it from moving messages.
  * @typedef {{key: string, kind: string, name: string, vhost: string, node?: string,
  *            route: string, state: string, broken: boolean, rate?: number, forwarded?: number,
- *            error?: string, errorAt?: number, restartPath: string}} Link
+ *            error?: string, errorAt?: number, upstream?: string, href: string,
+ *            restartPath: string}} Link
  */
 
 /** @param {Api.LinkCounters} row */
@@ -36,6 +37,8 @@ const ofShovel = row => ({
   route: `${place(row.src_queue ?? row.src_exchange, row.src_uri)} → ` +
     place(row.dest_queue ?? row.dest_exchange, row.dest_uri),
   state: row.reason ? 'failing' : row.state, broken: Boolean(row.reason),
+  error: row.reason ?? row.warning ?? row.last_error,
+  href: link('dynamic-shovels', row.vhost, row.name),
   restartPath: `/shovels/vhost${path(row.vhost, row.name)}/restart`,
 });
 
@@ -50,18 +53,22 @@ const ofFederation = row => ({
     `${row.exchange ?? row.queue}`,
   state: row.error ? 'failing' : row.status, broken: Boolean(row.error),
   error: row.error ?? row.warning ?? row.last_error,
+  upstream: row.upstream, href: link('federation-upstreams', row.vhost, row.upstream),
   restartPath: `/federation-links/vhost${path(row.vhost, row.id, row.node ?? 'none')}/restart`,
 });
 
-/**
- * Resolves to all links, with the broken ones first.
- * @param {AbortSignal} signal
- * @returns {Promise<Link[]>}
- */
-export async function loadLinks(signal) {
-  /** @type {[Api.Shovel[], Api.FederationLink[]]} */
-  const [shovels, federation] =
-    await Promise.all([ask('/shovels', {signal}), ask('/federation-links', {signal})]);
-  return [...shovels.map(ofShovel), ...federation.map(ofFederation)].sort((a, b) =>
-    Number(b.broken) - Number(a.broken) || a.name.localeCompare(b.name));
-}
+/** @param {Link[]} links */
+const brokenFirst = links =>
+  links.sort((a, b) => Number(b.broken) - Number(a.broken) || a.name.localeCompare(b.name));
+
+/** @param {AbortSignal} signal */
+export const loadShovels = async signal =>
+  brokenFirst((await ask('/shovels', {signal})).map(ofShovel));
+
+/** @param {AbortSignal} signal */
+export const loadFederationLinks = async signal =>
+  brokenFirst((await ask('/federation-links', {signal})).map(ofFederation));
+
+/** @param {AbortSignal} signal */
+export const loadLinks = async signal =>
+  (await Promise.all([loadShovels(signal), loadFederationLinks(signal)])).flat();

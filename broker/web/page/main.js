@@ -2,79 +2,19 @@
 
 import {html, render, useEffect, useRef, useState} from './libraries.js';
 import {ask, hasLogin, logOut, may} from './api.js';
-import {read} from './address.js';
+import {path, read} from './address.js';
+import {Brand, LostMajority, useCluster} from './cluster.js';
 import {Login} from './login.js';
-import {Now} from './now.js';
+import {Overview} from './overview.js';
+import {FILES, SETTINGS, TABS, placeOf, tabOf} from './screens.js';
+
+/** @import {Place, Tab} from './screens.js' */
 
 /**
- * `names`: what stands in the address behind the screen's own name.
- * @typedef {{user: import('./api.js').User, names: string[], query: URLSearchParams}} ScreenProps
- * Where a link leads, by the first name of its address, with the tag that a user needs.
- * @typedef {{name: string, label: string, tag?: string}} Tab
+ * `names` are the parts of the address that follow the screen's own name.
+ * @typedef {{user: import('./api.js').User, cluster: import('./cluster.js').Cluster,
+ *            names: string[], query: URLSearchParams}} ScreenProps
  */
-
-/** @type {Tab[]} */
-const SETTINGS = [
-  {name: 'users', label: 'Users', tag: 'administrator'},
-  {name: 'vhosts', label: 'Virtual hosts'},
-  {name: 'policies', label: 'Policies'},
-  {name: 'definitions', label: 'Definitions', tag: 'administrator'},
-  {name: 'feature-flags', label: 'Feature flags', tag: 'administrator'},
-];
-/** @type {Tab[]} */
-const TABS = [
-  {name: '', label: 'Now'},
-  {name: 'queues', label: 'Queues'},
-  {name: 'exchanges', label: 'Routes'},
-  {name: 'connections', label: 'Clients'},
-  {name: 'links', label: 'Links', tag: 'monitoring'},
-  {name: 'nodes', label: 'Nodes', tag: 'monitoring'},
-  {name: 'log', label: 'Log', tag: 'administrator'},
-];
-
-// All but the first screen are loaded when they are first opened.
-const FILES = {
-  clients: () => import('./clients.js'),
-  definitions: () => import('./definitions.js'),
-  feature_flags: () => import('./feature_flags.js'),
-  links: () => import('./links.js'),
-  log: () => import('./log.js'),
-  nodes: () => import('./nodes.js'),
-  policies: () => import('./policies.js'),
-  queue: () => import('./queue.js'),
-  queues: () => import('./queues.js'),
-  routes: () => import('./routes.js'),
-  user: () => import('./user.js'),
-  users: () => import('./users.js'),
-  vhosts: () => import('./vhosts.js'),
-};
-/** @typedef {[keyof typeof FILES, string]} Place a screen's file, and what it is called there */
-
-/**
- * @param {string[]} names
- * @returns {Place | undefined}
- */
-function placeOf([first, ...names]) {
-  /** @type {Record<string, Place>} */
-  const places = {
-    queues: names.length < 2 ? ['queues', 'Queues'] : ['queue', 'Queue'],
-    exchanges: ['routes', names.length < 2 ? 'Routes' : 'Exchange'],
-    connections: ['clients', names.length ? 'Client' : 'Clients'],
-    channels: ['clients', 'Clients'],
-    links: ['links', 'Links'],
-    shovels: ['links', 'Links'],
-    federation: ['links', 'Links'],
-    nodes: ['nodes', 'Nodes'],
-    log: ['log', 'Log'],
-    users: names.length ? ['user', 'User'] : ['users', 'Users'],
-    vhosts: ['vhosts', names.length ? 'Vhost' : 'Vhosts'],
-    limits: ['vhosts', 'Vhosts'],
-    policies: ['policies', 'Policies'],
-    definitions: ['definitions', 'Definitions'],
-    'feature-flags': ['feature_flags', 'FeatureFlags'],
-  };
-  return Object.hasOwn(places, first) ? places[first] : undefined;
-}
 
 /** @type {Map<string, any>} */
 const loaded = new Map();
@@ -127,7 +67,9 @@ const Tabs = ({tabs, current, label, kind}) => html`<nav class=${kind} aria-labe
 function Frame({user}) {
   const [address, setAddress] = useState(read(location.hash));
   const content = useRef(/** @type {HTMLElement | null} */ (null));
+  const cluster = useCluster();
   const {names, query} = address;
+  const key = path(...names);
   useEffect(() => {
     const follow = () => setAddress(read(location.hash));
     addEventListener('hashchange', follow);
@@ -138,33 +80,35 @@ function Frame({user}) {
     };
   }, []);
   useEffect(() => {
-    document.title = [...names].reverse().concat('Leveret').join(' · ');
+    document.title = [...names].reverse().concat(cluster.name ?? [], 'Leveret').join(' · ');
+  }, [key, cluster.name]);
+  useEffect(() => {
     scrollTo(0, 0);
-  }, [names.join('/')]);
+  }, [key]);
   /** @param {Tab[]} tabs */
-  const forUser = tabs => tabs.filter(({tag}) => !tag || may(user, tag));
+  const forUser = tabs => tabs.filter(({tags}) => tags?.some(tag => may(user, tag)) ?? true);
   const settings = forUser(SETTINGS);
-  const first = names[0] === 'limits' ? 'vhosts' : names[0] ?? '';
+  const first = tabOf(names);
   const isSetting = SETTINGS.some(one => one.name === first);
   // The first of the settings stands for all.
   const tabs = [...forUser(TABS), {name: settings[0].name, label: 'Settings'}];
   const place = placeOf(names);
-  const props = {user, names: names.slice(1), query};
-  const key = names.join('/');
+  const props = {user, cluster, names: names.slice(1), query};
   return html`<header class="top">
       <a class="skip" href="#content" onClick=${(/** @type {MouseEvent} */ event) => {
         event.preventDefault();
         content.current?.focus();
       }}>To the content</a>
-      <b>Leveret</b>
+      <${Brand} cluster=${cluster}/>
       <${Tabs} tabs=${tabs} label="Screens" current=${isSetting ? settings[0].name : first}/>
-      <span class="user">${user.name}</span>
+      <span class="user clip">${user.name}</span>
       <button class="quiet" onClick=${logOut}>Log out</button>
     </header>
     <main id="content" tabindex="-1" ref=${content}>
+      ${cluster.isCutOff && html`<${LostMajority}/>`}
       ${isSetting && html`<${Tabs} tabs=${settings} label="Settings" current=${first}
         kind="below"/>`}
-      ${!names.length ? html`<${Now} ...${props}/>`
+      ${!names.length ? html`<${Overview} ...${props}/>`
         : place ? html`<${Loaded} key=${key} place=${place} ...${props}/>`
         : html`<${Missing}/>`}
     </main>`;

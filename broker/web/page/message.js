@@ -3,7 +3,7 @@
 import {html, useState} from './libraries.js';
 import {Refusal, ask} from './api.js';
 import {clock, counted, duration, moment} from './format.js';
-import {Facts, act} from './parts.js';
+import {Entries, Facts, act} from './parts.js';
 
 /** @import {OnDetails, OnInput} from './events.js' */
 /** @import * as Api from './rows.js' */
@@ -86,7 +86,7 @@ function Details({at, message, onLonger}) {
   const shown = Object.fromEntries(Object.entries(headers)
     .filter(([name]) => !deaths.length || !/^x-((first|last)-death-.*|death)$/.test(name)));
   return html`<${Deaths} deaths=${deaths}/><${Facts} facts=${facts}/>
-    ${Object.keys(shown).length > 0 && html`<h3>Headers</h3><${Facts} facts=${shown}/>`}
+    <${Entries} title="Headers" table=${shown}/>
     <${Body} at=${at} message=${message} onLonger=${onLonger}/>`;
 }
 

@@ -100,7 +100,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
       action: 'Send back'})) return;
     await go({where_it_died: true});
   };
-  const moveAway = async () => {
+  const moveSelected = async () => {
     const to = await opened(close => html`
       <${QueueChoice} vhost=${vhost} name=${name} title=${`Move ${what}`} close=${close}/>`);
     if (to) await go({to});
@@ -120,6 +120,6 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
       onInput=${(/** @type {OnInput} */ event) => setCount(event.currentTarget.valueAsNumber)}/>`}
     ${canGoBack && html`<button disabled=${isNone} onClick=${sendBack}>
       Send back to their queues</button>`}
-    <button disabled=${isNone} onClick=${moveAway}>Move …</button>
+    <button disabled=${isNone} onClick=${moveSelected}>Move …</button>
     <button class="danger" disabled=${isNone} onClick=${drop}>Drop</button></div>`;
 }

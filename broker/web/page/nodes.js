@@ -20,7 +20,8 @@ const Share = ({used, limit, bad = false, kind = '', children}) => html`
 /** @param {{node: Api.ClusterNode}} props */
 function Row({node}) {
   if (!node.running)
-    return html`<tr><th scope="row">${node.name}</th><td colspan="4" class="bad">is down</td></tr>`;
+    return html`<tr><th scope="row">${node.name}</th>
+      <td colspan="4" class="bad">is down or unreachable</td></tr>`;
   return html`<tr><th scope="row">${node.name}</th>
     <${Share} used=${node.mem_used} limit=${node.mem_limit} bad=${node.mem_alarm}>
       ${bytes(node.mem_used)} of ${bytes(node.mem_limit)}<//>
@@ -35,10 +36,10 @@ export function Nodes() {
   const {value: nodes, refusal} = usePolled(signal => ask('/nodes', {signal}), []);
   /** @type {Polled<Api.Overview>} */
   const {value: overview} = usePolled(signal =>
-    ask('/overview?columns=cluster_name,product_version,listeners', {signal}), [], 60);
+    ask('/overview?columns=listeners', {signal}), [], 60);
   return html`
     <${Trouble} refusal=${refusal}/>
-    <section class="card"><header><h1>${overview?.cluster_name ?? 'Nodes'}</h1></header>
+    <section class="card"><header><h1>Nodes</h1></header>
       <table><thead><tr><th scope="col">Node</th><th scope="col">Memory</th>
         <th scope="col">Disk</th><th scope="col" class="wide">Open files</th>
         <th scope="col" class="wide">Up for</th></tr></thead>

@@ -3,18 +3,23 @@
 import {html, render, useEffect, useRef, useState} from './libraries.js';
 import {Refusal} from './api.js';
 import {change, link} from './address.js';
-import {number} from './format.js';
+import {clock, number} from './format.js';
 
 /** @import {OnForm, OnInput} from './events.js' */
 
+/** @param {{vhost: string}} props */
+export const VhostTag = ({vhost}) => vhost !== '/' && html`<span class="tag">${vhost}</span>`;
+
 /**
  * A queue's name as a link; what is unusual of its deliveries, virtual host and type.
- * @param {{queue: {name: string, vhost: string, type?: string, paused?: boolean}}} props
+ * @param {{queue: {name: string, vhost: string, type?: string, paused?: boolean,
+ *                  state?: string}}} props
  */
 export const QueueName = ({queue}) => html`
   <a href=${link('queues', queue.vhost, queue.name)}>${queue.name}</a>
   ${queue.paused && html`<span class="tag paused">paused</span>`}
-  ${queue.vhost !== '/' && html`<span class="tag">${queue.vhost}</span>`}
+  ${queue.state === 'down' && html`<span class="tag bad">down</span>`}
+  <${VhostTag} vhost=${queue.vhost}/>
   ${queue.type && queue.type !== 'classic' && html`<span class="tag">${queue.type}</span>`}`;
 
 /** @typedef {{by: string, reverse: boolean}} Order of rows, by a column of the HTTP API */
@@ -44,16 +49,19 @@ export function Head({by, order, onOrder, kind, children}) {
   return html`<th scope="col" class=${kind} aria-sort=${sort}>${label}</th>`;
 }
 
+/** @param {number} page */
+const putPageInAddress = page => change({page}, true);
+
 /**
  * Leads from page to page; nothing where there is one.
- * @param {{page: number, pages?: number}} props
+ * @param {{page: number, pages?: number, onPage?: (page: number) => void}} props
  */
-export const Pages = ({page, pages = 1}) => (pages <= 1 && page <= 1 ? null : html`
-  <nav class="pages" aria-label="Pages">
-    <button disabled=${page <= 1} onClick=${() => change({page: page - 1}, true)}>Previous</button>
+export const Pages = ({page, pages = 1, onPage = putPageInAddress}) =>
+  (pages > 1 || page > 1) && html`<nav class="pages" aria-label="Pages">
+    <button disabled=${page <= 1} onClick=${() => onPage(page - 1)}>Previous</button>
     <span>${number(page)} of ${number(pages)}</span>
-    <button disabled=${page >= pages} onClick=${() => change({page: page + 1}, true)}>Next</button>
-  </nav>`);
+    <button disabled=${page >= pages} onClick=${() => onPage(page + 1)}>Next</button>
+  </nav>`;
 
 /**
  * Names with what they stand for; those that stand for nothing are left out.
@@ -63,6 +71,23 @@ export const Facts = ({facts}) => html`<dl class="facts">${Object.entries(facts)
   .filter(([, value]) => value !== '' && value != null)
   .map(([name, value]) => html`<div key=${name}><dt>${name}</dt>
     <dd>${typeof value === 'object' ? JSON.stringify(value) : String(value)}</dd></div>`)}</dl>`;
+
+/**
+ * Writes an empty value, which has a meaning of its own in a table.
+ * @param {[string, unknown]} entry
+ */
+function spelledOut([key, value]) {
+  if (value !== '') return [key, value ?? 'null'];
+  return [key, key.endsWith('exchange') ? '"" (the default exchange)' : '""'];
+}
+
+/**
+ * Shows every entry of a table, such as arguments or headers. An empty table shows nothing.
+ * @param {{title?: string, table: Record<string, unknown>}} props
+ */
+export const Entries = ({title, table}) => Object.keys(table).length > 0 && html`
+  ${title && html`<h3>${title}</h3>`}
+  <${Facts} facts=${Object.fromEntries(Object.entries(table).map(spelledOut))}/>`;
 
 /**
  * What a user may do with a queue or an exchange; the HTTP API's `rights`.
@@ -82,8 +107,9 @@ export const lack = (rights, right, name) => (rights && !rights[right]
  * What the broker said no with; nothing where it did not.
  * @param {{refusal?: Refusal}} props
  */
-export const Trouble = ({refusal}) =>
-  (refusal ? html`<p class="trouble" role="alert">${refusal.message}</p>` : null);
+export const Trouble = ({refusal}) => refusal && html`<p class="trouble" role="alert">
+  ${refusal.message}${refusal.staleSince &&
+    ` What follows is from ${clock(refusal.staleSince, true)}, and may have changed.`}</p>`;
 
 /**
  * A line at the lower edge that goes by itself; what went wrong stays longer.
@@ -182,6 +208,17 @@ function objectOf(text) {
     return null;
   }
 }
+
+/**
+ * The field that `useJsonForm` reads.
+ * @param {{label: string, name: string, isWrong: boolean, example?: object}} props
+ */
+export const JsonField = ({label, name, isWrong, example}) => html`
+  <label class=${example ? 'grow' : ''}>
+    <span class="caption">${label}, as JSON
+      ${isWrong && html` <span class="trouble" role="alert">(this is not an object)</span>`}</span>
+    <input name=${name} placeholder=${example && JSON.stringify(example)} aria-invalid=${isWrong}/>
+  </label>`;
 
 /**
  * For a form with a field that holds a JSON object: `send` gets the form and that object.

@@ -1,7 +1,7 @@
 // Queues as rows.
 
 import {html} from './libraries.js';
-import {duration, number, rate} from './format.js';
+import {UNKNOWN, duration, number, rate} from './format.js';
 import {Head, QueueName} from './parts.js';
 
 /** @import {OnInput} from './events.js' */
@@ -30,11 +30,12 @@ function clearsIn(queue) {
 }
 
 /**
- * A count; 0 is there, but does not ask to be read.
- * @param {{value: number, wide?: boolean}} props
+ * A count of 0 is dimmed. A queue that is down has no counts.
+ * @param {{value?: number, wide?: boolean}} props
  */
-const Count = ({value, wide}) =>
-  html`<td class="${value ? '' : 'dim'} ${wide ? 'wide' : ''}">${number(value)}</td>`;
+const Count = ({value, wide}) => html`
+  <td class="${value === 0 ? 'dim' : ''} ${wide ? 'wide' : ''}">
+    ${value === undefined ? UNKNOWN : number(value)}</td>`;
 
 /** @param {Api.Queue} queue */
 export const isReplicated = queue => (queue.members?.length ?? 0) > 1;
@@ -44,7 +45,8 @@ export const isReplicated = queue => (queue.members?.length ?? 0) > 1;
  * @param {{queue: Api.Queue}} props
  */
 function Replicas({queue}) {
-  if (queue.state === 'down') return html`<td class="wide bad">down</td><td class="wide"></td>`;
+  if (queue.state === 'down')
+    return html`<td class="wide bad">none</td><td class="wide">${UNKNOWN}</td>`;
   const all = queue.members?.length ?? 1;
   const online = queue.online?.length ?? 1;
   return html`<td class="wide clip" title=${queue.node}>${queue.node}</td>

@@ -4,6 +4,7 @@ import {html, useState} from './libraries.js';
 import {Refusal, ask, usePolled} from './api.js';
 import {change, link, path} from './address.js';
 import {counted, number} from './format.js';
+import {VhostField, useVhosts} from './lists.js';
 import {COLUMNS, QueueTable, RECENT, keyOf} from './queue_table.js';
 import {Pages, Search, Trouble, act, confirmed, lack, orderBy} from './parts.js';
 
@@ -35,8 +36,8 @@ async function deleteEach(queues, below, done) {
   return said;
 }
 
-/** @param {{vhosts: string[]}} props */
-function NewQueue({vhosts}) {
+/** @param {{vhosts: string[], vhost?: string}} props */
+function NewQueue({vhosts, vhost: chosen}) {
   const [type, setType] = useState('classic');
   /** @param {OnForm} event */
   const submit = async event => {
@@ -58,8 +59,7 @@ function NewQueue({vhosts}) {
   return html`<details class="card"><summary>New queue</summary>
     <form class="row" onSubmit=${submit}>
       <label>Name <input name="name" required/></label>
-      <label>Virtual host <select name="vhost">
-        ${vhosts.map(one => html`<option key=${one}>${one}</option>`)}</select></label>
+      <${VhostField} vhosts=${vhosts} chosen=${chosen}/>
       <label>Type <select name="type"
         onChange=${(/** @type {OnInput} */ event) => setType(event.currentTarget.value)}>
         <option>classic</option><option>quorum</option><option>stream</option></select></label>
@@ -111,8 +111,7 @@ export function Queues({names: [vhost], query}) {
   const at = `/queues${vhost ? path(vhost) : ''}?${asked}&${RECENT}`;
   /** @type {Polled<Api.Page<Api.Queue>>} */
   const {value, refusal, refresh} = usePolled(signal => ask(at, {signal}), [at]);
-  /** @type {Api.Named[] | undefined} */
-  const vhosts = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
+  const vhosts = useVhosts();
   const found = value && (name ? `${number(value.filtered_count)} of ` : '') +
     number(value.total_count);
 
@@ -145,5 +144,5 @@ export function Queues({names: [vhost], query}) {
         ${name ? 'No queue has this in its name.' : 'There are no queues yet.'}</p>`}
       <${Pages} page=${page} pages=${value?.page_count}/>
     </section>
-    ${vhosts && html`<${NewQueue} vhosts=${vhosts.map(one => one.name)}/>`}`;
+    ${vhosts && html`<${NewQueue} vhosts=${vhosts} vhost=${vhost}/>`}`;
 }

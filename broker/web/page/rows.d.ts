@@ -22,7 +22,8 @@ export type Counters = {[name: `${string}_details`]: Details | undefined};
 export type Listener = {node: string, protocol: string, ip_address: string, port: number};
 
 export type Overview = {
-  node: string, cluster_name: string, listeners?: Listener[],
+  node: string, cluster_name: string, leveret_version: string, listeners?: Listener[],
+  exchange_types?: {name: string, description: string}[], unavailable_queues?: number,
   queue_totals?: Counters, message_stats?: Counters,
   started_at?: number, replicated_queues?: ReplicaGroup[],
 };
@@ -44,6 +45,14 @@ export type LogExcerpt =
 
 export type FeatureFlag = {name: string, state: string, desc: string};
 
+export type DeprecatedFeature = {
+  name: string, state: string, desc: string,
+  clients?: {
+    vhost: string, user: string, peer_host: string, product: string, connection_name: string,
+    resource: string, count: number, last_used_at: number,
+  }[],
+};
+
 export type Connection = {
   name: string, user_provided_name?: string, user: string, vhost: string, node: string,
   client_properties: {product?: string, version?: string, platform?: string},
@@ -54,7 +63,9 @@ export type Connection = {
 };
 
 export type Channel = {
-  name: string, number: number, confirm: boolean, transactional: boolean,
+  name: string, vhost: string, user: string, node: string, state: string,
+  connection_details: {name: string}, consumer_details?: Consumer[],
+  confirm: boolean, transactional: boolean,
   consumer_count: number, prefetch_count: number,
   messages_unacknowledged: number, messages_unconfirmed: number, message_stats?: Counters,
 };
@@ -68,11 +79,13 @@ export type Consumer = {
   offset?: number, offset_lag?: number,
 };
 
+/** A queue whose `state` is `down` has only its name, type, flags and arguments. */
 export type Queue = {
   name: string, vhost: string, type: string, node: string, state: string, paused?: boolean,
   durable: boolean, auto_delete: boolean, exclusive: boolean, arguments: Table,
   delivery_limit?: number | string, messages_delayed?: number,
   policy?: string | null, operator_policy?: string | null, declared_by?: string, rights?: Rights,
+  effective_policy_definition?: Table,
   consumers: number, consumer_details?: Consumer[],
   leader?: string, members?: string[], online?: string[],
   messages: number, messages_ready: number, messages_unacknowledged: number,
@@ -95,7 +108,8 @@ export type Message = {
 export type Death = {queue: string, reason?: unknown, count?: any, time?: unknown};
 
 export type Exchange = {
-  name: string, vhost: string, type: string, durable: boolean, internal: boolean,
+  name: string, vhost: string, type: string, durable: boolean, auto_delete: boolean,
+  internal: boolean,
   arguments: Table, policy?: string | null, rights?: Rights, message_stats?: Counters,
 };
 
@@ -112,6 +126,8 @@ export type Policy = {
   definition: Table,
 };
 
+export type Parameter = {name: string, vhost: string, value: Table};
+
 /** Shovels and federation links share these fields. A stopped link has no `node`. */
 export type LinkCounters = {
   vhost: string, node?: string, forwarded?: number, forwarded_details?: Details,
@@ -119,7 +135,7 @@ export type LinkCounters = {
 };
 
 export type Shovel = {
-  name: string, state: string, reason?: string,
+  name: string, state: string, reason?: string, warning?: string,
   src_uri?: string, src_queue?: string, src_exchange?: string,
   dest_uri?: string, dest_queue?: string, dest_exchange?: string,
 } & LinkCounters;
@@ -143,7 +159,7 @@ export type TopicPermission =
 
 export type Vhost = {
   name: string, description: string, default_queue_type?: string, tracing: boolean,
-  messages?: number,
+  messages?: number, unavailable_queues?: number,
 };
 
 export type VhostLimits = {vhost: string, value: Record<string, number>};

@@ -2,17 +2,16 @@
 
 import {html} from './libraries.js';
 import {ask, may, usePolled} from './api.js';
-import {change, link, path} from './address.js';
-import {counted, number} from './format.js';
+import {link, path} from './address.js';
+import {atLeast, counted, number} from './format.js';
 import {Limits} from './limits.js';
-import {Head, Pages, Search, Trouble, act, confirmed, orderBy} from './parts.js';
+import {useList, useVhosts} from './lists.js';
+import {Trouble, act, confirmed} from './parts.js';
 
-/** @import {Polled} from './api.js' */
 /** @import {OnForm} from './events.js' */
 /** @import * as Api from './rows.js' */
 
-const PAGE = 50;
-const COLUMNS = 'name,description,tags,default_queue_type,tracing,messages';
+const COLUMNS = 'name,description,tags,default_queue_type,tracing,messages,unavailable_queues';
 /** @type {[string, string][]} */
 const LIMITS = [['max-connections', 'Connections'], ['max-queues', 'Queues']];
 const TYPES = ['classic', 'quorum', 'stream'];
@@ -51,48 +50,31 @@ const limitsText = limits => LIMITS.filter(([name]) => limits?.[name] != null)
 
 /** @param {import('./main.js').ScreenProps} props */
 export function Vhosts({user, query}) {
-  const page = Number(query.get('page')) || 1;
-  const name = query.get('name') ?? '';
-  const order = {by: query.get('sort') ?? 'name', reverse: query.get('reverse') === 'true'};
-  const asked = new URLSearchParams({
-    page: String(page), page_size: String(PAGE), name, columns: COLUMNS, sort: order.by,
-    sort_reverse: String(order.reverse),
-  });
-  /** @type {Polled<Api.Page<Api.Vhost>>} */
-  const {value, refusal} =
-    usePolled(signal => ask(`/vhosts?${asked}`, {signal}), [String(asked)], 15);
+  const {rows, refusal, search, head, pages} =
+    useList('/vhosts', query, {columns: COLUMNS, seconds: 15});
   /** @type {Api.VhostLimits[] | undefined} */
   const limits = usePolled(signal => ask('/vhost-limits', {signal}), [], 15).value;
-  /** @type {Api.Named[] | undefined} */
-  const all = usePolled(signal => ask('/vhosts?columns=name', {signal}), [], 60).value;
+  const all = useVhosts();
   const isAdministrator = may(user, 'administrator');
   const of = new Map(limits?.map(one => [one.vhost, one.value]));
-  /**
-   * @param {string} label
-   * @param {string} by
-   */
-  const head = (label, by, kind = '') => html`<${Head} by=${by} order=${order} kind=${kind}
-    onOrder=${(/** @type {string} */ column) => orderBy(order, column)}>${label}<//>`;
   return html`
     <${Trouble} refusal=${refusal}/>
-    <section class="card"><header><h1>Virtual hosts</h1>
-        <${Search} label="Find by name" value=${name}
-          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
-        <span class="dim grow" role="status">${number(value?.filtered_count)}</span></header>
+    <section class="card"><header><h1>Virtual hosts</h1>${search('Find by name')}</header>
       <table><thead><tr>${head('Virtual host', 'name')}
           <th scope="col" class="text wide">Description</th>${head('Messages', 'messages')}
           <th scope="col" class="text wide">At most</th>
           <th><span class="unseen">Queues</span></th></tr></thead>
-        <tbody>${value?.items.map(one => html`<tr key=${one.name}>
+        <tbody>${rows?.map(one => html`<tr key=${one.name}>
           <th scope="row">${isAdministrator
             ? html`<a href=${link('vhosts', one.name)}>${one.name}</a>` : one.name}
             ${one.tracing && html`<span class="tag bad">traced</span>`}</th>
-          <td class="text wide loose">${one.description}</td><td>${number(one.messages ?? 0)}</td>
+          <td class="text wide loose">${one.description}</td>
+          <td>${(one.unavailable_queues ? atLeast : number)(one.messages ?? 0)}</td>
           <td class="text wide">${limitsText(of.get(one.name))}</td>
           <td><a href=${link('queues', one.name)}
             aria-label=${`Queues of ${one.name}`}>Queues</a></td></tr>`)}</tbody></table>
-      <${Pages} page=${page} pages=${value?.page_count}/></section>
-    ${isAdministrator && all && html`<${NewVhost} known=${all.map(one => one.name)}/>`}`;
+      ${pages}</section>
+    ${isAdministrator && all && html`<${NewVhost} known=${all}/>`}`;
 }
 
 /** @param {{at: string, about: Api.Vhost, onSet: () => void}} props */
@@ -150,8 +132,10 @@ export function Vhost({names: [name]}) {
   const at = `/vhosts${path(name)}`;
   const {value, refusal, refresh} = usePolled(signal => load(name, signal), [name], 30);
   const remove = async () => {
-    const text = `${counted(value?.queues ?? 0, 'queue')} with ` +
-      `${counted(value?.about.messages ?? 0, 'message')} are lost, and all exchanges and policies.`;
+    const messages = value?.about.unavailable_queues ? 'an unknown number of messages'
+      : counted(value?.about.messages ?? 0, 'message');
+    const text = `${counted(value?.queues ?? 0, 'queue')} with ${messages} are lost, ` +
+      'and all exchanges and policies.';
     if (!await confirmed({title: `Delete ${name}?`, text, action: 'Delete all of it'})) return;
     const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${name} is deleted.`));
     if (gone) location.hash = '#/vhosts';

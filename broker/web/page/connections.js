@@ -2,15 +2,16 @@
 
 import {html} from './libraries.js';
 import {ask, may, usePolled} from './api.js';
-import {change, link, path} from './address.js';
-import {bytes, duration, number, rate} from './format.js';
-import {Facts, Head, Pages, QueueName, Search, Trouble, act, orderBy} from './parts.js';
+import {link, path} from './address.js';
+import {ChannelTable, Consumes} from './channels.js';
+import {bytes, duration, number} from './format.js';
+import {useList} from './lists.js';
+import {Facts, Trouble, VhostTag, act} from './parts.js';
 
 /** @import {Polled} from './api.js' */
 /** @import {OnForm} from './events.js' */
 /** @import * as Api from './rows.js' */
 
-const PAGE = 50;
 // Channels that are asked what they consume.
 const CONSUMING = 20;
 const COLUMNS = [
@@ -33,7 +34,7 @@ const pace = octets => (octets && octets >= 1 ? `${bytes(octets)}/s` : '');
 /** @param {{connection: Api.Connection}} props */
 const Row = ({connection}) => html`<tr>
   <th scope="row"><a href=${link('connections', connection.name)}>${nameOf(connection)}</a>
-    ${connection.vhost !== '/' && html`<span class="tag">${connection.vhost}</span>`}
+    <${VhostTag} vhost=${connection.vhost}/>
     ${connection.state !== 'running' && html`<span class="tag bad">${connection.state}</span>`}</th>
   <td class="text wide">${connection.peer_host}${connection.ssl && html`
     <span class="tag">TLS</span>`}</td>
@@ -45,34 +46,13 @@ const Row = ({connection}) => html`<tr>
   <td>${duration((Date.now() - connection.connected_at) / 1000)}</td></tr>`;
 
 /** @param {import('./main.js').ScreenProps} props */
-export function Clients({query}) {
-  const page = Number(query.get('page')) || 1;
-  const name = query.get('name') ?? '';
-  const order = {
-    by: query.get('sort') ?? 'user_provided_name', reverse: query.get('reverse') === 'true',
-  };
-  const asked = new URLSearchParams({
-    page: String(page), page_size: String(PAGE), name, sort: order.by,
-    sort_reverse: String(order.reverse), columns: COLUMNS,
-  });
-  /** @type {Polled<Api.Page<Api.Connection>>} */
-  const {value, refusal} =
-    usePolled(signal => ask(`/connections?${asked}`, {signal}), [String(asked)]);
-  const found = value && (name ? `${number(value.filtered_count)} of ` : '') +
-    number(value.total_count);
-  /**
-   * @param {string} label
-   * @param {string} by
-   */
-  const head = (label, by, kind = '') => html`<${Head} by=${by} order=${order} kind=${kind}
-    onOrder=${(/** @type {string} */ column) => orderBy(order, column)}>${label}<//>`;
+export function Connections({query}) {
+  const {rows, refusal, isFiltered, search, head, pages} =
+    useList('/connections', query, {columns: COLUMNS, sort: 'user_provided_name'});
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card">
-      <header><h1>Clients</h1>
-        <${Search} label="Find by name or address" value=${name}
-          onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
-        <span class="dim grow" role="status">${found}</span></header>
+      <header><h1>Connections</h1>${search('Find by name or address')}</header>
       <table><thead><tr>
         ${head('Client', 'user_provided_name')}
         ${head('Address', 'peer_host', 'text wide')}
@@ -82,32 +62,14 @@ export function Clients({query}) {
         ${head('Sends', 'recv_oct_details.rate', 'wide')}
         ${head('Gets', 'send_oct_details.rate', 'wide')}
         ${head('Here for', 'connected_at')}
-      </tr></thead><tbody>${value?.items.map(one => html`
+      </tr></thead><tbody>${rows?.map(one => html`
         <${Row} key=${one.name} connection=${one}/>`)}</tbody></table>
-      ${value?.items.length === 0 && html`<p class="dim">
-        ${name ? 'No connection has this name or address.' : 'There are no connections.'}</p>`}
-      <${Pages} page=${page} pages=${value?.page_count}/>
+      ${rows?.length === 0 && html`<p class="dim">
+        ${isFiltered ? 'No connection has this name or address.' : 'There are no connections.'}
+        </p>`}
+      ${pages}
     </section>`;
 }
-
-/** @param {{channels?: Api.Channel[]}} props */
-const Channels = ({channels}) => html`<section class="card"><h2>Channels</h2>
-  ${channels?.length === 0 ? html`<p class="dim">It has none open.</p>` : html`<table>
-    <thead><tr><th scope="col">Channel</th><th scope="col">Consumers</th>
-      <th scope="col">Unacked</th><th scope="col" class="wide">Prefetch</th>
-      <th scope="col">Publishes</th><th scope="col">Gets</th>
-      <th scope="col" class="wide">Unconfirmed</th></tr></thead>
-    <tbody>${channels?.map(one => html`<tr key=${one.name}>
-      <th scope="row">${one.number}
-        ${one.confirm && html`<span class="tag">confirms</span>`}
-        ${one.transactional && html`<span class="tag">transactions</span>`}</th>
-      <td>${number(one.consumer_count)}</td>
-      <td>${number(one.messages_unacknowledged)}</td>
-      <td class="wide">${one.prefetch_count ? number(one.prefetch_count) : 'no limit'}</td>
-      <td>${rate(one.message_stats?.publish_details?.rate)}</td>
-      <td>${rate(one.message_stats?.deliver_get_details?.rate)}</td>
-      <td class="wide">${number(one.messages_unconfirmed)}</td></tr>`)}</tbody></table>`}
-  </section>`;
 
 /**
  * What it consumes: of its first channels that have consumers.
@@ -120,18 +82,6 @@ async function consumersOf(channels, signal) {
     ask(`/channels${path(name)}?columns=consumer_details`, {signal})));
   return all.flatMap(one => one.consumer_details);
 }
-
-/** @param {{consumers: Api.Consumer[]}} props */
-const Consumes = ({consumers}) => html`<section class="card"><h2>Consumes</h2><table>
-  <thead><tr><th scope="col">Queue</th><th scope="col">Unacked</th><th scope="col">For</th>
-    <th scope="col" class="wide">Consumer tag</th></tr></thead>
-  <tbody>${consumers.map(one => html`
-    <tr key=${`${one.channel_details?.name} ${one.consumer_tag}`}>
-      <th scope="row"><${QueueName} queue=${one.queue}/></th>
-      <td>${one.ack_required ? number(one.messages_unacknowledged) : 'acks nothing'}</td>
-      <td>${one.messages_unacknowledged > 0 && duration(one.unacknowledged_ms / 1000)}</td>
-      <td class="wide clip" title=${one.consumer_tag}>${one.consumer_tag}</td></tr>`)}</tbody>
-  </table></section>`;
 
 /** @param {{at: string}} props */
 function Close({at}) {
@@ -168,7 +118,7 @@ const factsOf = connection => ({
 });
 
 /** @param {import('./main.js').ScreenProps} props */
-export function Client({user, names: [name]}) {
+export function Connection({user, names: [name]}) {
   const at = `/connections${path(name)}`;
   /** @type {Polled<Api.Connection>} */
   const {value: connection, refusal} = usePolled(signal => ask(at, {signal}), [at]);
@@ -178,15 +128,17 @@ export function Client({user, names: [name]}) {
   }, [at]);
   const mayClose = connection?.user === user.name || may(user, 'administrator');
   if (refusal?.status === 404)
-    return html`<section class="card"><h1>${name}</h1><p>This connection has ended.</p>
-      <a href="#/connections">All clients</a></section>`;
+    return html`<section class="card"><h1>${name}</h1>
+      <p>This connection has ended, or its node is unreachable.</p>
+      <a href="#/connections">All connections</a></section>`;
   return html`
     <${Trouble} refusal=${refusal}/>
-    <header class="title"><p class="path"><a href="#/connections">Clients</a></p>
+    <header class="title"><p class="path"><a href="#/connections">Connections</a></p>
       <h1>${connection ? nameOf(connection) : name}</h1><span class="dim">${name}</span></header>
-    <${Channels} channels=${value?.channels}/>
-    ${value !== undefined && value.consumers.length > 0 &&
-      html`<${Consumes} consumers=${value.consumers}/>`}
+    <section class="card"><h2>Channels</h2>
+      ${value?.channels.length === 0 ? html`<p class="dim">It has none open.</p>`
+        : html`<${ChannelTable} channels=${value?.channels}/>`}</section>
+    <${Consumes} consumers=${value?.consumers}/>
     ${connection && html`<section class="card"><h2>About</h2>
       <${Facts} facts=${factsOf(connection)}/></section>`}
     ${connection && html`<section class="card">${mayClose ? html`<${Close} at=${at}/>`

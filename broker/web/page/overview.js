@@ -4,7 +4,7 @@ import {html, useState} from './libraries.js';
 import {ask, may, usePolled} from './api.js';
 import {change} from './address.js';
 import {Chart, samplesOf} from './chart.js';
-import {number} from './format.js';
+import {counted, number} from './format.js';
 import {loadLinks} from './link_rows.js';
 import {COLUMNS, QueueTable, RECENT} from './queue_table.js';
 import {Trouble} from './parts.js';
@@ -24,7 +24,11 @@ const FULLEST = 12;
 // Attention is paid to so many of the fullest queues, and to so many consumers.
 const QUEUES = 100;
 const CONSUMERS = 20;
-const OVERVIEW = 'queue_totals,message_stats,started_at,replicated_queues';
+const OVERVIEW = 'queue_totals,message_stats,started_at,replicated_queues,unavailable_queues';
+
+// The charts begin after the last sample that this tab saw without a majority. Earlier samples lack
+// the queues that were unavailable, so they would show a fall to zero.
+let lastOutage = 0;
 
 /**
  * @param {import('./api.js').User} user
@@ -51,13 +55,26 @@ async function load(user, {age, step}, signal) {
   ]);
   const sentences = sentencesOf({
     nodes, queues: queues.items, consumers: consumers.items, replicas: overview.replicated_queues,
-    links,
+    links, unavailable: overview.unavailable_queues,
   });
   return {overview, queues, sentences};
 }
 
-/** @param {{sentences?: import('./attention.js').Sentence[]}} props */
-function Attention({sentences}) {
+/**
+ * A stream keeps the messages that have been read, so its length says nothing about waiting work.
+ * An unavailable queue may be the fullest of all.
+ * @param {Api.Queue} queue
+ */
+const rankOf = queue => (queue.state === 'down' ? 0 : queue.type === 'stream' ? 2 : 1);
+
+/** @param {Api.Queue[]} queues The broker has sorted them by their length. */
+const fullestOf = queues => [...queues].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, FULLEST);
+
+/**
+ * `isComplete` is false if the page cannot see everything, so that it must not report "nothing".
+ * @param {{sentences?: import('./attention.js').Sentence[], isComplete: boolean}} props
+ */
+function Attention({sentences, isComplete}) {
   const [all, setAll] = useState(false);
   const shown = all ? sentences : sentences?.slice(0, SENTENCES);
   const more = (sentences?.length ?? 0) - (shown?.length ?? 0);
@@ -65,8 +82,9 @@ function Attention({sentences}) {
     <header><h2>Needs attention</h2>
       ${(more > 0 || all) && html`<button class="quiet" onClick=${() => setAll(!all)}>
         ${all ? 'Show fewer' : `${more} more`}</button>`}</header>
-    ${sentences?.length === 0 && html`<p class="fine">
-      Nothing. Where messages wait, consumers are at work on them.</p>`}
+    ${sentences?.length === 0 && (isComplete ? html`<p class="fine">
+      Nothing. Where messages wait, consumers are at work on them.</p>`
+      : html`<p class="dim">This is unknown at present.</p>`)}
     <ul>${shown?.map(one => html`<li key=${one.key} class=${one.bad ? 'bad' : 'warn'}>
       <a href=${one.href}>${one.subject}</a>${one.text}</li>`)}</ul>
   </section>`;
@@ -79,21 +97,28 @@ const Ranges = ({range}) => html`<div class="choice" role="group" aria-label="Ti
   </div>`;
 
 /** @param {import('./main.js').ScreenProps} props */
-export function Now({user, query}) {
+export function Overview({user, cluster, query}) {
   const range = RANGES.find(({label}) => label === query.get('range')) ?? RANGES[0];
   const {value, refusal} = usePolled(signal => load(user, range, signal), [range]);
   const totals = value?.overview.queue_totals;
   const stats = value?.overview.message_stats;
-  const since = value?.overview.started_at;
+  const unavailable = value?.overview.unavailable_queues ?? 0;
+  const newest = samplesOf(totals, 'messages')?.[0];
+  const isUnknown = unavailable > 0 && (cluster.isCutOff || !newest?.sample);
+  if (unavailable > 0 && cluster.isCutOff) lastOutage = newest?.timestamp ?? lastOutage;
+  const since = Math.max(value?.overview.started_at ?? 0, lastOutage + 1);
   return html`
     <${Trouble} refusal=${refusal}/>
-    <${Attention} sentences=${value?.sentences}/>
+    <${Attention} sentences=${value?.sentences} isComplete=${!refusal && !cluster.isCutOff}/>
     <div class="pair">
-      <${Chart} title="Messages in queues" since=${since} lines=${[
+      <${Chart} title="Messages in queues" since=${since}
+        known=${isUnknown ? 'none' : unavailable > 0 ? 'part' : 'all'} lines=${[
         {label: 'ready', colour: 'amber', samples: samplesOf(totals, 'messages_ready')},
         {label: 'unacked', colour: 'blue', samples: samplesOf(totals, 'messages_unacknowledged')},
-      ]}/>
-      <${Chart} title="Messages per second" perSecond=${true} since=${since} lines=${[
+      ]}>${unavailable > 0 && html`<span class="dim">
+        ${counted(unavailable, 'queue')} cannot be counted</span>`}<//>
+      <${Chart} title="Messages per second" perSecond=${true} since=${since}
+        known=${cluster.isCutOff ? 'none' : 'all'} lines=${[
         {label: 'published', colour: 'green', samples: samplesOf(stats, 'publish')},
         {label: 'delivered', colour: 'blue', samples: samplesOf(stats, 'deliver_get')},
         {label: 'acked', colour: 'violet', samples: samplesOf(stats, 'ack')},
@@ -102,6 +127,6 @@ export function Now({user, query}) {
     <section class="card">
       <header><h2>Fullest queues</h2>
         <a href="#/queues">All${value && ` ${number(value.queues.total_count)} queues`}</a></header>
-      <${QueueTable} queues=${value?.queues.items.slice(0, FULLEST)} rows=${FULLEST}/>
+      <${QueueTable} queues=${value && fullestOf(value.queues.items)} rows=${FULLEST}/>
     </section>`;
 }

@@ -1,0 +1,37 @@
+// What every screen shows of the cluster: its name, the version, and a lost majority.
+
+import {html} from './libraries.js';
+import {ask, usePolled} from './api.js';
+
+/** @import {Polled} from './api.js' */
+/** @import * as Api from './rows.js' */
+
+/**
+ * `isCutOff` is true while the node that serves the page reaches no majority.
+ * @typedef {{name?: string, version?: string, isCutOff: boolean, refresh: () => void}} Cluster
+ */
+
+/** @returns {Cluster} */
+export function useCluster() {
+  /** @type {Polled<Api.Overview>} */
+  const {value: overview, refresh} =
+    usePolled(signal => ask('/overview?columns=cluster_name,leveret_version', {signal}), [], 60);
+  // Every user may ask for this check, and it does not wait for other nodes.
+  /** @type {Polled<{reason?: string}>} */
+  const {value: health} = usePolled(signal => ask('/healthchecks/node', {signal}), []);
+  return {
+    name: overview?.cluster_name, version: overview?.leveret_version, refresh,
+    isCutOff: health?.reason?.includes('does not reach a majority') ?? false,
+  };
+}
+
+/** @param {{cluster: Cluster}} props */
+export const Brand = ({cluster}) => html`<div class="brand">
+  <span><b>Leveret</b> ${cluster.version}</span>
+  <span class="clip" title=${`Cluster ${cluster.name ?? ''}`}>${cluster.name}</span></div>`;
+
+export const LostMajority = () => html`<section class="card outage" role="alert">
+  <h2>This node does not reach a majority of its cluster.</h2>
+  <p>Replicated queues are unavailable here, and definitions cannot be changed. The messages of
+    these queues stay on disk, but their number is unknown. Lists omit the clients of unreachable
+    nodes. Start the missing nodes, or repair the network between them.</p></section>`;

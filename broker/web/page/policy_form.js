@@ -1,0 +1,109 @@
+// The form that sets a policy, with a preview of the names that its pattern matches.
+
+import {html, useState} from './libraries.js';
+import {ask, usePolled} from './api.js';
+import {link, path} from './address.js';
+import {counted, number} from './format.js';
+import {act, confirmed, useJsonForm} from './parts.js';
+
+/** @import {Polled} from './api.js' */
+/** @import {OnInput, OnSelect} from './events.js' */
+/** @import * as Api from './rows.js' */
+
+const SHOWN = 10;
+const QUEUE_TYPES = ['classic_queues', 'quorum_queues', 'streams'];
+
+/** Each kind has its path in the HTTP API, the tag that may change it, and its `apply-to` words. */
+export const KINDS = {
+  regular: {
+    at: '/policies', noun: 'policy', tag: 'policymaker', query: '',
+    scopes: ['queues', 'exchanges', 'all', ...QUEUE_TYPES],
+  },
+  operator: {
+    at: '/operator-policies', noun: 'operator policy', tag: 'administrator',
+    query: '?operator=true', scopes: ['queues', 'all', ...QUEUE_TYPES],
+  },
+};
+/** @typedef {keyof typeof KINDS} Kind */
+
+/** @param {{vhost: string, pattern: string, noun: 'queue' | 'exchange'}} props */
+function Preview({vhost, pattern, noun}) {
+  // Lists ignore case unless they are told otherwise, and policies do not.
+  const at = `/${noun}s${path(vhost)}?${new URLSearchParams({
+    page: '1', page_size: String(SHOWN), use_regex: 'true', name: `(?-i)${pattern}`,
+    columns: 'name',
+  })}`;
+  /** @type {Polled<Api.Page<Api.Named>>} */
+  const {value, refusal} = usePolled(signal => ask(at, {signal}), [at], 15);
+  if (refusal) return html`<p class="trouble">${refusal.message.replace(/^name/, 'This')}</p>`;
+  if (!value) return null;
+  const more = value.filtered_count - value.items.length;
+  return html`<div role="status">
+    <p>It matches ${number(value.filtered_count)} of ${counted(value.total_count, noun)}.</p>
+    <ul class="names">${value.items.map(({name}) => html`<li key=${name}>
+      <a href=${link(`${noun}s`, vhost, name || 'amq.default')}>
+        ${name || 'the default exchange'}</a></li>`)}
+      ${more > 0 && html`<li class="dim">and ${number(more)} more</li>`}</ul></div>`;
+}
+
+/**
+ * @param {{label: string, name: string, options: string[], value: string,
+ *          onChange: (value: any) => void}} props
+ */
+const Choice = ({label, name, options, value, onChange}) => html`<label>${label}
+  <select name=${name} value=${value}
+    onChange=${(/** @type {OnSelect} */ event) => onChange(event.currentTarget.value)}>
+    ${options.map(one => html`<option key=${one} value=${one}>${one}</option>`)}</select></label>`;
+
+/**
+ * `draft` and `definition` are the form's first contents. If the draft has a name, the form
+ * changes that policy.
+ * @param {{kinds: Kind[], all: Record<Kind, Api.Policy[]>, vhosts: string[],
+ *          draft: Partial<Api.Policy>, definition: string, onSet: () => void}} props
+ */
+export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefinition, onSet}) {
+  const [kind, setKind] = useState(kinds[0]);
+  const [vhost, setVhost] = useState(draft.vhost ?? vhosts[0]);
+  const [pattern, setPattern] = useState(draft.pattern ?? '');
+  const [wantedScope, setScope] = useState(draft['apply-to'] ?? 'queues');
+  const {at, noun, scopes} = KINDS[kind];
+  const isNew = draft.name === undefined;
+  const scope = scopes.includes(wantedScope) ? wantedScope : scopes[0];
+  const {isWrong, submit} = useJsonForm('definition', async (form, definition) => {
+    const name = draft.name ?? String(form.get('name'));
+    if (isNew && all[kind].some(one => one.vhost === vhost && one.name === name)) {
+      const text = `The ${noun} of this name loses its pattern and its definition.`;
+      if (!await confirmed({title: `Replace ${name}?`, text, action: 'Replace'})) return;
+    }
+    const body = {pattern, definition, priority: Number(form.get('priority')), 'apply-to': scope};
+    await act(() => ask(at + path(vhost, name), {method: 'PUT', body})
+      .then(() => `The ${noun} ${name} is set.`));
+    onSet();
+  });
+  /** @param {'queue' | 'exchange'} of */
+  const preview = of => html`<${Preview} key=${of} vhost=${vhost} pattern=${pattern} noun=${of}/>`;
+  return html`<section class="card"><h2>${isNew ? 'Set a policy' : `Change this ${noun}`}</h2>
+    <form onSubmit=${submit}><div class="row">
+      ${kinds.length > 1 && html`<${Choice} label="Kind" name="kind" options=${kinds}
+        value=${kind} onChange=${setKind}/>`}
+      ${isNew && html`<label>Name <input name="name" required/></label>
+        <${Choice} label="Virtual host" name="vhost" options=${vhosts} value=${vhost}
+          onChange=${setVhost}/>`}
+      <label>Pattern <input name="pattern" placeholder="^tasks\\." required=${isNew}
+        value=${pattern}
+        onInput=${(/** @type {OnInput} */ event) => setPattern(event.currentTarget.value)}/></label>
+      <${Choice} label="Applies to" name="apply-to" options=${scopes} value=${scope}
+        onChange=${setScope}/>
+      <label>Priority <input name="priority" type="number"
+        defaultValue=${String(draft.priority ?? 0)}/></label></div>
+    <label>Definition, as JSON <input name="definition" required defaultValue=${firstDefinition}
+      placeholder=${scope === 'exchanges' ? '{"alternate-exchange": "unrouted"}'
+        : '{"max-length": 10000}'} aria-invalid=${isWrong}/></label>
+    <p class="trouble" role="alert">${isWrong && 'The definition is not a JSON object.'}</p>
+    ${pattern && html`
+      ${scope !== 'exchanges' && preview('queue')}
+      ${QUEUE_TYPES.includes(scope) && html`<p class="dim">
+        The policy applies only to the ${scope.replace('_', ' ')} among them.</p>`}
+      ${kind === 'regular' && ['exchanges', 'all'].includes(scope) && preview('exchange')}`}
+    <button class="main">Set</button></form></section>`;
+}
