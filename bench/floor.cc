@@ -355,14 +355,14 @@ private:
         while (!from.waiting.empty() && consumer_->has_credit()) {
             const Message& message = from.waiting.front();
             const char* const bytes = from.bytes.get();
-            const std::size_t exchange = static_cast<std::uint8_t>(bytes[message.route]);
+            const auto exchange = static_cast<std::uint8_t>(bytes[message.route]);
             const char* const key = bytes + message.route + 1 + exchange;
             prefix_.put(
                 output_.reserve(),
                 ++consumer_->sent,
                 false,
-                {bytes + message.route + 1, exchange},
-                {key + 1, message.route_bytes - exchange - 2});
+                ShortView::sized(bytes + message.route + 1, exchange),
+                ShortView::sized(key + 1, static_cast<std::uint8_t>(*key)));
             output_.commit(prefix_.frame_bytes(exchange, message.route_bytes - exchange - 2));
             const ByteView content(bytes + message.content, message.end - message.content);
             if (content.size() < kSharedFrom)

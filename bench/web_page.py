@@ -32,10 +32,11 @@ from fairness.stage import Options, Stage  # noqa: E402
 Browser: Any = chromium.Browser
 SETTLED_S = 2.0
 SCREENS = {
-    "Now": "#/", "Queues": "#/queues",
+    "Overview": "#/", "Queues": "#/queues",
     "Queues by age": "#/queues?sort=oldest_message_age&reverse=true",
     "Queues by name": "#/queues?name=99", "A queue": "#/queues/%2F/orders-7",
-    "Routes": "#/exchanges", "Clients": "#/connections",
+    "Exchanges": "#/exchanges", "Connections": "#/connections",
+    "Channels": "#/channels",
     "Nodes": "#/nodes", "Log": "#/log", "Users": "#/users",
     "Virtual hosts": "#/vhosts", "Policies": "#/policies"}
 ORDERS = ("name", "messages", "oldest_message_age",

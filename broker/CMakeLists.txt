@@ -3,6 +3,12 @@ set(folders core local session metrics net auth config http client transfer mana
 if(LEVERET_PROGRAM)
     list(APPEND folders load)
 endif()
+if(NOT LEVERET_SQS)
+    list(REMOVE_ITEM folders sqs)
+endif()
+if(NOT LEVERET_KIT)
+    list(REMOVE_ITEM folders testkit)
+endif()
 
 # Every command line. CLI11 has headers only, which take longer to compile than all that asks them: one group does.
 find_package(CLI11 REQUIRED)

@@ -28,7 +28,7 @@ void BM_LookForOldQueues(benchmark::State& state) {
             (void)topology.apply(DeleteQueue{"/", "queue-0", {}});
             put(0);
         }
-        benchmark::DoNotOptimize(watch.look(topology, Replicate::policy).alone.size());
+        benchmark::DoNotOptimize(watch.update(topology, Replicate::policy).alone.size());
     }
 }
 BENCHMARK(BM_LookForOldQueues)->Args({100'000, 0})->Args({100'000, 1});

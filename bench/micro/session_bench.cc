@@ -15,7 +15,7 @@ constexpr std::size_t kReadBytes = 128 * 1024;
 
 class Bench {
 public:
-    Bench() : connection_(kId, options_, pool_, random_, log_, commands_, {"peer", true}, now_) {
+    Bench() : connection_({kId, options_, pool_, random_, log_, commands_, {"peer", true}, now_}) {
         amqp::ConnectionStartOk start_ok;
         start_ok.mechanism = "PLAIN";
         start_ok.response = Bytes("\0guest\0guest", 12);

@@ -2,19 +2,16 @@
 add_library(leveret_app STATIC
     control/admin_control.cc
     application.cc
-    application_cluster.cc
-    application_links.cc
-    application_kit.cc
-    application_listeners.cc
-    application_members.cc
+    application_opening.cc
     application_stop.cc
-    application_storage.cc
     control/backup_control.cc
     broker.cc
     control/broker_control.cc
     cluster/catch_up_barrier.cc
     cluster/cluster_clock.cc
     cluster/cluster_listing.cc
+    cluster/cluster_member.cc
+    cluster/cluster_member_health.cc
     control/cluster_control.cc
     cluster/cluster_node.cc
     cluster/cluster_node_group.cc
@@ -22,14 +19,18 @@ add_library(leveret_app STATIC
     cluster/cluster_node_operate.cc
     cluster/cluster_server.cc
     cluster/cluster_streams.cc
+    node/client_ports.cc
     node/condition_timer.cc
     control/control_thread.cc
+    control/control_verb.cc
     node/data_directory.cc
     embedding.cc
+    testing/api_checks.cc
     testing/api_relay.cc
     testing/reserved_port.cc
     testing/test_broker.cc
     testing/test_dispatcher.cc
+    testing/test_files.cc
     testing/test_nodes.cc
     testing/test_server.cc
     testing/test_settings.cc
@@ -38,24 +39,22 @@ add_library(leveret_app STATIC
     node/unreplicated_messages.cc
     cluster/member_replacement.cc
     cluster/peer_facts.cc
+    cluster/repair_process.cc
+    cluster/repair_rules.cc
     cluster/replica_guard.cc
     control/damage_control.cc
     node/queue_rescue.cc
     node/storage_watch.cc
     node/set_aside.cc
-    control/owner_request.cc
-    http/http_service.cc
     control/diagnostic_control.cc
     control/link_control.cc
     control/list_control.cc
     node/node_memory.cc
+    node/node_parts.cc
     node/node_reset.cc
-    http/management_server.cc
     control/operate_control.cc
     control/parameter_control.cc
     control/message_control.cc
-    http/prometheus_server.cc
-    control/queue_operand.cc
     control/quorum_control.cc
     control/replica_control.cc
     control/replica_requests.cc
@@ -69,8 +68,33 @@ add_library(leveret_app STATIC
     cluster/version_gate.cc
     cluster/stop_check.cc
     control/recovery_control.cc
+    node/backup_staging.cc
     node/cluster_recovery.cc
-    http/sqs_server.cc)
+    node/store_salvage.cc
+    node/standalone.cc
+    services/kit_service.cc
+    services/link_service.cc
+    services/management_server.cc
+    services/prometheus_server.cc
+    services/service.cc
+    services/service_list.cc
+    services/sqs_server.cc)
+leveret_optional(leveret_app HTTP_API "management_server")
+leveret_optional(leveret_app METRICS "prometheus_server")
+leveret_optional(leveret_app SQS "sqs_")
+leveret_optional(leveret_app LINKS "link_")
+leveret_optional(leveret_app KIT "^testing/|kit_service")
+if(NOT LEVERET_LINKS)
+    target_sources(leveret_app PRIVATE services/absent_link_service.cc)
+endif()
+if(TARGET leveret_http_server)
+    target_sources(leveret_app PRIVATE services/http_service.cc)
+endif()
+foreach(library leveret_testkit leveret_sqs leveret_http_server)
+    if(TARGET ${library})
+        list(APPEND optional_libraries ${library})
+    endif()
+endforeach()
 add_library(leveret::leveret ALIAS leveret_app)
 target_include_directories(leveret_app PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
@@ -78,7 +102,7 @@ target_include_directories(leveret_app PUBLIC
 target_compile_features(leveret_app PUBLIC cxx_std_20)
 # Private: whoever embeds the broker sees neither Boost nor RocksDB.
 target_link_libraries(leveret_app PRIVATE
-    leveret_testkit leveret_management leveret_sqs leveret_metrics leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
+    ${optional_libraries} leveret_management leveret_metrics leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
     leveret_session leveret_cluster_node leveret_transport leveret_discovery
     leveret_transfer leveret_rocks_store leveret_warnings)
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
@@ -88,6 +112,7 @@ leveret_cold(leveret_app)
 if(LEVERET_SHARED)
     # leveret/leveret.h: the broker for programs in other languages.
     add_library(leveret_c SHARED c_interface.cc wrapped_symbols.cc)
+    leveret_optional(leveret_c KIT)
     target_link_libraries(leveret_c PRIVATE leveret_app leveret_config leveret_warnings)
     target_link_options(leveret_c PRIVATE
         LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/c_interface.map LINKER:--no-undefined
@@ -125,6 +150,7 @@ add_executable(leveret
     process/serve.cc
     process/service_manager.cc
     process/test_command.cc)
+leveret_optional(leveret KIT "test_command")
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 target_precompile_headers(leveret REUSE_FROM leveret_common_headers)
@@ -142,8 +168,8 @@ configure_package_config_file(
 write_basic_package_version_file(
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake COMPATIBILITY SameMinorVersion)
 set(exported
-    leveret_app leveret_testkit leveret_management leveret_sqs leveret_local leveret_definitions leveret_metrics leveret_http
-    leveret_http_server leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
+    leveret_app ${optional_libraries} leveret_management leveret_local leveret_definitions leveret_metrics leveret_http
+    leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
     leveret_session leveret_cluster_node leveret_raft leveret_transport leveret_discovery leveret_rocks_store leveret_storage leveret_protocol
     leveret_warnings)
 install(TARGETS leveret RUNTIME COMPONENT runtime)

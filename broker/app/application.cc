@@ -1,464 +1,185 @@
 #include "broker/app/application.h"
 
-#include "broker/app/cluster/cluster_clock.h"
-#include "broker/app/cluster/cluster_server.h"
-#include "broker/app/cluster/failure_response.h"
-#include "broker/app/cluster/member_replacement.h"
-#include "broker/app/cluster/replica_guard.h"
-#include "broker/app/cluster/shard_founding.h"
-#include "broker/app/control/broker_control.h"
-#include "broker/app/control/replica_requests.h"
-#include "broker/app/http/management_server.h"
-#include "broker/app/http/prometheus_server.h"
-#include "broker/app/http/sqs_server.h"
-#include "broker/app/node/cluster_recovery.h"
-#include "broker/app/node/data_directory.h"
-#include "broker/app/node/node_reset.h"
-#include "broker/app/node/storage_watch.h"
-#include "broker/config/host/descriptor_shares.h"
-#include "broker/config/host/machine.h"
-#include "broker/core/topology/configured_rules.h"
-#include "broker/management/json/global_parameters.h"
-#include "broker/transfer/links/link_supervisor.h"
-#include "protocol/base/assert.h"
+#include "broker/app/node/set_aside.h"
+#include "broker/app/services/service_list.h"
+#include "broker/session/connection.h"
 
 #include <fcntl.h>
 
 #include <algorithm>
-#include <cctype>
-#include <chrono>
 
 namespace lvt::broker {
 
-namespace {
-
-CoreOptions core_options(
-    const ApplicationOptions& node, const Budgets& budgets, const PasswordRule& passwords) {
-    const Config& config = node.config;
-    CoreOptions options;
-    options.durable = !config.data_dir.empty() || node.memory != nullptr;
-    options.default_user = config.default_user.name;
-    // Without one it cannot log in.
-    if (passwords.fault_of(config.default_user.password).empty())
-        options.default_pass = config.default_user.password;
-    else
-        options.default_pass.clear();
-    // Definitions bring their own.
-    if (config.load_definitions.empty() || config.definitions_are_unnamed ||
-        config.keeps_default_user)
-        options.default_vhost = config.default_user.vhost;
-    else
-        options.default_vhost.clear();
-    options.default_user_tags = config.default_user.tags;
-    options.default_configure = config.default_user.configure;
-    options.default_write = config.default_user.write;
-    options.default_read = config.default_user.read;
-    options.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
-    options.rules = config.rules;
-    options.rules.node_name = config.node_name;
-    options.compatibility = config.compatibility;
-    options.features = config.features;
-    options.node_name = config.node_name;
-    options.consumer_timeout = config.consumer_timeout;
-    options.close_barrier = config.close_barrier;
-    options.slow_start_window = config.slow_start.enabled ? config.slow_start.initial_window : 0;
-    options.slow_start_interval = config.slow_start.interval;
-    options.poison_returns_max = config.poison_max_returns;
-    options.blocked_nack_after = config.blocked_nack_after;
-    options.resident_bytes_max = budgets.resident_bytes_max;
-    options.unsynced_bytes_max = budgets.unsynced_bytes_max;
-    options.unacked_bytes_max = budgets.unacked_bytes_max;
-    options.transaction_bytes_max = budgets.transaction_bytes_max;
-    options.definition_bytes_max = budgets.definition_bytes_max;
-    options.replicate = config.replicate;
-    options.leader_locator =
-        config.leader_locator.value_or(config.master_locator.value_or(options.leader_locator));
-    options.shard_log_bytes_max = budgets.shard_log_bytes_max;
-    return options;
-}
-
-SessionOptions session_options(const Config& config) {
-    SessionOptions options;
-    options.product = config.server.product;
-    options.version = config.server.version;
-    options.compatibility = config.compatibility;
-    options.anonymous_user = config.anonymous_user;
-    options.anonymous_password = config.anonymous_password;
-    options.channel_max = config.channel_max;
-    options.consumers_per_channel_max = config.rules.limits.consumers_per_channel;
-    options.frame_max = config.frame_max;
-    options.heartbeat_s = config.heartbeat_s;
-    options.initial_frame_max = config.initial_frame_max;
-    options.max_message_size = config.max_message_size;
-    options.handshake_timeout = config.handshake_timeout;
-    options.login_failure_delay = config.login_failure_delay;
-    options.mechanisms = {config.auth_mechanisms.begin(), config.auth_mechanisms.end()};
-    return options;
-}
-
-SocketOptions socket_options(const Config& config) {
-    return {
-        config.tcp.nodelay,
-        config.tcp.sndbuf,
-        config.tcp.recbuf,
-        config.tcp_user_timeout,
-        config.tcp.linger_s};
-}
-
-LaneOptions lane_options(const Config& config, LaneIndex index) {
-    LaneOptions options;
-    options.index = index;
-    options.on_core_thread = config.io_threads == 0;
-    options.session = session_options(config);
-    options.socket = socket_options(config);
-    return options;
-}
-
-/// The configuration's name of the n-th listener: the n-th key with that prefix that was set.
-std::string listener_key(const Config& config, const std::string& prefix, std::size_t index) {
-    std::vector<std::string> keys;
-    for (const Setting& setting : config.settings)
-        if (setting.key.starts_with(prefix)) keys.push_back(setting.key);
-    return index < keys.size() ? keys[index] : fmt::format("{}{}", prefix, index + 1);
-}
-
-}  // namespace
-
 Application::Application(ApplicationOptions options)
-    : options_(std::move(options)),
-      log_(*options_.log),
-      refusals_(log_),
-      app_wanted_(!options_.app_stopped) {}
+    : node_(std::move(options), [this](Error error) { fail(std::move(error)); }) {}
 
-Application::~Application() { stop(); }
-
-Result<std::unique_ptr<Application>> Application::start(ApplicationOptions options) {
-    std::unique_ptr<Application> application(new Application(options));
-    const Result<void> built = application->build();
-    if (built.has_value()) return application;
+Result<std::unique_ptr<Application>> Application::start(const ApplicationOptions& options) {
     const std::filesystem::path& data_dir = options.config.data_dir;
-    const Error& error = built.error();
-    if (error.kind != ErrorKind::corrupt || !application->cluster_ || !can_set_aside(data_dir))
-        return error;
-    application.reset();
-    // What follows the semicolon is advice for a single broker.
-    LVT_TRY(set_aside(data_dir, error.message.substr(0, error.message.find("; ")), *options.log));
-    application.reset(new Application(std::move(options)));
-    LVT_TRY(application->build());
-    return application;
+    // A member first restores a damaged file, and then sets its data aside.
+    for (int repairs = 0;; ++repairs) {
+        std::unique_ptr<Application> application(new Application(options));
+        Result<void> built;
+        try {
+            built = application->build();
+        } catch (const std::exception& failure) {
+            built = error_of(failure, "cannot start");
+        }
+        if (built.has_value()) return application;
+        const Error& error = built.error();
+        const bool is_damaged = error.kind == ErrorKind::corrupt && application->node_.member;
+        if (repairs == 2 || !is_damaged || !can_set_aside(data_dir)) return error;
+        application.reset();
+        LVT_TRY(repair_at_start(data_dir, error, *options.log));
+    }
 }
 
 Result<void> Application::build() {
-    const Config& config = options_.config;
-    // A cluster node answers the SQS requests that others forward, even without a port of its own.
-    const bool has_sqs = config.sqs.is_served() || ClusterServer::is_wanted(config);
-    const std::size_t lanes = std::max(1u, config.io_threads) + (has_sqs ? 2 : 1);
-    LVT_TRY(check_data_directory(config.data_dir));
-    Result<PasswordRule> passwords = PasswordRule::make(config.password_demand);
-    if (passwords.has_error()) return passwords.error();
-    passwords_ = std::move(*passwords);
-    if (const std::string fault = passwords_.fault_of(config.default_user.password); !fault.empty())
-        log_.log(
-            LogLevel::warning,
-            "default_pass: {}: where '{}' is made now, it cannot log in with a password",
-            fault,
-            config.default_user.name);
-    if (Bytes fault = vhost_defaults_error(config.rules.vhost_defaults); !fault.empty())
-        return Error{ErrorKind::invalid, std::move(fault)};
-    LVT_TRY(finish_reset(config.data_dir, log_));
-    Result<Budgets> budgets = measure_budgets(config);
-    if (budgets.has_error()) return std::move(budgets).error();
-    budgets_ = std::move(*budgets);
-    LVT_TRY(finish_cluster_recovery(config.data_dir, budgets_.store, random_, log_));
-    try {
-        core_ = std::make_unique<Core>(
-            core_options(options_, budgets_, passwords_), lanes, random_, log_);
-        core_thread_ = std::make_unique<CoreThread>(
-            *core_, message_clock(), [this](Error error) { fail(std::move(error)); });
-        LVT_TRY(make_probe());
-        LVT_TRY(make_entrance());
-        // Bound first: a port that is taken shall not cost a recovery.
-        LVT_TRY(bind_listeners());
-        LVT_TRY(open_store());
-        make_lanes();
-        if (cluster_) connect_core();
-        make_link_supervisor();
-        management_->open(
-            *watch_,
-            {[this] { return accepting_; },
-             [this] { return control_ && control_->under_maintenance(); },
-             [this] { return prometheus_listeners(); },
-             [this] { return certificates(); },
-             [this] { return cluster_status(); },
-             members(),
-             [this](NodeFacts& facts) { add_storage_problems(facts); },
-             [this] { return suspended_; },
-             make_replica_requests(
-                 *core_,
-                 *core_thread_,
-                 members(),
-                 config.node_name,
-                 [this] { return cluster_status(); }),
-             links_.get()});
-        const auto on_sqs_request = [this](std::size_t bytes) {
-            watch_->wake();
-            watch_->count_read(bytes);
-        };
-        if (sqs_) sqs_->open([this] { return accepting_; }, on_sqs_request);
-        LVT_TRY(open_control());
-        if (!cluster_) LVT_TRY(read_definition_files());
-        run();
-    } catch (const std::exception& failure) {
-        return Error{ErrorKind::io, fmt::format("cannot start: {}", failure.what())};
-    }
+    const Config& config = node_.config;
+    const std::vector<ServiceKind> kinds = wanted_services(node_.options);
+    std::size_t lanes = std::max(1u, config.io_threads);
+    for (const ServiceKind& kind : kinds) lanes += kind.inner_lanes;
+    LVT_TRY(node_.make_core(lanes));
+
+    // All ports are bound first, so that a port in use does not cost a recovery.
+    Result<std::unique_ptr<ClusterMember>> member = ClusterMember::bind(node_);
+    if (member.has_error()) return member.error();
+    node_.member = std::move(*member);
+    const ClientPorts::Protocol amqp{"amqp", "listeners", make_amqp_session, config.proxy_protocol};
+    LVT_TRY(node_.clients.listen(config.listeners, false, amqp));
+    LVT_TRY(node_.clients.listen(config.tls_listeners, true, amqp));
+    for (const ServiceKind& kind : kinds)
+        LVT_TRY(node_.services.emplace_back(kind.make(node_))->bind());
+
+    LVT_TRY(recover());
+    make_watch();
+    node_.clients.make_lanes();
+    for (const auto& service : node_.services) service->attach();
+    LVT_TRY(open_control());
+    if (!node_.member) LVT_TRY(read_definition_files());
+    run();
     return {};
 }
 
-Result<void> Application::make_entrance() {
-    const Config& config = options_.config;
-    admission_ = std::make_unique<AdmissionControl>(config.pre_login_connections_max, clock_, log_);
-    if (!config.tls_listeners.empty()) {
-        Result<std::shared_ptr<TlsContext>> context = TlsContext::load(config.tls, clock_, log_);
-        if (context.has_error()) return context.error();
-        tls_ = std::move(*context);
-    }
-    if (!tls_ && !config.proxy_protocol) return {};
-    handshakes_ = std::make_unique<HandshakeThread>(
-        HandshakeOptions{
-            .timeout = config.tls_handshake_timeout, .login = config.certificate_login},
-        *admission_,
-        clock_,
-        log_,
-        [this](Error error) { fail(std::move(error)); });
-    return {};
+Result<void> Application::recover() {
+    if (node_.member) return node_.member->recover();
+    if (const auto recovered = node_.recover(); recovered.has_error()) return recovered.error();
+    if (!node_.store) return {};
+    return node_.store->start(node_.thread->store_events());
 }
 
-Result<void> Application::bind_listeners() {
-    LVT_TRY(open_cluster());
-    LVT_TRY(bind(options_.config.listeners, false));
-    LVT_TRY(bind(options_.config.tls_listeners, true));
-    Result<std::unique_ptr<ManagementServer>> management = ManagementServer::bind(
-        {options_.config,
-         *core_,
-         *core_thread_,
-         http_loop_,
-         message_clock(),
-         *options_.log,
-         listeners_});
-    if (management.has_error()) return management.error();
-    management_ = std::move(*management);
-    if (options_.config.sqs.is_served() || cluster_) {
-        auto sqs = SqsServer::bind(
-            {options_.config, *core_, *core_thread_, clock_, log_, lease_observer()});
-        if (sqs.has_error()) return std::move(sqs).error();
-        sqs_ = std::move(*sqs);
-    }
-    if (!options_.config.prometheus.is_served()) return {};
-    Result<std::unique_ptr<PrometheusServer>> prometheus =
-        PrometheusServer::bind(options_.config, clock_, log_);
-    if (prometheus.has_error()) return prometheus.error();
-    prometheus_ = std::move(*prometheus);
-    return {};
-}
-
-Result<void> Application::bind(const std::vector<ListenAddress>& addresses, bool tls) {
-    const Config& config = options_.config;
-    for (std::size_t i = 0; i < addresses.size(); ++i) {
-        const ListenAddress& address = addresses[i];
-        // The port refuses clients until the node is a member and has imported its definitions.
-        const ListenerOptions options{
-            address.host,
-            address.port,
-            std::max(config.tcp.backlog, 1024),
-            tls,
-            ClusterServer::is_wanted(config) || !config.load_definitions.empty(),
-            descriptor_shares(open_files_max()).clients_end,
-            socket_options(config)};
-        Result<std::shared_ptr<Listener>> listener =
-            Listener::bind(options, core_thread_->loop(), clock_, log_);
-        if (listener.has_error())
-            return Error{
-                ErrorKind::invalid,
-                fmt::format(
-                    "{}: {}",
-                    listener_key(config, tls ? "listeners.ssl." : "listeners.tcp.", i),
-                    listener.error().message)};
-        listeners_.push_back(*listener);
-    }
-    return {};
-}
-
-void Application::make_lanes() {
-    const Config& config = options_.config;
-    const auto count = static_cast<LaneIndex>(std::max(1u, config.io_threads));
+void Application::make_watch() {
+    const Config& config = node_.config;
+    ResourceWatch::Hooks hooks;
+    hooks.anyone_connected = [this] { return node_.clients.connection_count() > 0; };
+    hooks.on_alarm = [this](AlarmState alarm) {
+        node_.clients.bodies().set_alarm(alarm.memory);
+        if (node_.member) return node_.member->report_alarm(alarm);
+        node_.thread->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
+    };
+    hooks.on_second = [this] {
+        node_.clients.bodies().look();
+        if (node_.member) return node_.member->check_storage();
+        if (node_.storage_watch) node_.storage_watch->check(node_.clock.now().monotonic);
+    };
+    hooks.store_is_full = [this] { return node_.store && node_.store->is_full(); };
+    hooks.on_memory_short = [this](std::uint64_t excess_bytes, bool persists) {
+        node_.thread->call([excess_bytes, persists](Core& core, Time now) {
+            core.relieve_memory(excess_bytes, persists, now);
+        });
+    };
+    hooks.on_memory_limit = [this](std::uint64_t watermark) {
+        if (const auto bytes = pinned_bytes_max(watermark, node_.budgets.store))
+            node_.core->set_pinned_bytes_max(*bytes);
+    };
     WatchLimits limits{
         config.memory_limit_bytes,
         config.disk_free_limit_bytes,
-        budgets_.disk_reserve_bytes,
+        node_.budgets.disk_reserve_bytes,
         config.data_dir};
-    watch_ = std::make_unique<ResourceWatch>(
-        std::move(limits),
-        core_thread_->loop(),
-        clock_,
-        log_,
-        ResourceWatch::Hooks{
-            [this] { return connection_count() > 0; },
-            [this](AlarmState alarm) {
-                bodies_->set_alarm(alarm.memory);
-                core_thread_->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
-            },
-            [this] {
-                bodies_->look();
-                check_storage();
-            },
-            [this] { return store_ && store_->is_full(); }});
-    const std::uint64_t of_one = std::max(budgets_.body_bytes_max, config.max_message_size);
-    bodies_ = std::make_unique<BodyBudget>(budgets_.body_bytes_max, of_one, [this] {
-        for (const auto& lane : lanes_) lane->look_again();
-    });
-    core_thread_->set_on_growth([this](std::uint64_t bytes) { watch_->count_read(bytes); });
-    for (LaneIndex i = 0; i < count; ++i) {
-        LaneOptions options = lane_options(config, i);
-        options.session.bodies = bodies_.get();
-        report_errors_to_kit(options.session);
-        options.on_read = [this](std::size_t bytes) { watch_->count_read(bytes); };
-        lanes_.push_back(std::make_unique<Lane>(
-            std::move(options), *core_thread_, message_clock(), log_, [this](Error error) {
-                fail(std::move(error));
-            }));
-        core_thread_->add_lane(*lanes_.back());
-    }
+    node_.watch = std::make_unique<ResourceWatch>(
+        std::move(limits), node_.thread->loop(), node_.clock, node_.log, std::move(hooks));
+    node_.thread->set_on_growth([this](std::uint64_t bytes) { node_.watch->count_read(bytes); });
 }
 
 Result<void> Application::open_control() {
-    if (!options_.control_socket || options_.config.data_dir.empty()) return {};
+    if (node_.member) {
+        node_.member->serve(InquiryKind::control, [this](std::string question, auto reply) {
+            node_.thread->loop().post([this, reply, question = std::move(question)] {
+                if (node_.control) return node_.control->answer_member(question, reply);
+                reply(kExitUnavailable, "this node is not operated by ctl");
+            });
+        });
+    }
+    const ApplicationOptions& options = node_.options;
+    const std::filesystem::path& directory =
+        options.control_socket ? node_.config.data_dir : options.control_directory;
+    if (directory.empty()) return {};
+    ControlHooks hooks;
+    hooks.on_stop_requested = options.on_stop_requested;
+    hooks.stop_app = [this](std::function<void()> done) { stop_app(std::move(done)); };
+    hooks.start_app = [this] { return start_app(); };
+    hooks.certificates = [this] { return node_.describe().certificates; };
+    hooks.speaks_http = node_.serve_http_owner;
+    hooks.speaks_amqp = [this](OwnedFd socket) {
+        ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
+        node_.clients.serve_amqp(std::move(socket), 0, true);
+    };
+    hooks.cluster_status = [this] { return node_.cluster_status(); };
+    hooks.node_facts = [this] { return node_.facts(); };
+    hooks.cluster = [this] { return node_.member ? &node_.member->server() : nullptr; };
+    hooks.store = [this] { return node_.store.get(); };
+    hooks.members = node_.members();
+    hooks.restart = options.on_restart_requested;
+    hooks.app_stopped = options.app_stopped;
+    hooks.set_log_level = options.set_log_level;
+    hooks.rotate_logs = options.rotate_logs;
+    hooks.is_booting = [this] {
+        return definitions_ == Definitions::importing || !definition_files_.empty();
+    };
+    hooks.on_damage_discarded = [this] {
+        if (node_.member) node_.member->accept_lost_messages();
+    };
+    hooks.suspend_listeners = [this](bool suspended) { return suspend_listeners(suspended); };
+    hooks.verbs = std::move(node_.verbs);
     Result<std::unique_ptr<BrokerControl>> control = BrokerControl::open(
-        options_.config,
-        *core_,
-        *core_thread_,
-        clock_,
-        *watch_,
-        listeners_,
-        *options_.log,
-        ControlHooks{
-            options_.on_stop_requested,
-            [this](std::function<void()> done) { stop_app(std::move(done)); },
-            [this] { return start_app(); },
-            [this] { return certificates(); },
-            [this](OwnedFd socket) { management_->adopt_owner(std::move(socket)); },
-            [this](OwnedFd socket) { take_owner(std::move(socket)); },
-            [this] { return cluster_status(); },
-            [this] { return management_->told_facts(); },
-            [this] { return cluster_.get(); },
-            [this] { return store_.get(); },
-            members(),
-            options_.on_restart_requested,
-            options_.app_stopped,
-            options_.set_log_level,
-            options_.rotate_logs,
-            [this] { return definitions_ == Definitions::importing || !definition_files_.empty(); },
-            [this] { accept_lost_messages(); },
-            [this](bool suspended) { return suspend_listeners(suspended); },
-            links_.get()});
+        directory,
+        node_.config,
+        *node_.core,
+        *node_.thread,
+        node_.clock,
+        *node_.watch,
+        listeners(),
+        node_.log,
+        std::move(hooks));
     if (control.has_error()) return control.error();
-    control_ = std::move(*control);
+    node_.control = std::move(*control);
     return {};
 }
 
-std::optional<ClusterStatus> Application::cluster_status() const {
-    if (!cluster_) return std::nullopt;
-    return cluster_->status();
-}
-
 void Application::run() {
-    for (const auto& lane : lanes_) lane->start();
-    if (handshakes_) {
-        handshakes_->start([this](Arrival arrival) {
-            // What is posted must be copyable.
-            auto shared = std::make_shared<Arrival>(std::move(arrival));
-            core_thread_->loop().post([this, shared] { hand_over(std::move(*shared)); });
-        });
-    }
-    attach_to_kit();
-    core_thread_->start([this] {
-        detach_from_kit();
-        for (const auto& listener : listeners_) listener->close();
-        if (lanes_.front()->is_inline()) lanes_.front()->close_all();
+    node_.thread->set_on_topology_change([this] { notify_services(); });
+    node_.thread->set_on_relayed([this](const Relayed& relayed) { node_.dispatch(relayed); });
+    node_.clients.start();
+    node_.thread->start([this] {
+        for (const auto& call : node_.on_core_exit) call();
+        node_.clients.close_listeners();
+        if (Lane& lane = *node_.clients.lanes().front(); lane.is_inline()) lane.close_all();
     });
     const std::lock_guard lock(mutex_);
     running_ = true;
-    if (cluster_) {
-        start_cluster();
+    if (node_.member) {
+        node_.member->start(
+            {.facts = [this] { return node_.facts(); },
+             .on_progress = [this] { open_if_ready(); },
+             .on_tick = [this] { notify_services(); },
+             .on_removed =
+                 [this] {
+                     if (node_.control) node_.control->stop_app();
+                 }});
     } else {
-        core_thread_->loop().post([this] { import_definition_files(); });
+        node_.thread->loop().post([this] { import_definition_files(); });
     }
-    management_->start(control_ || cluster_, [this](Error error) { fail(std::move(error)); });
-    if (options_.config.sqs.is_served())
-        sqs_->start(management_->memory(), [this](Error error) { fail(std::move(error)); });
-    if (!prometheus_) return;
-    prometheus_->start(
-        {management_->memory(),
-         options_.config,
-         *core_,
-         *core_thread_,
-         *watch_,
-         clock_,
-         log_,
-         control_ ? control_->pids()
-                  : PidNames::of_process(options_.config.node_name, clock_.now().wall),
-         [this] { return cluster_status(); },
-         *links_},
-        [this](Error error) { fail(std::move(error)); });
-}
-
-void Application::accept_connections() {
-    accepting_ = true;
-    for (const auto& listener : listeners_)
-        listener->start([this, from = listener.get()](int fd) { take_connection(*from, fd); });
-    broadcast_facts(true);
-    links_->check();
-    if (control_) control_->on_serving();
-}
-
-void Application::take_connection(const Listener& listener, int fd) {
-    watch_->wake();
-    const bool proxied = options_.config.proxy_protocol;
-    Arrival arrival{OwnedFd(fd), listener.accepted_from(), listener.accepted_at(fd)};
-    const std::string& source = arrival.remote.address;
-    if (proxied && !is_in(options_.config.proxy_trusted, source)) {
-        refusals_.write(
-            LogLevel::warning,
-            fmt::format("{} is no trusted proxy (proxy_protocol.trusted.N); it is closed", source),
-            clock_.now().monotonic);
-        return;
-    }
-    if (!proxied) {
-        auto admission = admission_->admit(source);
-        if (!admission) return;
-        arrival.admission = std::move(*admission);
-    }
-    if (!proxied && !listener.tls()) return hand_over(std::move(arrival));
-    handshakes_->take(std::move(arrival), proxied, listener.tls() ? tls_ : nullptr);
-}
-
-void Application::take_owner(OwnedFd socket) {
-    watch_->wake();
-    ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
-    const SocketEnd here{"127.0.0.1", 0, true};
-    hand_over({std::move(socket), here, here, nullptr, nullptr, nullptr, true});
-}
-
-void Application::hand_over(Arrival&& arrival) {
-    if (!accepting_) return;
-    lanes_[next_lane_]->advertise(advertised_cluster_name(core_->topology(), options_.config));
-    lanes_[next_lane_]->adopt(std::move(arrival));
-    next_lane_ = (next_lane_ + 1) % lanes_.size();
-}
-
-std::size_t Application::connection_count() const {
-    std::size_t count = 0;
-    for (const auto& lane : lanes_) count += lane->connection_count();
-    return count;
+    for (const auto& service : node_.services) service->start();
 }
 
 void Application::fail(Error error) {
@@ -466,12 +187,12 @@ void Application::fail(Error error) {
         const std::lock_guard lock(mutex_);
         if (std::exchange(failed_, true)) return;
     }
-    log_.log(LogLevel::critical, "the broker stops: {}", error.message);
-    core_thread_->loop().stop();
-    http_loop_.stop();
-    for (const auto& lane : lanes_) lane->stop();
+    node_.log.log(LogLevel::critical, "the broker stops: {}", error.message);
+    node_.thread->loop().stop();
+    for (EventLoop* const loop : node_.loops) loop->stop();
+    for (const auto& lane : node_.clients.lanes()) lane->stop();
     changed_.notify_all();
-    if (options_.on_fatal) options_.on_fatal(std::move(error));
+    if (node_.options.on_fatal) node_.options.on_fatal(std::move(error));
 }
 
 bool Application::failed() const {

@@ -1,84 +1,64 @@
-// How the application ends, and how its part that clients see is stopped and started alone.
+// Stops a node, and implements `leveret ctl stop_app` and `start_app`.
 #include "broker/app/application.h"
-#include "broker/app/cluster/cluster_server.h"
-#include "broker/app/control/broker_control.h"
-#include "broker/app/http/management_server.h"
-#include "broker/app/http/prometheus_server.h"
-#include "broker/app/http/sqs_server.h"
-#include "broker/transfer/links/link_supervisor.h"
 
-#include <atomic>
+#include <algorithm>
 
 namespace lvt::broker {
 
 namespace {
 
-/// How long clients have to answer connection.close at a stop before their sockets are closed.
+/// How long clients have to reply to connection.close before their sockets are closed.
 constexpr Milliseconds kCloseGrace{500};
-/// How long other nodes have after that for what their queues owe clients of this one. Then they are treated as gone.
+/// How long other nodes then have to reply to this node's clients before they count as down.
 constexpr Milliseconds kPeerGrace{1'000};
 /// How long sockets stay open for close-ok once the core has stopped. py-amqp writes close-ok
 /// before it reports the reason, so an earlier reset would hide the reason from it.
 constexpr Milliseconds kCloseOkGrace{100};
-/// How long the core has to finish after that; a disk that takes longer is left with an unclean stop.
+/// How long the core then has to finish. If the disk takes longer, the stop is not clean.
 constexpr Milliseconds kStopLimit{10'000};
 
 }  // namespace
 
 void Application::stop_app(std::function<void()> done) {
-    log_.log(LogLevel::info, "stop_app: listeners are closed, connections end");
-    accepting_ = false;
+    node_.log.log(LogLevel::info, "stop_app: listeners are closed, connections end");
     app_wanted_ = false;
-    links_->check();
-    broadcast_facts(true);
+    node_.clients.refuse_clients();
+    on_accepting_changed();
     // Before it has opened, a node of a cluster keeps its ports without listening.
-    if (opened_)
-        for (const auto& listener : listeners_) listener->suspend();
-    if (handshakes_) handshakes_->drop_all();
-    core_thread_->administer(
+    if (node_.has_opened) node_.clients.suspend();
+    node_.thread->administer(
         CloseConnections{{}, true, "broker forced connection closure with reason 'shutdown'"},
         [](const AdminReply&) {});
     app_stopped_ = std::move(done);
     app_timer_ = std::make_unique<LoopTimer>(
-        core_thread_->loop(), [this] { drop_connections(Lane::Drop::all); });
-    const Milliseconds now = clock_.now().monotonic;
+        node_.thread->loop(), [this] { node_.clients.drop_connections(Lane::Drop::all); });
+    const Milliseconds now = node_.clock.now().monotonic;
     app_timer_->arm_at_latest(now + kCloseGrace, now);
-    when_lanes_empty([this] {
-        core_thread_->loop().post([this] {
+    node_.clients.when_empty([this] {
+        node_.thread->loop().post([this] {
             app_timer_.reset();
             if (app_stopped_) std::exchange(app_stopped_, nullptr)();
         });
     });
 }
 
-void Application::when_lanes_empty(std::function<void()> done) {
-    const auto left = std::make_shared<std::atomic<std::size_t>>(lanes_.size());
-    const auto count_down = [left, done = std::move(done)] {
-        if (--*left == 0) done();
-    };
-    for (const auto& lane : lanes_) lane->when_empty(count_down);
-}
-
-void Application::drop_connections(Lane::Drop which) {
-    for (const auto& lane : lanes_) lane->drop_connections(which);
-}
-
 Result<void> Application::start_app() {
-    if (cluster_ && cluster_->status().removed)
+    if (node_.member && node_.member->server().status().removed)
         return Error{
             ErrorKind::invalid, "this node was removed from its cluster: reset it, then start it"};
     app_wanted_ = true;
-    if (cluster_ && !opened_) {
-        log_.log(LogLevel::info, "start_app: connections are accepted once this node is a member");
-        cluster_->begin();
+    if (node_.member && !node_.has_opened) {
+        node_.log.log(
+            LogLevel::info, "start_app: connections are accepted once this node is a member");
+        node_.member->server().begin();
         open_if_ready();
         return {};
     }
     // The end of the import opens the ports.
     if (definitions_ != Definitions::imported) return {};
     LVT_TRY(reopen_listeners());
-    if (!std::exchange(opened_, true) && options_.on_ready) options_.on_ready();
-    log_.log(LogLevel::info, "start_app: connections are accepted again");
+    if (!std::exchange(node_.has_opened, true) && node_.options.on_ready) node_.options.on_ready();
+    node_.log.log(LogLevel::info, "start_app: connections are accepted again");
     return {};
 }
 
@@ -87,24 +67,20 @@ void Application::stop() {
         const std::lock_guard lock(mutex_);
         if (!std::exchange(running_, false)) return;
     }
-    links_->stop();
-    if (cluster_) cluster_->begin_stop();
-    if (prometheus_) prometheus_->stop();
-    management_->close_listeners();
-    if (sqs_) sqs_->close_listeners();
+    auto& services = node_.services;
+    std::for_each(services.rbegin(), services.rend(), std::mem_fn(&Service::suspend));
+    if (node_.member) node_.member->server().begin_stop();
     if (!failed()) stop_gracefully();
-    if (handshakes_) handshakes_->stop_and_join();
-    for (const auto& lane : lanes_) lane->stop_when_drained();
-    if (store_) store_->begin_close();
-    core_thread_->stop_and_join();
-    for (const auto& lane : lanes_) lane->join();
-    management_->stop();
-    if (sqs_) sqs_->stop();
-    control_.reset();
-    if (cluster_) cluster_->stop();
-    if (!store_) return;
+    node_.clients.begin_stop();
+    if (node_.store) node_.store->begin_close();
+    node_.thread->stop_and_join();
+    for (const auto& lane : node_.clients.lanes()) lane->join();
+    std::for_each(services.rbegin(), services.rend(), std::mem_fn(&Service::stop));
+    node_.control.reset();
+    if (node_.member) node_.member->server().stop();
+    if (!node_.store) return;
     // Waits until everything is durable.
-    if (const Result<void> closed = store_->close(); closed.has_error() && !failed())
+    if (const Result<void> closed = node_.store->close(); closed.has_error() && !failed())
         fail(closed.error());
 }
 
@@ -113,23 +89,23 @@ void Application::crash() {
         const std::lock_guard lock(mutex_);
         failed_ = true;
     }
-    core_thread_->loop().stop();
+    node_.thread->loop().stop();
     set_isolated(true);
     stop();
 }
 
 void Application::set_isolated(bool isolated) {
-    if (cluster_) cluster_->set_isolated(isolated);
+    if (node_.member) node_.member->server().set_isolated(isolated);
 }
 
 void Application::stop_gracefully() {
-    core_thread_->loop().post([this] {
-        accepting_ = false;
-        opened_ = true;  // or never will be
-        broadcast_facts(true);
-        for (const auto& listener : listeners_) listener->close();
+    node_.thread->loop().post([this] {
+        node_.clients.refuse_clients();
+        node_.has_opened = true;  // A node that has not opened yet must not do so now.
+        if (node_.member) node_.member->broadcast_facts(true);
+        node_.clients.close_listeners();
     });
-    core_thread_->begin_stop([this] {
+    node_.thread->begin_stop([this] {
         {
             const std::lock_guard lock(mutex_);
             stopped_ = true;
@@ -139,8 +115,8 @@ void Application::stop_gracefully() {
     std::unique_lock lock(mutex_);
     const auto over = [this] { return stopped_ || failed_; };
     if (changed_.wait_for(lock, kCloseGrace, over)) {
-        drop_connections(Lane::Drop::lingering);
-        when_lanes_empty([this] {
+        node_.clients.drop_connections(Lane::Drop::lingering);
+        node_.clients.when_empty([this] {
             const std::lock_guard notifying(mutex_);
             lanes_empty_ = true;
             changed_.notify_all();
@@ -148,15 +124,14 @@ void Application::stop_gracefully() {
         changed_.wait_for(lock, kCloseOkGrace, [this] { return lanes_empty_ || failed_; });
         return;
     }
-    drop_connections(Lane::Drop::all);
-    if (cluster_) {
+    node_.clients.drop_connections(Lane::Drop::all);
+    if (node_.member) {
         if (changed_.wait_for(lock, kPeerGrace, over)) return;
-        core_thread_->call([this](Core& core, Time now) {
-            for (const auto& [peer, stream] : streams_) core.on_peer_down(peer, false, now);
-        });
+        node_.member->abandon_peers();
     }
     if (changed_.wait_for(lock, kStopLimit, over)) return;
-    log_.log(LogLevel::error, "the core has not stopped in time, so the shutdown is not clean");
+    node_.log.log(
+        LogLevel::error, "the core has not stopped in time, so the shutdown is not clean");
 }
 
 }  // namespace lvt::broker

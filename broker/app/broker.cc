@@ -71,7 +71,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
         decision->failed(error.message);
         if (on_fatal) on_fatal(Error{std::move(error.message)});
     };
-    auto started = lvt::broker::Application::start(std::move(application));
+    auto started = lvt::broker::Application::start(application);
     if (started.has_error()) return Error{started.error().message};
     running->application = std::move(*started);
     // A node of a cluster takes its time.

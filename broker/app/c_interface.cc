@@ -1,4 +1,5 @@
 // Implements leveret/leveret.h with leveret::Broker and leveret::TestBroker.
+#include "broker/config/keys/optional_parts.h"
 #include "broker/config/syntax/conf_file.h"
 #include "broker/config/values.h"
 #include "leveret/broker.h"
@@ -10,6 +11,7 @@
 #include <cstring>
 #include <exception>
 #include <map>
+#include <sstream>
 #include <string>
 #include <variant>
 
@@ -19,7 +21,11 @@ struct leveret_broker {
         : url(started.amqp_uri()), broker(std::move(started)) {}
 
     std::string url;
+#ifdef LEVERET_WITHOUT_KIT
+    leveret::Broker broker;
+#else
     std::variant<leveret::Broker, leveret::TestBroker> broker;
+#endif
 };
 
 namespace {
@@ -36,6 +42,28 @@ SettingTexts parse_settings(const char* settings) {
     return out;
 }
 
+leveret_broker* start_broker(const char* settings) {
+    leveret::BrokerOptions options;
+    options.settings = parse_settings(settings);
+    return new leveret_broker(leveret::Broker::start(std::move(options)).value());
+}
+
+leveret::Reply not_a_test_broker() {
+    return {404, R"({"error":"not_found","reason":"not a test broker"})"};
+}
+
+#ifdef LEVERET_WITHOUT_KIT
+
+leveret_broker* start_test_broker(const char* /*settings*/) {
+    throw std::runtime_error(lvt::broker::missing_part("LEVERET_KIT"));
+}
+
+leveret::Reply call_kit(leveret_broker*, const char*, const char*, const char*) {
+    return not_a_test_broker();
+}
+
+#else
+
 /// Removes the key from `settings`, and stores its value in `out`.
 template <class Number>
 void take_number(SettingTexts& settings, const std::string& key, std::int64_t max, Number& out) {
@@ -47,10 +75,12 @@ void take_number(SettingTexts& settings, const std::string& key, std::int64_t ma
     out = static_cast<Number>(number);
 }
 
-leveret_broker* start_broker(const char* settings) {
-    leveret::BrokerOptions options;
-    options.settings = parse_settings(settings);
-    return new leveret_broker(leveret::Broker::start(std::move(options)).value());
+/// Removes the key from `settings`, and returns its value, or false if it is absent.
+bool take_flag(SettingTexts& settings, const std::string& key) {
+    const auto found = settings.extract(key);
+    if (found.empty() || found.mapped() == "false") return false;
+    if (found.mapped() != "true") throw std::runtime_error(key + ": expected true or false");
+    return true;
 }
 
 leveret_broker* start_test_broker(const char* settings) {
@@ -58,10 +88,26 @@ leveret_broker* start_test_broker(const char* settings) {
     SettingTexts& keys = options.settings = parse_settings(settings);
     if (const auto like = keys.extract("like")) options.like = like.mapped();
     if (const auto file = keys.extract("definitions")) options.definitions = file.mapped();
+    options.strict = take_flag(keys, "strict");
+    options.tls = take_flag(keys, "tls");
+    if (const auto plugins = keys.extract("plugins")) {
+        std::istringstream names(plugins.mapped());
+        for (std::string name; std::getline(names >> std::ws, name, ',');)
+            options.plugins.push_back(name);
+    }
     take_number(keys, "nodes", 5, options.nodes);
     take_number(keys, "record_bytes", INT64_MAX, options.record_bytes);
     return new leveret_broker(leveret::TestBroker::start(std::move(options)).value());
 }
+
+leveret::Reply call_kit(
+    leveret_broker* broker, const char* method, const char* path, const char* json) {
+    auto* const kit = broker ? std::get_if<leveret::TestBroker>(&broker->broker) : nullptr;
+    if (!kit) return not_a_test_broker();
+    return kit->call(method ? method : "", path ? path : "", json ? json : "");
+}
+
+#endif
 
 leveret_broker* start_or_explain(
     leveret_broker* (*start)(const char*), const char* settings, char* error, size_t error_size) {
@@ -92,10 +138,7 @@ int leveret_call(
     leveret_broker* broker, const char* method, const char* path, const char* json, char** answer) {
     if (answer) *answer = nullptr;
     try {
-        auto* const kit = broker ? std::get_if<leveret::TestBroker>(&broker->broker) : nullptr;
-        const leveret::Reply reply =
-            kit ? kit->call(method ? method : "", path ? path : "", json ? json : "")
-                : leveret::Reply{404, R"({"error":"not_found","reason":"not a test broker"})"};
+        const leveret::Reply reply = call_kit(broker, method, path, json);
         if (answer && !(*answer = ::strdup(reply.json.c_str()))) return 500;
         return reply.status;
     } catch (const std::exception&) {

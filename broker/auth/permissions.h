@@ -5,7 +5,10 @@
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 
+#include <algorithm>
+#include <map>
 #include <optional>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -21,6 +24,7 @@ public:
     /// What takes too long to find out does not match.
     bool matches(ByteView name) const;
     const Bytes& source() const { return source_; }
+    std::size_t compiled_bytes() const { return regex_ ? regex_->memory_bytes() : 0; }
 
 private:
     Bytes source_;
@@ -41,6 +45,18 @@ struct Permissions {
     PermissionPattern configure;
     PermissionPattern write;
     PermissionPattern read;
+};
+
+/// Holds all that a user may do.
+struct Rights {
+    std::vector<Bytes> tags;
+    /// The key is the virtual host. Without an entry, the user has no access to it.
+    std::map<Bytes, Permissions, std::less<>> permissions;
+    /// The keys are the virtual host and the exchange. Without an entry, any routing key is
+    /// allowed.
+    std::map<Bytes, std::map<Bytes, TopicPermissions, std::less<>>, std::less<>> topic_permissions;
+
+    bool has_tag(ByteView tag) const { return std::count(tags.begin(), tags.end(), tag) > 0; }
 };
 
 }  // namespace lvt::broker

@@ -93,6 +93,13 @@ Result<Regex> Regex::parse(ByteView pattern, RegexOptions options) {
     return Regex(std::move(compiled));
 }
 
+std::size_t Regex::memory_bytes() const {
+    constexpr std::size_t kAllocatorBytes = 64;
+    std::size_t code_bytes = 0;
+    ::pcre2_pattern_info(compiled_->code.get(), PCRE2_INFO_SIZE, &code_bytes);
+    return sizeof(Compiled) + compiled_->pattern.size() + code_bytes + kAllocatorBytes;
+}
+
 std::optional<bool> Regex::find_in(ByteView subject) const {
     // The result must not depend on earlier calls, because all nodes have to agree on it.
     if (compiled_->is_costly.load(std::memory_order_relaxed) && LinearRegex::is_exact_for(subject))

@@ -41,6 +41,9 @@ public:
     /// Looks for names, made of what the pattern is made of, in which it takes too long to find out. The first one's length; nothing: there was none.
     [[nodiscard]] std::optional<std::size_t> find_costly() const;
 
+    /// Returns the memory of the pattern and its compiled form. RE2's form is not included.
+    [[nodiscard]] std::size_t memory_bytes() const;
+
 private:
     static constexpr std::size_t kWaysMin = 1000;
     static constexpr std::size_t kWaysAnOctet = 50;

@@ -59,8 +59,30 @@ Result<void> take_address(ByteView text, AmqpUrl& url) {
     return {};
 }
 
-/// Returns whether the value is valid, or nothing if the name is unknown.
-std::optional<bool> take_known_parameter(ByteView name, const Bytes& value, AmqpUrl& url) {
+Result<void> take_parameter(ByteView text, AmqpUrl& url) {
+    const std::size_t equals = text.find('=');
+    const ByteView name = text.substr(0, equals);
+    Result<Bytes> value =
+        unescaped(equals == ByteView::npos ? ByteView() : text.substr(equals + 1));
+    if (value.has_error()) return std::move(value).error();
+    const std::optional<bool> valid = set_url_option(name, *value, url);
+    if (!valid) return invalid("unknown parameter", name);
+    if (!*valid) return invalid("bad value of a parameter", name);
+    return {};
+}
+
+Result<void> take_parameters(ByteView text, AmqpUrl& url) {
+    while (!text.empty()) {
+        const std::size_t end = std::min(text.find('&'), text.size());
+        LVT_TRY(take_parameter(text.substr(0, end), url));
+        text.remove_prefix(std::min(end + 1, text.size()));
+    }
+    return {};
+}
+
+}  // namespace
+
+std::optional<bool> set_url_option(ByteView name, const Bytes& value, AmqpUrl& url) {
     if (name == "heartbeat") return take_number(value, url.heartbeat.emplace());
     if (name == "channel_max") return take_number(value, url.channel_max);
     if (name == "frame_max") return take_number(value, url.frame_max);
@@ -88,29 +110,6 @@ std::optional<bool> take_known_parameter(ByteView name, const Bytes& value, Amqp
     *text = value;
     return true;
 }
-
-Result<void> take_parameter(ByteView text, AmqpUrl& url) {
-    const std::size_t equals = text.find('=');
-    const ByteView name = text.substr(0, equals);
-    Result<Bytes> value =
-        unescaped(equals == ByteView::npos ? ByteView() : text.substr(equals + 1));
-    if (value.has_error()) return std::move(value).error();
-    const std::optional<bool> valid = take_known_parameter(name, *value, url);
-    if (!valid) return invalid("unknown parameter", name);
-    if (!*valid) return invalid("bad value of a parameter", name);
-    return {};
-}
-
-Result<void> take_parameters(ByteView text, AmqpUrl& url) {
-    while (!text.empty()) {
-        const std::size_t end = std::min(text.find('&'), text.size());
-        LVT_TRY(take_parameter(text.substr(0, end), url));
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
-    return {};
-}
-
-}  // namespace
 
 Result<AmqpUrl> parse_amqp_url(ByteView text) {
     AmqpUrl url;

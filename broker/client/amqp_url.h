@@ -48,4 +48,8 @@ struct AmqpUrl {
 /// Fails with invalid: another scheme, a bad port, a broken percent escape, an unknown parameter; no text tells the password.
 Result<AmqpUrl> parse_amqp_url(ByteView text);
 
+/// Sets the option of a query key. Returns whether the value is valid, or nothing if the key is
+/// unknown.
+std::optional<bool> set_url_option(ByteView name, const Bytes& value, AmqpUrl& url);
+
 }  // namespace lvt::broker

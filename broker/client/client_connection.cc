@@ -159,6 +159,8 @@ Result<std::optional<std::size_t>> ClientConnection::send_some(ByteView octets) 
 }
 
 Result<void> ClientConnection::send(std::uint16_t channel, const amqp::Method& method) {
+    if (const char* const field = amqp::long_field(method))
+        return Error{ErrorKind::invalid, fmt::format("the {} has more than 255 bytes", field)};
     Bytes frame;
     amqp::encode_method_frame(frame, channel, method);
     return send(frame);

@@ -31,6 +31,7 @@ leveret_library(leveret_config COLD
         keys/management_key_rules.cc
         keys/nearest_key.cc
         network.cc
+        keys/optional_parts.cc
         load/plugins.cc
         host/port_owner.cc
         keys/prometheus_key_rules.cc
@@ -43,3 +44,7 @@ leveret_library(leveret_config COLD
         load/tls_variables.cc
         values.cc
     LIBRARIES leveret_protocol leveret_storage leveret_discovery Boost::json OpenSSL::Crypto)
+if(leveret_left_out)
+    list(JOIN leveret_left_out " " left_out)
+    target_compile_definitions(leveret_config PRIVATE LEVERET_LEFT_OUT="${left_out}")
+endif()

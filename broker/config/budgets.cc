@@ -33,8 +33,10 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
     budgets.shard_log_bytes_max = std::clamp(memory / 32, kMegabyte, 16 * kMegabyte);
     budgets.unacked_bytes_max = static_cast<std::uint64_t>(
         static_cast<double>(config.memory_limit_bytes) * config.unacked_memory_ratio);
-    budgets.transaction_bytes_max = budgets.definition_bytes_max =
-        config.memory_limit_bytes / 4 * 3;
+    if (config.memory_limit_bytes > 0) {
+        budgets.pinned_bytes_max = pinned_bytes_max(config.memory_limit_bytes, budgets.store)
+                                       .value_or(config.memory_total_bytes / 4);
+    }
     budgets.body_bytes_max = config.memory_limit_bytes > 0
                                  ? config.memory_limit_bytes / 4
                                  : std::numeric_limits<std::uint64_t>::max();
@@ -48,6 +50,16 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
         std::max({std::min(limit, total - limit) / 2, total / 16, 16 * kMegabyte});
     budgets.disk_reserve_bytes = std::min(volume_bytes / 8, 256 * kMegabyte);
     return budgets;
+}
+
+std::optional<std::uint64_t> pinned_bytes_max(
+    std::uint64_t watermark_bytes, const storage::StoreOptions& store) {
+    constexpr std::uint64_t kWatermarkMin = std::uint64_t{16} << 20;
+    constexpr std::uint64_t kIdleProcessBytes = std::uint64_t{8} << 20;
+    if (watermark_bytes < kWatermarkMin) return std::nullopt;
+    const std::uint64_t others =
+        kIdleProcessBytes + (store.dir.empty() ? 0 : store.memtable_bytes + store.cache_bytes);
+    return watermark_bytes - std::clamp(others, watermark_bytes / 4, watermark_bytes / 2);
 }
 
 Result<Budgets> measure_budgets(const Config& config) {

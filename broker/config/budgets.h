@@ -21,10 +21,8 @@ struct Budgets {
     std::uint64_t resident_bytes_max = 0;
     /// What clients may have in hand; 0 = no limit.
     std::uint64_t unacked_bytes_max = 0;
-    /// Of transactions that are not committed; 0 = no limit.
-    std::uint64_t transaction_bytes_max = 0;
-    /// Of queues, exchanges and bindings, but for messages; 0 = no limit.
-    std::uint64_t definition_bytes_max = 0;
+    /// See pinned_bytes_max().
+    std::uint64_t pinned_bytes_max = 0;
     /// Handed to the store and not yet durable.
     std::uint64_t unsynced_bytes_max = 0;
     /// Of each shard's log.
@@ -33,6 +31,12 @@ struct Budgets {
 
 /// From the configuration and the volume's size (0 where there is no volume: in memory).
 [[nodiscard]] Budgets budgets_of(const Config& config, std::uint64_t volume_bytes);
+
+/// Returns the budget for what cannot be paged out: definitions, clients and transactions. It
+/// leaves room below the watermark for the store's caches, which consuming does not free. Returns
+/// nothing for a watermark so low that it can only be meant to block publishers.
+[[nodiscard]] std::optional<std::uint64_t> pinned_bytes_max(
+    std::uint64_t watermark_bytes, const storage::StoreOptions& store);
 
 /// Measures the volume of the data directory.
 [[nodiscard]] Result<Budgets> measure_budgets(const Config& config);

@@ -43,7 +43,7 @@ struct ListenAddress {
 struct TcpOptions {
     int backlog = 1024;
     bool nodelay = true;
-    bool keepalive = false;
+    bool keepalive = true;
     std::optional<int> sndbuf;  // bytes
     std::optional<int> recbuf;  // bytes
     /// Seconds to linger at close; empty where linger.on is false.
@@ -62,7 +62,7 @@ struct LogConfig {
     bool file_json = false;
     std::optional<LogLevel> file_level = LogLevel::info;
     /// Lines about connections coming and going are written from this level up.
-    std::optional<LogLevel> connection_level = LogLevel::info;
+    std::optional<LogLevel> connection_level = LogLevel::debug;
 };
 
 /// Made at the first start of an empty data directory.

@@ -2,10 +2,9 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iostream>
 
 namespace lvt::broker {
@@ -17,380 +16,236 @@ constexpr const char* kUserAdded =
     "Done. Don't forget to grant the user permissions to some virtual hosts! See 'rabbitmqctl help "
     "set_permissions' to learn more.";
 
-int fail(VerbContext& context, const ControlFailure& failure) {
-    // Of a virtual host that is missing rabbitmqctl speaks without a heading.
-    if (!failure.message.starts_with("Virtual host '")) return complain(context, failure);
-    context.err << failure.message << '\n';
-    return failure.exit_code;
-}
-
-boost::system::result<json::value, ControlFailure> ask(
-    VerbContext& context, const std::vector<std::string>& words) {
-    json::array args;
-    for (const std::string& word : words) args.push_back(json::value(word));
-    json::object given;
-    for (const auto& [name, value] : context.options.given) given[name] = value;
-    return context.client.ask(
-        context.options.verb,
-        {{"vhost", context.options.vhost}, {"args", std::move(args)}, {"given", std::move(given)}},
-        context.timeout(kDefaultTimeout));
-}
-
-std::string given(const CtlOptions& options, const char* name, const char* fallback) {
-    const auto found = options.given.find(name);
-    return found == options.given.end() ? fallback : found->second;
-}
-
-std::string word(const CtlOptions& options, std::size_t index) {
-    return index < options.args.size() ? options.args[index] : std::string();
-}
-
-std::string words_from(const CtlOptions& options, std::size_t from) {
-    std::string out;
-    for (std::size_t i = from; i < options.args.size(); ++i)
-        out.append(out.empty() ? "" : ", ").append(options.args[i]);
-    return out;
-}
-
-/// The line that says what is being done.
-std::string banner_of_users(const CtlOptions& options) {
-    const std::string& verb = options.verb;
-    const std::string name = word(options, 0);
-    if (verb == "add_user") return fmt::format("Adding user \"{}\" ...", name);
-    if (verb == "delete_user") return fmt::format("Deleting user \"{}\" ...", name);
-    if (verb == "change_password")
-        return fmt::format("Changing password for user \"{}\" ...", name);
-    if (verb == "clear_password") return fmt::format("Clearing password for user \"{}\" ...", name);
-    if (verb == "authenticate_user") return fmt::format("Authenticating user \"{}\" ...", name);
-    if (verb == "set_user_tags")
-        return fmt::format(
-            "Setting tags for user \"{}\" to [{}] ...", name, words_from(options, 1));
-    if (verb == "add_sqs_key")
-        return fmt::format(
-            "Adding an SQS key for user \"{}\" in vhost \"{}\" ...", name, options.vhost);
-    if (verb == "delete_sqs_key")
-        return fmt::format("Deleting key \"{}\" of SQS in vhost \"{}\" ...", name, options.vhost);
-    if (verb == "add_vhost") return fmt::format("Adding vhost \"{}\" ...", name);
-    if (verb == "delete_vhost") return fmt::format("Deleting vhost \"{}\" ...", name);
-    if (verb == "enable_vhost_deletion_protection")
-        return fmt::format("Protecting virtual host \"{}\" from removal...", name);
-    if (verb == "disable_vhost_deletion_protection")
-        return fmt::format("Removing deletion protection from virtual host \"{}\"...", name);
-    if (verb == "update_vhost_metadata")
-        return fmt::format("Updating metadata of vhost \"{}\" ...", name);
-    return {};
-}
-
-std::string banner_of_permissions(const CtlOptions& options) {
-    const std::string& verb = options.verb;
-    const std::string name = word(options, 0);
-    const std::string& vhost = options.vhost;
-    if (verb == "set_permissions")
-        return fmt::format("Setting permissions for user \"{}\" in vhost \"{}\" ...", name, vhost);
-    if (verb == "clear_permissions")
-        return fmt::format("Clearing permissions for user \"{}\" in vhost \"{}\" ...", name, vhost);
-    if (verb == "set_topic_permissions")
-        return fmt::format(
-            "Setting topic permissions on \"{}\" for user \"{}\" in vhost \"{}\" ...",
-            word(options, 1),
-            name,
-            vhost);
-    if (verb == "clear_topic_permissions" && options.args.size() > 1)
-        return fmt::format(
-            "Clearing topic permissions on \"{}\" for user \"{}\" in vhost \"{}\" ...",
-            word(options, 1),
-            name,
-            vhost);
-    if (verb == "clear_topic_permissions")
-        return fmt::format(
-            "Clearing topic permissions for user \"{}\" in vhost \"{}\" ...", name, vhost);
-    if (verb == "list_permissions")
-        return fmt::format("Listing permissions for vhost \"{}\" ...", vhost);
-    if (verb == "list_user_permissions")
-        return fmt::format("Listing permissions for user \"{}\" ...", name);
-    if (verb == "list_topic_permissions")
-        return fmt::format("Listing topic permissions for vhost \"{}\" ...", vhost);
-    if (verb == "list_user_topic_permissions")
-        return fmt::format("Listing topic permissions for user \"{}\" ...", name);
-    return {};
-}
-
-std::string banner_of_policies(const CtlOptions& options) {
-    const std::string& verb = options.verb;
-    const std::string& vhost = options.vhost;
-    const bool of_operator = verb.find("operator") != std::string::npos;
-    const char* const what = of_operator ? "operator policy override" : "policy";
-    if (verb.starts_with("set_") && verb.ends_with("policy"))
-        return fmt::format(
-            "Setting {} \"{}\" for pattern \"{}\" to \"{}\" with priority \"{}\" for vhost \"{}\" "
-            "...",
-            what,
-            word(options, 0),
-            word(options, 1),
-            word(options, 2),
-            given(options, "priority", "0"),
-            vhost);
-    if (verb == "clear_policy" || verb == "clear_operator_policy")
-        return fmt::format(
-            "Clearing {} \"{}\" on vhost \"{}\" ...",
-            of_operator ? "operator policy" : "policy",
-            word(options, 0),
-            vhost);
-    if (verb == "list_policies" || verb == "list_operator_policies")
-        return fmt::format(
-            "Listing {} for vhost \"{}\" ...",
-            of_operator ? "operator policy overrides" : "policies",
-            vhost);
-    return {};
-}
-
-std::string banner_of_limits(const CtlOptions& options) {
-    const std::string& verb = options.verb;
-    const bool global = options.has("global");
-    if (verb == "set_vhost_limits")
-        return fmt::format(
-            "Setting vhost limits to \"{}\" for vhost \"{}\" ...", word(options, 0), options.vhost);
-    if (verb == "clear_vhost_limits")
-        return fmt::format("Clearing vhost \"{}\" limits ...", options.vhost);
-    if (verb == "list_vhost_limits")
-        return global ? "Listing limits for all vhosts ..."
-                      : fmt::format("Listing limits for vhost \"{}\" ...", options.vhost);
-    if (verb == "set_user_limits")
-        return fmt::format(
-            "Setting user limits to \"{}\" for user \"{}\" ...",
-            word(options, 1),
-            word(options, 0));
-    if (verb == "clear_user_limits" && word(options, 1) == "all")
-        return fmt::format("Clearing all limits for user \"{}\" ...", word(options, 0));
-    if (verb == "clear_user_limits")
-        return fmt::format(
-            "Clearing \"{}\" limit for user \"{}\" ...", word(options, 1), word(options, 0));
-    return global
-               ? "Listing limits for all users ..."
-               : fmt::format("Listing limits for user \"{}\" ...", given(options, "user", "guest"));
-}
-
-void announce(VerbContext& context) {
-    for (const auto banner_of :
-         {banner_of_users, banner_of_permissions, banner_of_policies, banner_of_limits}) {
-        const std::string banner = banner_of(context.options);
-        if (!banner.empty()) return context.banner(banner);
-    }
-}
-
-int run_change(VerbContext& context) {
-    announce(context);
-    const auto answer = ask(context, context.options.args);
-    return answer.has_error() ? fail(context, answer.error()) : finish(context);
-}
-
-/// The password may come by the standard input, where others do not see it.
+/// The password may come from the standard input, where other users do not see it.
 int run_with_password(VerbContext& context) {
-    announce(context);
-    std::vector<std::string> words = context.options.args;
-    if (words.size() == 1) {
-        if (!context.options.no_banner()) context.out << "Password: " << std::endl;
-        std::getline(std::cin, words.emplace_back());
-    }
-    const auto answer = ask(context, words);
-    if (answer.has_error()) return fail(context, answer.error());
-    const bool as_json = context.options.formatter == Formatter::json;
-    if (context.options.verb == "authenticate_user") {
-        print_message(context.out, "Success", context.options);
-    } else if (context.options.verb != "add_user") {
-        return finish(context);
-    } else if (as_json) {
-        context.out << json::serialize(json::object{
-                           {"message", kUserAdded}, {"node", context.node}, {"status", "ok"}})
-                    << '\n';
-    } else if (!context.options.silent && !context.options.quiet) {
-        context.out << kUserAdded << '\n';
-    }
+    if (context.options.args.size() > 1) return send_request(context);
+    if (!context.options.no_banner()) context.out << "Password: " << std::endl;
+    std::string password;
+    std::getline(std::cin, password);
+    return send_request(context, {{"args", json::array{context.options.args[0], password}}});
+}
+
+int print_user_added(VerbContext& context, json::value& reply) {
+    warn(context, reply);
+    if (context.wants_json())
+        return context.print_json(
+            {{"message", kUserAdded}, {"node", context.node}, {"status", "ok"}});
+    if (!context.options.silent && !context.options.quiet) context.out << kUserAdded << '\n';
     return 0;
 }
 
-int run_list(VerbContext& context) {
-    announce(context);
-    const auto answer = ask(context, context.options.args);
-    if (answer.has_error()) return fail(context, answer.error());
-    const json::array* const rows = answer->if_array();
-    if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
-    const Verb& verb = *find_verb(context.options.verb);
+int run_set_user_tags(VerbContext& context) {
+    const std::vector<std::string>& args = context.options.args;
+    const auto first =
+        std::find_if(args.begin() + 1, args.end(), [](auto& tag) { return !tag.empty(); });
+    context.banner(fmt::format(
+        "Setting tags for user \"{}\" to [{}] ...", args[0], fmt::join(first, args.end(), ", ")));
+    return send_request(context);
+}
+
+int run_clear_topic_permissions(VerbContext& context) {
+    context.banner(context.expand(
+        context.options.args.size() > 1
+            ? R"(Clearing topic permissions on "{1}" for user "{0}" in vhost "{vhost}" ...)"
+            : R"(Clearing topic permissions for user "{0}" in vhost "{vhost}" ...)"));
+    return send_request(context);
+}
+
+/// rabbitmqctl prints this table without its headers.
+int print_user_topics(VerbContext& context, json::array& rows) {
     CtlOptions options = context.options;
-    // An oddity of rabbitmqctl.
-    if (verb.name == "list_user_topic_permissions") options.table_headers = false;
-    print_rows(context.out, *rows, {verb.columns.begin(), verb.columns.end()}, options);
+    options.table_headers = false;
+    print_rows(context.out, rows, columns_of(context.verb, options), options);
     return 0;
 }
 
+template <bool OfOperator>
+int run_set_policy(VerbContext& context) {
+    context.banner(fmt::format(
+        "Setting {} {} with priority \"{}\" for vhost \"{}\" ...",
+        OfOperator ? "operator policy override" : "policy",
+        context.expand(R"("{0}" for pattern "{1}" to "{2}")"),
+        context.options.value_or("priority", "0"),
+        context.options.vhost));
+    return send_request(context);
+}
+
+int run_clear_user_limits(VerbContext& context) {
+    context.banner(context.expand(
+        context.options.args[1] == "all" ? R"(Clearing all limits for user "{0}" ...)"
+                                         : R"(Clearing "{1}" limit for user "{0}" ...)"));
+    return send_request(context);
+}
+
+template <bool OfUser>
 int run_list_limits(VerbContext& context) {
     const CtlOptions& options = context.options;
-    const bool of_user = options.verb == "list_user_limits";
-    if (options.has("global")) return run_list(context);
-    announce(context);
-    const auto answer = ask(context, {});
-    if (answer.has_error()) return fail(context, answer.error());
-    const std::string limits = cell_text(*answer);
-    if (of_user || options.formatter != Formatter::json) {
-        print_message(context.out, limits, options);
-    } else if (limits.empty()) {
-        context.out << "[]\n";
-    } else {
-        context.out << json::serialize(json::object{
-                           {"node", context.node}, {"result", "ok"}, {"value", limits}})
-                    << '\n';
-    }
-    return 0;
+    const char* const kind = OfUser ? "user" : "vhost";
+    const std::string name = OfUser ? options.value_or("user", "guest") : options.vhost;
+    context.banner(
+        options.has("global") ? fmt::format("Listing limits for all {}s ...", kind)
+                              : fmt::format("Listing limits for {} \"{}\" ...", kind, name));
+    return send_request(context);
 }
 
-constexpr std::string_view kPolicyOptions[] = {"priority", "apply-to"};
-constexpr std::string_view kVhostOptions[] = {"description", "tags", "default-queue-type"};
-constexpr std::string_view kPasswordOptions[] = {"pre-hashed-password"};
-constexpr std::string_view kGlobalOption[] = {"global"};
-constexpr std::string_view kUserLimitsOptions[] = {"global", "user"};
-
-constexpr std::string_view kPolicyColumns[] = {
-    "vhost", "name", "pattern", "apply-to", "definition", "priority"};
-constexpr std::string_view kPermissionColumns[] = {"user", "configure", "write", "read"};
-constexpr std::string_view kUserPermissionColumns[] = {"vhost", "configure", "write", "read"};
-constexpr std::string_view kTopicColumns[] = {"user", "exchange", "write", "read"};
-constexpr std::string_view kUserTopicColumns[] = {"vhost", "exchange", "write", "read"};
-constexpr std::string_view kVhostLimitColumns[] = {"vhost", "limits"};
-constexpr std::string_view kUserLimitColumns[] = {"user", "limits"};
-
-constexpr Verb change(
-    std::string_view name, std::string_view usage, std::string_view help, std::size_t args_min,
-    std::size_t args_max, std::span<const std::string_view> options = {}) {
-    return {
-        .name = name,
-        .usage = usage,
-        .help = help,
-        .args_min = args_min,
-        .args_max = args_max,
-        .run = run_change,
-        .options = options};
+template <bool OfUser>
+int print_limits(VerbContext& context, json::value& reply) {
+    if (reply.is_array())
+        return context.print_table(reply.get_array(), context.verb.action.columns);
+    if (OfUser || !context.wants_json()) return context.print(cell_text(reply));
+    return cell_text(reply).empty() ? context.print_json(json::array())
+                                    : context.print_result(reply);
 }
 
-constexpr Verb listing(
-    std::string_view name, std::string_view usage, std::string_view help, std::size_t args,
-    std::span<const std::string_view> columns) {
-    return {
-        .name = name,
-        .usage = usage,
-        .help = help,
-        .args_min = args,
-        .args_max = args,
-        .run = run_list,
-        .columns = columns,
-        .columns_shown = columns.size()};
+/// These verbs send their whole command line.
+constexpr VerbAction admin(VerbAction action = {}) {
+    action.sends = "vhost args given";
+    action.bare_errors = "Virtual host '";
+    return action;
 }
 
+constexpr std::string_view kPolicyColumns = "vhost name pattern apply-to definition priority";
+constexpr std::string_view kVhostUsage =
+    "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] [--default-queue-type "
+    "<quorum|classic|stream>]";
 constexpr std::string_view kPolicyUsage =
     "[--vhost <vhost>] [--priority <priority>] [--apply-to <apply-to>] <name> <pattern> "
     "<definition>";
 
 constexpr Verb kAdminVerbs[] = {
-    {.name = "add_user",
-     .usage = "<username> <password>",
-     .help = "Creates a new user in the internal database",
-     .args_min = 1,
-     .args_max = 2,
-     .run = run_with_password,
-     .options = kPasswordOptions},
-    {.name = "change_password",
-     .usage = "<username> <password>",
-     .help = "Changes the user password",
-     .args_min = 1,
-     .args_max = 2,
-     .run = run_with_password,
-     .options = kPasswordOptions},
-    {.name = "authenticate_user",
-     .usage = "<username> <password>",
-     .help = "Attempts to authenticate a user. Exits with a non-zero code if it fails",
-     .args_min = 1,
-     .args_max = 2,
-     .run = run_with_password},
-    change("clear_password", "<username>", "Clears (resets) password of a user", 1, 1),
-    change("delete_user", "<username>", "Removes a user from the internal database", 1, 1),
-    change("set_user_tags", "<username> <tag> [...]", "Sets user tags", 1, kAnyNumber),
-    change(
-        "add_vhost",
-        "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] "
-        "[--default-queue-type <quorum|classic|stream>]",
-        "Creates a virtual host", 1, 1, kVhostOptions),
-    change(
-        "update_vhost_metadata",
-        "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] "
-        "[--default-queue-type <quorum|classic|stream>]",
-        "Updates metadata of a virtual host", 1, 1, kVhostOptions),
-    change("delete_vhost", "<vhost>", "Deletes a virtual host", 1, 1),
-    change(
-        "enable_vhost_deletion_protection", "<vhost>", "Protects a virtual host from deletion", 1,
-        1),
-    change(
-        "disable_vhost_deletion_protection", "<vhost>", "Allows the deletion of a virtual host", 1,
-        1),
-    change(
-        "set_permissions", "[--vhost <vhost>] <username> <conf> <write> <read>",
-        "Sets user permissions for a vhost", 4, 4),
-    change(
-        "clear_permissions", "[--vhost <vhost>] <username>", "Revokes user permissions for a vhost",
-        1, 1),
-    change(
-        "set_topic_permissions", "[--vhost <vhost>] <username> <exchange> <write> <read>",
-        "Sets user topic permissions for an exchange", 4, 4),
-    change(
-        "clear_topic_permissions", "[--vhost <vhost>] <username> [<exchange>]",
-        "Clears user topic permissions for a vhost or exchange", 1, 2),
-    change(
-        "add_sqs_key", "[--vhost <vhost>] <username> <access_key> <secret_key>",
-        "Adds an SQS access key for a user", 3, 3),
-    change("delete_sqs_key", "[--vhost <vhost>] <access_key>", "Deletes an SQS access key", 1, 1),
-    listing(
-        "list_permissions", "[--vhost <vhost>] [--no-table-headers]",
-        "Lists user permissions in a virtual host", 0, kPermissionColumns),
-    listing(
-        "list_user_permissions", "[--no-table-headers] <username>",
-        "Lists permissions of a user across all virtual hosts", 1, kUserPermissionColumns),
-    listing(
-        "list_topic_permissions", "[--vhost <vhost>] [--no-table-headers]",
-        "Lists topic permissions in a virtual host", 0, kTopicColumns),
-    listing(
-        "list_user_topic_permissions", "[--no-table-headers] <username>",
-        "Lists user topic permissions", 1, kUserTopicColumns),
-    change("set_policy", kPolicyUsage, "Sets or updates a policy", 3, 3, kPolicyOptions),
-    change("clear_policy", "[--vhost <vhost>] <name>", "Clears (removes) a policy", 1, 1),
-    listing(
-        "list_policies", "[--vhost <vhost>] [--no-table-headers]",
-        "Lists all policies in a virtual host", 0, kPolicyColumns),
-    change(
-        "set_operator_policy", kPolicyUsage,
-        "Sets an operator policy that overrides a subset of arguments in user policies", 3, 3,
-        kPolicyOptions),
-    change("clear_operator_policy", "[--vhost <vhost>] <name>", "Clears an operator policy", 1, 1),
-    listing(
-        "list_operator_policies", "[--vhost <vhost>] [--no-table-headers]",
-        "Lists operator policy overrides for a virtual host", 0, kPolicyColumns),
-    change("set_vhost_limits", "[--vhost <vhost>] <definition>", "Sets virtual host limits", 1, 1),
-    change("clear_vhost_limits", "[--vhost <vhost>]", "Clears virtual host limits", 0, 0),
-    {.name = "list_vhost_limits",
-     .usage = "[--vhost <vhost>] [--global] [--no-table-headers]",
-     .help = "Displays configured virtual host limits",
-     .run = run_list_limits,
-     .columns = kVhostLimitColumns,
-     .columns_shown = 2,
-     .options = kGlobalOption},
-    change("set_user_limits", "<username> <definition>", "Sets user limits", 2, 2),
-    change(
-        "clear_user_limits", "<username> <limit_type> | all",
-        "Clears user connection/channel limits", 2, 2),
-    {.name = "list_user_limits",
-     .usage = "[--user <username>] [--global]",
-     .help = "Displays configured user limits",
-     .run = run_list_limits,
-     .columns = kUserLimitColumns,
-     .columns_shown = 2,
-     .options = kUserLimitsOptions},
+    {{"add_user", "<username> <password>", 1, 2, "pre-hashed-password"},
+     "Creates a new user in the internal database",
+     "Adding user \"{0}\" ...",
+     admin({.print = print_user_added, .run = run_with_password})},
+    {{"change_password", "<username> <password>", 1, 2, "pre-hashed-password"},
+     "Changes the user password",
+     "Changing password for user \"{0}\" ...",
+     admin({.print = print_warnings, .run = run_with_password})},
+    {{"authenticate_user", "<username> <password>", 1, 2},
+     "Attempts to authenticate a user. Exits with a non-zero code if it fails",
+     "Authenticating user \"{0}\" ...",
+     admin({.outcome = "Success", .run = run_with_password})},
+    {{"clear_password", "<username>", 1, 1},
+     "Clears (resets) password of a user",
+     "Clearing password for user \"{0}\" ...",
+     admin()},
+    {{"delete_user", "<username>", 1, 1},
+     "Removes a user from the internal database",
+     "Deleting user \"{0}\" ...",
+     admin()},
+    {{"set_user_tags", "<username> <tag> [...]", 1, kAnyNumber},
+     "Sets user tags",
+     "",
+     admin({.run = run_set_user_tags})},
+    {{"add_vhost", kVhostUsage, 1, 1, "description tags default-queue-type"},
+     "Creates a virtual host",
+     "Adding vhost \"{0}\" ...",
+     admin()},
+    {{"update_vhost_metadata", kVhostUsage, 1, 1, "description tags default-queue-type"},
+     "Updates metadata of a virtual host",
+     "Updating metadata of vhost \"{0}\" ...",
+     admin()},
+    {{"delete_vhost", "<vhost>", 1, 1},
+     "Deletes a virtual host",
+     "Deleting vhost \"{0}\" ...",
+     admin()},
+    {{"enable_vhost_deletion_protection", "<vhost>", 1, 1},
+     "Protects a virtual host from deletion",
+     "Protecting virtual host \"{0}\" from removal...",
+     admin()},
+    {{"disable_vhost_deletion_protection", "<vhost>", 1, 1},
+     "Allows the deletion of a virtual host",
+     "Removing deletion protection from virtual host \"{0}\"...",
+     admin()},
+    {{"set_permissions", "[--vhost <vhost>] <username> <conf> <write> <read>", 4, 4},
+     "Sets user permissions for a vhost",
+     "Setting permissions for user \"{0}\" in vhost \"{vhost}\" ...",
+     admin()},
+    {{"clear_permissions", "[--vhost <vhost>] <username>", 1, 1},
+     "Revokes user permissions for a vhost",
+     "Clearing permissions for user \"{0}\" in vhost \"{vhost}\" ...",
+     admin()},
+    {{"set_topic_permissions", "[--vhost <vhost>] <username> <exchange> <write> <read>", 4, 4},
+     "Sets user topic permissions for an exchange",
+     "Setting topic permissions on \"{1}\" for user \"{0}\" in vhost \"{vhost}\" ...",
+     admin()},
+    {{"clear_topic_permissions", "[--vhost <vhost>] <username> [<exchange>]", 1, 2},
+     "Clears user topic permissions for a vhost or exchange",
+     "",
+     admin({.run = run_clear_topic_permissions})},
+    {{"add_sqs_key", "[--vhost <vhost>] <username> <access_key> <secret_key>", 3, 3},
+     "Adds an SQS access key for a user",
+     "Adding an SQS key for user \"{0}\" in vhost \"{vhost}\" ...",
+     admin()},
+    {{"delete_sqs_key", "[--vhost <vhost>] <access_key>", 1, 1},
+     "Deletes an SQS access key",
+     "Deleting key \"{0}\" of SQS in vhost \"{vhost}\" ...",
+     admin()},
+    {{"list_permissions", "[--vhost <vhost>] [--no-table-headers]"},
+     "Lists user permissions in a virtual host",
+     "Listing permissions for vhost \"{vhost}\" ...",
+     admin({.columns = "user configure write read"})},
+    {{"list_user_permissions", "[--no-table-headers] <username>", 1, 1},
+     "Lists permissions of a user across all virtual hosts",
+     "Listing permissions for user \"{0}\" ...",
+     admin({.columns = "vhost configure write read"})},
+    {{"list_topic_permissions", "[--vhost <vhost>] [--no-table-headers]"},
+     "Lists topic permissions in a virtual host",
+     "Listing topic permissions for vhost \"{vhost}\" ...",
+     admin({.columns = "user exchange write read"})},
+    {{"list_user_topic_permissions", "[--no-table-headers] <username>", 1, 1},
+     "Lists user topic permissions",
+     "Listing topic permissions for user \"{0}\" ...",
+     admin({.print_list = print_user_topics, .columns = "vhost exchange write read"})},
+    {{"set_policy", kPolicyUsage, 3, 3, "priority apply-to"},
+     "Sets or updates a policy",
+     "",
+     admin({.run = run_set_policy<false>})},
+    {{"clear_policy", "[--vhost <vhost>] <name>", 1, 1},
+     "Clears (removes) a policy",
+     "Clearing policy \"{0}\" on vhost \"{vhost}\" ...",
+     admin()},
+    {{"list_policies", "[--vhost <vhost>] [--no-table-headers]"},
+     "Lists all policies in a virtual host",
+     "Listing policies for vhost \"{vhost}\" ...",
+     admin({.columns = kPolicyColumns})},
+    {{"set_operator_policy", kPolicyUsage, 3, 3, "priority apply-to"},
+     "Sets an operator policy that overrides a subset of arguments in user policies",
+     "",
+     admin({.run = run_set_policy<true>})},
+    {{"clear_operator_policy", "[--vhost <vhost>] <name>", 1, 1},
+     "Clears an operator policy",
+     "Clearing operator policy \"{0}\" on vhost \"{vhost}\" ...",
+     admin()},
+    {{"list_operator_policies", "[--vhost <vhost>] [--no-table-headers]"},
+     "Lists operator policy overrides for a virtual host",
+     "Listing operator policy overrides for vhost \"{vhost}\" ...",
+     admin({.columns = kPolicyColumns})},
+    {{"set_vhost_limits", "[--vhost <vhost>] <definition>", 1, 1},
+     "Sets virtual host limits",
+     "Setting vhost limits to \"{0}\" for vhost \"{vhost}\" ...",
+     admin()},
+    {{"clear_vhost_limits", "[--vhost <vhost>]"},
+     "Clears virtual host limits",
+     "Clearing vhost \"{vhost}\" limits ...",
+     admin()},
+    {{"list_vhost_limits", "[--vhost <vhost>] [--global] [--no-table-headers]", 0, 0, "global"},
+     "Displays configured virtual host limits",
+     "",
+     admin(
+         {.print = print_limits<false>, .run = run_list_limits<false>, .columns = "vhost limits"})},
+    {{"set_user_limits", "<username> <definition>", 2, 2},
+     "Sets user limits",
+     "Setting user limits to \"{1}\" for user \"{0}\" ...",
+     admin()},
+    {{"clear_user_limits", "<username> <limit_type> | all", 2, 2},
+     "Clears user connection/channel limits",
+     "",
+     admin({.run = run_clear_user_limits})},
+    {{"list_user_limits", "[--user <username>] [--global]", 0, 0, "global user"},
+     "Displays configured user limits",
+     "",
+     admin({.print = print_limits<true>, .run = run_list_limits<true>, .columns = "user limits"})},
 };
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "broker/ctl/boxed_table.h"
 
+#include <boost/json/object.hpp>
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -34,6 +36,15 @@ void print_cells(
     out << "│\n";
 }
 
+std::string term_text(const boost::json::value& value) {
+    const boost::json::array* const parts = value.if_array();
+    if (!parts) return cell_text(value);
+    std::string out;
+    for (const boost::json::value& part : *parts)
+        out.append(out.empty() ? "{" : ",").append(cell_text(part));
+    return out + "}";
+}
+
 }  // namespace
 
 void print_boxed(
@@ -52,6 +63,22 @@ void print_boxed(
         print_cells(out, row, widths);
     }
     print_edge(out, {"└", "┴", "┘"}, widths);
+}
+
+void print_boxed_rows(
+    std::ostream& out, const boost::json::array& rows, const std::vector<std::string>& titles,
+    const CtlOptions& options) {
+    if (options.formatter != Formatter::table) return print_rows(out, rows, titles, options);
+    std::vector<std::vector<std::string>> cells;
+    for (const boost::json::value& row : rows) {
+        std::vector<std::string>& line = cells.emplace_back();
+        for (const std::string& title : titles) {
+            const auto* const cell =
+                row.is_object() ? row.get_object().if_contains(title) : nullptr;
+            line.push_back(cell ? term_text(*cell) : "");
+        }
+    }
+    print_boxed(out, titles, cells);
 }
 
 }  // namespace lvt::broker

@@ -2,10 +2,10 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
+#include "protocol/base/text.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <netdb.h>
 #include <sys/socket.h>
@@ -18,25 +18,9 @@ namespace {
 
 namespace json = boost::json;
 
-int pass(VerbContext& context, const std::string& text) {
-    print_message(context.out, text, context.options);
-    return 0;
-}
-
 int fail_check(VerbContext& context, const std::string& text) {
     context.err << "Error:\n" << text << '\n';
     return kExitUnavailable;
-}
-
-/// Checks that have nothing to find on a node that stands alone.
-int pass_alone(VerbContext& context, std::string_view of_what) {
-    context.banner(
-        fmt::format("Checking if node {} is critical for {} ...", context.node, of_what));
-    return pass(
-        context,
-        fmt::format(
-            "Node {} seems to be the only one in a single node cluster, the check does not apply",
-            context.node));
 }
 
 /// Queues that would not go on without the node, in the words of a check.
@@ -60,21 +44,22 @@ constexpr NeededBy kByMirrors = {
     "classic mirrored queues without online synchronised mirrors",
     true};
 
-int check_needed(VerbContext& context, const NeededBy& by) {
-    const auto found =
-        context.client.ask("quorum_critical", {}, context.timeout(std::chrono::seconds{10}));
+template <const NeededBy& By>
+int check_needed(VerbContext& context) {
+    const auto found = context.ask("quorum_critical", {}, std::chrono::seconds{10});
     if (found.has_error()) return complain(context, found.error());
-    if (found->at("alone").as_bool()) return pass_alone(context, by.what);
     context.banner(
-        fmt::format("Checking if node {} is critical for {} ...", context.node, by.what));
+        fmt::format("Checking if node {} is critical for {} ...", context.node, By.what));
+    if (found->at("alone").as_bool())
+        return context.print(
+            context.expand("Node {node} seems to be the only one in a single node cluster, the "
+                           "check does not apply"));
     json::array queues;
     for (const json::value& queue : found->at("queues").as_array())
-        if (!by.classic_alone || queue.at("type") == "classic") queues.push_back(queue);
-    if (context.options.formatter == Formatter::json && !queues.empty()) {
-        const std::string message = fmt::format("Node {} reported local {}", context.node, by.few);
-        context.out << json::serialize(json::object{
-                           {"message", message}, {"queues", queues}, {"result", "error"}})
-                    << '\n';
+        if (!By.classic_alone || queue.at("type") == "classic") queues.push_back(queue);
+    if (context.wants_json() && !queues.empty()) {
+        const std::string message = fmt::format("Node {} reported local {}", context.node, By.few);
+        context.print_json({{"message", message}, {"queues", queues}, {"result", "error"}});
         return kExitUnavailable;
     }
     std::string text;
@@ -83,23 +68,19 @@ int check_needed(VerbContext& context, const NeededBy& by) {
             "{}{} would lose {} if node {} is stopped",
             text.empty() ? "" : "\n",
             std::string_view(queue.at("readable_name").as_string()),
-            by.loss,
+            By.loss,
             context.node);
     if (!text.empty()) return fail_check(context, text);
-    if (found->at("cluster").as_bool() && !by.classic_alone)
+    if (found->at("cluster").as_bool() && !By.classic_alone)
         return fail_check(
             context,
             fmt::format("the cluster would lose its quorum if node {} is stopped", context.node));
-    return pass(context, fmt::format("Node {} reported no {}", context.node, by.none));
+    return context.print(fmt::format("Node {} reported no {}", context.node, By.none));
 }
 
-/// "value" under its own name beside node and result, as JSON; answers true where that is wanted.
-bool print_as_json(VerbContext& context, const char* name, const json::value& value) {
-    if (context.options.formatter != Formatter::json) return false;
-    context.out << json::serialize(
-                       json::object{{name, value}, {"node", context.node}, {"result", "ok"}})
-                << '\n';
-    return true;
+/// Prints JSON with the value under its own name, beside node and result.
+int print_named(VerbContext& context, const char* name, const json::value& value) {
+    return context.print_json({{name, value}, {"node", context.node}, {"result", "ok"}});
 }
 
 struct Endpoint {
@@ -111,9 +92,7 @@ struct Endpoint {
 /// Returns the AMQP listeners, or those under another key of the status.
 std::vector<Endpoint> endpoints(VerbContext& context, const char* key = "listeners") {
     std::vector<Endpoint> out;
-    const json::value& listeners = context.status[key];
-    if (!listeners.is_array()) return out;
-    for (const json::value& row : listeners.get_array()) {
+    for (const json::value& row : array_field(context.status, key)) {
         const json::object* const object = row.if_object();
         if (!object || !object->contains("host") || !object->contains("port")) continue;
         const json::value* const protocol = object->if_contains("protocol");
@@ -157,38 +136,27 @@ bool can_connect(const Endpoint& endpoint) {
     return connected;
 }
 
-int check_alarms(VerbContext& context, bool local_only) {
-    context.banner(fmt::format(
-        "Asking node {} to report any {} resource alarms ...",
-        context.node,
-        context.options.verb == "alarms" ? "known" : "local"));
+template <bool Fails, bool LocalOnly = false>
+int check_alarms(VerbContext& context) {
     const json::value& alarms = context.status["alarms"];
-    if (context.options.verb == "alarms" && print_as_json(context, "alarms", alarms)) return 0;
+    if (!Fails && context.wants_json()) return print_named(context, "alarms", alarms);
     std::string text;
     if (alarms.is_array())
         for (const json::value& alarm : alarms.get_array())
             text.append(text.empty() ? "" : ", ").append(cell_text(alarm));
+    const char* const none = LocalOnly ? "local alarms" : "alarms, local or clusterwide";
     if (text.empty())
-        return pass(
-            context,
-            fmt::format(
-                "Node {} reported no {}",
-                context.node,
-                local_only ? "local alarms" : "alarms, local or clusterwide"));
+        return context.print(fmt::format("Node {} reported no {}", context.node, none));
     text = fmt::format("Node {} reported alarms: {}", context.node, text);
-    return context.options.verb == "alarms" ? pass(context, text) : fail_check(context, text);
+    return Fails ? fail_check(context, text) : context.print(text);
 }
 
 /// True while the broker imports the files of load_definitions.
-bool is_booting(const VerbContext& context) {
-    const json::value* const booting = context.status.if_contains("booting");
-    return booting && booting->is_bool() && booting->get_bool();
-}
+bool is_booting(const VerbContext& context) { return is_true_field(context.status, "booting"); }
 
 /// Returns why the node would not serve its clients, or an empty string.
 std::string serving_obstacle(const VerbContext& context) {
-    const json::value* const reason = context.status.if_contains("cannot_serve");
-    return reason && reason->is_string() ? std::string(reason->get_string()) : std::string();
+    return string_field(context.status, "cannot_serve");
 }
 
 int check_leaders(VerbContext& context) {
@@ -196,18 +164,13 @@ int check_leaders(VerbContext& context) {
     json::object args;
     if (!options.has("across-all-vhosts")) args["vhost"] = options.vhost;
     if (!options.args.empty()) args["queue_pattern"] = options.args.front();
-    context.banner(fmt::format(
-        "Checking whether replicated queues have a leader on node {} ...", context.node));
-    const auto queues =
-        context.client.ask("leaderless_queues", args, context.timeout(std::chrono::seconds{10}));
+    const auto queues = context.ask("leaderless_queues", args, std::chrono::seconds{10});
     if (queues.has_error()) return complain(context, queues.error());
     if (queues->as_array().empty())
-        return pass(
-            context,
+        return context.print(
             fmt::format("Node {} reported all queues as having an elected leader", context.node));
     if (options.formatter == Formatter::json) {
-        context.out << json::serialize(json::object{{"queues", *queues}, {"result", "error"}})
-                    << '\n';
+        context.print_json(json::object{{"queues", *queues}, {"result", "error"}});
         return kExitUnavailable;
     }
     std::string text;
@@ -219,41 +182,43 @@ int check_leaders(VerbContext& context) {
     return fail_check(context, text);
 }
 
+template <bool Fails>
 int check_running(VerbContext& context) {
-    const std::string& verb = context.options.verb;
-    if (verb == "node_health_check")
-        context.banner(fmt::format("Checking health of node {} ...", context.node));
-    else if (verb == "check_running")
-        context.banner(fmt::format("Checking if RabbitMQ is running on node {} ...", context.node));
-    else
-        context.banner(fmt::format("Asking node {} for its status ...", context.node));
-    const json::value* const app = context.status.if_contains("app_running");
-    if (is_booting(context) || (app && app->is_bool() && !app->get_bool())) {
-        const std::string text = fmt::format(
-            "RabbitMQ on node {} is not running or has not fully booted yet (check with "
-            "is_booting)",
-            context.node);
-        return verb == "is_running" ? pass(context, text) : fail_check(context, text);
-    }
-    if (verb == "node_health_check") {
-        std::string obstacle = serving_obstacle(context);
-        const json::value* const problems = context.status.if_contains("storage_problems");
-        if (problems && problems->is_array()) {
-            for (const json::value& problem : problems->get_array()) {
-                const std::string text = cell_text(problem);
-                if (text != obstacle) obstacle.append(obstacle.empty() ? "" : "\n").append(text);
-            }
+    if (!is_booting(context) && context.status["app_running"] != json::value(false))
+        return context.print(context.expand("RabbitMQ on node {node} is fully booted and running"));
+    const std::string text = context.expand(
+        "RabbitMQ on node {node} is not running or has not fully booted yet (check with "
+        "is_booting)");
+    return Fails ? fail_check(context, text) : context.print(text);
+}
+
+int check_booting(VerbContext& context) {
+    return context.print(context.expand(
+        is_booting(context) ? "RabbitMQ on node {node} is booting"
+                            : "RabbitMQ on node {node} is fully booted (check with is_running), "
+                              "stopped or has not started booting yet"));
+}
+
+int check_health(VerbContext& context) {
+    if (is_booting(context)) return check_running<true>(context);
+    std::string obstacle = serving_obstacle(context);
+    if (const json::array* const problems = context.status["storage_problems"].if_array()) {
+        for (const json::value& problem : *problems) {
+            const std::string text = cell_text(problem);
+            if (text != obstacle) obstacle.append(obstacle.empty() ? "" : "\n").append(text);
         }
-        if (!obstacle.empty()) return fail_check(context, "Health check failed: " + obstacle);
-        return pass(context, "Health check passed");
     }
-    return pass(
-        context, fmt::format("RabbitMQ on node {} is fully booted and running", context.node));
+    if (!obstacle.empty()) return fail_check(context, "Health check failed: " + obstacle);
+    return context.print("Health check passed");
+}
+
+int check_vhosts(VerbContext& context) {
+    if (const std::string obstacle = serving_obstacle(context); !obstacle.empty())
+        return fail_check(context, "Some virtual hosts are down: " + obstacle);
+    return context.print(context.expand("Node {node} reported all vhosts as running"));
 }
 
 int check_port_connectivity(VerbContext& context) {
-    context.banner(fmt::format(
-        "Testing TCP connections to all active listeners on node {} ...", context.node));
     for (const Endpoint& endpoint : endpoints(context))
         if (!can_connect(endpoint))
             return fail_check(
@@ -262,20 +227,15 @@ int check_port_connectivity(VerbContext& context) {
                     "Connection attempt to port {} on node {} failed",
                     endpoint.port,
                     context.node));
-    return pass(
-        context,
-        fmt::format(
-            "Successfully connected to ports {} on node {}.", ports_of(context), context.node));
+    return context.print(fmt::format(
+        "Successfully connected to ports {} on node {}.", ports_of(context), context.node));
 }
 
 int check_port_listener(VerbContext& context) {
     const std::string& port = context.options.args.front();
-    context.banner(fmt::format(
-        "Asking node {} if there's an active listener on port {} ...", context.node, port));
     for (const Endpoint& endpoint : all_endpoints(context))
         if (endpoint.port == port)
-            return pass(
-                context,
+            return context.print(
                 fmt::format("A listener for port {} is running on node {}.", port, context.node));
     context.err << fmt::format(
         "No listener for port {} is active on node {}. Found listeners that use the following "
@@ -298,10 +258,6 @@ bool names_protocol(std::string_view asked, const std::string& protocol) {
 
 int check_protocol_listener(VerbContext& context) {
     const std::string& protocol = context.options.args.front();
-    context.banner(fmt::format(
-        "Asking node {} if there's an active listener for protocol {} ...",
-        context.node,
-        protocol));
     std::string found;
     bool serves = false;
     for (const Endpoint& endpoint : all_endpoints(context)) {
@@ -310,10 +266,8 @@ int check_protocol_listener(VerbContext& context) {
             found.append(found.empty() ? "" : ", ").append(endpoint.protocol);
     }
     if (serves)
-        return pass(
-            context,
-            fmt::format(
-                "A listener for protocol {} is running on node {}.", protocol, context.node));
+        return context.print(fmt::format(
+            "A listener for protocol {} is running on node {}.", protocol, context.node));
     return fail_check(
         context,
         fmt::format(
@@ -324,30 +278,22 @@ int check_protocol_listener(VerbContext& context) {
             found));
 }
 
-json::array certificates(VerbContext& context) {
-    const json::value* const all = context.status.if_contains("certificates");
-    return all && all->is_array() ? all->get_array() : json::array{};
-}
-
+/// Accepts a unit in any case, abbreviated or in the plural. Returns 0 for an unknown one.
 double seconds_in(std::string_view unit) {
-    constexpr double kDay = 86'400;
-    if (unit.starts_with("day")) return kDay;
-    if (unit.starts_with("month")) return 30 * kDay;
-    if (unit.starts_with("year")) return 365 * kDay;
-    return 7 * kDay;
+    constexpr std::pair<std::string_view, double> kDays[] = {
+        {"week", 7}, {"day", 1}, {"month", 30}, {"year", 365}};
+    const std::string given = lower_case(unit);
+    for (const auto& [name, days] : kDays)
+        if (given.starts_with(name) || name.starts_with(given)) return days * 86'400;
+    return 0;
 }
 
 int check_certificate_expiration(VerbContext& context) {
-    const auto option = [&](const char* name, const char* fallback) {
-        const auto given = context.options.given.find(name);
-        return given == context.options.given.end() ? std::string{fallback} : given->second;
-    };
-    context.banner(fmt::format("Checking certificate expiration on node {} ...", context.node));
-    const std::string within = option("within", "4");
-    std::string unit = option("unit", "weeks");
+    const std::string within = context.options.value_or("within", "4");
+    std::string unit = context.options.value_or("unit", "weeks");
     if (within == "1" && unit.ends_with('s')) unit.pop_back();
     std::string expiring;
-    for (const json::value& row : certificates(context)) {
+    for (const json::value& row : array_field(context.status, "certificates")) {
         const json::object& one = row.as_object();
         const double left_s =
             one.at("not_after_s").to_number<double>() - one.at("now_s").to_number<double>();
@@ -364,12 +310,10 @@ int check_certificate_expiration(VerbContext& context) {
                 within,
                 unit,
                 expiring));
-    return pass(context, fmt::format("No certificates are expiring within {} {}.", within, unit));
+    return context.print(fmt::format("No certificates are expiring within {} {}.", within, unit));
 }
 
 int list_listeners(VerbContext& context) {
-    context.banner(
-        fmt::format("Asking node {} to report its protocol listeners ...", context.node));
     json::array rows;
     for (const Endpoint& endpoint : endpoints(context))
         rows.push_back(
@@ -378,7 +322,7 @@ int list_listeners(VerbContext& context) {
              {"port", std::stoi(endpoint.port)},
              {"protocol", endpoint.protocol},
              {"purpose", listener_purpose(endpoint.protocol)}});
-    if (print_as_json(context, "listeners", rows)) return 0;
+    if (context.wants_json()) return print_named(context, "listeners", rows);
     for (const Endpoint& endpoint : endpoints(context))
         context.out << fmt::format(
             "Interface: {}, port: {}, protocol: {}, purpose: {}\n",
@@ -389,39 +333,94 @@ int list_listeners(VerbContext& context) {
     return 0;
 }
 
+std::optional<ArgumentFault> check_port(const CtlOptions& options) {
+    const std::string& port = options.args.front();
+    if (!port.empty() && port.find_first_not_of("0123456789") == std::string::npos)
+        return std::nullopt;
+    return ArgumentFault{"Bad argument: Argument must be a positive integer", kExitData};
+}
+
+std::optional<ArgumentFault> check_period(const CtlOptions& options) {
+    if (seconds_in(options.value_or("unit", "weeks")) == 0)
+        return ArgumentFault{"--unit must be days, weeks, months or years"};
+    // A period may have a fraction.
+    if (std::strtod(options.value_or("within", "4").c_str(), nullptr) > 0) return std::nullopt;
+    return check_counts(options, "within");
+}
+
+constexpr Verb kCheckVerbs[] = {
+    {{"alarms"},
+     "Lists resource alarms",
+     "Asking node {node} to report any known resource alarms ...",
+     {.run = check_alarms<false>}},
+    {{"check_alarms"},
+     "Fails if there is a resource alarm",
+     "Asking node {node} to report any local resource alarms ...",
+     {.run = check_alarms<true>}},
+    {{"check_local_alarms"},
+     "Fails if there is a resource alarm on the node",
+     "Asking node {node} to report any local resource alarms ...",
+     {.run = check_alarms<true, true>}},
+    {{"check_running"},
+     "Fails if the broker has not started",
+     "Checking if RabbitMQ is running on node {node} ...",
+     {.run = check_running<true>, .app = App::any}},
+    {{"check_virtual_hosts"},
+     "Fails if a virtual host is down",
+     "Checking if all vhosts are running on node {node} ...",
+     {.run = check_vhosts}},
+    {{"check_port_connectivity"},
+     "Connects to every listener",
+     "Testing TCP connections to all active listeners on node {node} ...",
+     {.run = check_port_connectivity}},
+    {{"check_port_listener", "<port>", 1, 1},
+     "Fails if nothing listens on the port",
+     "Asking node {node} if there's an active listener on port {0} ...",
+     {.run = check_port_listener, .check = check_port}},
+    {{"check_protocol_listener", "<protocol>", 1, 1},
+     "Fails if nothing listens for the protocol",
+     "Asking node {node} if there's an active listener for protocol {0} ...",
+     {.run = check_protocol_listener}},
+    {{"check_certificate_expiration", "[--within <period>] [--unit <unit>]", 0, 0, "within unit"},
+     "Fails if a certificate expires soon",
+     "Checking certificate expiration on node {node} ...",
+     {.run = check_certificate_expiration, .check = check_period}},
+    {{"check_if_node_is_quorum_critical"},
+     "Fails if queues would lose their quorum without the node",
+     "",
+     {.run = check_needed<kByQuorum>}},
+    {{"check_if_node_is_mirror_sync_critical"},
+     "Fails if mirrored queues would lose messages without the node",
+     "",
+     {.run = check_needed<kByMirrors>}},
+    {{"check_for_quorum_queues_without_an_elected_leader",
+      "[--vhost <vhost>] [--across-all-vhosts] [<pattern>]",
+      0,
+      1,
+      "across-all-vhosts"},
+     "Fails if a replicated queue has no leader",
+     "Checking whether replicated queues have a leader on node {node} ...",
+     {.run = check_leaders}},
+    {{"is_running"},
+     "Checks whether the broker has started",
+     "Asking node {node} for its status ...",
+     {.run = check_running<false>, .app = App::any}},
+    {{"is_booting"},
+     "Checks whether the broker is starting",
+     "Asking node {node} for its boot status ...",
+     {.run = check_booting, .app = App::any}},
+    {{"listeners"},
+     "Lists listeners",
+     "Asking node {node} to report its protocol listeners ...",
+     {.run = list_listeners}},
+    {{"node_health_check"},
+     "Fails if the node cannot serve its clients",
+     "Checking health of node {node} ...",
+     {.run = check_health}},
+};
+
 }  // namespace
 
-int run_check(VerbContext& context) {
-    const std::string& verb = context.options.verb;
-    if (verb == "check_port_connectivity") return check_port_connectivity(context);
-    if (verb == "check_port_listener") return check_port_listener(context);
-    if (verb == "listeners") return list_listeners(context);
-    if (verb == "alarms" || verb == "check_alarms") return check_alarms(context, false);
-    if (verb == "check_local_alarms") return check_alarms(context, true);
-    if (verb == "check_virtual_hosts") {
-        context.banner(
-            fmt::format("Checking if all vhosts are running on node {} ...", context.node));
-        if (const std::string obstacle = serving_obstacle(context); !obstacle.empty())
-            return fail_check(context, "Some virtual hosts are down: " + obstacle);
-        return pass(context, fmt::format("Node {} reported all vhosts as running", context.node));
-    }
-    if (verb == "check_protocol_listener") return check_protocol_listener(context);
-    if (verb == "check_certificate_expiration") return check_certificate_expiration(context);
-    if (verb == "check_if_node_is_quorum_critical") return check_needed(context, kByQuorum);
-    if (verb == "check_if_node_is_mirror_sync_critical") return check_needed(context, kByMirrors);
-    if (verb == "check_for_quorum_queues_without_an_elected_leader") return check_leaders(context);
-    if (verb == "is_booting") {
-        context.banner(fmt::format("Asking node {} for its boot status ...", context.node));
-        if (is_booting(context))
-            return pass(context, fmt::format("RabbitMQ on node {} is booting", context.node));
-        return pass(
-            context,
-            fmt::format(
-                "RabbitMQ on node {} is fully booted (check with is_running), stopped or has not "
-                "started booting yet",
-                context.node));
-    }
-    return check_running(context);
-}
+std::span<const Verb> check_verbs() { return kCheckVerbs; }
 
 }  // namespace lvt::broker

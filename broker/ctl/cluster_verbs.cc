@@ -2,8 +2,6 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <poll.h>
 
@@ -13,6 +11,8 @@ namespace {
 namespace json = boost::json;
 
 constexpr Milliseconds kLookInterval{20};
+/// Some of rabbitmqctl's texts begin with this themselves.
+constexpr std::string_view kOwnHeading = "Error: ";
 
 void print_names(std::ostream& out, std::string_view heading, const json::value& names) {
     out << '\n' << heading << "\n\n";
@@ -23,15 +23,9 @@ void print_names(std::ostream& out, std::string_view heading, const json::value&
     for (const json::value& name : names.get_array()) out << cell_text(name) << '\n';
 }
 
-int run_cluster_status(VerbContext& context) {
-    context.banner(fmt::format("Cluster status of node {} ...", context.node));
-    const auto answer = context.client.ask("cluster_status", {}, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (context.options.formatter == Formatter::json || !answer->is_object()) {
-        context.out << json::serialize(*answer) << '\n';
-        return 0;
-    }
-    const json::object& status = answer->get_object();
+int print_cluster_status(VerbContext& context, json::value& reply) {
+    if (context.wants_json() || !reply.is_object()) return context.print_json(reply);
+    const json::object& status = reply.get_object();
     context.out << "Basics\n\nCluster name: " << cell_text(status.at("cluster_name")) << '\n';
     print_names(context.out, "Disk Nodes", status.at("disk_nodes"));
     print_names(context.out, "Running Nodes", status.at("running_nodes"));
@@ -66,46 +60,22 @@ int run_cluster_status(VerbContext& context) {
     return 0;
 }
 
-int run_discover_peers(VerbContext& context) {
-    context.banner("Discovering peers nodes ...");
-    const auto answer = context.client.ask("discover_peers", {}, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (context.options.formatter == Formatter::json) {
-        context.out << json::serialize(*answer) << '\n';
-        return 0;
-    }
-    if (!answer->is_array() || answer->get_array().empty())
-        context.out << "No peers discovered\n";
-    else
-        for (const json::value& name : answer->get_array()) context.out << cell_text(name) << '\n';
+int print_peers(VerbContext& context, json::array& names) {
+    if (context.wants_json()) return context.print_json(names);
+    if (names.empty()) context.out << "No peers discovered\n";
+    for (const json::value& name : names) context.out << cell_text(name) << '\n';
     return 0;
 }
 
-/// Some of rabbitmqctl's texts begin with "Error: " themselves.
-int refused(VerbContext& context, const ControlFailure& failure) {
-    if (!failure.message.starts_with("Error: ")) return complain(context, failure);
-    context.err << failure.message << '\n';
-    return failure.exit_code;
+void warn_of_deleted_messages(VerbContext& context, const json::value& answer) {
+    const json::object* const report = answer.if_object();
+    if (const json::value* const lost = report ? report->if_contains("deleted_messages") : nullptr)
+        context.err << "Warning: this has deleted messages: " << cell_text(*lost) << '\n';
 }
 
-/// forget_cluster_node, forget_cluster and leave_cluster change the members of the cluster.
-int run_cluster_change(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    json::object args;
-    if (!options.args.empty()) args["node"] = options.args.front();
-    if (options.has("give-up-messages")) args["give_up_messages"] = true;
-    if (options.verb == "forget_cluster")
-        context.banner(fmt::format("Declaring cluster {} dead ...", options.args.front()));
-    else if (options.verb == "forget_cluster_node")
-        context.banner(fmt::format("Removing node {} from the cluster", options.args.front()));
-    else
-        context.banner(fmt::format("Node {} leaves its cluster ...", context.node));
-    const auto answer = context.client.ask(options.verb, args, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return refused(context, answer.error());
-    if (answer->is_string()) {
-        print_message(context.out, std::string(answer->get_string()), options);
-        return 0;
-    }
+int print_member_change(VerbContext& context, json::value& reply) {
+    if (reply.is_string()) return context.print(cell_text(reply));
+    warn_of_deleted_messages(context, reply);
     return finish(context);
 }
 
@@ -125,16 +95,10 @@ bool await_restart(VerbContext& context) {
     return false;
 }
 
-int run_reset(VerbContext& context) {
-    const bool force = context.options.verb == "force_reset";
-    context.banner(
-        fmt::format("{} node {} ...", force ? "Forcefully resetting" : "Resetting", context.node));
-    const auto answer =
-        context.client.ask(context.options.verb, {}, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return refused(context, answer.error());
-    if (!await_restart(context))
-        return complain(context, {"the broker has not restarted after its reset", kExitTimeout});
-    return finish(context);
+int await_reset(VerbContext& context, json::value& reply) {
+    warn_of_deleted_messages(context, reply);
+    if (await_restart(context)) return finish(context);
+    return complain(context, {"the broker has not restarted after its reset", kExitTimeout});
 }
 
 void print_recovery(std::ostream& out, const json::object& report) {
@@ -181,11 +145,24 @@ int run_recover_cluster(VerbContext& context) {
         context.node));
     json::object args;
     if (report_only) args["report_only"] = true;
-    const auto report =
-        context.client.ask("recover_cluster", args, context.timeout(kDefaultTimeout));
-    if (report.has_error()) return refused(context, report.error());
-    if (context.options.formatter == Formatter::json)
-        context.out << json::serialize(*report) << '\n';
+    const bool from_backup = context.options.has("from");
+    if (from_backup) {
+        // A relative path starts at this program's working directory, not at the broker's.
+        const auto backup = std::filesystem::current_path() / context.options.given.at("from");
+        args["backup"] = backup.lexically_normal().string();
+    }
+    // An earlier version would ignore the argument, and recover from the node's own data.
+    const auto report = context.ask(
+        from_backup ? "restore_cluster" : "recover_cluster",
+        args,
+        from_backup ? kNoTimeout : kDefaultTimeout);
+    if (report.has_error()) return complain(context, report.error());
+    if (context.wants_json())
+        context.print_json(*report);
+    else if (from_backup)
+        context.out
+            << (report_only ? "The backup is intact, and this node can restore it.\n"
+                            : "The backup is restored. Blank nodes can join now.\n");
     else
         print_recovery(context.out, report->as_object());
     const auto failure = report_only ? std::nullopt : start_recovered(context);
@@ -195,15 +172,13 @@ int run_recover_cluster(VerbContext& context) {
 int run_join_cluster(VerbContext& context) {
     const json::object args{{"node", context.options.args.front()}};
     const auto timeout = context.timeout(kDefaultTimeout);
-    context.banner(
-        fmt::format("Clustering node {} with {}", context.node, context.options.args.front()));
     auto answer = context.client.ask("join_cluster", args, timeout);
     if (answer.has_value() && answer->is_object() && answer->get_object().contains("reset_first")) {
         context.banner(
             "The node is alone and has no queues. It is reset, and takes the users and "
             "definitions of the cluster.");
         if (const auto reset = context.client.ask("reset", {}, timeout); reset.has_error())
-            return refused(context, reset.error());
+            return complain(context, reset.error());
         if (!await_restart(context))
             return complain(
                 context, {"the broker has not restarted after its reset", kExitTimeout});
@@ -212,10 +187,8 @@ int run_join_cluster(VerbContext& context) {
             return complain(context, {client.error().message, kExitUnavailable});
         answer = client->ask("join_cluster", args, timeout);
     }
-    if (answer.has_error()) return refused(context, answer.error());
-    if (!answer->is_string()) return finish(context);
-    print_message(context.out, std::string(answer->get_string()), context.options);
-    return 0;
+    if (answer.has_error()) return complain(context, answer.error());
+    return print_member_change(context, *answer);
 }
 
 std::optional<ArgumentFault> check_join(const CtlOptions& options) {
@@ -226,67 +199,50 @@ std::optional<ArgumentFault> check_join(const CtlOptions& options) {
     return std::nullopt;
 }
 
-constexpr std::string_view kJoinOptions[] = {"disc", "ram"};
-
-constexpr std::string_view kLeaveOptions[] = {"give-up-messages"};
-
-constexpr std::string_view kRecoverOptions[] = {"report-only"};
-
 constexpr Verb kClusterVerbs[] = {
-    {.name = "cluster_status",
-     .help = "Displays the nodes of the cluster",
-     .run = run_cluster_status,
-     .without_app = true},
-    {.name = "discover_peers",
-     .help = "Performs peer discovery and lists discovered nodes, if any",
-     .run = run_discover_peers,
-     .without_app = true},
-    {.name = "forget_cluster_node",
-     .usage = "<existing_cluster_member_node>",
-     .help = "Removes a node from the cluster",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_cluster_change},
-    {.name = "forget_cluster",
-     .usage = "<cluster_id>",
-     .help = "Declares a cluster permanently lost, so that new nodes stop waiting for it",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_cluster_change,
-     .without_app = true},
-    {.name = "join_cluster",
-     .usage = "[--disc] <existing_cluster_member>",
-     .help = "Instructs the node to become a member of the cluster that the specified node is in",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_join_cluster,
-     .options = kJoinOptions,
-     .check = check_join,
-     .without_app = true,
-     .wants_app_stopped = true},
-    {.name = "leave_cluster",
-     .usage = "[--give-up-messages]",
-     .help = "Removes this node from its cluster; it then accepts no clients",
-     .run = run_cluster_change,
-     .options = kLeaveOptions,
-     .without_app = true},
-    {.name = "recover_cluster",
-     .usage = "[--report-only]",
-     .help =
-         "After the loss of a majority, makes this node a new cluster with the data that it has",
-     .run = run_recover_cluster,
-     .options = kRecoverOptions,
-     .without_app = true},
-    {.name = "reset",
-     .help = "Instructs a RabbitMQ node to leave the cluster and return to its virgin state",
-     .run = run_reset,
-     .without_app = true,
-     .wants_app_stopped = true},
-    {.name = "force_reset",
-     .help = "Forcefully returns a RabbitMQ node to its virgin state",
-     .run = run_reset,
-     .without_app = true,
-     .wants_app_stopped = true},
+    {{"cluster_status"},
+     "Displays the nodes of the cluster",
+     "Cluster status of node {node} ...",
+     {.print = print_cluster_status, .app = App::any}},
+    {{"discover_peers"},
+     "Performs peer discovery and lists discovered nodes, if any",
+     "Discovering peers nodes ...",
+     {.print_list = print_peers, .app = App::any}},
+    {{"forget_cluster_node", "<existing_cluster_member_node>", 1, 1},
+     "Removes a node from the cluster",
+     "Removing node {0} from the cluster",
+     {.sends = "node", .print = print_member_change, .bare_errors = kOwnHeading}},
+    {{"forget_cluster", "<cluster_id>", 1, 1},
+     "Declares a cluster permanently lost, so that new nodes stop waiting for it",
+     "Declaring cluster {0} dead ...",
+     {.sends = "node", .print = print_member_change, .app = App::any, .bare_errors = kOwnHeading}},
+    {{"join_cluster", "[--disc] <existing_cluster_member>", 1, 1, "disc ram"},
+     "Instructs the node to become a member of the cluster that the specified node is in",
+     "Clustering node {node} with {0}",
+     {.run = run_join_cluster,
+      .check = check_join,
+      .app = App::stopped,
+      .bare_errors = kOwnHeading}},
+    {{"leave_cluster", "[--give-up-messages]", 0, 0, "give-up-messages"},
+     "Removes this node from its cluster; it then accepts no clients",
+     "Node {node} leaves its cluster ...",
+     {.sends = "--give-up-messages",
+      .print = print_member_change,
+      .app = App::any,
+      .bare_errors = kOwnHeading}},
+    {{"recover_cluster", "[--from <backup>] [--report-only]", 0, 0, "from report-only"},
+     "Makes this node a new cluster: with its own data after the loss of a majority, or with a "
+     "backup",
+     "",
+     {.run = run_recover_cluster, .app = App::any, .bare_errors = kOwnHeading}},
+    {{"reset"},
+     "Instructs a RabbitMQ node to leave the cluster and return to its virgin state",
+     "Resetting node {node} ...",
+     {.print = await_reset, .app = App::stopped, .bare_errors = kOwnHeading}},
+    {{"force_reset"},
+     "Forcefully returns a RabbitMQ node to its virgin state",
+     "Forcefully resetting node {node} ...",
+     {.print = await_reset, .app = App::stopped, .bare_errors = kOwnHeading}},
 };
 
 }  // namespace

@@ -1,8 +1,8 @@
 #include "broker/ctl/control_client.h"
 
+#include "broker/core/api/nested_json.h"
 #include "protocol/base/assert.h"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <poll.h>
@@ -62,9 +62,8 @@ bool send_all(int fd, std::string_view bytes) {
 }
 
 boost::system::result<json::value, ControlFailure> value_of(std::string_view line) {
-    boost::system::error_code error;
-    json::value answer = json::parse(line, error);
-    json::object* const object = error ? nullptr : answer.if_object();
+    json::value answer = parse_nested_json(line);
+    json::object* const object = answer.if_object();
     if (!object) return ControlFailure{"the broker's reply is malformed", kSoftware};
     if (const json::value* text = object->if_contains("error")) {
         const json::value* const code = object->if_contains("code");

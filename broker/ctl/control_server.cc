@@ -3,6 +3,7 @@
 #include "broker/ctl/control_socket.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
+#include "protocol/base/retry_later.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -23,8 +24,6 @@ constexpr std::size_t kRequestBytesMax = 64 * 1024 * 1024;  // definitions may b
 constexpr std::size_t kReadBytes = 64 * 1024;
 constexpr std::size_t kSessionsMax = 64;
 constexpr int kUsageExitCode = 64;
-
-bool is_for_later(int error) { return error == EAGAIN || error == EWOULDBLOCK || error == EINTR; }
 
 std::string answer_line(const ControlAnswer& answer) {
     if (answer.error.empty() && !answer.serialized.empty())
@@ -96,7 +95,7 @@ public:
         if (socket_.fd() < 0 || (!is_known_ && hand_over())) return;
         std::array<char, kReadBytes> octets;
         const ssize_t size = ::recv(socket_.fd(), octets.data(), octets.size(), MSG_DONTWAIT);
-        if (size < 0 && is_for_later(errno)) return start();
+        if (size < 0 && can_retry_later(errno)) return start();
         if (size <= 0) return end();
         is_known_ = true;
         input_.append(octets.data(), static_cast<std::size_t>(size));
@@ -109,7 +108,7 @@ private:
     bool hand_over() {
         char first = 0;
         const ssize_t seen = ::recv(socket_.fd(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
-        if (seen < 0 && is_for_later(errno)) {
+        if (seen < 0 && can_retry_later(errno)) {
             start();
             return true;
         }
@@ -160,7 +159,8 @@ private:
                 output_.data() + sent_bytes_,
                 output_.size() - sent_bytes_,
                 MSG_NOSIGNAL | MSG_DONTWAIT);
-            if (sent < 0 && is_for_later(errno)) return socket_.wait_writable(shared_from_this());
+            if (sent < 0 && can_retry_later(errno))
+                return socket_.wait_writable(shared_from_this());
             if (sent <= 0) return end();
             sent_bytes_ += static_cast<std::size_t>(sent);
         }

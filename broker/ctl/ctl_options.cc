@@ -4,21 +4,15 @@
 #include "broker/config/load/environment.h"
 #include "broker/config/load/load_config.h"
 #include "broker/config/load/plugins.h"
+#include "protocol/base/parse_number.h"
 
 #include <CLI/CLI.hpp>
 
-#include <charconv>
 #include <cmath>
 #include <span>
 
 namespace lvt::broker {
 namespace {
-
-bool is_integer(const std::string& text) {
-    int number = 0;
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
-    return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
-}
 
 std::string program_name(const char* argv0) {
     const std::string name = std::filesystem::path{argv0}.filename().string();
@@ -186,8 +180,12 @@ Result<Formatter> formatter_of(const std::string& name) {
 void take_configuration(const std::string& data_dir, const std::string& node, CtlOptions& options) {
     const ConfigSources sources = process_sources({});
     const Result<Config> config = load_config(sources);
+    // `leveret test` sets this variable for its command.
+    const char* const test_broker = std::getenv("LEVERET_CTL_DIR");
     if (!data_dir.empty())
         options.data_dir = data_dir;
+    else if (test_broker && *test_broker)
+        options.data_dir = test_broker;
     else
         options.data_dir =
             config.has_value() ? config->data_dir : default_data_dir(sources.environment);
@@ -246,7 +244,7 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
     options.command_line = command_line_of(argc, argv);
     options.invalid = unknown_options(app);
     note_given(app, values, flags, options);
-    if (options.has("priority") && !is_integer(options.given["priority"]))
+    if (options.has("priority") && !parse_number<int>(options.given["priority"]))
         options.invalid.emplace_back("--priority", options.given["priority"]);
     if (!words.empty()) {
         const bool maintenance = options.program == "rabbitmq-upgrade" && words.front() == "drain";

@@ -51,6 +51,9 @@ struct CtlOptions {
     std::string command_line;
 
     bool has(const std::string& option) const { return given.contains(option); }
+    std::string value_or(const std::string& option, const char* fallback) const {
+        return has(option) ? given.at(option) : fallback;
+    }
 
     /// True where the line that announces what is being done is left out.
     bool no_banner() const { return quiet || silent || formatter != Formatter::table; }

@@ -5,7 +5,6 @@
 #include "protocol/base/text_encoding.h"
 #include "protocol/base/utf8.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <strings.h>
@@ -23,44 +22,39 @@ namespace json = boost::json;
 /// The broker accepts at most this much in one request.
 constexpr std::size_t kImportBytesMax = 64 * 1024 * 1024;
 
-boost::system::result<json::value, ControlFailure> ask_about_definitions(
-    VerbContext& context, json::array args) {
-    return context.client.ask(
-        context.options.verb,
-        {{"vhost", context.options.vhost}, {"args", std::move(args)}},
-        context.timeout(kDefaultTimeout));
+int run_export(VerbContext& context) {
+    if (context.options.args.front() != "-")
+        context.banner(context.expand("Exporting definitions in JSON to a file at \"{0}\" ..."));
+    return send_request(context, {{"args", json::array()}});
 }
 
-int run_export(VerbContext& context) {
-    const std::string path = context.options.args.front();
-    if (path != "-")
-        context.banner(fmt::format("Exporting definitions in JSON to a file at \"{}\" ...", path));
-    const auto answer = ask_about_definitions(context, {});
-    if (answer.has_error()) return complain(context, answer.error());
-    const std::string text = json::serialize(*answer);
+int write_export(VerbContext& context, json::value& definitions) {
+    const std::string& path = context.options.args.front();
+    const std::string text = json::serialize(definitions);
     if (path == "-") {
-        if (context.options.formatter == Formatter::json)
-            print_message(context.out, text, context.options);
-        else
-            context.out << text;
+        if (context.wants_json()) return context.print(text);
+        context.out << text;
         return 0;
     }
     std::ofstream file(path, std::ios::binary | std::ios::trunc);
     file << text;
     file.close();
-    if (file) return 0;
-    return complain(context, {fmt::format("cannot write {}", path), kExitSoftware});
+    return file ? 0 : complain(context, {fmt::format("cannot write {}", path), kExitSoftware});
 }
 
 /// Prints what an import left out or changed. Neither --quiet nor --silent hides it.
-int finish_with_warnings(VerbContext& context, const json::array& warnings) {
+int print_import(VerbContext& context, json::value& reply) {
+    if (!reply.is_object()) {
+        context.banner(
+            "Successfully started definition import. This process is asynchronous and can take "
+            "some time.");
+        return finish(context);
+    }
+    const json::array& warnings = reply.at("warnings").as_array();
     for (const json::value& line : warnings) context.err << "Warning: " << cell_text(line) << '\n';
     context.banner("Imported the definitions, except as the warnings say.");
-    if (context.options.formatter == Formatter::json)
-        context.out << json::serialize(json::object{
-                           {"node", context.node}, {"result", "ok"}, {"warnings", warnings}})
-                    << '\n';
-    return 0;
+    if (!context.wants_json()) return 0;
+    return context.print_json({{"node", context.node}, {"result", "ok"}, {"warnings", warnings}});
 }
 
 int run_import(VerbContext& context) {
@@ -85,20 +79,13 @@ int run_import(VerbContext& context) {
     if (!encoding.empty())
         return complain(
             context, {fmt::format("{} is {}; save it as UTF-8", path, encoding), kExitData});
-    json::array args;
-    args.emplace_back(text);
-    const auto answer = ask_about_definitions(context, std::move(args));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (const json::object* const outcome = answer->if_object())
-        return finish_with_warnings(context, outcome->at("warnings").as_array());
-    context.banner(
-        "Successfully started definition import. This process is asynchronous and can take some "
-        "time.");
-    return finish(context);
+    json::object args;
+    args["args"].emplace_array().emplace_back(text);
+    return send_request(context, std::move(args));
 }
 
 std::optional<ArgumentFault> check_definitions_format(const CtlOptions& options) {
-    const std::string format = options.has("format") ? options.given.at("format") : "json";
+    const std::string format = options.value_or("format", "json");
     if (::strcasecmp(format.c_str(), "json") == 0) return std::nullopt;
     return ArgumentFault{
         fmt::format("Bad argument: Format '{}' is not supported, only json is", format), kExitData};
@@ -123,26 +110,23 @@ std::optional<ArgumentFault> check_export(const CtlOptions& options) {
         fmt::format("Bad argument: Directory {} does not exist", directory.string()), kExitData};
 }
 
-constexpr std::string_view kImportOptions[] = {"format", "skip-if-unchanged"};
-constexpr std::string_view kExportOptions[] = {"format"};
-
 constexpr Verb kDefinitionVerbs[] = {
-    {.name = "export_definitions",
-     .usage = "<file_path | \"-\"> [--format json] [--timeout <timeout>]",
-     .help = "Exports definitions in JSON",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_export,
-     .options = kExportOptions,
-     .check = check_export},
-    {.name = "import_definitions",
-     .usage = "<file_path | \"-\"> [--format json] [--skip-if-unchanged] [--timeout "
-              "<timeout>]",
-     .help = "Imports definitions in JSON from a file",
-     .args_max = 1,
-     .run = run_import,
-     .options = kImportOptions,
-     .check = check_import},
+    {{"export_definitions",
+      "<file_path | \"-\"> [--format json] [--timeout <timeout>]",
+      1,
+      1,
+      "format"},
+     "Exports definitions in JSON",
+     "",
+     {.sends = "vhost", .print = write_export, .run = run_export, .check = check_export}},
+    {{"import_definitions",
+      "<file_path | \"-\"> [--format json] [--skip-if-unchanged] [--timeout <timeout>]",
+      0,
+      1,
+      "format skip-if-unchanged"},
+     "Imports definitions in JSON from a file",
+     "",
+     {.sends = "vhost", .print = print_import, .run = run_import, .check = check_import}},
 };
 
 }  // namespace

@@ -1,12 +1,9 @@
 // The verbs of rabbitmq-diagnostics that show the log, memory, message sizes and start-up state.
-#include "broker/config/values.h"
 #include "broker/ctl/boxed_table.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/text.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <poll.h>
 
@@ -21,48 +18,26 @@ namespace json = boost::json;
 constexpr std::int64_t kLogLinesShown = 50;
 constexpr int kLogPollMs = 250;
 
-/// Returns nothing if the option's value is no count.
-std::optional<std::int64_t> count_option(
-    const CtlOptions& options, const char* name, std::int64_t fallback) {
-    std::int64_t count = fallback;
-    if (options.has(name) &&
-        !parse_integer(options.given.at(name), 0, 1'000'000'000, count).empty())
-        return std::nullopt;
-    return count;
-}
-
 std::optional<ArgumentFault> check_log_options(const CtlOptions& options) {
-    for (const char* const name : {"number", "duration"})
-        if (!count_option(options, name, 0))
-            return ArgumentFault{fmt::format(
-                "Invalid options for this command:\n--{} : {}", name, options.given.at(name))};
-    return std::nullopt;
-}
-
-void print_result(VerbContext& context, const json::value& value) {
-    context.out << json::serialize(
-                       json::object{{"node", context.node}, {"result", "ok"}, {"value", value}})
-                << '\n';
+    return check_counts(options, "number duration");
 }
 
 int run_log_tail(VerbContext& context) {
-    const auto count = count_option(context.options, "number", kLogLinesShown).value_or(0);
+    const auto count = count_option(context.options, "number", kLogLinesShown);
     context.banner(fmt::format("Last {} log lines on node {} ...", count, context.node));
-    const auto tail =
-        context.client.ask("log_tail", {{"count", count}}, context.timeout(kDefaultTimeout));
-    if (tail.has_error()) return complain(context, tail.error());
-    if (context.options.formatter == Formatter::json)
-        print_result(context, tail->at("lines"));
-    else
-        for (const json::value& line : tail->at("lines").as_array())
-            context.out << cell_text(line) << '\n';
+    return send_request(context, {{"count", count}});
+}
+
+int print_log_tail(VerbContext& context, json::value& tail) {
+    if (context.wants_json()) return context.print_result(tail.at("lines"));
+    for (const json::value& line : tail.at("lines").as_array())
+        context.out << cell_text(line) << '\n';
     return 0;
 }
 
 int run_log_tail_stream(VerbContext& context) {
     const bool ends = context.options.has("duration");
-    std::int64_t left_ms = count_option(context.options, "duration", 0).value_or(0) * 1000;
-    context.banner(fmt::format("Streaming logs from node {} ...", context.node));
+    std::int64_t left_ms = count_option(context.options, "duration") * 1000;
     for (json::object args{{"count", 0}};; left_ms -= kLogPollMs) {
         const auto tail = context.client.ask("log_tail", args, kDefaultTimeout);
         if (tail.has_error()) return complain(context, tail.error());
@@ -75,9 +50,7 @@ int run_log_tail_stream(VerbContext& context) {
 }
 
 int run_log_location(VerbContext& context) {
-    context.banner(fmt::format("Log file location(s) on node {} ...", context.node));
-    print_message(context.out, cell_text(context.status["log_location"]), context.options);
-    return 0;
+    return context.print(cell_text(context.status["log_location"]));
 }
 
 /// Returns the unit's size in bytes, or 0 if there is no such unit.
@@ -88,7 +61,7 @@ double memory_unit(const std::string& name) {
 }
 
 std::string memory_unit_name(const CtlOptions& options) {
-    return options.has("unit") ? lower_case(options.given.at("unit")) : "gb";
+    return lower_case(options.value_or("unit", "gb"));
 }
 
 std::optional<ArgumentFault> check_memory_unit(const CtlOptions& options) {
@@ -96,20 +69,13 @@ std::optional<ArgumentFault> check_memory_unit(const CtlOptions& options) {
     return ArgumentFault{"The unit is not supported. Use one of: bytes, mb, gb"};
 }
 
-int run_memory_breakdown(VerbContext& context) {
-    context.banner(fmt::format("Reporting memory breakdown on node {}...", context.node));
-    const auto answer =
-        context.client.ask("memory_breakdown", {}, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (context.options.formatter == Formatter::json) {
-        print_result(context, *answer);
-        return 0;
-    }
+int print_memory(VerbContext& context, json::value& reply) {
+    if (context.wants_json()) return context.print_result(reply);
     std::vector<std::pair<double, std::string>> parts;
-    for (const auto& [name, bytes] : answer->as_object())
+    for (const auto& [name, bytes] : reply.as_object())
         if (bytes.is_number()) parts.emplace_back(bytes.to_number<double>(), name);
     std::ranges::sort(parts, std::greater<>());
-    const double total = std::max(1.0, answer->at("total").at("rss").to_number<double>());
+    const double total = std::max(1.0, reply.at("total").at("rss").to_number<double>());
     const std::string unit = memory_unit_name(context.options);
     for (const auto& [bytes, name] : parts)
         context.out << fmt::format(
@@ -122,59 +88,44 @@ int run_memory_breakdown(VerbContext& context) {
     return 0;
 }
 
-int run_message_size_stats(VerbContext& context) {
-    context.banner("Gathering message size statistics ...");
-    const auto answer =
-        context.client.ask("message_size_stats", {}, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
+int print_message_sizes(VerbContext& context, json::array& sizes) {
     double total = 0;
-    for (const json::value& row : answer->as_array()) total += row.at("count").to_number<double>();
+    for (const json::value& row : sizes) total += row.at("count").to_number<double>();
     const std::vector<std::string> titles{"Message Size", "Count", "Percentage"};
     json::array rows;
-    std::vector<std::vector<std::string>> cells;
-    for (const json::value& row : answer->as_array()) {
+    for (const json::value& row : sizes) {
         const double share = 100 * row.at("count").to_number<double>() / std::max(1.0, total);
         const std::string percentage = fmt::format("{:.2f}", share);
         rows.push_back(json::object{
             {titles[0], row.at("size")}, {titles[1], row.at("count")}, {titles[2], percentage}});
-        cells.push_back({cell_text(row.at("size")), cell_text(row.at("count")), percentage});
     }
-    if (context.options.formatter == Formatter::table)
-        print_boxed(context.out, titles, cells);
-    else
-        print_rows(context.out, rows, titles, context.options);
+    print_boxed_rows(context.out, rows, titles, context.options);
     return 0;
 }
 
 int report_check(VerbContext& context, bool passed, const std::string& text) {
     if (!passed) return complain(context, {text, kExitUnavailable});
-    if (context.options.formatter == Formatter::json) return finish(context);
+    if (context.wants_json()) return finish(context);
     if (!context.options.silent) context.out << text << '\n';
     return 0;
 }
 
-int run_target_size_check(VerbContext& context) {
-    context.banner(
-        fmt::format("Checking if node {} has reached the target cluster size ...", context.node));
-    const auto size = context.client.ask("cluster_size", {}, context.timeout(kDefaultTimeout));
-    if (size.has_error()) return complain(context, size.error());
-    const bool reached = size->at("reached").as_bool();
+int print_target_size(VerbContext& context, json::value& size) {
+    const bool reached = size.at("reached").as_bool();
     return report_check(
         context,
         reached,
         fmt::format(
             "Target cluster size {}: {} of {} nodes are online",
             reached ? "has been reached" : "not reached",
-            cell_text(size->at("online")),
-            cell_text(size->at("target"))));
+            cell_text(size.at("online")),
+            cell_text(size.at("target"))));
 }
 
+template <bool WithData>
 int run_metadata_store_check(VerbContext& context) {
-    const bool with_data = context.options.verb.ends_with("with_data");
-    context.banner(
-        fmt::format("Checking if the metadata store on node {} is initialized ...", context.node));
     const bool passed = context.status["metadata_initialized"] == true &&
-                        (!with_data || context.status["vhosts"] != 0);
+                        (!WithData || context.status["vhosts"] != 0);
     return report_check(
         context,
         passed,
@@ -182,58 +133,52 @@ int run_metadata_store_check(VerbContext& context) {
             "Metadata store on node {} has {}completed its initialization{}",
             context.node,
             passed ? "" : "not ",
-            with_data ? " with at least one virtual host" : ""));
+            WithData ? " with at least one virtual host" : ""));
 }
 
 int run_certificates(VerbContext& context) {
-    context.banner(fmt::format("Certificates of node {} ...", context.node));
     if (const json::array* const rows = context.status["certificates"].if_array())
         print_rows(context.out, *rows, {"file", "subject", "not_after_s"}, context.options);
     return 0;
 }
 
-constexpr std::string_view kLogTailOptions[] = {"number"};
-constexpr std::string_view kLogStreamOptions[] = {"duration"};
-constexpr std::string_view kMemoryOptions[] = {"unit"};
-
 constexpr Verb kDiagnosticVerbs[] = {
-    {.name = "log_tail",
-     .usage = "[--number|-N <number>]",
-     .help = "Prints the last lines of the log",
-     .run = run_log_tail,
-     .options = kLogTailOptions,
-     .check = check_log_options,
-     .without_app = true},
-    {.name = "log_tail_stream",
-     .usage = "[--duration|-d <seconds>]",
-     .help = "Prints new lines of the log as they are written",
-     .run = run_log_tail_stream,
-     .options = kLogStreamOptions,
-     .check = check_log_options,
-     .without_app = true},
-    {.name = "log_location",
-     .help = "Shows where the log is written",
-     .run = run_log_location,
-     .without_app = true},
-    {.name = "memory_breakdown",
-     .usage = "[--unit <bytes | mb | gb>]",
-     .help = "Shows what the node uses its memory for",
-     .run = run_memory_breakdown,
-     .options = kMemoryOptions,
-     .check = check_memory_unit},
-    {.name = "message_size_stats",
-     .help = "Shows how large the messages are that the cluster has received",
-     .run = run_message_size_stats},
-    {.name = "certificates", .help = "Lists the server certificates", .run = run_certificates},
-    {.name = "has_reached_target_cluster_size",
-     .help = "Fails if fewer nodes run than cluster_formation.target_cluster_size_hint",
-     .run = run_target_size_check},
-    {.name = "check_if_metadata_store_is_initialized",
-     .help = "Fails until the node has the definitions of its cluster",
-     .run = run_metadata_store_check},
-    {.name = "check_if_metadata_store_is_initialized_with_data",
-     .help = "Fails until the node has the definitions of its cluster, and a virtual host",
-     .run = run_metadata_store_check},
+    {{"log_tail", "[--number|-N <number>]", 0, 0, "number"},
+     "Prints the last lines of the log",
+     "",
+     {.print = print_log_tail, .run = run_log_tail, .check = check_log_options, .app = App::any}},
+    {{"log_tail_stream", "[--duration|-d <seconds>]", 0, 0, "duration"},
+     "Prints new lines of the log as they are written",
+     "Streaming logs from node {node} ...",
+     {.run = run_log_tail_stream, .check = check_log_options, .app = App::any}},
+    {{"log_location"},
+     "Shows where the log is written",
+     "Log file location(s) on node {node} ...",
+     {.run = run_log_location, .app = App::any}},
+    {{"memory_breakdown", "[--unit <bytes | mb | gb>]", 0, 0, "unit"},
+     "Shows what the node uses its memory for",
+     "Reporting memory breakdown on node {node}...",
+     {.print = print_memory, .check = check_memory_unit}},
+    {{"message_size_stats"},
+     "Shows how large the messages are that the cluster has received",
+     "Gathering message size statistics ...",
+     {.print_list = print_message_sizes}},
+    {{"certificates"},
+     "Lists the server certificates",
+     "Certificates of node {node} ...",
+     {.run = run_certificates}},
+    {{"has_reached_target_cluster_size"},
+     "Fails if fewer nodes run than cluster_formation.target_cluster_size_hint",
+     "Checking if node {node} has reached the target cluster size ...",
+     {.request = "cluster_size", .print = print_target_size}},
+    {{"check_if_metadata_store_is_initialized"},
+     "Fails until the node has the definitions of its cluster",
+     "Checking if the metadata store on node {node} is initialized ...",
+     {.run = run_metadata_store_check<false>}},
+    {{"check_if_metadata_store_is_initialized_with_data"},
+     "Fails until the node has the definitions of its cluster, and a virtual host",
+     "Checking if the metadata store on node {node} is initialized ...",
+     {.run = run_metadata_store_check<true>}},
 };
 
 }  // namespace

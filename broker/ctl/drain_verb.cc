@@ -6,7 +6,6 @@
 #include "broker/ctl/verb.h"
 #include "broker/drain/queue_move.h"
 
-#include <boost/json/array.hpp>
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
@@ -272,9 +271,7 @@ std::optional<ArgumentFault> check_drain(const CtlOptions& options) {
             "--from amqp://USER:PASSWORD@HOST:PORT/VHOST has to name the old broker"};
     const Result<AmqpUrl> url = parse_amqp_url(from->second);
     if (url.has_error()) return ArgumentFault{"--from: " + url.error().message};
-    const auto queue = options.given.find("queue");
-    if (queue == options.given.end()) return std::nullopt;
-    const Result<Regex> pattern = Regex::parse(queue->second);
+    const Result<Regex> pattern = Regex::parse(options.value_or("queue", ""));
     if (pattern.has_error()) return ArgumentFault{"--queue: " + pattern.error().message};
     return std::nullopt;
 }
@@ -283,8 +280,7 @@ int run_drain(VerbContext& context) {
     const CtlOptions& options = context.options;
     const AmqpUrl from = *parse_amqp_url(options.given.at("from"));
     const Bytes vhost = options.vhost_given ? options.vhost : from.virtual_host;
-    const auto wanted = options.given.find("queue");
-    const Regex pattern = *Regex::parse(wanted == options.given.end() ? "" : wanted->second);
+    const Regex pattern = *Regex::parse(options.value_or("queue", ""));
     context.banner(fmt::format(
         "Moving messages from {}:{} into vhost '{}' of node {} ...",
         from.host,
@@ -316,15 +312,11 @@ int run_drain(VerbContext& context) {
     return DrainRun(context, connections, *record).run(*queues);
 }
 
-constexpr std::string_view kDrainOptions[] = {"from", "queue"};
-
 constexpr Verb kDrainVerbs[] = {
-    {.name = "drain",
-     .usage = "--from <amqp url> [--queue <pattern>] [--vhost <vhost>]",
-     .help = "Moves the messages that wait in another broker into the same queues here",
-     .run = run_drain,
-     .options = kDrainOptions,
-     .check = check_drain},
+    {{"drain", "--from <amqp url> [--queue <pattern>] [--vhost <vhost>]", 0, 0, "from queue"},
+     "Moves the messages that wait in another broker into the same queues here",
+     "",
+     {.run = run_drain, .check = check_drain}},
 };
 
 }  // namespace

@@ -55,8 +55,8 @@ int refuse_value(std::ostream& err, const std::string& why) {
     return kExitSoftware;
 }
 
+template <bool ForConf>
 int run_encode(const CtlOptions& options, std::ostream& out, std::ostream& err) {
-    const bool for_conf = options.verb == "encrypt_conf_value";
     const std::string value = argument_or_input(options, 0, "Value to encode", out);
     DecoderSettings settings = cipher_settings(options);
     settings.passphrase = argument_or_input(options, 1, "Passphrase", out);
@@ -65,11 +65,11 @@ int run_encode(const CtlOptions& options, std::ostream& out, std::ostream& err) 
     const Result<ErlangTerm> term = parse_erlang_term(value);
     const bool quoted = term.has_value() && term->kind == ErlangTerm::Kind::text;
     const bool atom = term.has_value() && term->kind == ErlangTerm::Kind::atom;
-    if (!for_conf && !quoted && !atom)
+    if (!ForConf && !quoted && !atom)
         return refuse_value(err, "The value must be a binary, a string or an atom: <<\"secret\">>");
-    SecretValue secret{quoted || !for_conf ? term->text : value, SecretValue::Form::binary};
+    SecretValue secret{quoted || !ForConf ? term->text : value, SecretValue::Form::binary};
     if (quoted && value.starts_with('"')) secret.form = SecretValue::Form::string;
-    if (atom && !for_conf) secret.form = SecretValue::Form::atom;
+    if (atom && !ForConf) secret.form = SecretValue::Form::atom;
 
     SystemRandom random;
     const Result<std::string> sealed = encrypted_value(secret, settings, random);
@@ -77,11 +77,11 @@ int run_encode(const CtlOptions& options, std::ostream& out, std::ostream& err) 
     if (!options.no_banner())
         out << fmt::format(
             "Encrypting value to be used in {}...\n",
-            for_conf ? "rabbitmq.conf" : "advanced.config");
+            ForConf ? "rabbitmq.conf" : "advanced.config");
     print_message(
         out,
-        for_conf ? fmt::format("{}{}", kEncryptedPrefix, *sealed)
-                 : fmt::format("{{encrypted,<<\"{}\">>}}", *sealed),
+        ForConf ? fmt::format("{}{}", kEncryptedPrefix, *sealed)
+                : fmt::format("{{encrypted,<<\"{}\">>}}", *sealed),
         options);
     return 0;
 }
@@ -106,6 +106,7 @@ std::string erlang_notation(const SecretValue& secret) {
     return secret.form == SecretValue::Form::binary ? "<<" + text + ">>" : text;
 }
 
+template <bool ForConf>
 int run_decode(const CtlOptions& options, std::ostream& out, std::ostream& err) {
     const std::string value = argument_or_input(options, 0, "Value to decode", out);
     DecoderSettings settings = cipher_settings(options);
@@ -114,7 +115,7 @@ int run_decode(const CtlOptions& options, std::ostream& out, std::ostream& err) 
     if (secret.has_error())
         return refuse_value(err, "Failed to decrypt the value: " + secret.error().message);
     if (!options.no_banner()) out << "Decrypting value ...\n";
-    print_message(out, options.verb == "decode" ? erlang_notation(*secret) : secret->text, options);
+    print_message(out, ForConf ? secret->text : erlang_notation(*secret), options);
     return 0;
 }
 
@@ -124,28 +125,26 @@ int run_list_ciphers(const CtlOptions& options, std::ostream& out, std::ostream&
     return 0;
 }
 
-constexpr std::string_view kCipherOptions[] = {"cipher", "hash", "iterations"};
-
 constexpr Verb cipher_verb(
-    std::string_view name, std::string_view help, decltype(Verb::run_alone) run) {
+    std::string_view name, std::string_view help, decltype(VerbAction::run_alone) run) {
+    constexpr std::string_view kUsage =
+        "<value> <passphrase> [--cipher <cipher>] [--hash <hash>] [--iterations <count>]";
     return {
-        .name = name,
-        .usage = "<value> <passphrase> [--cipher <cipher>] [--hash <hash>] [--iterations <count>]",
-        .help = help,
-        .args_max = 2,
-        .options = kCipherOptions,
-        .check = check_cipher_options,
-        .run_alone = run};
+        {name, kUsage, 0, 2, "cipher hash iterations"},
+        help,
+        "",
+        {.run_alone = run, .check = check_cipher_options}};
 }
 
 constexpr Verb kEncryptionVerbs[] = {
-    cipher_verb("encode", "Encrypts a value for advanced.config", run_encode),
-    cipher_verb("decode", "Decrypts a value of advanced.config", run_decode),
-    cipher_verb("encrypt_conf_value", "Encrypts a value for rabbitmq.conf", run_encode),
-    cipher_verb("decrypt_conf_value", "Decrypts a value of rabbitmq.conf", run_decode),
-    {.name = "list_ciphers",
-     .help = "Lists the ciphers of the encoding commands",
-     .run_alone = run_list_ciphers},
+    cipher_verb("encode", "Encrypts a value for advanced.config", run_encode<false>),
+    cipher_verb("decode", "Decrypts a value of advanced.config", run_decode<false>),
+    cipher_verb("encrypt_conf_value", "Encrypts a value for rabbitmq.conf", run_encode<true>),
+    cipher_verb("decrypt_conf_value", "Decrypts a value of rabbitmq.conf", run_decode<true>),
+    {{"list_ciphers"},
+     "Lists the ciphers of the encoding commands",
+     "",
+     {.run_alone = run_list_ciphers}},
 };
 
 }  // namespace

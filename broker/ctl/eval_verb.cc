@@ -3,7 +3,6 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 
-#include <boost/json/array.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -45,10 +44,8 @@ std::string node_atom(const std::string& name) {
 }
 
 EvalResult eval_login(VerbContext& context, const std::string& user, const std::string& password) {
-    const auto answer = context.client.ask(
-        "authenticate_user",
-        {{"args", json::array{json::value(user), json::value(password)}}},
-        context.timeout(kDefaultTimeout));
+    const auto answer = context.ask(
+        "authenticate_user", {{"args", json::array{json::value(user), json::value(password)}}});
     // Puppet looks for the word "refused", so the answers leave out the name of the user.
     if (answer.has_value()) return std::string("{ok,{user,[{rabbit_auth_backend_internal,none}]}}");
     if (answer.error().exit_code != kExitData) return answer.error();
@@ -57,7 +54,7 @@ EvalResult eval_login(VerbContext& context, const std::string& user, const std::
 
 /// `key` names a list of nodes in cluster_status. `others` leaves this node out.
 EvalResult eval_nodes(VerbContext& context, const char* key, bool others = false) {
-    const auto status = context.client.ask("cluster_status", {}, context.timeout(kDefaultTimeout));
+    const auto status = context.ask("cluster_status");
     if (status.has_error()) return status.error();
     std::vector<std::string> names;
     for (const json::value& name : status->at(key).as_array())
@@ -66,7 +63,7 @@ EvalResult eval_nodes(VerbContext& context, const char* key, bool others = false
 }
 
 EvalResult eval_cluster_size(VerbContext& context) {
-    const auto size = context.client.ask("cluster_size", {}, context.timeout(kDefaultTimeout));
+    const auto size = context.ask("cluster_size");
     if (size.has_error()) return size.error();
     return cell_text(size->at("reached"));
 }
@@ -123,12 +120,10 @@ int run_eval(VerbContext& context) {
 }
 
 constexpr Verb kEvalVerbs[] = {
-    {.name = "eval",
-     .usage = "<expression>",
-     .help = "Answers the Erlang calls that deployment tools make, and refuses all others",
-     .args_max = kAnyNumber,
-     .run = run_eval,
-     .without_app = true},
+    {{"eval", "<expression>", 0, kAnyNumber},
+     "Answers the Erlang calls that deployment tools make, and refuses all others",
+     "",
+     {.run = run_eval, .app = App::any}},
 };
 
 }  // namespace

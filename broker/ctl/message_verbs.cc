@@ -1,166 +1,91 @@
 // Verbs for the messages of a queue.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
-
-#include <boost/json/array.hpp>
-#include <fmt/format.h>
-
-#include <charconv>
+#include "protocol/base/parse_number.h"
 
 namespace lvt::broker {
 namespace {
 
 namespace json = boost::json;
 
-constexpr std::string_view kPeekColumns[] = {
-    "position", "routing_key", "redelivered", "payload_bytes", "payload"};
 constexpr std::uint64_t kPeekedByDefault = 10;
 
 /// Returns the count at position `place`, nothing if it is absent, and 0 if it is not a number.
 std::optional<std::uint64_t> count_at(const CtlOptions& options, std::size_t place) {
     if (options.args.size() <= place) return std::nullopt;
-    const std::string& text = options.args[place];
-    std::uint64_t count = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-    return error == std::errc{} && end == text.data() + text.size() ? count : 0;
+    return parse_number<std::uint64_t>(options.args[place]).value_or(0);
 }
 
-std::optional<ArgumentFault> check_count(const CtlOptions& options, std::size_t place) {
-    if (count_at(options, place) != 0) return std::nullopt;
+template <std::size_t Place>
+std::optional<ArgumentFault> check_count_operand(const CtlOptions& options) {
+    if (count_at(options, Place) != 0) return std::nullopt;
     return ArgumentFault{"Bad argument. The number of messages must be at least 1.", kExitData};
 }
 
-std::optional<ArgumentFault> check_second(const CtlOptions& options) {
-    return check_count(options, 1);
-}
-
-std::optional<ArgumentFault> check_third(const CtlOptions& options) {
-    return check_count(options, 2);
-}
-
-json::object queue_args(const CtlOptions& options) {
-    return {{"vhost", options.vhost}, {"queue", options.args.front()}};
-}
-
 int run_peek(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(
-        fmt::format("Messages of queue '{}' in vhost '{}' ...", options.args[0], options.vhost));
-    json::object args = queue_args(options);
-    args["count"] = count_at(options, 1).value_or(kPeekedByDefault);
-    if (options.args.size() > 2) args["search"] = options.args[2];
-    const auto answer = context.client.ask("peek_messages", args, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (!answer->is_array())
-        return complain(context, {"the broker's reply is malformed", kExitSoftware});
-    print_rows(
-        context.out,
-        answer->get_array(),
-        {std::begin(kPeekColumns), std::end(kPeekColumns)},
-        options);
-    return 0;
+    json::object args{{"count", count_at(context.options, 1).value_or(kPeekedByDefault)}};
+    if (context.options.args.size() > 2) args["search"] = context.options.args[2];
+    return send_request(context, std::move(args));
 }
 
-int send_messages(VerbContext& context, json::object args, std::size_t count_place) {
-    if (const auto count = count_at(context.options, count_place)) args["count"] = *count;
-    const std::string verb = args.contains("to") ? "move_messages" : "retry_messages";
-    const auto answer = context.client.ask(verb, args, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    const json::object* const result = answer->if_object();
+template <std::size_t CountPlace>
+int run_move(VerbContext& context) {
+    json::object args;
+    if (const auto count = count_at(context.options, CountPlace)) args["count"] = *count;
+    return send_request(context, std::move(args));
+}
+
+int print_moved(VerbContext& context, json::value& reply) {
+    json::object* const result = reply.if_object();
     if (!result || !result->contains("moved") || !result->contains("left"))
         return complain(context, {"the broker's reply is malformed", kExitSoftware});
-    print_rows(context.out, {*result}, {"moved", "left"}, context.options);
-    const json::value* const reason = result->if_contains("reason");
-    if (reason && reason->is_string() && !reason->get_string().empty())
-        context.banner("Left because " + std::string(reason->get_string()));
+    context.print_table({*result}, "moved left");
+    const std::string reason = cell_text((*result)["reason"]);
+    if (!reason.empty()) context.banner("Left because " + reason);
     return 0;
-}
-
-int run_move(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(fmt::format(
-        "Moving messages of queue '{}' in vhost '{}' to queue '{}' ...",
-        options.args[0],
-        options.vhost,
-        options.args[1]));
-    json::object args = queue_args(options);
-    args["to"] = options.args[1];
-    return send_messages(context, std::move(args), 2);
-}
-
-int run_retry(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(fmt::format(
-        "Sending dead letters of queue '{}' in vhost '{}' back to their original queues ...",
-        options.args[0],
-        options.vhost));
-    return send_messages(context, queue_args(options), 1);
-}
-
-int run_pause(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(fmt::format(
-        "{} queue '{}' in vhost '{}' ...",
-        options.verb == "pause_queue" ? "Pausing" : "Resuming",
-        options.args[0],
-        options.vhost));
-    const auto answer =
-        context.client.ask(options.verb, queue_args(options), context.timeout(kDefaultTimeout));
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
 }
 
 int run_discard(VerbContext& context) {
-    context.banner(fmt::format("Discarding damaged messages on node {} ...", context.node));
     // The command reads all stored messages, so only the operator sets a limit.
-    const auto answer =
-        context.client.ask("discard_damaged_messages", {}, context.timeout(kNoTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (!answer->is_array())
-        return complain(context, {"the broker's reply is malformed", kExitSoftware});
-    print_rows(context.out, answer->get_array(), {"vhost", "name", "discarded"}, context.options);
-    return 0;
+    const auto rows = context.ask("discard_damaged_messages", {}, kNoTimeout);
+    if (rows.has_error()) return complain(context, rows.error());
+    return context.print_table(rows->as_array(), "vhost name discarded");
 }
 
 constexpr Verb kMessageVerbs[] = {
-    {.name = "peek_messages",
-     .usage = "[--vhost <vhost>] <queue> [<count> [<text>]]",
-     .help = "Shows or searches the messages of a queue without consuming them",
-     .args_min = 1,
-     .args_max = 3,
-     .run = run_peek,
-     .check = check_second},
-    {.name = "move_messages",
-     .usage = "[--vhost <vhost>] <queue> <to_queue> [<count>]",
-     .help = "Moves messages to another queue",
-     .args_min = 2,
-     .args_max = 3,
-     .run = run_move,
-     .check = check_third},
-    {.name = "retry_messages",
-     .usage = "[--vhost <vhost>] <queue> [<count>]",
-     .help = "Sends dead letters back to their original queues",
-     .args_min = 1,
-     .args_max = 2,
-     .run = run_retry,
-     .check = check_second},
-    {.name = "discard_damaged_messages",
-     .usage = "",
-     .help = "Discards this node's unreadable messages, and keeps all others",
-     .args_min = 0,
-     .args_max = 0,
-     .run = run_discard},
-    {.name = "pause_queue",
-     .usage = "[--vhost <vhost>] <queue>",
-     .help = "Pauses the deliveries of a queue",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_pause},
-    {.name = "resume_queue",
-     .usage = "[--vhost <vhost>] <queue>",
-     .help = "Resumes the deliveries of a paused queue",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_pause},
+    {{"peek_messages", "[--vhost <vhost>] <queue> [<count> [<text>]]", 1, 3},
+     "Shows or searches the messages of a queue without consuming them",
+     "Messages of queue '{0}' in vhost '{vhost}' ...",
+     {.sends = "vhost queue",
+      .table = "position routing_key redelivered payload_bytes payload",
+      .run = run_peek,
+      .check = check_count_operand<1>}},
+    {{"move_messages", "[--vhost <vhost>] <queue> <to_queue> [<count>]", 2, 3},
+     "Moves messages to another queue",
+     "Moving messages of queue '{0}' in vhost '{vhost}' to queue '{1}' ...",
+     {.sends = "vhost queue to",
+      .print = print_moved,
+      .run = run_move<2>,
+      .check = check_count_operand<2>}},
+    {{"retry_messages", "[--vhost <vhost>] <queue> [<count>]", 1, 2},
+     "Sends dead letters back to their original queues",
+     "Sending dead letters of queue '{0}' in vhost '{vhost}' back to their original queues ...",
+     {.sends = "vhost queue",
+      .print = print_moved,
+      .run = run_move<1>,
+      .check = check_count_operand<1>}},
+    {{"discard_damaged_messages"},
+     "Discards this node's unreadable messages, and keeps all others",
+     "Discarding damaged messages on node {node} ...",
+     {.run = run_discard}},
+    {{"pause_queue", "[--vhost <vhost>] <queue>", 1, 1},
+     "Pauses the deliveries of a queue",
+     "Pausing queue '{0}' in vhost '{vhost}' ...",
+     {.sends = "vhost queue"}},
+    {{"resume_queue", "[--vhost <vhost>] <queue>", 1, 1},
+     "Resumes the deliveries of a paused queue",
+     "Resuming queue '{0}' in vhost '{vhost}' ...",
+     {.sends = "vhost queue"}},
 };
 
 }  // namespace

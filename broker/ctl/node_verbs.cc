@@ -6,7 +6,6 @@
 #include "broker/ctl/verb.h"
 #include "protocol/base/random.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -22,16 +21,6 @@ namespace json = boost::json;
 constexpr std::size_t kSaltBytes = 4;
 constexpr std::string_view kLogLevels[] = {"debug", "info", "warning", "error", "critical", "none"};
 
-/// Sends the verb and its arguments to the broker unchanged.
-boost::system::result<json::value, ControlFailure> ask_as_given(VerbContext& context) {
-    json::array args;
-    for (const std::string& word : context.options.args) args.push_back(json::value(word));
-    return context.client.ask(
-        context.options.verb,
-        {{"vhost", context.options.vhost}, {"args", std::move(args)}},
-        context.timeout(kDefaultTimeout));
-}
-
 /// Returns a parameter's JSON as it was typed, unless it has a password. JSON may escape any
 /// character, so the passwords are searched in its canonical form.
 std::string shown_value(const std::string& typed) {
@@ -42,37 +31,11 @@ std::string shown_value(const std::string& typed) {
     return hidden == canonical ? typed : hidden;
 }
 
-std::string parameter_banner(const CtlOptions& options) {
-    const std::string& verb = options.verb;
-    const std::vector<std::string>& args = options.args;
-    if (verb == "set_cluster_name") return fmt::format("Setting cluster name to {} ...", args[0]);
-    if (verb == "set_global_parameter")
-        return fmt::format(
-            "Setting global runtime parameter \"{}\" to \"{}\" ...", args[0], args[1]);
-    if (verb == "clear_global_parameter")
-        return fmt::format("Clearing global runtime parameter \"{}\" ...", args[0]);
-    if (verb == "set_parameter")
-        return fmt::format(
-            "Setting runtime parameter \"{}\" for component \"{}\" to \"{}\" in vhost \"{}\" ...",
-            args[1],
-            args[0],
-            shown_value(args[2]),
-            options.vhost);
-    return fmt::format(
-        "Clearing runtime parameter \"{}\" for component \"{}\" on vhost \"{}\" ...",
-        args[1],
-        args[0],
-        options.vhost);
-}
-
-int run_parameter_change(VerbContext& context) {
-    context.banner(parameter_banner(context.options));
-    const auto answer = ask_as_given(context);
-    if (answer.has_error()) return complain(context, answer.error());
-    if (answer->is_array())
-        for (const json::value& warning : answer->get_array())
-            context.err << "Warning: " << cell_text(warning) << '\n';
-    return finish(context);
+int run_set_parameter(VerbContext& context) {
+    context.banner(
+        context.expand(R"(Setting runtime parameter "{1}" for component "{0}" to ")") +
+        shown_value(context.options.args[2]) + context.expand(R"(" in vhost "{vhost}" ...)"));
+    return send_request(context);
 }
 
 /// Hides access keys, and the passwords in the URIs of any other parameter.
@@ -86,22 +49,9 @@ void hide_secrets(json::array& parameters) {
     }
 }
 
-int run_parameter_list(VerbContext& context) {
-    const std::string& verb = context.options.verb;
-    if (verb == "list_feature_flags")
-        context.banner("Listing feature flags ...");
-    else if (verb == "list_global_parameters")
-        context.banner("Listing global runtime parameters ...");
-    else
-        context.banner(
-            fmt::format("Listing runtime parameters for vhost \"{}\" ...", context.options.vhost));
-    auto answer = ask_as_given(context);
-    if (answer.has_error()) return complain(context, answer.error());
-    json::array* const rows = answer->if_array();
-    if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
-    if (context.is_report) hide_secrets(*rows);
-    print_rows(context.out, *rows, columns_of(*find_verb(verb), context.options), context.options);
-    return 0;
+int print_parameters(VerbContext& context, json::array& rows) {
+    if (context.is_report) hide_secrets(rows);
+    return context.print_table(rows, context.verb.action.columns);
 }
 
 /// All flags are always enabled, so only an unknown one fails.
@@ -112,8 +62,7 @@ int run_enable_feature_flag(VerbContext& context) {
         return finish(context);
     }
     context.banner(fmt::format("Enabling feature flag \"{}\" ...", flag));
-    const auto answer =
-        context.client.ask("list_feature_flags", {}, context.timeout(kDefaultTimeout));
+    const auto answer = context.ask("list_feature_flags");
     if (answer.has_error()) return complain(context, answer.error());
     const json::array* const rows = answer->if_array();
     const bool is_there = rows && std::ranges::any_of(*rows, [&flag](const json::value& row) {
@@ -134,14 +83,7 @@ int run_set_log_level(VerbContext& context) {
                  "level {} is not supported. Try one of {}", level, fmt::join(kLogLevels, ", ")),
              kExitUnavailable});
     context.banner(fmt::format("Setting log level to \"{}\" ...", level));
-    const auto answer = ask_as_given(context);
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
-}
-
-int run_rotate_logs(VerbContext& context) {
-    context.banner(fmt::format("Rotating logs for node {} ...", context.node));
-    const auto answer = ask_as_given(context);
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
+    return send_request(context);
 }
 
 int run_hash_password(const CtlOptions& options, std::ostream& out, std::ostream&) {
@@ -171,21 +113,20 @@ void report_one(VerbContext& context, std::string_view name, const std::string& 
     CtlOptions options = context.options;
     options.verb = name;
     options.vhost = vhost;
-    options.args.assign(verb.columns.begin(), verb.columns.end());
+    options.args = names_in(verb.action.columns);
     VerbContext part{
-        options, context.client, context.node, context.status, context.out, context.err};
+        verb, options, context.client, context.node, context.status, context.out, context.err};
     part.is_report = true;
     context.out << '\n';
     // A verb that fails prints its error, and the report continues.
-    verb.run(part);
+    run_verb(part);
 }
 
 int run_report(VerbContext& context) {
-    context.banner(fmt::format("Reporting server status of node {} ...", context.node));
     for (const char* const name :
          {"status", "cluster_status", "environment", "list_connections", "list_channels"})
         report_one(context, name, context.options.vhost);
-    const auto vhosts = context.client.ask("list_vhosts", {}, context.timeout(kDefaultTimeout));
+    const auto vhosts = context.ask("list_vhosts");
     if (vhosts.has_error()) return complain(context, vhosts.error());
     for (const json::value& vhost : vhosts->as_array())
         for (const char* const name :
@@ -205,115 +146,76 @@ std::optional<ArgumentFault> check_report(const CtlOptions& options) {
     return ArgumentFault{"Only report formatter is supported"};
 }
 
-int run_maintenance(VerbContext& context) {
-    const bool enter = context.options.verb == kMaintenanceVerb;
-    context.banner(
-        enter ? fmt::format(
-                    "Will put node {} into maintenance mode. The node will no longer serve any "
-                    "client traffic!",
-                    context.node)
-              : fmt::format(
-                    "Will put node {} back into regular operating mode. The node will again serve "
-                    "client traffic and host primary queue replicas.",
-                    context.node));
-    const auto answer = ask_as_given(context);
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
-}
-
-/// The broker needs no step after an upgrade, so this only prints RabbitMQ's banner.
-int run_upgrade_step(VerbContext& context) {
-    context.banner("Executing post upgrade tasks...\nRebalancing queue masters...");
-    return finish(context);
-}
-
-constexpr std::string_view kFlagOptions[] = {"opt-in"};
-constexpr std::string_view kFlagColumns[] = {
-    "name", "state", "stability", "provided_by", "desc", "doc_url"};
-constexpr std::string_view kGlobalParameterColumns[] = {"name", "value"};
-constexpr std::string_view kParameterColumns[] = {"component", "name", "value"};
-
 constexpr Verb kNodeVerbs[] = {
-    {"set_cluster_name", "<name>", "Sets the cluster name", 1, 1, run_parameter_change},
-    {"set_parameter",
-     "[--vhost <vhost>] <component_name> <name> <value>",
+    {{"set_cluster_name", "<name>", 1, 1},
+     "Sets the cluster name",
+     "Setting cluster name to {0} ...",
+     {.sends = "vhost args"}},
+    {{"set_parameter", "[--vhost <vhost>] <component_name> <name> <value>", 3, 3},
      "Sets a runtime parameter.",
-     3,
-     3,
-     run_parameter_change},
-    {"clear_parameter",
-     "[--vhost <vhost>] <component_name> <name>",
+     "",
+     {.sends = "vhost args", .print = print_warnings, .run = run_set_parameter}},
+    {{"clear_parameter", "[--vhost <vhost>] <component_name> <name>", 2, 2},
      "Clears a runtime parameter.",
-     2,
-     2,
-     run_parameter_change},
-    {.name = "list_parameters",
-     .usage = "[--vhost <vhost>] [--no-table-headers]",
-     .help = "Lists runtime parameters for a virtual host",
-     .run = run_parameter_list,
-     .columns = kParameterColumns,
-     .columns_shown = 3},
-    {"set_global_parameter",
-     "<name> <value>",
+     "Clearing runtime parameter \"{1}\" for component \"{0}\" on vhost \"{vhost}\" ...",
+     {.sends = "vhost args"}},
+    {{"list_parameters", "[--vhost <vhost>] [--no-table-headers]"},
+     "Lists runtime parameters for a virtual host",
+     "Listing runtime parameters for vhost \"{vhost}\" ...",
+     {.sends = "vhost args", .print_list = print_parameters, .columns = "component name value"}},
+    {{"set_global_parameter", "<name> <value>", 2, 2},
      "Sets a runtime parameter.",
-     2,
-     2,
-     run_parameter_change},
-    {"clear_global_parameter",
-     "<name>",
+     "Setting global runtime parameter \"{0}\" to \"{1}\" ...",
+     {.sends = "vhost args"}},
+    {{"clear_global_parameter", "<name>", 1, 1},
      "Clears a global runtime parameter",
-     1,
-     1,
-     run_parameter_change},
-    {.name = "list_global_parameters",
-     .usage = "[--no-table-headers]",
-     .help = "Lists global runtime parameters",
-     .run = run_parameter_list,
-     .columns = kGlobalParameterColumns,
-     .columns_shown = 2},
-    {.name = "enable_feature_flag",
-     .usage = "<all | feature_flag>",
-     .help = "Enables a feature flag or all supported feature flags on the target node",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_enable_feature_flag,
-     .options = kFlagOptions,
-     .check = check_no_empty_word},
-    {.name = "list_feature_flags",
-     .usage = "[<column> ...]",
-     .help = "Lists feature flags",
-     .args_max = kAnyNumber,
-     .run = run_parameter_list,
-     .columns = kFlagColumns,
-     .columns_shown = 2},
-    {.name = "set_log_level",
-     .usage = "<log_level>",
-     .help = "Sets log level in the running node",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_set_log_level,
-     .without_app = true},
-    {.name = "rotate_logs",
-     .help = "Reopens the log file after a rotation",
-     .run = run_rotate_logs,
-     .without_app = true},
-    {.name = "hash_password",
-     .usage = "<cleartext_password>",
-     .help = "Hashes a plaintext password",
-     .args_max = 1,
-     .check = check_no_empty_word,
-     .run_alone = run_hash_password},
-    {.name = "report",
-     .help = "Generate a server status report containing a concatenation of all server status "
-             "information for support purposes",
-     .run = run_report,
-     .check = check_report},
-    {.name = kMaintenanceVerb,
-     .help = "Puts the node in maintenance mode, without clients (`rabbitmq-upgrade drain`)",
-     .run = run_maintenance},
-    {.name = "revive",
-     .help = "Puts the node out of maintenance and into regular operating mode",
-     .run = run_maintenance},
-    {.name = "post_upgrade", .help = "Runs post-upgrade tasks", .run = run_upgrade_step},
+     "Clearing global runtime parameter \"{0}\" ...",
+     {.sends = "vhost args"}},
+    {{"list_global_parameters", "[--no-table-headers]"},
+     "Lists global runtime parameters",
+     "Listing global runtime parameters ...",
+     {.sends = "vhost args", .print_list = print_parameters, .columns = "name value"}},
+    {{"enable_feature_flag", "<all | feature_flag>", 1, 1, "opt-in"},
+     "Enables a feature flag or all supported feature flags on the target node",
+     "",
+     {.run = run_enable_feature_flag, .check = check_no_empty_word}},
+    {{"list_feature_flags", "[<column> ...]", 0, kAnyNumber},
+     "Lists feature flags",
+     "Listing feature flags ...",
+     {.sends = "vhost args",
+      .columns = "name state stability provided_by desc doc_url",
+      .columns_shown = 2}},
+    {{"set_log_level", "<log_level>", 1, 1},
+     "Sets log level in the running node",
+     "",
+     {.sends = "vhost args", .run = run_set_log_level, .app = App::any}},
+    {{"rotate_logs"},
+     "Reopens the log file after a rotation",
+     "Rotating logs for node {node} ...",
+     {.sends = "vhost args", .app = App::any}},
+    {{"hash_password", "<cleartext_password>", 0, 1},
+     "Hashes a plaintext password",
+     "",
+     {.run_alone = run_hash_password, .check = check_no_empty_word}},
+    {{"report"},
+     "Generate a server status report containing a concatenation of all server status information "
+     "for support purposes",
+     "Reporting server status of node {node} ...",
+     {.run = run_report, .check = check_report}},
+    {{kMaintenanceVerb},
+     "Puts the node in maintenance mode, without clients (`rabbitmq-upgrade drain`)",
+     "Will put node {node} into maintenance mode. The node will no longer serve any client "
+     "traffic!",
+     {.sends = "vhost args"}},
+    {{"revive"},
+     "Puts the node out of maintenance and into regular operating mode",
+     "Will put node {node} back into regular operating mode. The node will again serve client "
+     "traffic and host primary queue replicas.",
+     {.sends = "vhost args"}},
+    {{"post_upgrade"},
+     "Runs post-upgrade tasks",
+     "Executing post upgrade tasks...\nRebalancing queue masters...",
+     {.run = finish}},
 };
 
 }  // namespace

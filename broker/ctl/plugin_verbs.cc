@@ -151,7 +151,7 @@ private:
     PluginNames with(const PluginNames& asked) {
         PluginNames wanted = options_.verb == "set" ? PluginNames{} : named_;
         for (const std::string& name : asked) {
-            const std::string_view missing = missing_without(name);
+            const std::string missing = missing_without(name);
             if (missing.empty())
                 wanted.insert(name);
             else

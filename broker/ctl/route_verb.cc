@@ -2,7 +2,6 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
 
@@ -26,30 +25,18 @@ std::optional<ArgumentFault> check_headers(const CtlOptions& options) {
 }
 
 int run_route(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    const std::string& exchange = options.args[0];
-    const std::string& routing_key = options.args[1];
-    context.banner(fmt::format(
-        "Checking where exchange '{}' in vhost '{}' sends a message with routing key '{}' ...",
-        exchange,
-        options.vhost,
-        routing_key));
-    const auto answer = context.client.ask(
-        options.verb,
-        {{"vhost", options.vhost},
-         {"exchange", exchange},
-         {"routing_key", routing_key},
-         {"headers", *headers_of(options)}},
-        context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    const json::object* const route = answer->if_object();
+    return send_request(context, {{"headers", *headers_of(context.options)}});
+}
+
+int print_route(VerbContext& context, json::value& reply) {
+    const json::object* const route = reply.if_object();
     const json::value* const queues = route ? route->if_contains("queues") : nullptr;
     if (!queues || !queues->is_array() || !route->contains("queue_count"))
         return complain(context, {"the broker's reply is malformed", kExitSoftware});
     json::array rows;
     for (const json::value& queue : queues->get_array())
         rows.push_back(json::object{{"queue", queue}});
-    print_rows(context.out, rows, {"queue"}, options);
+    context.print_table(rows, "queue");
     const std::string count = cell_text(route->at("queue_count"));
     if (rows.empty())
         context.banner("To no queue: it would be lost.");
@@ -59,13 +46,13 @@ int run_route(VerbContext& context) {
 }
 
 constexpr Verb kRouteVerbs[] = {
-    {.name = "route",
-     .usage = "[--vhost <vhost>] <exchange> <routing_key> [<headers>]",
-     .help = "Shows which queues a message would be routed to, without publishing it",
-     .args_min = 2,
-     .args_max = 3,
-     .run = run_route,
-     .check = check_headers},
+    {{"route", "[--vhost <vhost>] <exchange> <routing_key> [<headers>]", 2, 3},
+     "Shows which queues a message would be routed to, without publishing it",
+     "Checking where exchange '{0}' in vhost '{vhost}' sends a message with routing key '{1}' ...",
+     {.sends = "vhost exchange routing_key",
+      .print = print_route,
+      .run = run_route,
+      .check = check_headers}},
 };
 
 }  // namespace

@@ -38,9 +38,9 @@ void print_usage_of(std::ostream& out, const std::string& program, const Verb& v
         verb.name,
         verb.usage.empty() ? "" : " ",
         verb.usage);
-    if (verb.columns.empty()) return;
+    if (verb.action.columns.empty()) return;
     out << "\nColumns:\n\n";
-    for (const std::string_view column : verb.columns) out << "   " << column << '\n';
+    for (const std::string& column : names_in(verb.action.columns)) out << "   " << column << '\n';
 }
 
 int usage_error(
@@ -57,7 +57,7 @@ std::optional<ArgumentFault> fault_in_options(const CtlOptions& options, const V
     for (const auto& [option, value] : options.invalid)
         invalid += fmt::format("\n{} : {}", option, value);
     for (const auto& [option, value] : options.given)
-        if (std::find(verb.options.begin(), verb.options.end(), option) == verb.options.end())
+        if (std::ranges::count(names_in(verb.options), option) == 0)
             invalid += fmt::format("\n--{} : {}", option, value);
     // These verbs move queues of every virtual host, which -p would only appear to limit.
     const bool moves_all = verb.name == "rebalance" || verb.name == "grow" || verb.name == "shrink";
@@ -69,7 +69,7 @@ std::optional<ArgumentFault> fault_in_options(const CtlOptions& options, const V
 std::optional<ArgumentFault> fault_in_columns(const CtlOptions& options, const Verb& verb) {
     std::vector<std::string> unknown;
     for (const std::string& column : split_columns(options.args))
-        if (std::find(verb.columns.begin(), verb.columns.end(), column) == verb.columns.end())
+        if (std::ranges::count(names_in(verb.action.columns), column) == 0)
             unknown.push_back(column);
     if (unknown.empty()) return std::nullopt;
     std::sort(unknown.begin(), unknown.end());
@@ -81,9 +81,9 @@ std::optional<ArgumentFault> fault_in_arguments(const CtlOptions& options, const
     if (const auto fault = fault_in_options(options, verb)) return fault;
     if (options.args.size() < verb.args_min) return ArgumentFault{"not enough arguments."};
     if (options.args.size() > verb.args_max) return ArgumentFault{"too many arguments."};
-    const bool names_columns = !verb.columns.empty() && verb.args_min == 0;
+    const bool names_columns = !verb.action.columns.empty() && verb.args_min == 0;
     if (names_columns) return fault_in_columns(options, verb);
-    return verb.check ? verb.check(options) : std::nullopt;
+    return verb.action.check ? verb.action.check(options) : std::nullopt;
 }
 
 /// As Elixir's Jaro distance finds what was meant: here, the fewest letters to change.
@@ -175,7 +175,7 @@ int skip_for_dry_run(const CtlOptions& options, std::ostream& out) {
 int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, std::ostream& err) {
     Result<ControlClient> client = connect(options);
     if (client.has_error()) return no_node(err, options, client.error());
-    VerbContext context{options, *client, options.node, {}, out, err};
+    VerbContext context{verb, options, *client, options.node, {}, out, err};
     auto status = client->ask("status", {}, context.timeout(kDefaultTimeout));
     if (status.has_error()) return complain(context, status.error());
     if (boost::json::object* object = status->if_object()) context.status = std::move(*object);
@@ -187,9 +187,9 @@ int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, 
     }
     const boost::json::value* const app = context.status.if_contains("app_running");
     const bool stopped = app && app->is_bool() && !app->get_bool();
-    if (stopped && !verb.without_app) return app_is("stopped", err, options, verb);
-    if (!stopped && verb.wants_app_stopped) return app_is("running", err, options, verb);
-    return options.dry_run ? skip_for_dry_run(options, out) : verb.run(context);
+    if (stopped && verb.action.app == App::running) return app_is("stopped", err, options, verb);
+    if (!stopped && verb.action.app == App::stopped) return app_is("running", err, options, verb);
+    return options.dry_run ? skip_for_dry_run(options, out) : run_verb(context);
 }
 
 }  // namespace
@@ -235,8 +235,9 @@ int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& 
         print_message(out, LEVERET_VERSION, options);
         return 0;
     }
-    if (!verb->run_alone) return run_on_node(options, *verb, out, err);
-    return options.dry_run ? skip_for_dry_run(options, out) : verb->run_alone(options, out, err);
+    const auto run_alone = verb->action.run_alone;
+    if (!run_alone) return run_on_node(options, *verb, out, err);
+    return options.dry_run ? skip_for_dry_run(options, out) : run_alone(options, out, err);
 }
 
 int run_ctl(int argc, const char* const* argv) {

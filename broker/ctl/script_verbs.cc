@@ -1,11 +1,9 @@
 // RabbitMQ's verbs that scripts call, and that consist of other requests or have nothing to do
 // here.
+#include "broker/core/api/nested_json.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -15,30 +13,14 @@ namespace {
 
 namespace json = boost::json;
 
-int run_listener_switch(VerbContext& context) {
-    context.banner(fmt::format(
-        context.options.verb == "suspend_listeners"
-            ? fmt::runtime("Will suspend all client connection listeners on node {}. The node will "
-                           "no longer accept client connections!")
-            : fmt::runtime("Will resume client connection listeners on node {}. The node will now "
-                           "accept client connections"),
-        context.node));
-    const auto answer =
-        context.client.ask(context.options.verb, {}, context.timeout(kDefaultTimeout));
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
-}
-
 int run_set_permissions_globally(VerbContext& context) {
     const std::vector<std::string>& args = context.options.args;
-    context.banner(
-        fmt::format("Setting permissions for user \"{}\" in all virtual hosts ...", args.front()));
-    const auto timeout = context.timeout(kDefaultTimeout);
-    const auto vhosts = context.client.ask("list_vhosts", {}, timeout);
+    const auto vhosts = context.ask("list_vhosts");
     if (vhosts.has_error()) return complain(context, vhosts.error());
     const json::array words(args.begin(), args.end());
     for (const json::value& vhost : vhosts->as_array()) {
-        const auto answer = context.client.ask(
-            "set_permissions", {{"vhost", vhost.at("name")}, {"args", words}}, timeout);
+        const auto answer =
+            context.ask("set_permissions", {{"vhost", vhost.at("name")}, {"args", words}});
         if (answer.has_error()) return complain(context, answer.error());
     }
     return finish(context);
@@ -49,46 +31,36 @@ int run_set_vhost_tags(VerbContext& context) {
     const std::string tags = fmt::format("{}", fmt::join(args.begin() + 1, args.end(), ","));
     context.banner(
         fmt::format("Setting tags for virtual host \"{}\" to [{}] ...", args.front(), tags));
-    const auto answer = context.client.ask(
-        "update_vhost_metadata",
-        {{"args", json::array{json::value(args.front())}}, {"given", json::object{{"tags", tags}}}},
-        context.timeout(kDefaultTimeout));
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
+    return send_request(
+        context,
+        {{"args", json::array{json::value(args.front())}},
+         {"given", json::object{{"tags", tags}}}});
 }
 
 /// Collects the rows of `list_verb` in all virtual hosts that have the key ha-mode.
 std::optional<ControlFailure> find_mirroring_policies(
-    VerbContext& context, const char* list_verb, json::array& found) {
-    const auto timeout = context.timeout(kDefaultTimeout);
-    const auto vhosts = context.client.ask("list_vhosts", {}, timeout);
+    VerbContext& context, const std::string& list_verb, json::array& found) {
+    const auto vhosts = context.ask("list_vhosts");
     if (vhosts.has_error()) return vhosts.error();
     for (const json::value& vhost : vhosts->as_array()) {
-        const auto rows = context.client.ask(list_verb, {{"vhost", vhost.at("name")}}, timeout);
+        const auto rows = context.ask(list_verb, {{"vhost", vhost.at("name")}});
         if (rows.has_error()) return rows.error();
         for (const json::value& row : rows->as_array())
-            if (json::parse(cell_text(row.at("definition"))).as_object().contains("ha-mode"))
+            if (parse_nested_json(cell_text(row.at("definition"))).as_object().contains("ha-mode"))
                 found.push_back(row);
     }
     return std::nullopt;
 }
 
 int run_list_mirroring_policies(VerbContext& context) {
-    const bool of_operator = context.options.verb.starts_with("list_operator");
-    context.banner("Listing policies that enable classic queue mirroring ...");
     json::array rows;
-    if (const auto failure = find_mirroring_policies(
-            context, of_operator ? "list_operator_policies" : "list_policies", rows))
+    if (const auto failure =
+            find_mirroring_policies(context, std::string(context.verb.action.request), rows))
         return complain(context, *failure);
-    print_rows(
-        context.out,
-        rows,
-        {"vhost", "name", "pattern", "apply-to", "definition", "priority"},
-        context.options);
-    return 0;
+    return context.print_table(rows, "vhost name pattern apply-to definition priority");
 }
 
 int run_check_mirroring_policies(VerbContext& context) {
-    context.banner("Checking if any policy enables classic queue mirroring ...");
     json::array rows;
     for (const char* const list_verb : {"list_policies", "list_operator_policies"})
         if (const auto failure = find_mirroring_policies(context, list_verb, rows))
@@ -98,8 +70,7 @@ int run_check_mirroring_policies(VerbContext& context) {
             context,
             {fmt::format("{} policies enable classic queue mirroring", rows.size()),
              kExitUnavailable});
-    print_message(context.out, "No policy enables classic queue mirroring", context.options);
-    return 0;
+    return context.print("No policy enables classic queue mirroring");
 }
 
 /// Start scripts call it before the broker runs, often without a data directory.
@@ -110,63 +81,49 @@ int run_force_boot(const CtlOptions& options, std::ostream& out, std::ostream&) 
     return 0;
 }
 
-int run_restart_vhost(VerbContext& context) {
-    const std::string& name = context.options.vhost;
-    context.banner(
-        fmt::format("Trying to restart vhost '{}' on node '{}' ...", name, context.node));
-    const auto exists =
-        context.client.ask("list_policies", {{"vhost", name}}, context.timeout(kDefaultTimeout));
-    if (exists.has_error()) return complain(context, exists.error());
-    print_message(
-        context.out,
-        fmt::format("Vhost '{}' is already running on node '{}'", name, context.node),
-        context.options);
-    return 0;
-}
-
-int run_reconcile_vhosts(VerbContext& context) {
-    context.banner("Every virtual host runs on every node.");
-    return finish(context);
-}
-
 constexpr Verb kScriptVerbs[] = {
-    {.name = "suspend_listeners",
-     .help = "Closes the AMQP listeners; open connections stay",
-     .run = run_listener_switch},
-    {.name = "resume_listeners",
-     .help = "Opens the AMQP listeners again",
-     .run = run_listener_switch},
-    {.name = "set_permissions_globally",
-     .usage = "<username> <conf> <write> <read>",
-     .help = "Sets user permissions for all virtual hosts",
-     .args_min = 4,
-     .args_max = 4,
-     .run = run_set_permissions_globally},
-    {.name = "set_vhost_tags",
-     .usage = "<vhost> <tag> [...]",
-     .help = "Sets the tags of a virtual host",
-     .args_min = 1,
-     .args_max = kAnyNumber,
-     .run = run_set_vhost_tags},
-    {.name = "list_policies_with_classic_queue_mirroring",
-     .help = "Lists the policies of all virtual hosts that have ha-mode",
-     .run = run_list_mirroring_policies},
-    {.name = "list_operator_policies_with_classic_queue_mirroring",
-     .help = "Lists the operator policies of all virtual hosts that have ha-mode",
-     .run = run_list_mirroring_policies},
-    {.name = "check_if_cluster_has_classic_queue_mirroring_policy",
-     .help = "Fails if a policy has ha-mode",
-     .run = run_check_mirroring_policies},
-    {.name = "force_boot",
-     .help = "Succeeds at once: nodes start in any order",
-     .run_alone = run_force_boot},
-    {.name = "restart_vhost",
-     .usage = "[--vhost <vhost>]",
-     .help = "Succeeds if the virtual host exists: it cannot fail alone",
-     .run = run_restart_vhost},
-    {.name = "reconcile_vhosts",
-     .help = "Succeeds at once: every virtual host runs on every node",
-     .run = run_reconcile_vhosts},
+    {{"suspend_listeners"},
+     "Closes the AMQP listeners; open connections stay",
+     "Will suspend all client connection listeners on node {node}. The node will no longer accept "
+     "client connections!"},
+    {{"resume_listeners"},
+     "Opens the AMQP listeners again",
+     "Will resume client connection listeners on node {node}. The node will now accept client "
+     "connections"},
+    {{"set_permissions_globally", "<username> <conf> <write> <read>", 4, 4},
+     "Sets user permissions for all virtual hosts",
+     "Setting permissions for user \"{0}\" in all virtual hosts ...",
+     {.run = run_set_permissions_globally}},
+    {{"set_vhost_tags", "<vhost> <tag> [...]", 1, kAnyNumber},
+     "Sets the tags of a virtual host",
+     "",
+     {.request = "update_vhost_metadata", .run = run_set_vhost_tags}},
+    {{"list_policies_with_classic_queue_mirroring"},
+     "Lists the policies of all virtual hosts that have ha-mode",
+     "Listing policies that enable classic queue mirroring ...",
+     {.request = "list_policies", .run = run_list_mirroring_policies}},
+    {{"list_operator_policies_with_classic_queue_mirroring"},
+     "Lists the operator policies of all virtual hosts that have ha-mode",
+     "Listing policies that enable classic queue mirroring ...",
+     {.request = "list_operator_policies", .run = run_list_mirroring_policies}},
+    {{"check_if_cluster_has_classic_queue_mirroring_policy"},
+     "Fails if a policy has ha-mode",
+     "Checking if any policy enables classic queue mirroring ...",
+     {.run = run_check_mirroring_policies}},
+    {{"force_boot"},
+     "Succeeds at once: nodes start in any order",
+     "",
+     {.run_alone = run_force_boot}},
+    {{"restart_vhost", "[--vhost <vhost>]"},
+     "Succeeds if the virtual host exists: it cannot fail alone",
+     "Trying to restart vhost '{vhost}' on node '{node}' ...",
+     {.request = "list_policies",
+      .sends = "vhost",
+      .outcome = "Vhost '{vhost}' is already running on node '{node}'"}},
+    {{"reconcile_vhosts"},
+     "Succeeds at once: every virtual host runs on every node",
+     "Every virtual host runs on every node.",
+     {.run = finish}},
 };
 
 struct AbsentVerbs {
@@ -227,10 +184,8 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
 std::span<const Verb> script_verbs() { return kScriptVerbs; }
 
 std::string_view why_absent(std::string_view verb) {
-    if (verb.find(' ') != std::string_view::npos) return {};
-    const std::string word = fmt::format(" {} ", verb);
     for (const AbsentVerbs& one : kAbsentVerbs)
-        if (fmt::format(" {} ", one.names).find(word) != std::string::npos) return one.reason;
+        if (std::ranges::count(names_in(one.names), verb) > 0) return one.reason;
     return {};
 }
 

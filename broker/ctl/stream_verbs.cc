@@ -5,7 +5,6 @@
 #include "broker/ctl/verb.h"
 #include "protocol/base/text.h"
 
-#include <boost/json/array.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -16,86 +15,32 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::string_view kTrackingOptions[] = {"all", "offset", "writer"};
-constexpr std::string_view kResetOffsetOptions[] = {"stream", "reference"};
-constexpr std::string_view kRestartOptions[] = {"preferred-leader-node"};
-constexpr std::string_view kSuperStreamOptions[] = {
-    "partitions",
-    "binding-keys",
-    "max-length-bytes",
-    "max-age",
-    "stream-max-segment-size-bytes",
-    "leader-locator",
-    "initial-cluster-size"};
 constexpr std::int64_t kPartitionsByDefault = 3;
 constexpr std::int64_t kPartitionsMax = 1000;
 
-/// Sends the verb to the broker. If that succeeds, `print` shows the reply.
-template <class Print>
-int ask_about_stream(VerbContext& context, json::object args, const Print& print) {
-    args["vhost"] = context.options.vhost;
-    const auto answer =
-        context.client.ask(context.options.verb, args, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    print(answer->is_array() ? answer->get_array() : json::array());
+int print_stream_status(VerbContext& context, json::array& rows) {
+    const auto titles =
+        names_in("role node epoch offset committed_offset first_offset readers segments");
+    print_boxed_rows(context.out, rows, titles, context.options);
     return 0;
 }
 
-int change_stream(VerbContext& context, json::object args, const std::string& outcome) {
-    return ask_about_stream(context, std::move(args), [&](const json::array&) {
-        print_message(context.out, outcome, context.options);
-    });
-}
-
-int run_stream_status(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(
-        fmt::format("Status of stream {} on node {} ...", options.args.front(), context.node));
-    const std::vector<std::string> titles{
-        "role",
-        "node",
-        "epoch",
-        "offset",
-        "committed_offset",
-        "first_offset",
-        "readers",
-        "segments"};
-    return ask_about_stream(context, {{"queue", options.args[0]}}, [&](const json::array& rows) {
-        if (options.formatter != Formatter::table)
-            return print_rows(context.out, rows, titles, options);
-        std::vector<std::vector<std::string>> cells;
-        for (const json::value& row : rows) {
-            cells.emplace_back();
-            for (const std::string& title : titles) {
-                const json::value* const cell = row.as_object().if_contains(title);
-                cells.back().push_back(cell ? cell_text(*cell) : "");
-            }
-        }
-        print_boxed(context.out, titles, cells);
-    });
-}
-
-int run_list_tracking(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(fmt::format("Listing tracking information for stream {} ...", options.args[0]));
-    return ask_about_stream(context, {{"queue", options.args[0]}}, [&](const json::array& stored) {
-        json::array rows;
-        // Only publishers of the stream protocol have a writer's entry.
-        if (!options.has("writer"))
-            for (const json::value& one : stored)
-                rows.push_back(json::object{
-                    {"type", "offset"},
-                    {"name", one.at("name")},
-                    {"tracking_value", one.at("offset")}});
-        print_rows(context.out, rows, {"type", "name", "tracking_value"}, options);
-    });
+int print_tracking(VerbContext& context, json::array& stored) {
+    json::array rows;
+    // Only publishers of the stream protocol have a writer's entry.
+    if (!context.options.has("writer"))
+        for (const json::value& one : stored)
+            rows.push_back(json::object{
+                {"type", "offset"},
+                {"name", one.at("name")},
+                {"tracking_value", one.at("offset")}});
+    return context.print_table(rows, "type name tracking_value");
 }
 
 int run_reset_offset(VerbContext& context) {
     const auto& given = context.options.given;
-    context.banner("Resetting stored offset ...");
-    return change_stream(
-        context, {{"queue", given.at("stream")}, {"reference", given.at("reference")}}, "Done");
+    return send_request(
+        context, {{"queue", given.at("stream")}, {"reference", given.at("reference")}});
 }
 
 std::optional<ArgumentFault> check_reset_offset(const CtlOptions& options) {
@@ -104,30 +49,8 @@ std::optional<ArgumentFault> check_reset_offset(const CtlOptions& options) {
 }
 
 int run_restart_stream(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    context.banner(fmt::format("Restarting stream {} ...", options.args[0]));
-    json::object args{{"vhost", options.vhost}, {"queue", options.args[0]}};
-    if (options.has("preferred-leader-node"))
-        args["node"] = options.given.at("preferred-leader-node");
-    const auto answer = context.client.ask(options.verb, args, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    print_message(context.out, "The stream's leader is " + cell_text(*answer), options);
-    return 0;
-}
-
-int run_replica_change(VerbContext& context) {
-    const CtlOptions& options = context.options;
-    const bool adds = options.verb == "add_replica";
-    context.banner(fmt::format(
-        "{} stream {} on node {}...",
-        adds ? "Adding a replica for" : "Removing a replica of",
-        options.args[0],
-        options.args[1]));
-    const auto answer = context.client.ask(
-        adds ? "add_member" : "delete_member",
-        {{"vhost", options.vhost}, {"queue", options.args[0]}, {"node", options.args[1]}},
-        context.timeout(kDefaultTimeout));
-    return answer.has_error() ? complain(context, answer.error()) : finish(context);
+    if (!context.options.has("preferred-leader-node")) return send_request(context);
+    return send_request(context, {{"node", context.options.given.at("preferred-leader-node")}});
 }
 
 /// Converts an ISO 8601 duration such as P5DT8H to seconds. Returns 0 if the text is not one.
@@ -215,74 +138,70 @@ std::optional<ArgumentFault> check_super_stream(const CtlOptions& options) {
 }
 
 int run_super_stream(VerbContext& context) {
-    const bool adds = context.options.verb == "add_super_stream";
-    context.banner(adds ? "Adding a super stream..." : "Deleting a super stream...");
     json::object args;
     // check_super_stream() has accepted the options, and a deletion has none.
     (void)read_super_stream(context.options, args);
-    return change_stream(
-        context,
-        std::move(args),
-        fmt::format(
-            "Super stream {} has been {}", context.options.args[0], adds ? "created" : "deleted"));
+    return send_request(context, std::move(args));
 }
 
 constexpr Verb kStreamVerbs[] = {
-    {.name = "stream_status",
-     .usage = "[--vhost <vhost>] <stream>",
-     .help = "Displays the status of a stream",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_stream_status},
-    {.name = "list_stream_tracking",
-     .usage = "[--vhost <vhost>] <stream> [--all | --offset | --writer]",
-     .help = "Lists the offsets that a stream remembers for its consumers",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_list_tracking,
-     .options = kTrackingOptions},
-    {.name = "reset_offset",
-     .usage = "[--vhost <vhost>] --stream <stream> --reference <name>",
-     .help = "Forgets the offset that a stream remembers under a name",
-     .run = run_reset_offset,
-     .options = kResetOffsetOptions,
-     .check = check_reset_offset},
-    {.name = "restart_stream",
-     .usage = "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]",
-     .help = "Elects a new leader for a replicated stream",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_restart_stream,
-     .options = kRestartOptions},
-    {.name = "add_replica",
-     .usage = "[--vhost <vhost>] <stream> <node>",
-     .help = "Adds a stream replica on the given node",
-     .args_min = 2,
-     .args_max = 2,
-     .run = run_replica_change},
-    {.name = "delete_replica",
-     .usage = "[--vhost <vhost>] <stream> <node>",
-     .help = "Removes a stream replica from the given node",
-     .args_min = 2,
-     .args_max = 2,
-     .run = run_replica_change},
-    {.name = "add_super_stream",
-     .usage = "[--vhost <vhost>] <name> [--partitions <count> | --binding-keys <key,...>] "
-              "[--max-length-bytes <size>] [--max-age <ISO 8601 duration>] "
-              "[--stream-max-segment-size-bytes <size>] [--leader-locator <strategy>] "
-              "[--initial-cluster-size <count>]",
-     .help = "Adds a super stream: an exchange with one stream for each partition",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_super_stream,
-     .options = kSuperStreamOptions,
-     .check = check_super_stream},
-    {.name = "delete_super_stream",
-     .usage = "[--vhost <vhost>] <name>",
-     .help = "Deletes a super stream's exchange and partitions",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_super_stream},
+    {{"stream_status", "[--vhost <vhost>] <stream>", 1, 1},
+     "Displays the status of a stream",
+     "Status of stream {0} on node {node} ...",
+     {.sends = "vhost queue", .print_list = print_stream_status}},
+    {{"list_stream_tracking",
+      "[--vhost <vhost>] <stream> [--all | --offset | --writer]",
+      1,
+      1,
+      "all offset writer"},
+     "Lists the offsets that a stream remembers for its consumers",
+     "Listing tracking information for stream {0} ...",
+     {.sends = "vhost queue", .print_list = print_tracking}},
+    {{"reset_offset",
+      "[--vhost <vhost>] --stream <stream> --reference <name>",
+      0,
+      0,
+      "stream reference"},
+     "Forgets the offset that a stream remembers under a name",
+     "Resetting stored offset ...",
+     {.sends = "vhost", .outcome = "Done", .run = run_reset_offset, .check = check_reset_offset}},
+    {{"restart_stream",
+      "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]",
+      1,
+      1,
+      "preferred-leader-node"},
+     "Elects a new leader for a replicated stream",
+     "Restarting stream {0} ...",
+     {.sends = "vhost queue",
+      .outcome = "The stream's leader is {reply}",
+      .run = run_restart_stream}},
+    {{"add_replica", "[--vhost <vhost>] <stream> <node>", 2, 2},
+     "Adds a stream replica on the given node",
+     "Adding a replica for stream {0} on node {1}...",
+     {.request = "add_member", .sends = "vhost queue node"}},
+    {{"delete_replica", "[--vhost <vhost>] <stream> <node>", 2, 2},
+     "Removes a stream replica from the given node",
+     "Removing a replica of stream {0} on node {1}...",
+     {.request = "delete_member", .sends = "vhost queue node"}},
+    {{"add_super_stream",
+      "[--vhost <vhost>] <name> [--partitions <count> | --binding-keys <key,...>] "
+      "[--max-length-bytes <size>] [--max-age <ISO 8601 duration>] "
+      "[--stream-max-segment-size-bytes <size>] [--leader-locator <strategy>] "
+      "[--initial-cluster-size <count>]",
+      1,
+      1,
+      "partitions binding-keys max-length-bytes max-age stream-max-segment-size-bytes "
+      "leader-locator initial-cluster-size"},
+     "Adds a super stream: an exchange with one stream for each partition",
+     "Adding a super stream...",
+     {.sends = "vhost",
+      .outcome = "Super stream {0} has been created",
+      .run = run_super_stream,
+      .check = check_super_stream}},
+    {{"delete_super_stream", "[--vhost <vhost>] <name>", 1, 1},
+     "Deletes a super stream's exchange and partitions",
+     "Deleting a super stream...",
+     {.sends = "vhost", .outcome = "Super stream {0} has been deleted", .run = run_super_stream}},
 };
 
 }  // namespace

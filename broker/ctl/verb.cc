@@ -1,7 +1,9 @@
 #include "broker/ctl/verb.h"
 
+#include "broker/config/values.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
+#include "protocol/base/split.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -13,15 +15,9 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::string_view kVhostColumns[] = {
-    "name",
-    "tracing",
-    "cluster_state",
-    "description",
-    "tags",
-    "default_queue_type",
-    "protected_from_deletion"};
-constexpr std::string_view kUserColumns[] = {"user", "tags"};
+constexpr std::int64_t kCountMax = 1'000'000'000;
+constexpr std::string_view kVhostColumns =
+    "name tracing cluster_state description tags default_queue_type protected_from_deletion";
 
 int run_ping(VerbContext& context) {
     const auto timeout = context.timeout(kDefaultTimeout);
@@ -29,150 +25,106 @@ int run_ping(VerbContext& context) {
         "Will ping {}. This asks the broker behind its control socket. Timeout: {} ms.",
         context.node,
         timeout ? std::to_string(timeout->count()) : "infinity"));
-    const auto answer = context.client.ask("ping", {}, timeout);
-    if (answer.has_error()) return complain(context, answer.error());
-    print_message(context.out, "Ping succeeded", context.options);
-    return 0;
+    return send_request(context);
 }
 
 int run_await_startup(VerbContext& context) {
-    const auto answer =
-        context.client.ask("await_startup", {}, context.timeout(Milliseconds{300'000}));
+    const auto answer = context.ask("await_startup", {}, Milliseconds{300'000});
     return answer.has_error() ? complain(context, answer.error()) : 0;
 }
 
 int run_status(VerbContext& context) {
-    context.banner(fmt::format("Status of node {} ...", context.node));
-    if (context.options.formatter == Formatter::json)
-        context.out << json::serialize(rabbitmq_status(context.status)) << '\n';
-    else
-        print_status(context.out, context.status);
+    if (context.wants_json()) return context.print_json(rabbitmq_status(context.status));
+    print_status(context.out, context.status);
     return 0;
 }
 
 int run_server_version(VerbContext& context) {
-    context.banner(fmt::format("Asking node {} for its RabbitMQ version...", context.node));
-    print_message(context.out, cell_text(context.status["version"]), context.options);
-    return 0;
+    return context.print(cell_text(context.status["version"]));
 }
 
-int run_environment(VerbContext& context) {
-    context.banner(fmt::format("Application environment of node {} ...", context.node));
-    const auto answer = context.client.ask("environment", {}, context.timeout(kDefaultTimeout));
+template <bool Shutdown>
+int run_stop(VerbContext& context) {
+    const std::string pid = cell_text(context.status["pid"]);
+    context.banner(
+        Shutdown
+            ? fmt::format("Shutting down RabbitMQ node {} running at PID {}", context.node, pid)
+            : fmt::format("Stopping and halting node {} ...", context.node));
+    const auto answer = context.ask("stop");
     if (answer.has_error()) return complain(context, answer.error());
-    const json::array* const rows = answer->if_array();
-    if (rows) print_rows(context.out, *rows, {"key", "value", "source"}, context.options);
+    if (context.options.has("no-wait")) return 0;
+    if (Shutdown) context.banner(fmt::format("Waiting for PID {} to terminate", pid));
+    if (!context.client.wait_until_gone(context.timeout(kNoTimeout)))
+        return complain(
+            context, {fmt::format("the broker with PID {} is still running", pid), kExitTimeout});
+    if (Shutdown)
+        context.banner(fmt::format(
+            "RabbitMQ node {} running at PID {} successfully shut down", context.node, pid));
     return 0;
 }
 
-constexpr std::string_view kLeaderCheckOptions[] = {"across-all-vhosts"};
-constexpr std::string_view kShutdownOptions[] = {"wait", "no-wait"};
-constexpr std::string_view kCertificateOptions[] = {"within", "unit"};
-
-std::optional<ArgumentFault> check_port(const CtlOptions& options) {
-    const std::string& port = options.args.front();
-    if (!port.empty() && port.find_first_not_of("0123456789") == std::string::npos)
-        return std::nullopt;
-    return ArgumentFault{"Bad argument: Argument must be a positive integer", kExitData};
+/// Returns the arguments that the verb's row names, and those of `own`, which take precedence.
+json::object arguments_of(const VerbAction& action, const CtlOptions& options, json::object own) {
+    json::object args;
+    std::size_t operand = 0;
+    for (std::string name : names_in(action.sends)) {
+        if (own.contains(name)) {
+            args[name] = nullptr;
+        } else if (name == "vhost") {
+            args[name] = options.vhost;
+        } else if (name == "args") {
+            args[name] = json::array(options.args.begin(), options.args.end());
+        } else if (name == "given") {
+            json::object& given = args[name].emplace_object();
+            for (const auto& [option, value] : options.given) given[option] = value;
+        } else if (!name.starts_with("--")) {
+            args[name] = options.args.at(operand++);
+        } else if (const auto given = options.given.find(name.erase(0, 2));
+                   given != options.given.end()) {
+            std::ranges::replace(name, '-', '_');
+            args[name] = given->second.empty() ? json::value(true) : json::value(given->second);
+        }
+    }
+    for (auto& field : own) args[field.key()] = std::move(field.value());
+    return args;
 }
 
 constexpr Verb kVerbs[] = {
-    {"help", "[<command>]", "Displays usage information for a command", 0, 1},
-    {"version", "", "Displays the tool's version"},
-    {.name = "ping",
-     .help = "Checks that the broker responds",
-     .run = run_ping,
-     .without_app = true},
-    {"status", "", "Displays status of a node", 0, 0, run_status},
-    {.name = "await_startup",
-     .help = "Waits until the broker has started",
-     .run = run_await_startup,
-     .without_app = true},
-    {.name = "stop",
-     .usage = "[<pidfile>]",
-     .help = "Stops the broker; waits until its process has exited",
-     .args_max = 1,
-     .run = run_stop,
-     .without_app = true},
-    {.name = "shutdown",
-     .usage = "[--wait | --no-wait]",
-     .help = "The same as stop",
-     .args_max = 1,
-     .run = run_stop,
-     .options = kShutdownOptions,
-     .without_app = true},
-    {.name = "environment",
-     .help = "Displays every setting and its source",
-     .run = run_environment,
-     .without_app = true},
-    {.name = "server_version",
-     .help = "Displays the version that is reported to clients",
-     .run = run_server_version,
-     .without_app = true},
-    {"list_vhosts",
-     "[<column> ...]",
+    {{"help", "[<command>]", 0, 1}, "Displays usage information for a command"},
+    {{"version"}, "Displays the tool's version"},
+    {{"ping"},
+     "Checks that the broker responds",
+     "",
+     {.outcome = "Ping succeeded", .run = run_ping, .app = App::any}},
+    {{"status"}, "Displays status of a node", "Status of node {node} ...", {.run = run_status}},
+    {{"await_startup"},
+     "Waits until the broker has started",
+     "",
+     {.run = run_await_startup, .app = App::any}},
+    {{"stop", "[<pidfile>]", 0, 1},
+     "Stops the broker; waits until its process has exited",
+     "",
+     {.run = run_stop<false>, .app = App::any}},
+    {{"shutdown", "[--wait | --no-wait]", 0, 1, "wait no-wait"},
+     "The same as stop",
+     "",
+     {.run = run_stop<true>, .app = App::any}},
+    {{"environment"},
+     "Displays every setting and its source",
+     "Application environment of node {node} ...",
+     {.table = "key value source", .app = App::any}},
+    {{"server_version"},
+     "Displays the version that is reported to clients",
+     "Asking node {node} for its RabbitMQ version...",
+     {.run = run_server_version, .app = App::any}},
+    {{"list_vhosts", "[<column> ...]", 0, kAnyNumber},
      "Lists virtual hosts",
-     0,
-     kAnyNumber,
-     run_listing,
-     kVhostColumns,
-     1},
-    {"list_users", "", "List user names and tags", 0, 0, run_listing, kUserColumns, 2},
-    {"alarms", "", "Lists resource alarms", 0, 0, run_check},
-    {"check_alarms", "", "Fails if there is a resource alarm", 0, 0, run_check},
-    {"check_local_alarms", "", "Fails if there is a resource alarm on the node", 0, 0, run_check},
-    {.name = "check_running",
-     .help = "Fails if the broker has not started",
-     .run = run_check,
-     .without_app = true},
-    {"check_virtual_hosts", "", "Fails if a virtual host is down", 0, 0, run_check},
-    {"check_port_connectivity", "", "Connects to every listener", 0, 0, run_check},
-    {.name = "check_port_listener",
-     .usage = "<port>",
-     .help = "Fails if nothing listens on the port",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_check,
-     .check = check_port},
-    {"check_protocol_listener",
-     "<protocol>",
-     "Fails if nothing listens for the protocol",
-     1,
-     1,
-     run_check},
-    {.name = "check_certificate_expiration",
-     .usage = "[--within <period>] [--unit <unit>]",
-     .help = "Fails if a certificate expires soon",
-     .run = run_check,
-     .options = kCertificateOptions},
-    {"check_if_node_is_quorum_critical",
-     "",
-     "Fails if queues would lose their quorum without the node",
-     0,
-     0,
-     run_check},
-    {"check_if_node_is_mirror_sync_critical",
-     "",
-     "Fails if mirrored queues would lose messages without the node",
-     0,
-     0,
-     run_check},
-    {.name = "check_for_quorum_queues_without_an_elected_leader",
-     .usage = "[--vhost <vhost>] [--across-all-vhosts] [<pattern>]",
-     .help = "Fails if a replicated queue has no leader",
-     .args_max = 1,
-     .run = run_check,
-     .options = kLeaderCheckOptions},
-    {.name = "is_running",
-     .help = "Checks whether the broker has started",
-     .run = run_check,
-     .without_app = true},
-    {.name = "is_booting",
-     .help = "Checks whether the broker is starting",
-     .run = run_check,
-     .without_app = true},
-    {"listeners", "", "Lists listeners", 0, 0, run_check},
-    {"node_health_check", "", "Fails if the node cannot serve its clients", 0, 0, run_check},
+     "Listing vhosts ...",
+     {.sends = "vhost", .run = run_listing, .columns = kVhostColumns, .columns_shown = 1}},
+    {{"list_users"},
+     "List user names and tags",
+     "Listing users ...",
+     {.sends = "vhost", .run = run_listing, .columns = "user tags"}},
 };
 
 }  // namespace
@@ -186,8 +138,67 @@ void VerbContext::banner(const std::string& line) const {
     if (!options.no_banner()) out << line << '\n';
 }
 
+std::string VerbContext::expand(std::string_view pattern, const json::value& reply) const {
+    std::vector<std::string> operands = options.args;
+    operands.resize(3);
+    return fmt::format(
+        fmt::runtime(pattern),
+        operands[0],
+        operands[1],
+        operands[2],
+        fmt::arg("node", node),
+        fmt::arg("vhost", options.vhost),
+        fmt::arg("reply", cell_text(reply)));
+}
+
+int VerbContext::print(const std::string& message) const {
+    print_message(out, message, options);
+    return 0;
+}
+
+int VerbContext::print_json(const json::value& value) const {
+    out << json::serialize(value) << '\n';
+    return 0;
+}
+
+int VerbContext::print_result(const json::value& value) const {
+    return print_json(json::object{{"node", node}, {"result", "ok"}, {"value", value}});
+}
+
+int VerbContext::print_table(const json::array& rows, std::string_view columns) const {
+    print_rows(out, rows, names_in(columns), options);
+    return 0;
+}
+
+int run_verb(VerbContext& context) {
+    const Verb& verb = context.verb;
+    if (!verb.banner.empty()) context.banner(context.expand(verb.banner));
+    return verb.action.run ? verb.action.run(context) : send_request(context);
+}
+
+int send_request(VerbContext& context, json::object args) {
+    const VerbAction& action = context.verb.action;
+    ControlReply reply = context.ask(
+        std::string(action.request.empty() ? context.verb.name : action.request),
+        arguments_of(action, context.options, std::move(args)));
+    if (reply.has_error()) return complain(context, reply.error());
+    if (action.print) return action.print(context, *reply);
+    if (!action.outcome.empty()) return context.print(context.expand(action.outcome, *reply));
+    if (!action.print_list && action.table.empty() && action.columns.empty())
+        return finish(context);
+    json::array* const rows = reply->if_array();
+    if (!rows) return complain(context, {"the broker's reply is malformed", kExitSoftware});
+    if (action.print_list) return action.print_list(context, *rows);
+    if (!action.table.empty()) return context.print_table(*rows, action.table);
+    print_rows(context.out, *rows, columns_of(context.verb, context.options), context.options);
+    return 0;
+}
+
 int complain(VerbContext& context, const ControlFailure& failure) {
-    if (failure.exit_code == kExitTimeout)
+    const std::string_view bare = context.verb.action.bare_errors;
+    if (!bare.empty() && failure.message.starts_with(bare))
+        context.err << failure.message << '\n';
+    else if (failure.exit_code == kExitTimeout)
         context.err << fmt::format(
             "Error: operation {} on node {} timed out. Timeout value used: {}\n",
             context.options.verb,
@@ -198,18 +209,28 @@ int complain(VerbContext& context, const ControlFailure& failure) {
     return failure.exit_code;
 }
 
+void warn(VerbContext& context, const boost::json::value& reply) {
+    if (!reply.is_array()) return;
+    for (const boost::json::value& warning : reply.get_array())
+        context.err << "Warning: " << cell_text(warning) << '\n';
+}
+
+int print_warnings(VerbContext& context, boost::json::value& reply) {
+    warn(context, reply);
+    return finish(context);
+}
+
 int finish(VerbContext& context) {
-    if (context.options.formatter == Formatter::json)
-        context.out << json::serialize(json::object{{"node", context.node}, {"result", "ok"}})
-                    << '\n';
-    return 0;
+    if (!context.wants_json()) return 0;
+    return context.print_json(json::object{{"node", context.node}, {"result", "ok"}});
 }
 
 std::span<const Verb> verbs() {
     static const std::vector<Verb> all = [] {
         std::vector<Verb> gathered(std::begin(kVerbs), std::end(kVerbs));
         for (const auto part :
-             {list_verbs(),
+             {check_verbs(),
+              list_verbs(),
               operate_verbs(),
               admin_verbs(),
               definition_verbs(),
@@ -240,41 +261,38 @@ const Verb* find_verb(std::string_view name) {
     return found == all.end() ? nullptr : &*found;
 }
 
+std::vector<std::string> names_in(std::string_view list) {
+    const std::vector<std::string_view> names = split(list, ' ');
+    return {names.begin(), names.end()};
+}
+
 std::vector<std::string> split_columns(const std::vector<std::string>& args) {
     std::vector<std::string> out;
-    for (const std::string& arg : args) {
-        for (std::size_t at = 0; at <= arg.size();) {
-            const std::size_t comma = std::min(arg.find(',', at), arg.size());
-            if (comma > at) out.push_back(arg.substr(at, comma - at));
-            at = comma + 1;
-        }
-    }
+    for (const std::string& arg : args)
+        for (const std::string_view column : split(arg, ',')) out.emplace_back(column);
     return out;
 }
 
 std::vector<std::string> columns_of(const Verb& verb, const CtlOptions& options) {
-    if (!options.args.empty()) return split_columns(options.args);
-    return {verb.columns.begin(), verb.columns.begin() + static_cast<long>(verb.columns_shown)};
+    if (verb.args_max == kAnyNumber && !options.args.empty()) return split_columns(options.args);
+    std::vector<std::string> columns = names_in(verb.action.columns);
+    if (verb.action.columns_shown > 0) columns.resize(verb.action.columns_shown);
+    return columns;
 }
 
-int run_stop(VerbContext& context) {
-    const bool shutdown = context.options.verb == "shutdown";
-    const std::string pid = cell_text(context.status["pid"]);
-    context.banner(
-        shutdown
-            ? fmt::format("Shutting down RabbitMQ node {} running at PID {}", context.node, pid)
-            : fmt::format("Stopping and halting node {} ...", context.node));
-    const auto answer = context.client.ask("stop", {}, context.timeout(kDefaultTimeout));
-    if (answer.has_error()) return complain(context, answer.error());
-    if (context.options.has("no-wait")) return 0;
-    if (shutdown) context.banner(fmt::format("Waiting for PID {} to terminate", pid));
-    if (!context.client.wait_until_gone(context.timeout(kNoTimeout)))
-        return complain(
-            context, {fmt::format("the broker with PID {} is still running", pid), kExitTimeout});
-    if (shutdown)
-        context.banner(fmt::format(
-            "RabbitMQ node {} running at PID {} successfully shut down", context.node, pid));
-    return 0;
+std::optional<ArgumentFault> check_counts(const CtlOptions& options, std::string_view names) {
+    for (const std::string& name : names_in(names))
+        if (options.has(name) && count_option(options, name, -1) < 0)
+            return ArgumentFault{fmt::format(
+                "Invalid options for this command:\n--{} : {}", name, options.given.at(name))};
+    return std::nullopt;
+}
+
+std::int64_t count_option(
+    const CtlOptions& options, const std::string& name, std::int64_t fallback) {
+    std::int64_t count = 0;
+    return parse_integer(options.value_or(name, ""), 0, kCountMax, count).empty() ? count
+                                                                                  : fallback;
 }
 
 }  // namespace lvt::broker

@@ -3,7 +3,9 @@
 
 #include "broker/ctl/control_client.h"
 #include "broker/ctl/ctl_options.h"
+#include "broker/ctl/exit_codes.h"
 
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
 #include <ostream>
@@ -13,20 +15,17 @@
 
 namespace lvt::broker {
 
-// rabbitmqctl's exit codes (sysexits.h).
-inline constexpr int kExitUsage = 64;
-inline constexpr int kExitData = 65;
-inline constexpr int kExitUnavailable = 69;
-inline constexpr int kExitSoftware = 70;
-inline constexpr int kExitTimeout = 75;
-
 /// For what asks a broker a question, unless -t says otherwise.
 inline constexpr Milliseconds kDefaultTimeout{60'000};
 /// As many arguments as there are.
 inline constexpr std::size_t kAnyNumber = 1000;
 
+struct Verb;
+using ControlReply = boost::system::result<boost::json::value, ControlFailure>;
+
 /// What a verb works with. `client` is connected; `node` is the name of the node that answers.
 struct VerbContext {
+    const Verb& verb;
     const CtlOptions& options;
     ControlClient& client;
     std::string node;
@@ -38,8 +37,24 @@ struct VerbContext {
 
     /// -t, or the verb's default; nothing = without end.
     std::optional<Milliseconds> timeout(Milliseconds fallback) const;
+    ControlReply ask(
+        const std::string& request, const boost::json::object& args = {},
+        Milliseconds fallback = kDefaultTimeout) const {
+        return client.ask(request, args, timeout(fallback));
+    }
+    /// Replaces {0}, {1} and {2} with the operands, and {node}, {vhost} and {reply}.
+    std::string expand(std::string_view pattern, const boost::json::value& reply = {}) const;
+    bool wants_json() const { return options.formatter == Formatter::json; }
+
     /// Prints the line that says what is being done, unless it is unwanted.
     void banner(const std::string& line) const;
+    // These print a verb's result, and return the exit code 0.
+    int print(const std::string& message) const;
+    int print_json(const boost::json::value& value) const;
+    /// Prints JSON with "node", "result" and "value".
+    int print_result(const boost::json::value& value) const;
+    /// The names in `columns` are separated by spaces.
+    int print_table(const boost::json::array& rows, std::string_view columns) const;
 };
 
 /// Why a verb's arguments are refused.
@@ -48,32 +63,60 @@ struct ArgumentFault {
     int exit_code = kExitUsage;
 };
 
-struct Verb {
+/// The state of the app (stop_app, start_app) in which a verb works.
+enum class App : std::uint8_t { running, stopped, any };
+
+// In a verb's row, a list of names is one string with spaces.
+
+struct VerbSyntax {
     std::string_view name;
     /// Behind the name in a usage line.
-    std::string_view usage;
-    std::string_view help;
+    std::string_view usage = {};
     std::size_t args_min = 0;
     std::size_t args_max = 0;
-    /// Answers the exit code. Null: needs no node.
+    /// Lists the keys of CtlOptions::given that the verb accepts.
+    std::string_view options = {};
+};
+
+/// Without `run` and `run_alone`, a verb is one call of send_request().
+struct VerbAction {
+    /// The verb of the control socket, if it has another name.
+    std::string_view request = {};
+    /// Lists the request's arguments. "vhost" is -p, "args" has all operands, and "given" all
+    /// options. "--a-b" sends that option as "a_b", if it is given. Other names take the operands.
+    std::string_view sends = {};
+    /// The message after a success. It is a pattern for VerbContext::expand().
+    std::string_view outcome = {};
+    /// Lists the columns of a reply that is a table, if the user cannot choose them.
+    std::string_view table = {};
+    // The functions return the exit code. The first two print the reply.
+    int (*print)(VerbContext& context, boost::json::value& reply) = nullptr;
+    int (*print_list)(VerbContext& context, boost::json::array& reply) = nullptr;
     int (*run)(VerbContext& context) = nullptr;
-    /// Columns that may be asked for; the first `columns_shown` are shown unless others are.
-    std::span<const std::string_view> columns = {};
-    std::size_t columns_shown = 0;
-    /// Of CtlOptions::given.
-    std::span<const std::string_view> options = {};
-    /// What the number of arguments does not tell. Null: nothing.
-    std::optional<ArgumentFault> (*check)(const CtlOptions& options) = nullptr;
-    /// It also works after stop_app.
-    bool without_app = false;
-    /// It works only then.
-    bool wants_app_stopped = false;
-    /// In place of `run`, for what works before there is a broker.
+    /// Replaces `run` for a verb that needs no running broker.
     int (*run_alone)(const CtlOptions& options, std::ostream& out, std::ostream& err) = nullptr;
+    /// Checks more than the number of the operands.
+    std::optional<ArgumentFault> (*check)(const CtlOptions& options) = nullptr;
+    /// Lists the columns that `help` shows. If the verb takes any number of operands, they choose
+    /// among these.
+    std::string_view columns = {};
+    /// So many of the first columns are the default; 0 means all.
+    std::size_t columns_shown = 0;
+    App app = App::running;
+    /// rabbitmqctl prints errors that start with this without the heading "Error:".
+    std::string_view bare_errors = {};
+};
+
+struct Verb : VerbSyntax {
+    std::string_view help;
+    /// The line that precedes the action. It is a pattern for VerbContext::expand().
+    std::string_view banner = {};
+    VerbAction action = {};
 };
 
 [[nodiscard]] std::span<const Verb> verbs();
 // Its parts.
+[[nodiscard]] std::span<const Verb> check_verbs();
 [[nodiscard]] std::span<const Verb> list_verbs();
 [[nodiscard]] std::span<const Verb> operate_verbs();
 [[nodiscard]] std::span<const Verb> admin_verbs();
@@ -96,19 +139,33 @@ struct Verb {
 /// Returns why the broker lacks this verb of RabbitMQ, or an empty string for any other word.
 [[nodiscard]] std::string_view why_absent(std::string_view verb);
 
-// By kind; each runs one verb.
-int run_listing(VerbContext& context);  // list_...
-int run_check(VerbContext& context);    // check_*, is_*, alarms, listeners, node_health_check
-int run_stop(VerbContext& context);     // stop, shutdown
+/// Prints the banner of `context.verb`, and runs its action. Returns the exit code.
+int run_verb(VerbContext& context);
+/// Sends the verb's request with `args` and those that its row names, and prints the reply.
+int send_request(VerbContext& context, boost::json::object args = {});
+/// Lists the columns that the command line asks for.
+int run_listing(VerbContext& context);
 
+/// Reads a list of a verb's row.
+[[nodiscard]] std::vector<std::string> names_in(std::string_view list);
 /// The columns that the command line asks for.
 [[nodiscard]] std::vector<std::string> columns_of(const Verb& verb, const CtlOptions& options);
 /// "name,messages" is two columns.
 [[nodiscard]] std::vector<std::string> split_columns(const std::vector<std::string>& args);
 
+/// Returns a fault if one of these options has a value that is not a count.
+[[nodiscard]] std::optional<ArgumentFault> check_counts(
+    const CtlOptions& options, std::string_view names);
+/// Returns the count that an option gives, or `fallback`.
+[[nodiscard]] std::int64_t count_option(
+    const CtlOptions& options, const std::string& name, std::int64_t fallback = 0);
+
 /// Says on `err` what went wrong. Answers the exit code.
 int complain(VerbContext& context, const ControlFailure& failure);
 /// The verb is done and has nothing to say: "result": "ok" where JSON is wanted.
 int finish(VerbContext& context);
+/// Prints the warnings that a reply lists, if it is a list.
+void warn(VerbContext& context, const boost::json::value& reply);
+int print_warnings(VerbContext& context, boost::json::value& reply);
 
 }  // namespace lvt::broker

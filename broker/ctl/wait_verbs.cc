@@ -2,15 +2,15 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/target_node.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
+#include "protocol/base/parse_number.h"
 
-#include <boost/json/array.hpp>
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <fstream>
 
 namespace lvt::broker {
@@ -23,7 +23,6 @@ constexpr Milliseconds kAwaitNodesDefault{300'000};
 constexpr Milliseconds kAwaitQuorumDefault{120'000};
 constexpr Milliseconds kWaitPollInterval{50};
 constexpr std::size_t kCountDigitsMax = 9;
-constexpr const char* kAwaitMirrors = "await_online_synchronized_mirror";
 
 /// A deadline for a polling loop.
 class PollDeadline {
@@ -48,11 +47,8 @@ bool is_alive(int pid) { return ::kill(pid, 0) == 0 || errno == EPERM; }
 
 /// Parses the positive number at the start of the text.
 std::optional<int> pid_of(const std::string& text) {
-    int pid = 0;
-    const char* const end = text.data() + (text.find_last_not_of(" \t\r") + 1);
-    const auto parsed = std::from_chars(text.data(), end, pid);
-    if (parsed.ec != std::errc() || parsed.ptr != end || pid <= 0) return std::nullopt;
-    return pid;
+    const auto pid = parse_number<int>(text.substr(0, text.find_last_not_of(" \t\r") + 1));
+    return pid > 0 ? pid : std::nullopt;
 }
 
 class StartupWait {
@@ -168,12 +164,6 @@ std::optional<ArgumentFault> check_wait(const CtlOptions& options) {
         fmt::format("Invalid options for this command:\n--pid : {}", given->second)};
 }
 
-std::size_t running_nodes(const json::value& cluster_status) {
-    const json::object* const status = cluster_status.if_object();
-    const json::value* const nodes = status ? status->if_contains("running_nodes") : nullptr;
-    return nodes && nodes->is_array() ? nodes->get_array().size() : 0;
-}
-
 int run_await_online_nodes(VerbContext& context) {
     const std::size_t wanted = std::strtoull(context.options.args.front().c_str(), nullptr, 10);
     const Milliseconds limit = context.timeout(kAwaitNodesDefault).value_or(kAwaitNodesDefault);
@@ -186,7 +176,7 @@ int run_await_online_nodes(VerbContext& context) {
     for (;;) {
         const auto answer = context.client.ask("cluster_status", {}, kDefaultTimeout);
         if (answer.has_error()) return complain(context, answer.error());
-        if (running_nodes(*answer) >= wanted) return finish(context);
+        if (array_field(*answer, "running_nodes").size() >= wanted) return finish(context);
         if (!deadline.wait())
             return complain(
                 context,
@@ -202,29 +192,25 @@ bool is_mirrored(const json::value& queue) { return queue.at("type") == "classic
 
 /// Waits until the cluster and all replicated queues would stay available without this node. The
 /// verb for mirrors considers only classic queues.
+template <bool MirrorsAlone>
 int run_await_quorum(VerbContext& context) {
     const Milliseconds limit = context.timeout(kAwaitQuorumDefault).value_or(kAwaitQuorumDefault);
-    const bool mirrors_alone = context.options.verb == kAwaitMirrors;
     context.banner(fmt::format(
         "Will wait for {} for {} seconds...",
-        mirrors_alone ? "a synchronised mirror be online for all classic mirrored queues"
-                      : "a quorum + 1 of nodes to be online for all quorum queues",
+        MirrorsAlone ? "a synchronised mirror be online for all classic mirrored queues"
+                     : "a quorum + 1 of nodes to be online for all quorum queues",
         limit.count() / 1000));
     const PollDeadline deadline{limit};
     for (;;) {
         const auto answer = context.client.ask("quorum_critical", {}, kDefaultTimeout);
         if (answer.has_error()) return complain(context, answer.error());
-        if (answer->at("alone").as_bool()) {
-            print_message(
-                context.out,
+        if (answer->at("alone").as_bool())
+            return context.print(
                 "Target node seems to be the only one in a single node cluster, the command does "
-                "not apply",
-                context.options);
-            return 0;
-        }
+                "not apply");
         const json::array& queues = answer->at("queues").as_array();
-        const bool waits = mirrors_alone ? std::ranges::any_of(queues, is_mirrored)
-                                         : answer->at("cluster").as_bool() || !queues.empty();
+        const bool waits = MirrorsAlone ? std::ranges::any_of(queues, is_mirrored)
+                                        : answer->at("cluster").as_bool() || !queues.empty();
         if (!waits) return finish(context);
         if (!deadline.wait())
             return complain(
@@ -244,30 +230,24 @@ std::optional<ArgumentFault> check_count(const CtlOptions& options) {
     return ArgumentFault{"Bad argument: Argument must be a positive integer", kExitData};
 }
 
-constexpr std::string_view kWaitOptions[] = {"pid"};
-
 constexpr Verb kWaitVerbs[] = {
-    {.name = "wait",
-     .usage = "[<pidfile>] [--pid|-P <pid>]",
-     .help = "Waits for RabbitMQ node startup by monitoring a local PID file. See also "
-             "'rabbitmqctl await_online_nodes'",
-     .args_max = 1,
-     .options = kWaitOptions,
-     .check = check_wait,
-     .run_alone = run_wait},
-    {.name = "await_online_nodes",
-     .usage = "<count>",
-     .help = "Waits for <count> nodes to join the cluster",
-     .args_min = 1,
-     .args_max = 1,
-     .run = run_await_online_nodes,
-     .check = check_count},
-    {.name = "await_online_quorum_plus_one",
-     .help = "Waits for all quorum queues to have an above minimum online quorum",
-     .run = run_await_quorum},
-    {.name = kAwaitMirrors,
-     .help = "Waits for all classic mirrored queues to have a synchronized mirror online",
-     .run = run_await_quorum},
+    {{"wait", "[<pidfile>] [--pid|-P <pid>]", 0, 1, "pid"},
+     "Waits for RabbitMQ node startup by monitoring a local PID file. See also 'rabbitmqctl "
+     "await_online_nodes'",
+     "",
+     {.run_alone = run_wait, .check = check_wait}},
+    {{"await_online_nodes", "<count>", 1, 1},
+     "Waits for <count> nodes to join the cluster",
+     "",
+     {.run = run_await_online_nodes, .check = check_count}},
+    {{"await_online_quorum_plus_one"},
+     "Waits for all quorum queues to have an above minimum online quorum",
+     "",
+     {.run = run_await_quorum<false>}},
+    {{"await_online_synchronized_mirror"},
+     "Waits for all classic mirrored queues to have a synchronized mirror online",
+     "",
+     {.run = run_await_quorum<true>}},
 };
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "broker/http/connection.h"
 
+#include "protocol/base/retry_later.h"
+
 #include <fmt/format.h>
 #include <sys/socket.h>
 
@@ -19,8 +21,6 @@ constexpr std::size_t kReadBytes = 64 * 1024;
 /// A connection that transfers fewer bytes between two checks counts as stalled.
 constexpr std::uint64_t kMovedMin = 16 * 1024;
 constexpr unsigned kFirstFailure = 400;
-
-bool is_for_later(int error) { return error == EAGAIN || error == EWOULDBLOCK || error == EINTR; }
 
 }  // namespace
 
@@ -83,7 +83,7 @@ void Connection::on_readable() {
     const ssize_t size = tls_ && !is_leaving_
                              ? tls_->receive(buffer.data(), buffer.size())
                              : ::recv(socket_.fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
-    if (size < 0 && is_for_later(errno)) return wait_readable();
+    if (size < 0 && can_retry_later(errno)) return wait_readable();
     if (size <= 0) return close();
     if (is_leaving_) return wait_readable();
     input_.append(buffer.data(), static_cast<std::size_t>(size));
@@ -95,7 +95,7 @@ void Connection::on_readable() {
 
 void Connection::on_writable() {
     if (is_closed()) return;
-    if (is_leaving_) return say_goodbye();
+    if (is_leaving_) return shut_down();
     // TLS may have to write before it can read.
     if (writer_.output().empty()) return on_readable();
     send();
@@ -254,7 +254,7 @@ void Connection::send() {
         const ssize_t sent =
             tls_ ? tls_->send(left)
                  : ::send(socket_.fd(), left.data(), left.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-        if (sent < 0 && is_for_later(errno)) {
+        if (sent < 0 && can_retry_later(errno)) {
             wait_for_client();
             return socket_.wait_writable(shared_from_this());
         }
@@ -296,10 +296,10 @@ void Connection::leave() {
     expect_within(kLeaveTimeout);
     // A full socket would not accept TLS's close_notify.
     if (tls_) return socket_.wait_writable(shared_from_this());
-    say_goodbye();
+    shut_down();
 }
 
-void Connection::say_goodbye() {
+void Connection::shut_down() {
     if (tls_) tls_->say_goodbye();
     ::shutdown(socket_.fd(), SHUT_WR);
     wait_readable();

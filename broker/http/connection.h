@@ -69,7 +69,7 @@ private:
 
     // These functions end the connection.
     void leave();
-    void say_goodbye();
+    void shut_down();
 
     const std::shared_ptr<Connections> server_;
     broker::WatchedSocket socket_;

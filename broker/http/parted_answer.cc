@@ -31,7 +31,7 @@ void PartedAnswer::ask(SendPart give) {
     post_([self = shared_from_this(), give = std::move(give)] {
         if (self->ended_) return give({});
         self->give_ = give;
-        self->go_on();
+        self->write_next_part();
     });
 }
 

@@ -30,19 +30,19 @@ public:
 
 protected:
     /// Must lead to one more call of give() or end(), now or later.
-    virtual void go_on() = 0;
+    virtual void write_next_part() = 0;
 
     /// Returns whether the response has begun with status 200.
     bool begun() const { return begun_; }
     /// Sends another response. Requires that this one has not begun.
     void refuse(MakeResponse make) { respond_(std::move(make)); }
-    /// Sends a part, which must not be empty. go_on() is called when it has been sent.
+    /// Sends a part, which must not be empty. write_next_part() is called when it has been sent.
     void give(std::string part);
     /// Sends the last part.
     void end(std::string part);
-    /// Yields to the thread's other work, and then calls go_on().
+    /// Yields to the thread's other work, and then calls write_next_part().
     void resume_later() {
-        post_([self = shared_from_this()] { self->go_on(); });
+        post_([self = shared_from_this()] { self->write_next_part(); });
     }
 
 private:

@@ -89,7 +89,6 @@ Result<void> Consumer::consume_all() {
         record_latency();
         LVT_TRY(flush());
         if (count_ == before) continue;
-        if (before == 0) first_ns_ = now_ns_;
         last_ns_ = now_ns_;
         progress_.set(count_);
     }

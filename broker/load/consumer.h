@@ -38,8 +38,7 @@ public:
         for (const Intake& intake : intakes_) visit(intake.source.queue, intake.check);
     }
     std::uint64_t redelivered() const { return redelivered_; }
-    /// When the first and the last delivery came; 0 if none did.
-    std::uint64_t first_ns() const { return first_ns_; }
+    /// When the last delivery came; 0 if none did.
     std::uint64_t last_ns() const { return last_ns_; }
 
 private:
@@ -81,7 +80,6 @@ private:
     std::uint64_t count_ = 0;
     std::uint64_t redelivered_ = 0;
     std::size_t subscribed_ = 0;
-    std::uint64_t first_ns_ = 0;
     std::uint64_t last_ns_ = 0;
     Histogram latency_;
     /// Neighbours mostly carry the same stamp: they are recorded together.

@@ -11,7 +11,8 @@ public:
     Run(const Submit& submit, SessionId id, AmqpJob job, Done done)
         : job_(std::move(job)),
           done_(std::move(done)),
-          session_(submit, {.vhost = job_.vhost, .user = job_.user, .owner = job_.owner}, id),
+          session_(
+              submit, {.vhost = job_.vhost, .principal = job_.principal, .owner = job_.owner}, id),
           channel_(session_.open(*this)) {
         if (job_.publish) job_.methods.insert(job_.methods.begin(), amqp::ConfirmSelect{});
         awaited_ = job_.methods.size() + (job_.publish ? 1 : 0);

@@ -16,7 +16,7 @@ enum class GetEnd : std::uint8_t { none, requeue, discard };
 
 /// One channel's work, in this order.
 struct AmqpJob {
-    Bytes user;
+    Principal principal;
     /// See Login.
     bool owner = false;
     Bytes vhost;

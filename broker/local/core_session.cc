@@ -31,7 +31,8 @@ void CoreSession::begin() {
     closing_.clear();
     LoginRequest login;
     login.internal = true;
-    login.user = login_.user;
+    login.user = login_.principal.user;
+    login.principal = login_.principal;
     login.owner = login_.owner;
     login.peer = login_.peer;
     batch_.emplace_back(Login{id_, std::move(login)});
@@ -171,7 +172,7 @@ void CoreSession::on_effect(LaneEffect& effect) {
         if (const auto user = user_of(returned->channel)) user->on_returned();
     } else if (const auto* const login = std::get_if<LoginDecided>(&effect)) {
         if (!login->accepted)
-            on_session_failed({amqp::ReplyCode::access_refused, Bytes(login->reason), 0, 0});
+            on_session_failed({amqp::ReplyCode::access_refused, *login->reason, 0, 0});
     } else if (const auto* const confirm = std::get_if<Confirm>(&effect)) {
         if (const auto user = user_of(confirm->channel)) user->on_confirm(*confirm);
     } else if (const auto* const reply = std::get_if<Reply>(&effect)) {

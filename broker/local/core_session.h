@@ -42,8 +42,8 @@ public:
 /// Says for whom a session acts.
 struct LocalLogin {
     Bytes vhost;
-    /// The session has this user's permissions, or all permissions if it is the `owner`.
-    Bytes user;
+    /// The session has this principal's permissions, or all permissions if it is the `owner`.
+    Principal principal;
     bool owner = false;
     /// The log calls the session by this name.
     Bytes peer;

@@ -3,23 +3,8 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 # Definitions in RabbitMQ's JSON form.
 leveret_library(leveret_definitions COLD CORE_HEADERS
-    SOURCES json/definitions.cc json/global_parameters.cc json/json_file.cc json/json_values.cc json/link_parameters.cc json/table_json.cc json/write_definitions.cc
+    SOURCES json/admin_operations.cc json/definitions.cc json/global_parameters.cc json/json_file.cc json/json_values.cc json/link_parameters.cc json/table_json.cc json/write_definitions.cc
     LIBRARIES leveret_core leveret_auth leveret_transfer Boost::json)
-
-# The web page becomes part of the binary.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-find_package(ZLIB REQUIRED)
-set(web ${CMAKE_CURRENT_SOURCE_DIR}/../web)
-file(GLOB web_files CONFIGURE_DEPENDS ${web}/page/*)
-add_custom_command(
-    OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    COMMAND ${Python3_EXECUTABLE} ${web}/embed.py ${web}/page
-            ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    DEPENDS ${web}/embed.py ${web_files}
-    COMMENT "Embedding the web page")
-# A changed page is compiled by itself.
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 leveret_library(leveret_management COLD CORE_HEADERS
     SOURCES
@@ -42,6 +27,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/log_controller.cc
         api/management_api.cc
         views/members.cc
+        views/rights_json.cc
         views/memory_breakdown.cc
         controllers/message_controller.cc
         json/message_json.cc
@@ -64,8 +50,31 @@ leveret_library(leveret_management COLD CORE_HEADERS
         api/session_fields.cc
         api/shape.cc
         views/totals.cc
+        views/unavailable_queues.cc
         controllers/user_controller.cc
         controllers/vhost_controller.cc
         api/web_page.cc
-        ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    LIBRARIES leveret_definitions leveret_config leveret_local leveret_metrics leveret_http ZLIB::ZLIB)
+    LIBRARIES leveret_definitions leveret_config leveret_local leveret_metrics leveret_http)
+target_compile_definitions(leveret_management PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
+leveret_optional(leveret_management LINKS "link_controller|link_rows")
+leveret_optional(leveret_management HTTP_API "^controllers/|^api/(access|gzip|management_api|web_page)")
+if(NOT LEVERET_HTTP_API)
+    return()
+endif()
+
+# The web page becomes part of the binary.
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+find_package(ZLIB REQUIRED)
+set(web ${CMAKE_CURRENT_SOURCE_DIR}/../web)
+file(GLOB web_files CONFIGURE_DEPENDS ${web}/page/*)
+add_custom_command(
+    OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
+    COMMAND ${Python3_EXECUTABLE} ${web}/embed.py ${web}/page
+            ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
+    DEPENDS ${web}/embed.py ${web_files}
+    COMMENT "Embedding the web page")
+# A changed page is compiled by itself.
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
+    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+target_sources(leveret_management PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc)
+target_link_libraries(leveret_management PUBLIC ZLIB::ZLIB)

@@ -8,6 +8,7 @@
 #include "protocol/base/bytes.h"
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -58,5 +59,8 @@ private:
     std::vector<Lines> families_;
     std::size_t size_ = 0;
 };
+
+/// Adds metrics to a scrape, on the core's thread. Those of single objects need `per_object`.
+using MetricSource = std::function<void(Exposition& out, bool per_object)>;
 
 }  // namespace lvt::broker

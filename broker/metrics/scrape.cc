@@ -168,7 +168,8 @@ Scrape::Scrape(
         add_alarms();
         add_totals();
         add_global();
-        add_link_metrics(out_, facts_.links, request_.kind == ScrapeRequest::Kind::per_object);
+        for (const MetricSource& add : facts_.sources)
+            add(out_, request_.kind == ScrapeRequest::Kind::per_object);
     }
     if (request_.kind == ScrapeRequest::Kind::aggregated) {
         add_sums();

@@ -9,7 +9,6 @@
 #include "broker/core/api/core_options.h"
 #include "broker/core/core.h"
 #include "broker/metrics/exposition.h"
-#include "broker/metrics/link_metrics.h"
 
 #include <algorithm>
 #include <array>
@@ -42,8 +41,8 @@ struct ScrapeFacts {
     std::string cluster_id;
     /// Other members that do not answer.
     std::uint64_t unreachable_peers = 0;
-    /// Each link of a cluster is reported by one node.
-    std::vector<ScrapedLink> links;
+    /// They add the metrics of the node's services.
+    std::vector<MetricSource> sources;
 };
 
 struct ScrapeRequest {

@@ -16,5 +16,3 @@ leveret_library(leveret_session
         session_options.cc
         tag_map.cc
     LIBRARIES leveret_core_types)
-# One group: a second one would read all headers for two files.
-set_target_properties(leveret_session PROPERTIES UNITY_BUILD_BATCH_SIZE 14)

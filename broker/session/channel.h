@@ -4,6 +4,7 @@
 #include "broker/core/api/effect.h"
 #include "broker/session/confirm_tracker.h"
 #include "broker/session/delivery_encoder.h"
+#include "broker/session/protocol_session.h"
 #include "broker/session/session_context.h"
 #include "broker/session/tag_map.h"
 #include "protocol/amqp/command_assembler.h"
@@ -35,13 +36,6 @@ struct LaneConsumer {
     /// Numbered deliveries that have got a tag, and how many of these are settled.
     DeliveryIndex encoded = 0;
     std::uint64_t settled = 0;
-};
-
-/// Where the next octets of a large body belong.
-struct BodySpace {
-    std::span<char> octets;
-    /// Another frame of the same body follows.
-    bool more_follows = false;
 };
 
 /// One channel number of a connection, through all times that it is opened.

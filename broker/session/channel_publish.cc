@@ -41,7 +41,7 @@ std::optional<std::uint64_t> expiration_of(const amqp::PropertiesScan& scan) {
 
 AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
     if (publish.immediate) return publish_error(ReplyCode::not_implemented, "immediate=true");
-    if (publish.body.size() > session_.options.max_message_size) [[unlikely]]
+    if (publish.body.size() > session_.max_message_size) [[unlikely]]
         return check_size(publish.body.size());
     const Compatibility& compatibility = session_.options.compatibility;
     auto checked = check_publish_properties(
@@ -89,8 +89,8 @@ AmqpResult<void> Channel::on_content_header(const amqp::AssemblyStep& step) {
         builder_ = MessageBuilder(
             session_.pool,
             MessageParts{
-                method.exchange,
-                method.routing_key,
+                ShortView::asserted(method.exchange),
+                ShortView::asserted(method.routing_key),
                 normalized ? ByteView(*normalized) : properties,
                 step.body_size,
                 scan->priority,
@@ -107,7 +107,7 @@ BodySpace Channel::body_space(std::uint32_t frame_bytes_left) {
     const std::span<char> space = builder_.space();
     return {
         space.first(std::min<std::size_t>(space.size(), frame_bytes_left)),
-        missing > frame_bytes_left};
+        missing > frame_bytes_left ? amqp::kFrameOverheadBytes : 0};
 }
 
 AmqpResult<void> Channel::finish_publish() {
@@ -123,13 +123,13 @@ AmqpResult<void> Channel::finish_publish() {
 }
 
 [[gnu::noinline]] AmqpResult<void> Channel::check_size(std::uint64_t body_size) const {
-    if (body_size <= session_.options.max_message_size) return {};
+    if (body_size <= session_.max_message_size) return {};
     return publish_error(
         ReplyCode::precondition_failed,
         fmt::format(
             "message size {} is larger than configured max size {}",
             body_size,
-            session_.options.max_message_size));
+            session_.max_message_size));
 }
 
 [[gnu::noinline]] void Channel::refuse_publish(

@@ -38,18 +38,19 @@ bool is_method(const Frame& frame) {
 
 }  // namespace
 
-Connection::Connection(
-    SessionId id, const SessionOptions& options, MessagePool& pool, Random& random, LogSink& log,
-    CommandBatch& commands, PeerInfo peer, Time now)
-    : session_{id, options, pool, random, commands},
-      log_(log),
-      peer_(std::move(peer)),
-      now_(now.monotonic),
-      decoder_(options.initial_frame_max),
-      deadline_(
-          options.handshake_timeout > Milliseconds(0)
-              ? std::optional(now.monotonic + options.handshake_timeout)
-              : std::nullopt) {}
+std::unique_ptr<ProtocolSession> make_amqp_session(SessionParts parts) {
+    return std::make_unique<Connection>(std::move(parts));
+}
+
+Connection::Connection(SessionParts parts)
+    : session_{parts.id, parts.options, parts.pool, parts.random, parts.commands},
+      log_(parts.log),
+      peer_(std::move(parts.peer)),
+      now_(parts.now.monotonic),
+      decoder_(parts.options.initial_frame_max) {
+    const Milliseconds timeout = parts.options.handshake_timeout;
+    if (timeout > Milliseconds(0)) deadline_ = now_ + timeout;
+}
 
 // Octets and frames.
 
@@ -395,7 +396,9 @@ void Connection::consume_output(std::size_t size, Time now) {
 
 bool Connection::wants_read() {
     return state_ != State::ended && !throttled_ && !holding() &&
-           unread_answers_ <= kUnreadAnswersMax && session_.bodies.may_read();
+           unread_answers_ <= kUnreadAnswersMax &&
+           // Links have a budget of their own, and must finish a body to free its memory.
+           (peer_.owner || session_.bodies.may_read());
 }
 
 bool Connection::done() const {

@@ -2,19 +2,14 @@
 // octets out. It owns no clock: time comes in.
 //
 //   header -> starting -> authenticating -> tuning -> awaiting_open -> opening -> running -> closing_... -> lingering -> ended
-//
-// How it is driven: after any of the on_...() calls come end_of_turn(), then output() to the socket and consume_output(), in turns
-// until output() is empty or the socket takes no more. What lies in the command batch then goes to the core.
 #pragma once
 
-#include "broker/core/api/effect.h"
 #include "broker/session/channel_table.h"
 #include "broker/session/heartbeat.h"
+#include "broker/session/protocol_session.h"
 #include "broker/session/session_context.h"
 #include "broker/session/wake_ups.h"
 #include "protocol/amqp/frame_decoder.h"
-#include "protocol/base/clock.h"
-#include "protocol/base/log_sink.h"
 
 #include <cstdint>
 #include <optional>
@@ -23,84 +18,41 @@
 
 namespace lvt::broker {
 
-/// Who is at the other end.
-struct PeerInfo {
-    /// "127.0.0.1:53211", for listings and the log.
-    Bytes address;
-    /// It is the machine's own.
-    bool loopback = false;
-    /// Our end, for listings.
-    Bytes local_address = {};
-    /// Null where nothing is encrypted.
-    std::shared_ptr<const TlsPeer> tls = nullptr;
-    /// Let go of when the client has logged in, or with the connection.
-    std::shared_ptr<void> admission = nullptr;
-    /// It came through the control socket: it needs no password and may do everything.
-    bool owner = false;
-};
+/// This is the SessionFactory of AMQP listeners.
+std::unique_ptr<ProtocolSession> make_amqp_session(SessionParts parts);
 
-/// One lane's thread.
-class Connection {
+class Connection final : public ProtocolSession {
 public:
-    /// All references must outlive it. It appends to `commands` and never reads what others put there but its last entry.
-    Connection(
-        SessionId id, const SessionOptions& options, MessagePool& pool, Random& random,
-        LogSink& log, CommandBatch& commands, PeerInfo peer, Time now);
-    Connection(const Connection&) = delete;
-    Connection& operator=(const Connection&) = delete;
+    /// It appends to the commands and never reads what others put there but the last entry.
+    explicit Connection(SessionParts parts);
 
     SessionId id() const { return session_.id; }
-
-    /// Inside a large body: the memory that its next octets are best received into. What was written there is to be the next input, and
-    /// nothing but the rest of it. Empty otherwise. Valid until the next call.
-    BodySpace body_space();
-    /// From the socket, in any pieces. The view is not kept.
-    void on_bytes(ByteView input, Time now);
-    /// Applies the core's first effect, which must be for this session, and the deliveries to the
-    /// same consumer that follow it. Returns how many effects it has applied.
-    [[nodiscard]] std::size_t on_effects(std::span<LaneEffect> effects, Time now);
-    /// Encodes deliveries that wait, up to kOutputAheadBytes, sends confirms, and tells the core how much it may send.
-    void end_of_turn(Time now);
-    /// When next_deadline() has come; calls that are early do no harm.
-    void on_timer(Time now);
-    /// The socket is gone: the peer closed it, or it failed. done() follows when the core has let go.
-    void on_socket_closed(Time now);
-
     /// Octets for the socket, as far as they lie together. Valid until the next call that is not const.
     ByteView output() const { return session_.output.view(); }
-    /// All that output() will come to.
-    const OutputBuffer& output_buffer() const { return session_.output; }
-    /// The next end_of_turn() may have more for the output, though nothing happens before.
-    bool has_more_output() const {
-        return !session_.pending.empty() || !confirming_channels_.empty();
-    }
-    /// That many were taken by the socket.
-    void consume_output(std::size_t size, Time now);
-
-    /// False while the socket must not be read: the core is behind, or the client does not read what it asked for.
-    bool wants_read();
-    /// True where everything has been said and the core holds nothing for it: the socket, if any, may be closed and the
-    /// session's slot used again.
-    bool done() const;
-    /// Whether the client's close is answered, and only its socket is still open.
-    bool is_lingering() const { return state_ == State::lingering; }
-    /// Monotonic; nothing where no timer is armed.
-    std::optional<Milliseconds> next_deadline() const;
-
     const ConnectionStats& stats() const { return *session_.stats; }
     bool running() const { return state_ == State::running; }
 
-    // The test kit uses the following functions.
-
-    /// Closes the channel with this error, or the connection if the number is 0.
-    void close_with(ChannelId channel, const amqp::AmqpError& error);
-    void cancel_consumer(ChannelId channel, const Bytes& tag);
-    /// Treats a delivery that the connection has not been given as sent and settled. Returns false,
-    /// and does nothing, if it is unwanted or an earlier one still waits for the socket.
-    bool skip_delivery(const Deliver& delivery);
-    bool is_closing_by_client() const { return state_ == State::closing_by_client; }
-    /// Returns true if only a part of a frame or of a message has arrived.
-    bool has_partial_input() const;
+    BodySpace body_space() override;
+    void on_bytes(ByteView input, Time now) override;
+    /// Also applies the deliveries to the same consumer that follow the first effect.
+    [[nodiscard]] std::size_t on_effects(std::span<LaneEffect> effects, Time now) override;
+    void end_of_turn(Time now) override;
+    void on_timer(Time now) override;
+    void on_socket_closed(Time now) override;
+    const OutputBuffer& output_buffer() const override { return session_.output; }
+    bool has_more_output() const override {
+        return !session_.pending.empty() || !confirming_channels_.empty();
+    }
+    void consume_output(std::size_t size, Time now) override;
+    bool wants_read() override;
+    bool done() const override;
+    bool is_lingering() const override { return state_ == State::lingering; }
+    std::optional<Milliseconds> next_deadline() const override;
+    void close_with(ChannelId channel, const amqp::AmqpError& error) override;
+    void cancel_consumer(ChannelId channel, const Bytes& tag) override;
+    bool skip_delivery(const Deliver& delivery) override;
+    bool is_closing_by_client() const override { return state_ == State::closing_by_client; }
+    bool has_partial_input() const override;
 
     /// Delivery tags are given to at most about this much that waits for the socket (a delivery without a tag can be taken back).
     static constexpr std::size_t kOutputAheadBytes = 256 * 1024;
@@ -160,8 +112,8 @@ private:
     void on_start_ok(amqp::ConnectionStartOk&& method);
     void on_tune_ok(const amqp::ConnectionTuneOk& method);
     void on_open(amqp::ConnectionOpen&& method);
-    void on_login_decided(const LoginDecided& decided);
-    void on_vhost_opened();
+    void apply(const LoginDecided& decided);
+    void apply(const VhostOpened& opened);
     void refuse_handshake(const amqp::AmqpError& error);
     void refuse_login(ByteView reason);
 
@@ -176,8 +128,6 @@ private:
     void apply(const ConsumerCancelled& cancelled);
     void apply(const SessionFailed& failed);
     void apply(const SessionClosed& closed);
-    void apply(const LoginDecided& decided);
-    void apply(const VhostOpened& opened);
     void apply(const LimitChannels& limit);
     void apply(const Throttle& throttle);
     void apply(const Blocked& blocked);

@@ -162,10 +162,6 @@ void Connection::apply(const SessionClosed& closed) {
     linger();
 }
 
-void Connection::apply(const LoginDecided& decided) { on_login_decided(decided); }
-
-void Connection::apply(const VhostOpened&) { on_vhost_opened(); }
-
 void Connection::apply(const LimitChannels& limit) { session_.channels_limited = limit.on; }
 
 void Connection::apply(const Throttle& throttle) { throttled_ = throttle.on; }

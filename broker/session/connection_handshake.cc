@@ -114,15 +114,20 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     amqp::AmqpResult<Credentials> credentials =
         Credentials{session_.options.anonymous_user, session_.options.anonymous_password};
     const bool direct = peer_.owner && method.mechanism == kDirectMechanism;
-    const bool direct_user = direct && !method.response.empty();
+    const Bytes direct_name = direct ? method.response.substr(0, method.response.find('\0')) : "";
+    const bool direct_user = !direct_name.empty();
+    const auto renounces = [&](ByteView tag) {
+        return direct && method.response.find('\0' + Bytes(tag)) != Bytes::npos;
+    };
     if (direct)
-        credentials = Credentials{direct_user ? method.response : Bytes(kDirectUser), {}};
+        credentials = Credentials{direct_user ? direct_name : Bytes(kDirectUser), {}};
     else if (external)
         credentials = Credentials{peer_.tls->login, {}};
     else if (method.mechanism != "ANONYMOUS")
         credentials = parse_credentials(method.mechanism, method.response);
     client_properties_ = std::move(method.client_properties);
     session_.capabilities = capabilities_of(client_properties_);
+    if (direct && client_properties_.find(kLiftsSizeLimit)) session_.max_message_size = UINT64_MAX;
     mechanism_ = std::move(method.mechanism);
     if (credentials.has_error()) {
         const AmqpError& error = credentials.error();
@@ -136,20 +141,24 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     request.user = std::move(credentials->user);
     request.password = std::move(credentials->password);
     request.mechanism = mechanism_;
+    request.protocol = kAmqpProtocol;
     request.peer = peer_.address;
     request.local = peer_.local_address;
     request.loopback = peer_.loopback;
     request.owner = peer_.owner && !direct_user;
     request.by_certificate = external || direct_user;
+    request.renounces_impersonator = renounces(kImpersonatorTag);
+    request.renounces_monitoring = renounces(kMonitoringTag);
     request.stats = session_.stats;
     session_.commands.emplace_back(std::move(login));
     in_core_ = InCore::session;
     state_ = State::authenticating;
 }
 
-void Connection::on_login_decided(const LoginDecided& decided) {
+void Connection::apply(const LoginDecided& decided) {
     if (state_ != State::authenticating) return;
-    if (!decided.accepted) return refuse_login(decided.reason);
+    if (!decided.accepted) return refuse_login(*decided.reason);
+    if (!decided.user->empty()) session_.user = *decided.user;
     session_.impersonator = decided.impersonator;
     const SessionOptions& options = session_.options;
     session_.send(
@@ -198,7 +207,7 @@ void Connection::on_tune_ok(const amqp::ConnectionTuneOk& method) {
             amqp::ConnectionTuneOk::kMethodId});
     constexpr std::uint32_t kNoLimit = std::numeric_limits<std::int32_t>::max();
     session_.frame_max = method.frame_max == 0 ? kNoLimit : method.frame_max;
-    decoder_.set_frame_max(session_.frame_max);
+    decoder_.set_frame_max(std::max(session_.frame_max, peer_.owner ? kTrustedFrameMax : 0));
     channel_max_ = method.channel_max;
     heartbeat_s_ = method.heartbeat;
     heartbeat_.start(heartbeat_s_, now_);
@@ -227,7 +236,7 @@ void Connection::on_open(amqp::ConnectionOpen&& method) {
     state_ = State::opening;
 }
 
-void Connection::on_vhost_opened() {
+void Connection::apply(const VhostOpened&) {
     if (state_ != State::opening) return;
     session_.send(0, amqp::ConnectionOpenOk{});
     state_ = State::running;

@@ -46,8 +46,8 @@ std::size_t content_bytes(const Message& message, std::uint32_t frame_max) {
 void DeliveryEncoder::encode(
     OutputBuffer& out, const MessagePtr& message, std::uint64_t delivery_tag, bool redelivered,
     std::uint32_t frame_max) const {
-    const ByteView exchange = message->exchange();
-    const ByteView routing_key = message->routing_key();
+    const ShortView exchange = message->exchange();
+    const ShortView routing_key = message->routing_key();
     const std::size_t method_bytes = prefix_.frame_bytes(exchange.size(), routing_key.size());
     if (message->body().size() >= kSharedFrom) [[unlikely]] {
         prefix_.put(out.reserve(method_bytes), delivery_tag, redelivered, exchange, routing_key);

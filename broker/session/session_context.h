@@ -52,6 +52,7 @@ struct SessionContext {
     /// Of bodies that have come in part.
     BodyShare bodies{options.bodies};
     std::uint32_t frame_max = amqp::kFrameMaxLowest;
+    std::uint64_t max_message_size = options.max_message_size;
     Bytes user;
     /// Its messages may name another user.
     bool impersonator = false;

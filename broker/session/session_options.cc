@@ -19,7 +19,7 @@ amqp::Table make_capabilities() {
           "authentication_failure_close",
           "per_consumer_qos",
           "direct_reply_to"}) {
-        capabilities.add_bool(name, true);
+        capabilities.add_bool(ShortView::asserted(name), true);
     }
     return capabilities;
 }
@@ -59,6 +59,12 @@ Bytes connection_start(const SessionOptions& options, bool asks_for_0_8, bool tl
     Bytes frame;
     amqp::encode_method_frame(frame, 0, start);
     return frame;
+}
+
+void SessionOptions::set_cluster_name(Bytes name) {
+    cluster_name = std::move(name);
+    plain_start = connection_start(*this, false, false);
+    tls_start = connection_start(*this, false, true);
 }
 
 }  // namespace lvt::broker

@@ -19,7 +19,7 @@ namespace lvt::broker {
 class BodyBudget;
 struct SessionId;
 
-/// The same for all connections of a listener; must outlive them.
+/// The same for all connections of a lane, whatever their protocol; must outlive them.
 struct SessionOptions {
     // server-properties of connection.start. Clients switch on product and version.
     Bytes product = "RabbitMQ";
@@ -63,6 +63,9 @@ struct SessionOptions {
     Milliseconds login_failure_delay{3'000};
     /// How long the broker waits for connection.close-ok.
     Milliseconds close_timeout{30'000};
+
+    /// Also encodes `plain_start` and `tls_start`, so it must follow all other changes.
+    void set_cluster_name(Bytes name);
 };
 
 /// The frame of connection.start.

@@ -189,10 +189,11 @@ bool Endpoint::may(ByteView user, Right right, ByteView queue) const {
     const broker::Topology& topology = parts_.core.topology();
     const broker::VirtualHost* const vhost = topology.find_vhost(parts_.vhost);
     if (!vhost) return false;
+    const broker::Principal principal{Bytes(user)};
     // As over AMQP, the default exchange leads to every queue.
-    return broker::has_right(topology, user, *vhost, right, queue) ||
+    return broker::has_right(topology, principal, *vhost, right, queue) ||
            (right == Right::write &&
-            broker::has_right(topology, user, *vhost, right, "amq.default"));
+            broker::has_right(topology, principal, *vhost, right, "amq.default"));
 }
 
 /// Streams and exclusive, transient or auto-delete queues are invisible to SQS clients.

@@ -210,8 +210,13 @@ std::optional<ApiError> Endpoint::send_one(
                 "One or more parameters are invalid. Reason: Message must be shorter than {} "
                 "bytes.",
                 bytes_max)};
-    const Time now = message_clock_.now();
+    const std::int64_t delay_s = delay_of(entry, notes, is_fifo(queue));
     Envelope envelope;
+    envelope.exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
+    // The queue may have been declared over AMQP, which allows longer names than SQS.
+    if (!ShortView::of(queue) || !ShortView::of(envelope.exchange))
+        return ApiError{ErrorCode::invalid_parameter_value, "The name of the queue is too long."};
+    const Time now = message_clock_.now();
     Sent sent;
     std::optional<broker::DeduplicationId> id;
     const broker::QueueEntry* const target = is_fifo(queue) ? find(queue) : nullptr;
@@ -234,8 +239,6 @@ std::optional<ApiError> Endpoint::send_one(
     } else {
         sent.message_id = uuid_of({parts_.random.next(), parts_.random.next()});
     }
-    const std::int64_t delay_s = delay_of(entry, notes, is_fifo(queue));
-    envelope.exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
     envelope.routing_key = queue;
     envelope.message_id = sent.message_id;
     envelope.sequence_number = sequence_number_of(sent);

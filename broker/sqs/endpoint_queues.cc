@@ -1,4 +1,5 @@
 // The endpoint's actions that create, list, change and delete queues.
+#include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/local/amqp_call.h"
 #include "broker/sqs/auth/access_policy.h"
@@ -57,8 +58,8 @@ ApiError error_of_call(const amqp::AmqpError& error) {
     if (error.code == amqp::ReplyCode::access_refused)
         return {ErrorCode::access_denied, error.text};
     // AMQP has one code for a limit and for a cluster without a majority.
-    const bool is_limit = error.code == amqp::ReplyCode::precondition_failed &&
-                          error.text.find("the cluster has no majority") == Bytes::npos;
+    const bool is_limit =
+        error.code == amqp::ReplyCode::precondition_failed && !broker::lacks_majority(error);
     if (is_limit || error.code == amqp::ReplyCode::resource_locked)
         return {ErrorCode::over_limit, error.text};
     return {ErrorCode::service_unavailable, error.text};

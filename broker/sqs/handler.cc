@@ -18,6 +18,7 @@ struct ApiCall {
     Caller caller;
     Bytes id;
     http::Respond respond;
+    std::function<void()> cut;
 
     void answer(MakeAnswer make) const {
         respond(
@@ -113,6 +114,7 @@ void Handler::handle(http::Request request, http::Respond respond) {
     call->caller.is_gone = parts_.watch(request.peer);
     call->id = fmt::format("{:016x}{:016x}", random_.next(), random_.next());
     call->respond = std::move(respond);
+    if (tap_) call->cut = parts_.make_cut(request.peer);
     parts_.post([this, call, bytes = request.body.size()] {
         parts_.on_request(bytes);
         if (!parts_.accepts_clients())
@@ -128,10 +130,12 @@ void Handler::handle(http::Request request, http::Respond respond) {
         if (user.has_error()) return call->refuse(std::move(user).error());
         if (call->request.action.has_error()) return call->refuse(call->request.action.error());
         call->caller.user = std::move(*user);
-        parts_.endpoint.perform(
-            call->caller, std::move(*call->request.action), [call](MakeAnswer make) {
-                call->answer(std::move(make));
-            });
+        Action& action = *call->request.action;
+        const Done done = [call](MakeAnswer make) { call->answer(std::move(make)); };
+        if (!tap_) return parts_.endpoint.perform(call->caller, std::move(action), done);
+        const Bytes& vhost = parts_.access.vhost;
+        tap_->perform(
+            {call->request.name, vhost, call->caller, std::move(action), done, call->cut});
     });
 }
 

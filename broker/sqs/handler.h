@@ -6,6 +6,7 @@
 #include "broker/sqs/auth/access.h"
 #include "broker/sqs/endpoint.h"
 #include "broker/sqs/random_stock.h"
+#include "broker/sqs/request_tap.h"
 
 #include <functional>
 
@@ -26,6 +27,8 @@ struct HandlerParts {
     std::function<std::function<bool()>(const std::string& peer)> watch;
     /// Reports the size of each request to the watcher of memory and disk, on the core's thread.
     std::function<void(std::size_t bytes)> on_request;
+    /// Works like `watch`, but its result ends the client's connection. Only a tap needs it.
+    std::function<std::function<void()>(const std::string& peer)> make_cut = nullptr;
 };
 
 /// All calls are made on the server's thread.
@@ -33,6 +36,9 @@ class Handler final : public http::Handler {
 public:
     /// The references must outlive the handler and the work that it posts to the core's thread.
     explicit Handler(HandlerParts parts) : parts_(std::move(parts)) {}
+
+    /// Must be called before the server's thread starts.
+    void set_tap(RequestTap& tap) { tap_ = &tap; }
 
     void admit(http::Request head, std::function<void()> proceed, http::Respond refuse) override;
     http::Response refuse_body(const http::Request& head, http::Response refusal) override;
@@ -42,6 +48,7 @@ private:
     void report_health(http::Respond respond);
 
     const HandlerParts parts_;
+    RequestTap* tap_ = nullptr;
     RandomStock random_;
 };
 

@@ -23,7 +23,7 @@ struct ReplicaReport {
     std::uint64_t last = 0;
 };
 
-/// Parses a member's reply to "shard_status" (see QuorumControl).
+/// Parses a member's reply to "shard_status" (see quorum_control.cc).
 std::optional<ReplicaReport> parse_replica_report(const MemberSaid& reply) {
     if (!reply.told || reply.told->code != 0) return std::nullopt;
     boost::system::error_code error;
@@ -130,7 +130,8 @@ void CatchUpBarrier::await_shard(
             const std::optional<std::uint64_t> index = find_read_index(core_, shard, replies);
             const auto is_recorded = [this, shard, index] {
                 const auto own = own_replica(core_, shard);
-                return index && own && !own->is_behind && own->recorded.value() >= *index;
+                return index && own && !own->is_behind && !own->has_diverged &&
+                       own->recorded.value() >= *index;
             };
             timer_.await(kCatchUpAttemptTime, is_recorded, finish);
         });

@@ -2,6 +2,7 @@
 
 #include "broker/app/node/node_memory.h"
 #include "broker/app/node/set_aside.h"
+#include "broker/app/node/standalone.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/values.h"
 #include "broker/net/io/socket_address.h"
@@ -96,16 +97,25 @@ Result<void> ClusterServer::Node::open() {
     Result<std::optional<cluster::NodeState>> found = load_state();
     if (found.has_error()) return std::move(found).error();
     cluster::NodeState state = found->value_or(cluster::NodeState{});
-    while (state.id.value() == 0) state.id = cluster::NodeId{random_.next()};
-    if (state.cluster && state.cluster_name != cluster_name_)
+    if (state.id.value() == 0) state.id = choose_member_id(config_.data_dir, random_);
+    const bool may_rename = is_only_member(state) && !has_discovery(config_);
+    if (state.cluster && state.cluster_name != cluster_name_ && !may_rename)
         return Error{
             ErrorKind::invalid,
             fmt::format(
                 "cluster_name: this node belongs to a cluster named '{}'", state.cluster_name)};
     state.starts = cluster::next_start_number(state.starts, clock_.now().wall, random_);
     state.cluster_name = cluster_name_;
+    // The ID precedes the new store, so that a later start knows that this store holds nothing.
+    if (!*found && !memory_ && awaits_new_store(config_.data_dir))
+        LVT_TRY(state_file_.store(state.encode()));
     const std::string wanted = value_of(config_, "cluster.listener");
     LVT_TRY(bind(wanted.empty() ? std::to_string(kPeerPort) : wanted));
+    if (const cluster::Peer self = identity(state);
+        std::max(self.name.size(), self.host.size()) > UINT8_MAX)
+        return Error{
+            ErrorKind::invalid,
+            "node_name: the name with its peer port, and the advertised host, may have 255 bytes"};
     LVT_TRY(make_formation(std::move(state)));
     make_queue_links();
     if (memory_) transport_->set_isolated(memory_->starts_isolated);
@@ -425,6 +435,7 @@ void ClusterServer::Node::publish_status() {
     out.nodes_wanted = nodes_wanted_;
     if (state.cluster && membership_) out.cluster_id = to_text(state.cluster->cluster);
     if (membership_) {
+        out.has_diverged = membership_->has_diverged();
         out.leads_all_members = membership_->leads_all_members();
         if (const auto leader = formation_->peer(membership_->leader())) out.leader = leader->name;
         for (const cluster::NodeId id : membership_->members()) {

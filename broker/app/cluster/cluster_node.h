@@ -33,7 +33,7 @@ public:
     ~Node();
 
     Result<void> open();
-    Result<void> restore(std::optional<cluster::LogStore> log);
+    Result<void> restore(std::optional<cluster::LogStore> log, std::uint64_t applied);
     ClusterNode node() const;
     bool may_hold_definitions() const;
     void start(ClusterHooks hooks, FatalHandler on_fatal);
@@ -113,6 +113,8 @@ private:
     void make_cleanup(bool lists_all, const discovery::Settings& settings);
     void serve_departures(cluster::FormationOutput& out);
     void mark_cluster(const cluster::ClusterMark& mark);
+    /// Returns the members with this ID or name, or else those with this name and a port.
+    std::vector<cluster::NodeId> members_named(const std::string& node) const;
     void look_around();
     void report_lost_members();
     void ask_leader(cluster::NodeId node);
@@ -144,6 +146,7 @@ private:
     cluster::StateFile state_file_;
     /// As recovered, until the node belongs to a cluster.
     cluster::LogStore group_log_;
+    cluster::LogIndex applied_at_start_;
     /// The journal has a record of the group's log: one that is gone later would be missed. Nothing is voted on before.
     bool has_log_ = false;
     bool checkpoint_wanted_ = false;

@@ -1,5 +1,6 @@
 // The node's part in the metadata group: what the group wants done, its log in the journal, and the proposals of the core.
 #include "broker/app/cluster/cluster_node.h"
+#include "cluster/node/start_number.h"
 
 namespace lvt::broker {
 namespace {
@@ -11,7 +12,9 @@ constexpr std::uint64_t kStreamPatienceMs = 3000;
 
 }  // namespace
 
-Result<void> ClusterServer::Node::restore(std::optional<cluster::LogStore> log) {
+Result<void> ClusterServer::Node::restore(
+    std::optional<cluster::LogStore> log, std::uint64_t applied) {
+    applied_at_start_ = cluster::LogIndex{applied};
     has_log_ = log.has_value();
     group_log_ = std::move(log).value_or(cluster::LogStore());
     if (!has_log_ && formation_->state().cluster)
@@ -36,8 +39,11 @@ void ClusterServer::Node::make_membership() {
         log = cluster::LogStore::bootstrapped(cluster::Configuration(std::move(members)));
     }
     membership_ = std::make_unique<cluster::Membership>(
-        state.id, static_cast<std::uint32_t>(random_.next()), std::move(log));
-    membership_->start(now_ms());
+        state.id,
+        static_cast<std::uint32_t>(random_.next()),
+        std::move(log),
+        cluster::first_term_of(state.starts));
+    membership_->start(now_ms(), applied_at_start_);
     membership_->note(now_ms(), formation_->self());
 }
 

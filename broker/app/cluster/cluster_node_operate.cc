@@ -2,6 +2,7 @@
 #include "broker/app/cluster/cluster_node.h"
 #include "broker/net/io/socket_address.h"
 #include "cluster/discovery/node_name.h"
+#include "cluster/node/lineage.h"
 
 #include <algorithm>
 
@@ -83,21 +84,34 @@ void ClusterServer::Node::hand_leadership_to(cluster::NodeId heir) {
 
 bool ClusterServer::Node::is_there(cluster::NodeId id) const { return formation_->is_heard(id); }
 
+std::vector<cluster::NodeId> ClusterServer::Node::members_named(const std::string& node) const {
+    std::vector<cluster::NodeId> exact;
+    std::vector<cluster::NodeId> with_port;
+    for (const cluster::NodeId id : membership_->members()) {
+        const auto peer = formation_->peer(id);
+        if (to_text(id) == node || (peer && peer->name == node))
+            exact.push_back(id);
+        else if (peer && peer->name == fmt::format("{}:{}", node, peer->port))
+            with_port.push_back(id);
+    }
+    return exact.empty() ? with_port : exact;
+}
+
 void ClusterServer::Node::forget(const std::string& node, Done done) {
     if (!membership_ || removed_) return done({Kind::unknown_node});
     std::optional<cluster::NodeId> found;
-    for (const cluster::NodeId id : membership_->members()) {
-        const auto peer = formation_->peer(id);
-        const bool named = to_text(id) == node || (peer && peer->name == node);
-        if (!named) continue;
+    std::set<std::string> names;
+    for (const cluster::NodeId id : members_named(node)) {
+        if (const auto peer = formation_->peer(id)) names.insert(peer->name);
         // One of two nodes of that name, since one lost its disk, is the one that is lost.
         if (!found || is_there(*found)) found = id;
     }
+    if (names.size() > 1) return done({Kind::ambiguous, fmt::format("{}", fmt::join(names, ", "))});
     if (!found) return done({Kind::unknown_node});
     if (is_there(*found)) return done({Kind::running});
     log_.log(LogLevel::info, "cluster: asked to remove {} ({})", node, to_text(*found));
-    departures_.ask(now_ms(), *found, kDepartureMs, [done = std::move(done)](auto how) {
-        done({kind_of(how)});
+    departures_.ask(now_ms(), *found, kDepartureMs, [found, done = std::move(done)](auto how) {
+        done({kind_of(how), to_text(*found)});
     });
     serve();
 }
@@ -241,6 +255,7 @@ void ClusterServer::Node::serve_departures(cluster::FormationOutput& out) {
     }
     if (out.settled) end_join(Kind::done);
     if (out.removed) on_removed();
+    if (out.replaced && hooks_.on_replaced) hooks_.on_replaced();
 }
 
 /// The node has no part in anything any more; its data stays.
@@ -312,6 +327,12 @@ void ClusterServer::Node::look_around() {
         discovery_->list_for([this](auto result) {
             loop_.post([this, result = std::move(result)] { on_cleanup_list(result); });
         });
+    // A repair removes the old member itself, when it has taken over that member's queues.
+    std::erase_if(out.remove, [this](cluster::NodeId old) {
+        return std::ranges::any_of(membership_->members(), [&](cluster::NodeId id) {
+            return cluster::is_other_identity(id, old) && is_there(id);
+        });
+    });
     for (const cluster::NodeId id : out.remove)
         departures_.ask(now, id, kDepartureMs, [this, id](cluster::Departed how) {
             if (how != cluster::Departed::done)

@@ -4,8 +4,6 @@
 
 namespace lvt::broker {
 
-bool ClusterServer::is_wanted(const Config& config) { return wants_cluster(config); }
-
 Result<std::unique_ptr<ClusterServer>> ClusterServer::open(
     const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory) {
     auto node = std::make_unique<Node>(config, clock, log, memory);
@@ -19,8 +17,8 @@ ClusterServer::~ClusterServer() { stop(); }
 
 ClusterNode ClusterServer::node() const { return node_->node(); }
 bool ClusterServer::may_hold_definitions() const { return node_->may_hold_definitions(); }
-Result<void> ClusterServer::restore(std::optional<cluster::LogStore> log) {
-    return node_->restore(std::move(log));
+Result<void> ClusterServer::restore(std::optional<cluster::LogStore> log, std::uint64_t applied) {
+    return node_->restore(std::move(log), applied);
 }
 void ClusterServer::stored(std::uint64_t ticket) {
     node_->post([node = node_.get(), ticket] { node->stored(ticket); });

@@ -47,6 +47,8 @@ struct ClusterStatus {
     bool leads_all_members = false;
     /// The node was removed from its cluster.
     bool removed = false;
+    /// The cluster's log contradicts the definitions that this node has applied.
+    bool has_diverged = false;
 };
 
 /// How what was asked of a cluster ended.
@@ -64,6 +66,7 @@ struct ClusterOutcome {
         itself,          // a node cannot join itself
         offline,         // no member of a cluster answered there
         bad_name,        // neither a node nor an address
+        ambiguous,       // several members are called so; `text` lists them
         no_marks,        // the mechanism of discovery keeps no marks of clusters
         no_service,      // it does not answer; `text` says why
         stopping,
@@ -106,6 +109,8 @@ struct ClusterHooks {
     std::function<void(std::vector<ClusterNode> lost)> on_members_lost;
     /// Once, also where it was removed before the start: the node is no member any more.
     std::function<void()> on_removed;
+    /// A repair has replaced this ID, so the node must set its data aside and rejoin.
+    std::function<void()> on_replaced;
     /// Another member asks; `respond` is called once, on any thread.
     std::function<void(cluster::Question, std::function<void(cluster::Answer)> respond)>
         on_question;
@@ -128,8 +133,6 @@ public:
     /// Where peers connect, unless `cluster.listener` says otherwise.
     static constexpr std::uint16_t kPeerPort = kDefaultPeerPort;
 
-    /// Whether the configuration wants a cluster: `cluster.listener` or a mechanism of discovery is set.
-    [[nodiscard]] static bool is_wanted(const Config& config);
     /// Binds the listener and loads the node's state. An `invalid` error is the configuration's
     /// fault. The arguments must outlive the server. `memory` replaces the data directory.
     [[nodiscard]] static Result<std::unique_ptr<ClusterServer>> open(
@@ -144,8 +147,8 @@ public:
     bool may_hold_definitions() const;
 
     /// Before start(), with what the journal holds of the group's log. `corrupt` where the node belongs to a cluster and that is not
-    /// there: it may have voted by it.
-    [[nodiscard]] Result<void> restore(std::optional<cluster::LogStore> log);
+    /// there: it may have voted by it. `applied` is the last entry that the core's definitions contain.
+    [[nodiscard]] Result<void> restore(std::optional<cluster::LogStore> log, std::uint64_t applied);
     /// `invalid`: discovery has failed for good.
     void start(ClusterHooks hooks, FatalHandler on_fatal);
     /// Any thread: records up to this ticket are durable.
@@ -180,7 +183,7 @@ public:
 
     using Done = std::function<void(ClusterOutcome)>;
     using Peers = std::function<void(discovery::DiscoveryResult<std::vector<std::string>>)>;
-    /// Takes a member that is lost out of the cluster.
+    /// Takes a member that is lost out of the cluster. If that is done, `text` is its ID.
     void forget(std::string node, Done done);
     /// Takes this node out; done where it belongs to no other's.
     void leave(Done done);

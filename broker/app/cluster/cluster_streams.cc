@@ -48,6 +48,15 @@ void ClusterServer::Node::serve_streams() {
         const auto peer = formation_->peer(id);
         if (peer && !versions_.is_too_old(id)) peers.push_back(*peer);
     }
+    // A link to a member whose address another one has taken over, as after a repair, would reach
+    // that other member and end its stream.
+    const std::vector<cluster::Peer> all = peers;
+    std::erase_if(peers, [&](const cluster::Peer& peer) {
+        return std::ranges::any_of(all, [&](const cluster::Peer& other) {
+            return other.id != peer.id && other.port == peer.port && other.host == peer.host &&
+                   formation_->member_at({"", "", peer.host, peer.port}) == other.id;
+        });
+    });
     if (peers == stream_peers_) return;
     stream_peers_ = peers;
     queue_links_->set_peers(std::move(peers));

@@ -1,24 +1,23 @@
-// MemberReplacement finishes what set_aside() has begun. Once the node has joined as a new member,
-// it takes over the old member's unreplicated queues, removes the old member from the cluster, and
-// deletes the old data when the replicas are complete again.
+// MemberReplacement finishes what set_aside() has begun. It carries out the steps of RepairProcess
+// on this node's files, core and cluster.
 #pragma once
 
 #include "broker/app/cluster/cluster_server.h"
+#include "broker/app/cluster/repair_process.h"
 #include "broker/app/node/set_aside.h"
 #include "broker/core/core.h"
 #include "broker/net/amqp/core_thread.h"
 
 #include <atomic>
+#include <functional>
 #include <string>
 #include <thread>
 #include <vector>
 
 namespace lvt::broker {
 
-struct QueueEntry;
-
 /// All calls are made on the core's thread.
-class MemberReplacement {
+class MemberReplacement final : private RepairHost {
 public:
     /// The references must outlive it.
     MemberReplacement(
@@ -28,54 +27,38 @@ public:
     MemberReplacement(const MemberReplacement&) = delete;
     MemberReplacement& operator=(const MemberReplacement&) = delete;
 
-    /// Takes the next steps. Requires that the node has caught up with the cluster's definitions.
+    /// RepairProcess describes these four.
     void check();
-    /// Adds a sentence for each directory that waits for the cluster or for an operator.
-    void add_problems(std::vector<std::string>& problems) const;
-    /// Gives up the messages that could not be restored, so that the old data can be deleted.
-    void accept_loss();
+    bool is_under_way() const { return process_.is_under_way(); }
+    void add_problems(std::vector<std::string>& problems) const { process_.add_problems(problems); }
+    void accept_loss() { process_.accept_loss(); }
 
 private:
-    struct OldMember {
-        SetAside data;
-        /// These mirror the directory's marks.
-        bool disposable = false;
-        bool incomplete = false;
-        /// A request to the cluster or a rescue is outstanding.
-        bool busy = false;
-        /// The messages of its unreplicated queues are in the new store.
-        bool rescued = false;
-        /// The rescue has failed, so the queues are left to the operator or the next start.
-        bool unreadable = false;
-        /// The directory has been searched for messages that the cluster does not know of.
-        bool searched = false;
-        bool releasing = false;
-        bool warned = false;
-        bool finished = false;
-    };
+    std::vector<cluster::NodeId> others() const override;
+    std::vector<PeerFacts> peers() const override;
+    bool has_disk_alarm() const override;
+    std::optional<std::uint64_t> free_bytes(const Path& directory) const override;
+    bool is_copying() const override;
+    void propose(std::vector<MetadataCommand> commands, Done done) override;
+    void forget(cluster::NodeId member, Done done) override;
+    void rescue(
+        const Path& directory, const std::vector<const QueueEntry*>& queues, JobDone done) override;
+    void rescue_delayed(const Path& directory, JobDone done) override;
+    void discard_messages(const Path& directory, JobDone done) override;
+    void delete_directory(const Path& directory) override;
+    void mark_as_kept(const Path& directory) override;
+    void clear_incomplete(const Path& directory) override;
 
-    void check_member(OldMember& old);
-    void check_former_member(OldMember& old);
-    /// Copies the messages of the queues into the new store, on a thread of its own.
-    void rescue(OldMember& old, const std::vector<const QueueEntry*>& queues);
-    /// Blocks until the payload is durable. Returns false if the node stops.
-    bool store_rescued(Bytes payload);
-    void on_rescued(OldMember& old, const Result<void>& result);
-    /// Marks the directory as disposable unless delayed messages may wait only there.
-    void search(OldMember& old);
-    /// Makes this node the owner of the queues.
-    void take_over(OldMember& old, const std::vector<const QueueEntry*>& queues);
-    /// Moves the replicas of a member that has to stay in the cluster to other nodes.
-    void release_replicas(OldMember& old);
-    bool are_replicas_complete(cluster::NodeId old) const;
+    /// Runs `job` on a thread of its own, and then `done` on the core's.
+    void run_job(const Path& directory, std::function<Result<void>()> job, JobDone done);
+    /// Blocks until the core has carried the request out. Returns false if it has not.
+    bool store(AdminRequest request);
 
     const Core& core_;
     CoreThread& thread_;
     ClusterServer& cluster_;
     LogSink& log_;
-    /// The size is fixed after construction, so callbacks may refer to the elements.
-    std::vector<OldMember> old_members_;
-    bool has_joined_ = false;
+    RepairProcess process_;
     std::atomic<bool> stopping_{false};
     std::vector<std::thread> threads_;
 };

@@ -20,15 +20,18 @@ constexpr std::size_t kDoublingsMax = 20;
 /// A node that the configuration expects may run an earlier version. It has this long to join.
 constexpr Milliseconds kFeatureLevelTimeout{30'000};
 
-/// Returns whether all other members run and support this build's feature level. `unreported`
-/// is the answer for a member whose facts have not arrived.
-bool all_know_level(const ClusterStatus& cluster, bool unreported) {
-    return std::ranges::all_of(cluster.nodes, [&](const ClusterStatus::Node& node) {
-        if (node.id == cluster.self_id) return true;
+/// Returns the highest feature level that every member runs with. A member whose facts have not
+/// arrived counts as `unreported`.
+FeatureLevel common_level(const ClusterStatus& cluster, FeatureLevel unreported) {
+    auto level = static_cast<std::uint64_t>(kFeatureLevel);
+    for (const ClusterStatus::Node& node : cluster.nodes) {
+        if (node.id == cluster.self_id) continue;
         const auto facts = decode_node_facts(node.facts);
-        if (!facts) return unreported;
-        return node.running && facts->feature_level >= static_cast<std::uint64_t>(kFeatureLevel);
-    });
+        if (facts && !node.running) return FeatureLevel::v0_2;
+        level =
+            std::min(level, facts ? facts->feature_level : static_cast<std::uint64_t>(unreported));
+    }
+    return static_cast<FeatureLevel>(level);
 }
 
 bool all_members_report(const ClusterStatus& cluster, bool ToldFacts::*knows) {
@@ -59,18 +62,20 @@ void ShardFounding::note_versions() {
 
 void ShardFounding::raise_feature_level(const ClusterStatus& cluster) {
     if (level_proposed_ || core_.topology().supports(kFeatureLevel)) return;
-    if (!cluster.leads_all_members || !all_know_level(cluster, false)) return;
-    if (!core_.topology().applied().seeded) return;
+    if (!cluster.leads_all_members || !core_.topology().applied().seeded) return;
+    const FeatureLevel level = common_level(cluster, FeatureLevel::v0_2);
+    if (core_.topology().supports(level)) return;
     const Milliseconds now = clock_.now().monotonic;
     if (!level_deadline_) level_deadline_ = now + kFeatureLevelTimeout;
     if (cluster.nodes.size() < cluster.nodes_wanted && now < *level_deadline_) return;
     level_proposed_ = true;
     log_.log(
         LogLevel::info,
-        "cluster: all members run this version, so its features are enabled; nodes of earlier "
-        "versions are refused from now on");
+        "cluster: all members run {}, so its features are enabled; nodes of earlier "
+        "versions are refused from now on",
+        level == kFeatureLevel ? "this version" : "at least the previous version");
     thread_.administer(
-        ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}},
+        ChangeDefinitions{{RaiseFeatureLevel{level}}, {}},
         [this](const AdminReply&) { level_proposed_ = false; });
 }
 
@@ -78,7 +83,7 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     if (!core_.topology().applied().seeded) return;
     raise_feature_level(cluster_.status());
     const auto& shards = core_.topology().shards();
-    const QueueMigration& old_queues = migration_.look(core_.topology(), wanted());
+    const QueueMigration& old_queues = migration_.update(core_.topology(), wanted());
     ChangeDefinitions change{old_queues.moves, {}};
     std::ranges::move(
         place_shards(shards, members, old_queues.alone, sharing_.understaffed()),
@@ -104,13 +109,26 @@ void ShardFounding::on_leading(const std::vector<cluster::NodeId>& members) {
     thread_.administer(std::move(change), [this](const AdminReply&) { proposed_ = false; });
 }
 
-/// Each change of policies may ask for another shard, and shards are permanent, so this backs off.
+/// Each change of policies may ask for another shard, and these shards stay, so this backs off.
 void ShardFounding::defer_further_shards(std::size_t nodes) {
     const auto& shards = core_.topology().shards();
     const auto count = static_cast<std::size_t>(
         std::ranges::count_if(shards, [](const auto& one) { return is_further_shard(one.first); }));
     next_further_ = clock_.now().monotonic +
                     kFurtherInterval * (std::uint64_t{1} << std::min(count / nodes, kDoublingsMax));
+}
+
+void ShardFounding::retire_unused(
+    const ClusterStatus& cluster, const std::vector<cluster::NodeId>& members) {
+    ChangeDefinitions change{unused_.watch(core_.topology(), members, clock_.now().monotonic), {}};
+    if (change.commands.empty() || proposed_ || !cluster.leads_all_members) return;
+    for (const MetadataCommand& command : change.commands)
+        log_.log(
+            LogLevel::info,
+            "cluster: shard {:016x} is removed, because it is empty and its founder has left",
+            std::get<ChangeShard>(command).shard.value());
+    proposed_ = true;
+    thread_.administer(std::move(change), [this](const AdminReply&) { proposed_ = false; });
 }
 
 void ShardFounding::look() {
@@ -122,6 +140,7 @@ void ShardFounding::look() {
     const bool all_run = std::ranges::all_of(cluster.nodes, &ClusterStatus::Node::running);
     sharing_.watch(core_.topology().shards(), members, all_run, clock_.now().monotonic);
     raise_feature_level(cluster);
+    retire_unused(cluster, members);
     if (proposed_ || wanted() == Replicate::none) return;
     if (cluster.leads_all_members && is_possible(cluster)) on_leading(members);
 }
@@ -155,7 +174,8 @@ bool ShardFounding::awaits_shards() const {
 bool ShardFounding::awaits_feature_level() const {
     if (cluster_.node().starts != 1 || core_.topology().supports(kFeatureLevel)) return false;
     const ClusterStatus cluster = cluster_.status();
-    return cluster.nodes.size() >= cluster.nodes_wanted && all_know_level(cluster, true);
+    return cluster.nodes.size() >= cluster.nodes_wanted &&
+           !core_.topology().supports(common_level(cluster, kFeatureLevel));
 }
 
 /// The definitions that a blank node imports may contain what nodes of earlier versions reject.

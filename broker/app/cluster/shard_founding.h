@@ -1,10 +1,11 @@
 // ShardFounding creates the shards that replicated queues need, once all nodes support them. The
-// leader of the metadata group creates them, and assigns replicas to nodes that join.
+// leader of the metadata group creates and retires them, and assigns replicas to nodes that join.
 #pragma once
 
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_sharing.h"
+#include "broker/core/replication/unused_shards.h"
 #include "broker/net/amqp/core_thread.h"
 #include "protocol/base/log_sink.h"
 
@@ -51,6 +52,7 @@ private:
     bool is_possible(const ClusterStatus& cluster) const;
     /// Proposes this build's feature level if this node leads and every member has reported it.
     void raise_feature_level(const ClusterStatus& cluster);
+    void retire_unused(const ClusterStatus& cluster, const std::vector<cluster::NodeId>& members);
     void defer_further_shards(std::size_t nodes);
     bool awaits_shards() const;
     bool awaits_versions() const;
@@ -70,6 +72,7 @@ private:
     std::optional<Milliseconds> level_deadline_;
     MigrationWatch migration_;
     ShardSharing sharing_;
+    UnusedShards unused_;
     /// See ToldFacts::replicates_by_policy.
     bool all_know_policy_ = false;
     /// No further shard is created before this monotonic time.

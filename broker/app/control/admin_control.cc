@@ -1,15 +1,14 @@
-#include "broker/app/control/admin_control.h"
-
-#include "broker/auth/password_hash.h"
+// The verbs for users, virtual hosts, permissions, policies, limits and definitions.
+#include "broker/app/control/verb_groups.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/definitions/vhost_protection.h"
-#include "broker/core/topology/topology.h"
 #include "broker/management/api/counted_json.h"
+#include "broker/management/json/admin_operations.h"
 #include "broker/management/json/definitions.h"
+#include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/sqs/auth/access.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -21,475 +20,350 @@ using Require = ChangeDefinitions::Require;
 
 namespace {
 
-// Exit codes of rabbitmqctl.
-constexpr int kDataError = 65;
-constexpr int kNoUser = 67;
-constexpr int kFailed = 69;
-constexpr int kExists = 70;
+/// rabbitmqctl has three ways to report a missing user.
+enum class Wording { users, permissions, limits };
 
-json::string text(ByteView bytes) { return json::string(bytes.data(), bytes.size()); }
-
-Result<amqp::Table> parse_object(ByteView source) {
-    boost::system::error_code error;
-    const json::value value = json::parse(json::string_view(source), error);
-    if (error) return Error{ErrorKind::invalid, "JSON decoding error. Reason: badarg"};
-    return table_of(value);
+void fail_for_user(const ControlRequest& request, ByteView name, Wording wording) {
+    if (wording == Wording::limits)
+        return request.fail(fmt::format("{{:no_such_user, \"{}\"}}", name));
+    const char* const quote = wording == Wording::users ? "\"" : "";
+    request.fail(fmt::format("User {0}{1}{0} does not exist", quote, name), kExitNoUser);
 }
 
-}  // namespace
-
-struct AdminControl::Request {
-    const json::object& args;
-    ControlHandler::Done& done;
-
-    Bytes vhost() const {
-        const json::value* const value = args.if_contains("vhost");
-        return value && value->is_string() ? Bytes(value->get_string()) : Bytes("/");
-    }
-    /// The n-th word behind the verb; empty where there is none.
-    Bytes word(std::size_t index) const {
-        const std::vector<Bytes> all = words(index);
-        return all.empty() ? Bytes() : all.front();
-    }
-    std::vector<Bytes> words(std::size_t from) const {
-        std::vector<Bytes> out;
-        const json::value* const value = args.if_contains("args");
-        if (!value || !value->is_array()) return out;
-        const json::array& all = value->get_array();
-        for (std::size_t i = from; i < all.size(); ++i)
-            if (all[i].is_string()) out.emplace_back(all[i].get_string());
-        return out;
-    }
-    std::optional<Bytes> option(const char* name) const {
-        const json::value* const given = args.if_contains("given");
-        if (!given || !given->is_object()) return std::nullopt;
-        const json::value* const value = given->get_object().if_contains(name);
-        if (!value || !value->is_string()) return std::nullopt;
-        return Bytes(value->get_string());
-    }
-    void refuse(std::string error, int code) const {
-        done(ControlAnswer::refusal(std::move(error), code));
-    }
-    void answer(json::value value) const {
-        ControlAnswer answer;
-        answer.value = std::move(value);
-        done(std::move(answer));
-    }
-};
-
-AdminControl::AdminControl(
-    const Core& core, CoreThread& thread, LogSink& log, std::string version, PasswordRule passwords)
-    : core_(core),
-      thread_(thread),
-      log_(log),
-      version_(std::move(version)),
-      passwords_(std::move(passwords)) {}
-
-bool AdminControl::administer(
-    const std::string& verb, const json::object& args, ControlHandler::Done& done) {
-    Request request{args, done};
-    return change_users(verb, request) || change_vhosts(verb, request) ||
-           change_permissions(verb, request) || change_policies(verb, request) ||
-           change_limits(verb, request) || change_sqs_keys(verb, request) || list(verb, request) ||
-           list_permissions(verb, request) || list_limits(verb, request);
-}
-
-void AdminControl::send(
-    Request& request, std::vector<MetadataCommand> commands, Require require, Tone tone) {
-    const auto respond = [tone, done = request.done](const AdminReply& reply) {
-        const Bytes& name = reply.text;
+void commit_changes(
+    const ControlRequest& request, std::vector<MetadataCommand> commands,
+    Require require = Require::nothing, Wording wording = Wording::users) {
+    const auto respond = [request, wording](const AdminReply& reply) {
+        const Bytes& text = reply.text;
         switch (reply.outcome) {
-            case AdminOutcome::done: {
-                ControlAnswer ok;
-                ok.value = true;
-                return done(std::move(ok));
-            }
+            case AdminOutcome::done:
+                return request.reply();
             case AdminOutcome::no_such_user:
-                if (tone == Tone::limits)
-                    return done(ControlAnswer::refusal(
-                        fmt::format("{{:no_such_user, \"{}\"}}", name), kFailed));
-                return done(ControlAnswer::refusal(
-                    tone == Tone::users ? fmt::format("User \"{}\" does not exist", name)
-                                        : fmt::format("User {} does not exist", name),
-                    kNoUser));
+                return fail_for_user(request, text, wording);
             case AdminOutcome::no_such_vhost:
-                if (tone == Tone::permissions)
-                    return done(ControlAnswer::refusal(
-                        fmt::format("Virtual host {} does not exist", name), kFailed));
-                return done(ControlAnswer::refusal(
-                    fmt::format("Virtual host '{}' does not exist", name), kDataError));
+                if (wording != Wording::permissions) return request.fail_for_vhost(text);
+                return request.fail(fmt::format("Virtual host {} does not exist", text));
             case AdminOutcome::exists:
-                return done(ControlAnswer::refusal(
-                    fmt::format("User \"{}\" already exists", name), kExists));
+                return request.fail(fmt::format("User \"{}\" already exists", text), kExitSoftware);
             case AdminOutcome::not_found:
-                return done(ControlAnswer::refusal("Parameter does not exist", kFailed));
+                return request.fail("Parameter does not exist");
             case AdminOutcome::in_use:
-                return done(ControlAnswer::refusal(name, kDataError));
+                return request.fail(text, kExitData);
             case AdminOutcome::unavailable:
-                return done(ControlAnswer::refusal(name, kFailed));
+                return request.fail(text);
             default:
-                return done(ControlAnswer::refusal(
-                    tone == Tone::users ? "Validation failed\n\n" + name + "\n" : name, kFailed));
+                return request.fail(
+                    wording == Wording::users ? "Validation failed\n\n" + text + "\n" : text);
         }
     };
-    thread_.administer(ChangeDefinitions{std::move(commands), require, false, "rmq-cli"}, respond);
+    request.administer(ChangeDefinitions{std::move(commands), require, false, "rmq-cli"}, respond);
 }
 
-const User* AdminControl::find_user(Request& request) const {
-    return core_.topology().find_user(request.word(0));
+/// Fails the request and returns nothing if the operand is not a JSON object.
+std::optional<amqp::Table> table_operand(const ControlRequest& request, std::size_t index) {
+    boost::system::error_code error;
+    const json::value value = json::parse(request.word(index), error);
+    Result<amqp::Table> table = table_of(value);
+    if (!error && table.has_value()) return std::move(*table);
+    request.fail(error ? "JSON decoding error. Reason: badarg" : table.error().message);
+    return std::nullopt;
 }
 
-bool AdminControl::change_users(const std::string& verb, Request& request) {
-    const Bytes name = request.word(0);
-    const User* const user = find_user(request);
-    PutUser put{
-        name, user ? user->password_hash : Bytes(), user ? user->tags : std::vector<Bytes>{}};
-    if (verb == "add_user" || verb == "change_password") {
-        if (request.option("pre-hashed-password")) {
-            put.password_hash = request.word(1);
-        } else {
-            if (std::string fault = passwords_.fault_of(request.word(1)); !fault.empty()) {
-                request.refuse(std::move(fault), kFailed);
-                return true;
-            }
-            put.password_hash = hash_password(request.word(1), random_.bytes(4));
-        }
-        const bool add = verb == "add_user";
-        if (add) put.tags.clear();
-        send(request, {put}, add ? Require::absent : Require::present, Tone::users);
-    } else if (verb == "clear_password") {
-        put.password_hash.clear();
-        send(request, {put}, Require::present, Tone::users);
-    } else if (verb == "set_user_tags") {
-        put.tags = request.words(1);
-        send(request, {put}, Require::present, Tone::users);
-    } else if (verb == "delete_user") {
-        const bool must_exist = core_.topology().compatibility().deleting_unknown_user_fails;
-        send(
-            request,
-            {DeleteUser{name}},
-            must_exist ? Require::present : Require::nothing,
-            Tone::users);
-    } else if (verb == "authenticate_user") {
-        authenticate(request);
-    } else {
-        return false;
-    }
-    return true;
+/// Returns a command that leaves the user of the first operand as it is.
+PutUser current_user(const ControlRequest& request) {
+    const User* const user = request.topology().find_user(request.word(0));
+    return user ? PutUser{user->name, user->password_hash, user->tags}
+                : PutUser{request.word(0), {}, {}};
 }
 
-void AdminControl::authenticate(Request& request) {
-    const User* const user = find_user(request);
-    if (verify_password(request.word(1), user ? user->password_hash : Bytes()))
-        return request.answer(true);
-    request.refuse(
-        fmt::format(
-            "Error: failed to authenticate user \"{0}\"\nuser '{0}' - invalid credentials",
-            request.word(0)),
-        kDataError);
+void store_password(const PasswordRule& rule, bool adds, const ControlRequest& request) {
+    SystemRandom random;
+    const Result<Bytes> hash = request.option("pre-hashed-password")
+                                   ? Result<Bytes>(request.word(1))
+                                   : hash_new_password(request.word(1), rule, random);
+    if (hash.has_error()) return request.fail(hash.error().message);
+    PutUser put = adds ? PutUser{request.word(0), {}, {}} : current_user(request);
+    // As rabbitmqctl does, this accepts any text as a hash. No password matches such a text.
+    const bool is_hash = is_storable_hash(*hash, {});
+    put.password_hash = is_hash ? *hash : Bytes();
+    ControlRequest warned = request;
+    warned.done = [is_hash, done = request.done](ControlAnswer answer) {
+        if (!is_hash && answer.error.empty())
+            answer.value = json::array{"that is not a password hash, so no password logs in"};
+        done(std::move(answer));
+    };
+    commit_changes(warned, {std::move(put)}, adds ? Require::absent : Require::present);
 }
 
-bool AdminControl::change_vhosts(const std::string& verb, Request& request) {
-    const Bytes name = request.word(0);
-    if (verb == "delete_vhost") {
-        send(request, {DeleteVhost{name}}, Require::present, Tone::users);
-        return true;
-    }
-    const bool protects = verb == "enable_vhost_deletion_protection";
-    if (protects || verb == "disable_vhost_deletion_protection") {
-        send(request, {set_protection(name, protects)}, Require::nothing, Tone::users);
-        return true;
-    }
-    if (verb != "add_vhost" && verb != "update_vhost_metadata") return false;
-    std::vector<MetadataCommand> commands;
-    if (verb == "add_vhost") commands.push_back(PutVhost{name});
-    const VhostDefinitions& known = core_.topology().definitions(name);
-    DescribeVhost about{name, known.description, known.tags, known.default_queue_type};
+void clear_password(const ControlRequest& request) {
+    PutUser put = current_user(request);
+    put.password_hash.clear();
+    commit_changes(request, {std::move(put)}, Require::present);
+}
+
+void set_user_tags(const ControlRequest& request) {
+    PutUser put = current_user(request);
+    put.tags = request.words(1);
+    commit_changes(request, {std::move(put)}, Require::present);
+}
+
+void remove_user(const ControlRequest& request) {
+    const bool must_exist = request.topology().compatibility().deleting_unknown_user_fails;
+    commit_changes(
+        request, {DeleteUser{request.word(0)}}, must_exist ? Require::present : Require::nothing);
+}
+
+void authenticate_user(const ControlRequest& request) {
+    const auto reply = [request](const LoginResult& login) {
+        if (login.principal) return request.reply();
+        request.fail(
+            fmt::format(
+                "Error: failed to authenticate user \"{0}\"\nuser '{0}' - {1}",
+                request.word(0),
+                login.refusal),
+            kExitData);
+    };
+    request.node.thread.authenticator().check({request.word(0), request.word(1), true}, reply);
+}
+
+void store_vhost(bool adds, const ControlRequest& request) {
+    DescribeVhost about = current_description(request.topology(), request.word(0));
     if (const auto given = request.option("description")) about.description = *given;
     if (const auto given = request.option("default-queue-type")) about.default_queue_type = *given;
-    if (const auto given = request.option("tags")) {
-        about.tags.clear();
-        for (std::size_t from = 0; from < given->size();) {
-            const std::size_t comma = std::min(given->find(',', from), given->size());
-            about.tags.push_back(given->substr(from, comma - from));
-            from = comma + 1;
-        }
-    }
-    commands.push_back(std::move(about));
-    send(request, std::move(commands), Require::nothing, Tone::users);
-    return true;
+    if (const auto given = request.option("tags")) about.tags = parse_tags(json::value(*given));
+    if (adds) return commit_changes(request, {PutVhost{request.word(0)}, std::move(about)});
+    commit_changes(request, {std::move(about)});
 }
 
-bool AdminControl::change_permissions(const std::string& verb, Request& request) {
-    const Bytes user = request.word(0);
-    MetadataCommand command;
-    if (verb == "set_permissions")
-        command = PutPermissions{
-            user, request.vhost(), request.word(1), request.word(2), request.word(3)};
-    else if (verb == "clear_permissions")
-        command = DeletePermissions{user, request.vhost()};
-    else if (verb == "set_topic_permissions")
-        command = PutTopicPermissions{
-            user, request.vhost(), request.word(1), request.word(2), request.word(3)};
-    else if (verb == "clear_topic_permissions")
-        command = DeleteTopicPermissions{user, request.vhost(), request.word(1)};
-    else
-        return false;
-    send(request, {std::move(command)}, Require::nothing, Tone::permissions);
-    return true;
+void remove_vhost(const ControlRequest& request) {
+    commit_changes(request, {DeleteVhost{request.word(0)}}, Require::present);
 }
 
-bool AdminControl::change_policies(const std::string& verb, Request& request) {
-    const bool of_operator = verb.find("operator_policy") != std::string::npos;
-    if (verb == "clear_policy" || verb == "clear_operator_policy") {
-        send(
-            request,
-            {DeletePolicy{request.vhost(), request.word(0), of_operator}},
-            Require::present,
-            Tone::users);
-        return true;
-    }
-    if (verb != "set_policy" && verb != "set_operator_policy") return false;
-    auto definition = parse_object(request.word(2));
-    if (definition.has_error()) {
-        request.refuse(definition.error().message, kFailed);
-        return true;
-    }
+void protect_vhost(bool on, const ControlRequest& request) {
+    commit_changes(request, {set_protection(request.word(0), on)});
+}
+
+/// The command's fields are the user, the virtual host, and the operands at `Indices`.
+template <class Command, std::size_t... Indices>
+void change_permissions(const ControlRequest& request) {
+    Command command{request.word(0), request.vhost(), request.word(Indices)...};
+    commit_changes(request, {std::move(command)}, Require::nothing, Wording::permissions);
+}
+
+void store_policy(bool of_operator, const ControlRequest& request) {
+    auto definition = table_operand(request, 2);
+    if (!definition) return;
+    const std::string priority = request.option("priority").value_or("0");
     PutPolicy policy{
         request.vhost(),
         request.word(0),
         of_operator,
         request.word(1),
         request.option("apply-to").value_or("all"),
-        std::atoi(request.option("priority").value_or("0").c_str()),
+        static_cast<int>(std::strtol(priority.c_str(), nullptr, 10)),
         std::move(*definition)};
-    send(request, {std::move(policy)}, Require::nothing, Tone::users);
-    return true;
+    commit_changes(request, {std::move(policy)});
 }
 
-bool AdminControl::change_limits(const std::string& verb, Request& request) {
-    if (verb == "clear_vhost_limits") {
-        send(request, {PutLimits{false, request.vhost(), {}}}, Require::present, Tone::users);
-        return true;
-    }
-    const Bytes user = request.word(0);
-    const User* const known = find_user(request);
-    amqp::Table limits;
-    if (verb == "clear_user_limits") {
-        const Bytes which = request.word(1);
-        if (known && which != "all") {
-            for (const auto& [name, value] : known->limits.view())
-                if (name != which) limits.add_value(name, value);
-        }
-        send(request, {PutLimits{true, user, std::move(limits)}}, Require::nothing, Tone::limits);
-        return true;
-    }
-    if (verb != "set_vhost_limits" && verb != "set_user_limits") return false;
-    const bool of_user = verb == "set_user_limits";
-    auto given = parse_object(request.word(of_user ? 1 : 0));
-    if (given.has_error()) {
-        request.refuse(given.error().message, kFailed);
-        return true;
-    }
-    limits = std::move(*given);
-    // A user keeps the limits that are not named.
-    if (of_user && known) {
-        for (const auto& [name, value] : known->limits.view())
-            if (!limits.find(name)) limits.add_value(name, value);
-    }
-    send(
-        request,
-        {PutLimits{of_user, of_user ? user : request.vhost(), std::move(limits)}},
-        Require::nothing,
-        of_user ? Tone::limits : Tone::users);
-    return true;
+void remove_policy(bool of_operator, const ControlRequest& request) {
+    commit_changes(
+        request, {DeletePolicy{request.vhost(), request.word(0), of_operator}}, Require::present);
 }
 
-bool AdminControl::change_sqs_keys(const std::string& verb, Request& request) {
-    if (verb == "delete_sqs_key") {
-        send(
-            request,
-            {sqs::delete_access_key(request.vhost(), request.word(0))},
-            Require::present,
-            Tone::users);
-        return true;
+void set_vhost_limits(const ControlRequest& request) {
+    if (auto limits = table_operand(request, 0))
+        commit_changes(request, {PutLimits{false, request.vhost(), std::move(*limits)}});
+}
+
+void clear_vhost_limits(const ControlRequest& request) {
+    commit_changes(request, {PutLimits{false, request.vhost(), {}}}, Require::present);
+}
+
+/// A user keeps the limits that the request does not name.
+void change_user_limits(bool clears, const ControlRequest& request) {
+    auto limits = clears ? amqp::Table() : table_operand(request, 1);
+    if (!limits) return;
+    const User* const user = request.topology().find_user(request.word(0));
+    if (user && !clears) {
+        for (const auto& [name, value] : user->limits.view())
+            if (!limits->find(name)) limits->add_value(name, value);
+    } else if (user && request.word(1) != "all") {
+        limits = limits_without(user->limits, request.word(1));
     }
-    if (verb != "add_sqs_key") return false;
+    PutLimits put{true, request.word(0), std::move(*limits)};
+    commit_changes(request, {std::move(put)}, Require::nothing, Wording::limits);
+}
+
+#ifndef LEVERET_WITHOUT_SQS
+// Keys are managed on any node, also on one that has no SQS port and thus no such service.
+void add_sqs_key(const ControlRequest& request) {
     const sqs::AccessKey key{request.word(1), request.word(2), request.word(0)};
-    if (!find_user(request))
-        request.refuse(fmt::format("User \"{}\" does not exist", key.user), kNoUser);
-    else if (key.id.empty() || key.secret.empty())
-        request.refuse("An access key and its secret have at least one character", kDataError);
-    else
-        send(request, {sqs::put_access_key(request.vhost(), key)}, Require::nothing, Tone::users);
-    return true;
+    if (!request.topology().find_user(key.user))
+        return fail_for_user(request, key.user, Wording::users);
+    if (key.id.empty() || key.secret.empty())
+        return request.fail("An access key and its secret have at least one character", kExitData);
+    commit_changes(request, {sqs::put_access_key(request.vhost(), key)});
 }
 
-bool AdminControl::list(const std::string& verb, Request& request) {
-    const Topology& topology = core_.topology();
+void delete_sqs_key(const ControlRequest& request) {
+    commit_changes(
+        request, {sqs::delete_access_key(request.vhost(), request.word(0))}, Require::present);
+}
+#endif
+
+void show_users(const ControlRequest& request) {
     json::array rows;
-    if (verb == "list_users") {
-        for (const auto& [name, user] : topology.users()) {
-            json::array tags;
-            for (const Bytes& tag : user.tags) tags.push_back(text(tag));
-            rows.push_back(json::object{{"user", text(name)}, {"tags", std::move(tags)}});
-        }
-    } else if (verb == "list_vhosts") {
-        for (const auto& [name, vhost] : topology.vhosts()) {
-            const VhostDefinitions& about = topology.definitions(name);
-            json::array tags;
-            for (const Bytes& tag : about.tags) tags.push_back(text(tag));
-            rows.push_back(json::object{
-                {"name", text(name)},
-                {"description", text(about.description)},
-                {"tags", std::move(tags)},
-                {"default_queue_type",
-                 about.default_queue_type.empty() ? json::string("undefined")
-                                                  : text(about.default_queue_type)},
-                {"protected_from_deletion", is_protected(topology, name)},
-                {"tracing", vhost->tracing}});
-        }
-    } else if (verb == "list_policies" || verb == "list_operator_policies") {
-        if (!topology.find_vhost(request.vhost())) {
-            request.refuse(
-                fmt::format("Virtual host '{}' does not exist", request.vhost()), kDataError);
-            return true;
-        }
-        const VhostDefinitions& all = topology.definitions(request.vhost());
-        for (const auto& [name, policy] :
-             verb == "list_policies" ? all.policies : all.operator_policies) {
-            rows.push_back(json::object{
-                {"vhost", text(request.vhost())},
-                {"name", text(name)},
-                {"pattern", text(policy.pattern)},
-                {"apply-to", text(policy.apply_to)},
-                {"definition", json::serialize(json_of(policy.definition))},
-                {"priority", policy.priority}});
-        }
-    } else if (verb == "export_definitions") {
-        ControlAnswer answer;
-        answer.write = [commands = topology.durable_commands(), version = version_] {
-            return json::serialize(write_definitions(commands, version));
-        };
-        request.done(std::move(answer));
-        return true;
-    } else {
-        return false;
-    }
-    request.answer(std::move(rows));
-    return true;
+    for (const auto& [name, user] : request.topology().users())
+        rows.push_back(json::object{{"user", json_text(name)}, {"tags", json_texts(user.tags)}});
+    request.reply(std::move(rows));
 }
 
-bool AdminControl::list_permissions(const std::string& verb, Request& request) {
-    const bool topics = verb.find("topic") != std::string::npos;
-    const bool of_user = verb == "list_user_permissions" || verb == "list_user_topic_permissions";
-    if (!of_user && verb != "list_permissions" && verb != "list_topic_permissions") return false;
-    const Topology& topology = core_.topology();
-    const Bytes only_vhost = of_user ? Bytes() : request.vhost();
-    if (!of_user && !topology.find_vhost(only_vhost)) {
-        request.refuse(fmt::format("Virtual host '{}' does not exist", only_vhost), kDataError);
-        return true;
-    }
-    if (of_user && !find_user(request)) {
-        request.refuse(fmt::format("{{:no_such_user, \"{}\"}}", request.word(0)), kFailed);
-        return true;
-    }
+void show_vhosts(const ControlRequest& request) {
     json::array rows;
-    for (const auto& [name, user] : topology.users()) {
-        if (of_user && name != request.word(0)) continue;
-        for (const auto& [vhost, permissions] : user.permissions) {
-            if (topics || (!of_user && vhost != only_vhost)) continue;
-            rows.push_back(json::object{
-                {"user", text(name)},
-                {"vhost", text(vhost)},
-                {"configure", text(permissions.configure.source())},
-                {"write", text(permissions.write.source())},
-                {"read", text(permissions.read.source())}});
-        }
-        for (const auto& [vhost, exchanges] : user.topic_permissions) {
-            if (!topics || (!of_user && vhost != only_vhost)) continue;
-            for (const auto& [exchange, permissions] : exchanges) {
-                rows.push_back(json::object{
-                    {"user", text(name)},
-                    {"vhost", text(vhost)},
-                    {"exchange", text(exchange)},
-                    {"write", text(permissions.write_source)},
-                    {"read", text(permissions.read_source)}});
-            }
-        }
+    for (const auto& [name, vhost] : request.topology().vhosts()) {
+        const VhostDefinitions& about = request.topology().definitions(name);
+        const Bytes& type = about.default_queue_type;
+        rows.push_back(json::object{
+            {"name", json_text(name)},
+            {"description", json_text(about.description)},
+            {"tags", json_texts(about.tags)},
+            {"default_queue_type", json_text(type.empty() ? "undefined" : type)},
+            {"protected_from_deletion", is_protected(request.topology(), name)},
+            {"tracing", vhost->tracing}});
     }
-    request.answer(std::move(rows));
-    return true;
+    request.reply(std::move(rows));
 }
 
-bool AdminControl::list_limits(const std::string& verb, Request& request) {
-    if (verb != "list_vhost_limits" && verb != "list_user_limits") return false;
-    const Topology& topology = core_.topology();
-    const auto show = [](const amqp::Table& limits) { return json::serialize(json_of(limits)); };
-    const bool of_user = verb == "list_user_limits";
-    if (request.option("global")) {
-        json::array rows;
-        if (of_user) {
-            for (const auto& [name, user] : topology.users()) {
-                if (!user.limits.empty())
-                    rows.push_back(
-                        json::object{{"user", text(name)}, {"limits", show(user.limits)}});
-            }
-        } else {
-            for (const auto& [name, vhost] : topology.vhosts()) {
-                const amqp::Table& limits = topology.definitions(name).limits;
-                if (!limits.empty())
-                    rows.push_back(json::object{{"vhost", text(name)}, {"limits", show(limits)}});
-            }
-        }
-        request.answer(std::move(rows));
-    } else if (of_user) {
+void show_policies(bool of_operator, const ControlRequest& request) {
+    if (!request.require_vhost()) return;
+    JsonRows rows = policy_rows(request.topology(), request.vhost(), of_operator);
+    for (json::object& row : rows) row["definition"] = json::serialize(row.at("definition"));
+    request.reply(json::array(rows.begin(), rows.end()));
+}
+
+template <auto RowsOf>
+void show_vhost_permissions(const ControlRequest& request) {
+    if (!request.require_vhost()) return;
+    const JsonRows rows = RowsOf(request.topology(), {}, request.vhost());
+    request.reply(json::array(rows.begin(), rows.end()));
+}
+
+template <auto RowsOf>
+void show_user_permissions(const ControlRequest& request) {
+    const Bytes user = request.word(0);
+    if (!request.topology().find_user(user)) return fail_for_user(request, user, Wording::limits);
+    const JsonRows rows = RowsOf(request.topology(), user, {});
+    request.reply(json::array(rows.begin(), rows.end()));
+}
+
+json::string limits_text(const amqp::Table& limits) {
+    return json::string(json::serialize(json_of(limits)));
+}
+
+void show_user_limits(const ControlRequest& request) {
+    if (!request.option("global")) {
         const Bytes name = request.option("user").value_or("guest");
-        const User* const user = topology.find_user(name);
-        if (user)
-            request.answer(json::string(show(user->limits)));
-        else
-            request.refuse(fmt::format("{{:no_such_user, \"{}\"}}", name), kFailed);
-    } else if (!topology.find_vhost(request.vhost())) {
-        request.refuse(
-            fmt::format("Virtual host '{}' does not exist", request.vhost()), kDataError);
-    } else {
-        const amqp::Table& limits = topology.definitions(request.vhost()).limits;
-        request.answer(json::string(limits.empty() ? std::string() : show(limits)));
+        const User* const user = request.topology().find_user(name);
+        if (!user) return fail_for_user(request, name, Wording::limits);
+        return request.reply(limits_text(user->limits));
     }
-    return true;
+    json::array rows;
+    for (const auto& [name, user] : request.topology().users())
+        if (!user.limits.empty())
+            rows.push_back({{"user", json_text(name)}, {"limits", limits_text(user.limits)}});
+    request.reply(std::move(rows));
 }
 
-bool AdminControl::import(
-    const std::string& verb, const json::object& args, ControlHandler::Done& done) {
-    if (verb != "import_definitions") return false;
-    const Request request{args, done};
-    SystemRandom random;
-    auto definitions = read_definitions_within(
-        definitions_memory_max(memory_available_bytes()) / 2,
-        request.word(0),
-        request.vhost(),
-        random,
-        passwords_);
-    if (definitions.has_error()) {
-        request.refuse(definitions.error().message, kFailed);
-        return true;
+void show_vhost_limits(const ControlRequest& request) {
+    const Topology& topology = request.topology();
+    if (!request.option("global")) {
+        if (!request.require_vhost()) return;
+        const amqp::Table& limits = topology.definitions(request.vhost()).limits;
+        return request.reply(limits.empty() ? json::string() : limits_text(limits));
     }
-    for (const std::string& line : definitions->ignored) log_.log(LogLevel::warning, "{}", line);
-    auto respond =
-        [done, &log = log_, ignored = std::move(definitions->ignored)](const AdminReply& reply) {
-            for (const std::string& line : passed_over_by_import(reply))
-                log.log(LogLevel::warning, "{}", line);
-            const std::string fault = fault_of_import(reply);
-            if (!fault.empty()) return done(ControlAnswer::refusal(fault, kFailed));
-            ControlAnswer answer;
-            answer.value = true;
-            if (json::array warnings = import_warnings(ignored, reply); !warnings.empty())
-                answer.value = json::object{{"warnings", std::move(warnings)}};
-            done(std::move(answer));
-        };
-    thread_.administer(import_of(std::move(*definitions)), std::move(respond));
-    return true;
+    json::array rows;
+    for (const auto& [name, vhost] : topology.vhosts())
+        if (const amqp::Table& limits = topology.definitions(name).limits; !limits.empty())
+            rows.push_back({{"vhost", json_text(name)}, {"limits", limits_text(limits)}});
+    request.reply(std::move(rows));
+}
+
+void export_definitions(const std::string& version, const ControlRequest& request) {
+    ControlAnswer answer;
+    answer.write = [commands = request.topology().durable_commands(), version] {
+        return json::serialize(write_definitions(commands, version));
+    };
+    request.done(std::move(answer));
+}
+
+void import_definitions(const PasswordRule& rule, LogSink& log, const ControlRequest& request) {
+    SystemRandom random;
+    const std::uint64_t memory_max = definitions_memory_max(memory_available_bytes()) / 2;
+    auto definitions =
+        read_definitions_within(memory_max, request.word_view(0), request.vhost(), random, rule);
+    if (definitions.has_error()) return request.fail(definitions.error().message);
+    for (const std::string& line : definitions->ignored) log.log(LogLevel::warning, "{}", line);
+    // The callback does not keep the text of the file.
+    auto respond = [request = ControlRequest{request.node, request.verb, {}, request.done},
+                    &log,
+                    ignored = std::move(definitions->ignored)](const AdminReply& reply) {
+        for (const std::string& line : passed_over_by_import(reply))
+            log.log(LogLevel::warning, "{}", line);
+        if (std::string fault = fault_of_import(reply); !fault.empty()) return request.fail(fault);
+        json::array warnings = import_warnings(ignored, reply);
+        if (warnings.empty()) return request.reply();
+        request.reply(json::object{{"warnings", std::move(warnings)}});
+    };
+    request.administer(import_of(std::move(*definitions)), std::move(respond));
+}
+
+}  // namespace
+
+ControlVerbs admin_control_verbs(const Config& config, LogSink& log) {
+    using std::bind_front;
+    const PasswordRule rule = PasswordRule::make(config.password_demand).value();
+    return {
+        {"add_user", bind_front(store_password, rule, true)},
+        {"change_password", bind_front(store_password, rule, false)},
+        {"clear_password", clear_password},
+        {"set_user_tags", set_user_tags},
+        {"delete_user", remove_user},
+        {"authenticate_user", authenticate_user},
+        {"list_users", show_users},
+        {"add_vhost", bind_front(store_vhost, true)},
+        {"update_vhost_metadata", bind_front(store_vhost, false)},
+        {"delete_vhost", remove_vhost},
+        {"enable_vhost_deletion_protection", bind_front(protect_vhost, true)},
+        {"disable_vhost_deletion_protection", bind_front(protect_vhost, false)},
+        {"list_vhosts", show_vhosts},
+        {"set_permissions", change_permissions<PutPermissions, 1, 2, 3>},
+        {"clear_permissions", change_permissions<DeletePermissions>},
+        {"set_topic_permissions", change_permissions<PutTopicPermissions, 1, 2, 3>},
+        {"clear_topic_permissions", change_permissions<DeleteTopicPermissions, 1>},
+        {"list_permissions", show_vhost_permissions<permission_rows>},
+        {"list_topic_permissions", show_vhost_permissions<topic_permission_rows>},
+        {"list_user_permissions", show_user_permissions<permission_rows>},
+        {"list_user_topic_permissions", show_user_permissions<topic_permission_rows>},
+        {"set_policy", bind_front(store_policy, false)},
+        {"clear_policy", bind_front(remove_policy, false)},
+        {"list_policies", bind_front(show_policies, false)},
+        {"set_operator_policy", bind_front(store_policy, true)},
+        {"clear_operator_policy", bind_front(remove_policy, true)},
+        {"list_operator_policies", bind_front(show_policies, true)},
+        {"set_vhost_limits", set_vhost_limits},
+        {"clear_vhost_limits", clear_vhost_limits},
+        {"list_vhost_limits", show_vhost_limits},
+        {"set_user_limits", bind_front(change_user_limits, false)},
+        {"clear_user_limits", bind_front(change_user_limits, true)},
+        {"list_user_limits", show_user_limits},
+#ifndef LEVERET_WITHOUT_SQS
+        {"add_sqs_key", add_sqs_key},
+        {"delete_sqs_key", delete_sqs_key},
+#endif
+        {"export_definitions", bind_front(export_definitions, config.server.version)},
+        {"import_definitions",
+         bind_front(import_definitions, rule, std::ref(log)),
+         ControlVerb::off_core}};
 }
 
 }  // namespace lvt::broker

@@ -1,9 +1,11 @@
-#include "broker/app/control/backup_control.h"
-
+// The verb backup.
+#include "broker/app/cluster/catch_up_barrier.h"
+#include "broker/app/control/verb_groups.h"
+#include "broker/app/node/store_salvage.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
-
-#include <boost/json/array.hpp>
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
 
 #include <algorithm>
 #include <system_error>
@@ -11,10 +13,6 @@
 
 namespace lvt::broker {
 namespace {
-
-constexpr int kBackupUsage = 64;
-constexpr int kBackupUnavailable = 69;
-constexpr int kBackupFailed = 70;
 
 /// Returns whether `path` is `directory` or lies below it.
 bool is_inside(const std::filesystem::path& path, const std::filesystem::path& directory) {
@@ -58,47 +56,82 @@ std::string why_incomplete(const Topology& topology, const CatchUpBarrier::Outco
     return reason;
 }
 
-}  // namespace
-
-bool BackupControl::operate(
-    const std::string& verb, const boost::json::object& args, ControlHandler::Done& done) {
-    if (verb != "backup") return false;
-    const auto refuse = [&](std::string why) {
-        done(ControlAnswer::refusal(std::move(why), kBackupUsage));
-        return true;
-    };
-    const boost::json::value* const given = args.if_contains("directory");
-    const std::filesystem::path target(
-        given && given->is_string() ? std::string(given->get_string()) : std::string());
-    if (!target.is_absolute()) return refuse("the directory needs an absolute path");
-    if (is_inside(target, data_dir_))
-        return refuse(target.string() + " lies in the data directory itself");
-    if (store_() == nullptr) return refuse("this broker runs in memory only");
-    const bool allow_incomplete = args.contains("allow_incomplete");
-    barrier_.wait([this, target, allow_incomplete, done = std::move(done)](
-                      const CatchUpBarrier::Outcome& outcome) {
-        const std::string reason = why_incomplete(core_.topology(), outcome);
-        if (reason.empty() || allow_incomplete)
-            return copy(target, backup_report(core_.topology(), outcome), done);
-        done(ControlAnswer::refusal(
-            reason + ", so the backup could lack confirmed data. --allow-incomplete copies what "
-                     "the node has",
-            kBackupUnavailable));
-    });
-    return true;
+/// A replica without a leader has entries that only its log holds, and some may be confirmed. This
+/// moves them into the queues of the backup, or removes the backup if it fails.
+Result<void> add_log_ends(
+    const std::filesystem::path& backup, const std::filesystem::path& data_dir,
+    cluster::NodeId node, LogSink& log) {
+    storage::PosixFs files;
+    const auto copied = storage::StoreCopy::copied_up_to(files, data_dir);
+    Result<void> salvaged =
+        copied.has_error()
+            ? Result<void>(copied.error())
+            : salvage_store(
+                  side_store_options(backup), {node, copied->value_or(storage::Lsn{})}, log);
+    std::error_code ignored;
+    std::filesystem::remove(backup / "lock", ignored);
+    if (salvaged.has_value()) return salvaged;
+    for (const char* const name : {"FORMAT", "copied", "store", "journal"})
+        std::filesystem::remove_all(backup / name, ignored);
+    return salvaged;
 }
 
-void BackupControl::copy(
-    const std::filesystem::path& target, const boost::json::object& report,
-    const ControlHandler::Done& done) {
-    store_()->copy_to(target, [this, report, done](const Result<void>& made) {
-        const std::string fault = made.has_error() ? made.error().message : std::string();
-        loop_.post([done, report, fault] {
-            done(
-                fault.empty() ? ControlAnswer{report, {}, 0}
-                              : ControlAnswer::refusal(fault, kBackupFailed));
+struct BackupSource {
+    BackupSource(const ControlNode& node, LogSink& sink)
+        : barrier(node.core, node.thread, node.members), log(sink) {}
+
+    CatchUpBarrier barrier;
+    LogSink& log;
+    std::filesystem::path data_dir;
+    std::function<storage::DurableStore*()> store;
+};
+
+/// Makes the copy, and replies when it is durable.
+void copy_backup(
+    const BackupSource& source, const std::filesystem::path& target,
+    const CatchUpBarrier::Outcome& outcome, const ControlRequest& request) {
+    const boost::json::object report = backup_report(request.topology(), outcome);
+    const auto lagging =
+        outcome.lagging.empty() ? std::nullopt : std::optional(request.topology().node());
+    // The store may reply after the verbs are gone. The loop does not run any more by then.
+    EventLoop& loop = request.node.thread.loop();
+    auto finish = [=, &loop, &log = source.log, data_dir = source.data_dir](Result<void> made) {
+        if (made.has_value() && lagging) made = add_log_ends(target, data_dir, *lagging, log);
+        loop.post([request, report, made] {
+            if (made.has_value()) return request.reply(report);
+            request.fail(made.error().message, kExitSoftware);
         });
+    };
+    source.store()->copy_to(target, std::move(finish));
+}
+
+void make_backup(BackupSource& source, const ControlRequest& request) {
+    const std::filesystem::path target(request.text("directory"));
+    if (!target.is_absolute())
+        return request.fail("the directory needs an absolute path", kExitUsage);
+    if (is_inside(target, source.data_dir))
+        return request.fail(target.string() + " lies in the data directory itself", kExitUsage);
+    if (!source.store()) return request.fail("this broker runs in memory only", kExitUsage);
+    source.barrier.wait([&source, target, request](const CatchUpBarrier::Outcome& outcome) {
+        const std::string reason = why_incomplete(request.topology(), outcome);
+        if (reason.empty() || request.args.contains("allow_incomplete"))
+            return copy_backup(source, target, outcome, request);
+        request.fail(
+            reason +
+            ", so the backup could lack confirmed data. --allow-incomplete copies what "
+            "the node has");
     });
+}
+
+}  // namespace
+
+ControlVerbs backup_control_verbs(
+    const ControlNode& node, const std::filesystem::path& data_dir,
+    std::function<storage::DurableStore*()> store, LogSink& log) {
+    const auto source = std::make_shared<BackupSource>(node, log);
+    source->data_dir = data_dir;
+    source->store = std::move(store);
+    return {{"backup", with_state(source, make_backup), ControlVerb::not_for_test_brokers}};
 }
 
 }  // namespace lvt::broker

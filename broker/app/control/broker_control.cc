@@ -2,21 +2,8 @@
 
 #include "broker/app/cluster/cluster_listing.h"
 #include "broker/app/cluster/stop_check.h"
-#include "broker/app/control/admin_control.h"
-#include "broker/app/control/backup_control.h"
-#include "broker/app/control/cluster_control.h"
-#include "broker/app/control/damage_control.h"
-#include "broker/app/control/diagnostic_control.h"
-#include "broker/app/control/link_control.h"
-#include "broker/app/control/list_control.h"
 #include "broker/app/control/operate_control.h"
-#include "broker/app/control/parameter_control.h"
-#include "broker/app/control/queue_operand.h"
-#include "broker/app/control/quorum_control.h"
-#include "broker/app/control/recovery_control.h"
-#include "broker/app/control/replica_control.h"
-#include "broker/app/control/stream_control.h"
-#include "broker/app/node/node_reset.h"
+#include "broker/app/control/verb_groups.h"
 #include "broker/ctl/control_server.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
@@ -35,13 +22,8 @@ namespace json = boost::json;
 
 namespace {
 
-/// Exit codes of rabbitmqctl.
-constexpr int kUsage = 64;
-constexpr int kData = 65;
-constexpr int kNotHere = 69;
-
 /// Of set_log_level; nothing: no such level.
-std::optional<std::optional<LogLevel>> log_level_of(const json::object& args) {
+std::optional<std::optional<LogLevel>> log_level_of(const std::vector<Bytes>& words) {
     static constexpr std::pair<std::string_view, std::optional<LogLevel>> kLevels[] = {
         {"debug", LogLevel::debug},
         {"info", LogLevel::info},
@@ -49,40 +31,19 @@ std::optional<std::optional<LogLevel>> log_level_of(const json::object& args) {
         {"error", LogLevel::error},
         {"critical", LogLevel::critical},
         {"none", std::nullopt}};
-    const json::value* const words = args.if_contains("args");
-    if (!words || !words->is_array() || words->get_array().size() != 1) return std::nullopt;
-    const json::value& word = words->get_array().front();
     for (const auto& [name, level] : kLevels)
-        if (word.is_string() && word.get_string() == name) return level;
+        if (words.size() == 1 && words.front() == name) return level;
     return std::nullopt;
 }
 
-/// What members do for each other, each with what is on it alone.
-constexpr std::string_view kForMembers[] = {
-    "ping",
-    "list_queues",
-    "list_connections",
-    "list_channels",
-    "list_consumers",
-    "list_deprecated_uses",
-    "purge_queue",
-    "delete_queue",
-    "close_connections",
-    "peek_messages",
-    "move_messages",
-    "retry_messages",
-    "pause_queue",
-    "resume_queue",
-    "message_size_stats",
-    "quorum_status",
-    "stream_status",
-    "stream_replica_status",
-    "list_stream_tracking",
-    "reset_offset",
-    "peek",
-    "shard_status",
-    "hand_over_shard",
-    "shorten_shard_log"};
+void show_leaderless_queues(const ControlRequest& request) {
+    const std::optional<QueueChoice> choice = chosen_queues(request);
+    const Bytes name = request.text("vhost");
+    const bool of_vhost = request.args.contains("vhost");
+    if (!choice || (of_vhost && !request.require_vhost())) return;
+    const auto vhost = of_vhost ? std::optional<ByteView>(name) : std::nullopt;
+    request.reply(leaderless_queues(request.topology(), vhost, *choice));
+}
 
 }  // namespace
 
@@ -94,63 +55,40 @@ public:
         RecentLog& log, ControlHooks hooks)
         : config_(config),
           core_(core),
-          thread_(thread),
           clock_(clock),
           watch_(watch),
           listeners_(listeners),
-          on_stop_requested_(std::move(hooks.on_stop_requested)),
-          certificates_(std::move(hooks.certificates)),
-          cluster_status_(std::move(hooks.cluster_status)),
-          node_facts_(std::move(hooks.node_facts)),
-          set_log_level_(std::move(hooks.set_log_level)),
-          rotate_logs_(std::move(hooks.rotate_logs)),
-          is_booting_(std::move(hooks.is_booting)),
-          suspend_listeners_(std::move(hooks.suspend_listeners)),
-          links_(*hooks.links),
-          diagnostics_(core, log, hooks.members),
+          hooks_(std::move(hooks)),
           pids_(PidNames::of_process(config.node_name, clock.now().wall)),
-          lists_(core, thread.loop(), pids_, hooks.members),
-          quorum_(core, thread, hooks.members, config.node_name),
-          replicas_(core, thread, config.node_name, cluster_status_),
-          streams_(core, thread, hooks.members, config.node_name),
-          stop_check_(core, thread.loop(), hooks.members, config.replicate),
-          recovery_(
-              core, thread.loop(), clock, config.data_dir, log,
-              {cluster_status_, hooks.restart, hooks.members}),
-          operate_(
-              core, thread, watch, pids_, hooks.members, config.memory_total_bytes,
-              hooks.app_stopped, {std::move(hooks.stop_app), std::move(hooks.start_app)}),
-          changes_(
-              core, thread, config.node_name,
-              {std::move(hooks.cluster),
-               [this] { return operate_.app_running(); },
-               [this] { return mark_reset(config_.data_dir); },
-               std::move(hooks.restart)}),
-          damage_(core, thread, hooks.store(), std::move(hooks.on_damage_discarded)),
-          backup_(core, thread, hooks.members, config.data_dir, std::move(hooks.store)),
-          admin_(
-              core, thread, log, config.server.version,
-              PasswordRule::make(config.password_demand).value()),
-          parameters_(
-              core, thread,
-              config.server.cluster_name.empty() ? config.node_name : config.server.cluster_name,
-              config.server.version) {}
+          stop_check_(core, thread.loop(), hooks_.members, config.replicate),
+          operate_(hooks_.app_stopped, {hooks_.stop_app, hooks_.start_app}),
+          table_({core, thread, hooks_.members, config.node_name, hooks_.cluster_status}) {
+        const auto app_running = [this] { return operate_.app_running(); };
+        const std::filesystem::path& data_dir = config.data_dir;
+        table_.add(own_verbs());
+        table_.add(operate_.verbs(watch, pids_, config.memory_total_bytes));
+        table_.add(admin_control_verbs(config, log));
+        table_.add(backup_control_verbs(table_.node(), data_dir, hooks_.store, log));
+        table_.add(cluster_control_verbs(
+            table_.node(), data_dir, {hooks_.cluster, app_running, hooks_.restart}));
+        table_.add(damage_control_verbs(hooks_.store(), hooks_.on_damage_discarded));
+        table_.add(diagnostic_control_verbs(log));
+        table_.add(list_control_verbs(pids_));
+        table_.add(message_control_verbs());
+        table_.add(parameter_control_verbs(config));
+        table_.add(quorum_control_verbs(thread.loop()));
+        table_.add(recovery_control_verbs(thread.loop(), clock, data_dir, log, hooks_.restart));
+        table_.add(replica_control_verbs(thread.loop()));
+        table_.add(stream_control_verbs());
+        table_.add(std::move(hooks_.verbs));
+    }
 
     void control(const std::string& verb, const json::object& args, Done done) override {
-        if (lists_.list(verb, args, done) || operate_.operate(verb, args, done) ||
-            admin_.administer(verb, args, done) || changes_.operate(verb, args, done) ||
-            backup_.operate(verb, args, done) || parameters_.operate(verb, args, done) ||
-            quorum_.operate(verb, args, done) || replicas_.operate(verb, args, done))
-            return;
-        if (streams_.operate(verb, args, done)) return;
-        if (recovery_.operate(verb, args, done) || operate_links(links_, verb, args, done)) return;
-        if (verb == "quorum_critical") return quorum_critical(std::move(done));
-        if (verb == "leaderless_queues") return done(leaderless(args));
-        if (diagnostics_.operate(verb, args, done)) return;
-        if (damage_.operate(verb, done)) return;
-        if (verb == "set_log_level" || verb == "rotate_logs") return done(change_log(verb, args));
-        done(answer(verb));
-        if (verb == "stop" && on_stop_requested_) on_stop_requested_();
+        if (config_.data_dir.empty() && table_.has(verb, ControlVerb::not_for_test_brokers))
+            return done(ControlAnswer::refusal(
+                "a test broker has no data directory, and only the test kit stops or resets it",
+                kExitUnavailable));
+        table_.run(verb, args, std::move(done));
     }
 
     void answer_member(
@@ -159,10 +97,10 @@ public:
         json::value asked = json::parse(question, error);
         json::object* const request = error ? nullptr : asked.if_object();
         const json::value* const verb = request ? request->if_contains("verb") : nullptr;
-        if (!verb || !verb->is_string()) return tell(kData, "the request is malformed");
+        if (!verb || !verb->is_string()) return tell(kExitData, "the request is malformed");
         const std::string name(verb->get_string());
-        if (std::ranges::find(kForMembers, name) == std::end(kForMembers))
-            return tell(kUsage, fmt::format("'{}' is not for members", name));
+        if (!table_.has(name, ControlVerb::for_members))
+            return tell(kExitUsage, fmt::format("'{}' is not for members", name));
         const json::value* const given = request->if_contains("args");
         json::object args = given && given->is_object() ? given->get_object() : json::object{};
         args["local"] = true;
@@ -175,78 +113,78 @@ public:
 
     const PidNames& pids() const { return pids_; }
     void stop_app() {
-        operate_.stop_app([](const ControlAnswer&) {});
+        table_.run("stop_app", {}, [](const ControlAnswer&) {});
     }
     bool under_maintenance() const { return operate_.under_maintenance(); }
     void on_serving() { operate_.on_serving(); }
 
     /// See ControlThread::Parts.
     bool control_aside(const std::string& verb, const json::object& args, Done& done) {
-        return admin_.import(verb, args, done);
+        if (!table_.has(verb, ControlVerb::off_core)) return false;
+        table_.run(verb, args, std::move(done));
+        return true;
     }
 
 private:
-    ControlAnswer change_log(const std::string& verb, const json::object& args) const {
-        if (!set_log_level_ || !rotate_logs_)
-            return ControlAnswer::refusal("the embedding program controls the log", kNotHere);
-        if (verb == "rotate_logs") {
-            rotate_logs_();
-            return {true, {}, 0};
-        }
-        const auto level = log_level_of(args);
-        if (!level) return ControlAnswer::refusal("no such level", kData);
-        set_log_level_(*level);
-        return {true, {}, 0};
+    ControlVerbs own_verbs() {
+        const auto showing = [this](auto make) {
+            return [this, make](const ControlRequest& request) { request.reply((this->*make)()); };
+        };
+        const auto stop = [this](const ControlRequest& request) {
+            request.reply();
+            if (hooks_.on_stop_requested) hooks_.on_stop_requested();
+        };
+        const auto suspend = [this](bool suspended, const ControlRequest& request) {
+            const Result<void> changed = hooks_.suspend_listeners(suspended);
+            changed.has_value() ? request.reply() : request.fail(changed.error().message);
+        };
+        return {
+            {"ping", [](const auto& request) { request.reply(); }, ControlVerb::for_members},
+            {"stop", stop, ControlVerb::not_for_test_brokers},
+            {"status", showing(&Handler::detailed_status)},
+            {"cluster_status", showing(&Handler::cluster_status)},
+            {"cluster_size", showing(&Handler::cluster_size)},
+            {"environment", showing(&Handler::environment)},
+            {"suspend_listeners", std::bind_front(suspend, true)},
+            {"resume_listeners", std::bind_front(suspend, false)},
+            {"quorum_critical", std::bind_front(&Handler::quorum_critical, this)},
+            {"leaderless_queues", show_leaderless_queues},
+            {"set_log_level", std::bind_front(&Handler::change_log, this, false)},
+            {"rotate_logs", std::bind_front(&Handler::change_log, this, true)}};
     }
 
-    ControlAnswer answer(const std::string& verb) const {
-        if (verb == "ping" || verb == "stop") return {true, {}, 0};
-        if (verb == "status") return {detailed_status(), {}, 0};
-        if (verb == "cluster_status") return {cluster_status(), {}, 0};
-        if (verb == "cluster_size") return {cluster_size(), {}, 0};
-        if (verb == "suspend_listeners" || verb == "resume_listeners") {
-            const Result<void> changed = suspend_listeners_(verb == "suspend_listeners");
-            if (changed.has_value()) return {true, {}, 0};
-            return ControlAnswer::refusal(changed.error().message, kNotHere);
-        }
-        if (verb == "environment") return {environment(), {}, 0};
-        return ControlAnswer::refusal(fmt::format("unknown verb '{}'", verb), kUsage);
+    void change_log(bool rotates, const ControlRequest& request) const {
+        if (!hooks_.set_log_level || !hooks_.rotate_logs)
+            return request.fail("the embedding program controls the log");
+        const auto level = log_level_of(request.words(0));
+        if (!rotates && !level) return request.fail("no such level", kExitData);
+        rotates ? hooks_.rotate_logs() : hooks_.set_log_level(*level);
+        request.reply();
     }
 
     json::object cluster_status() const {
-        const std::optional<ClusterStatus> cluster = cluster_status_();
+        const std::optional<ClusterStatus> cluster = hooks_.cluster_status();
         const std::string& named = config_.server.cluster_name;
         return cluster_listing(
             lvt::broker::cluster_name(core_.topology(), named.empty() ? config_.node_name : named),
-            cluster_members(cluster, config_.node_name, node_facts_()),
+            cluster_members(cluster, config_.node_name, hooks_.node_facts()),
             cluster);
     }
 
     /// What would stand still without this node.
-    void quorum_critical(Done done) {
+    void quorum_critical(const ControlRequest& request) {
         const std::vector<MemberFacts> members =
-            cluster_members(cluster_status_(), config_.node_name, node_facts_());
+            cluster_members(hooks_.cluster_status(), config_.node_name, hooks_.node_facts());
         json::object out{{"alone", members.size() < 2}, {"cluster", needs_this_node(members)}};
-        stop_check_.run(members, [out, done = std::move(done)](json::array queues) mutable {
+        stop_check_.run(members, [out, request](json::array queues) mutable {
             out["queues"] = std::move(queues);
-            done({std::move(out), {}, 0});
+            request.reply(std::move(out));
         });
-    }
-
-    ControlAnswer leaderless(const json::object& args) const {
-        const Result<QueueChoice> choice = choice_argument(args);
-        if (choice.has_error()) return ControlAnswer::refusal(choice.error().message, kData);
-        const Bytes name = text_argument(args, "vhost");
-        const auto vhost = args.contains("vhost") ? std::optional<ByteView>(name) : std::nullopt;
-        if (vhost && core_.topology().find_vhost(name) == nullptr)
-            return ControlAnswer::refusal(
-                fmt::format("Virtual host '{}' does not exist", name), kData);
-        return {leaderless_queues(core_.topology(), vhost, *choice), {}, 0};
     }
 
     json::object cluster_size() const {
         const auto online = std::ranges::count_if(
-            cluster_members(cluster_status_(), config_.node_name, node_facts_()),
+            cluster_members(hooks_.cluster_status(), config_.node_name, hooks_.node_facts()),
             &MemberFacts::running);
         const std::uint32_t target = config_.target_cluster_size;
         return {{"online", online}, {"target", target}, {"reached", online >= target}};
@@ -255,7 +193,7 @@ private:
     /// Adds the fields of the status that only single checks read.
     json::object detailed_status() const {
         json::array others;
-        for (const ListeningAt& one : node_facts_().listeners)
+        for (const ListeningAt& one : hooks_.node_facts().listeners)
             if (!one.protocol.starts_with("amqp"))
                 others.push_back(json::object{
                     {"host", one.address}, {"port", one.port}, {"protocol", one.protocol}});
@@ -265,7 +203,7 @@ private:
         out["other_listeners"] = std::move(others);
         out["log_location"] = log.file.empty() ? console : log.file.string();
         out["vhosts"] = core_.topology().vhosts().size();
-        out["metadata_initialized"] = !cluster_status_() || core_.topology().applied().seeded;
+        out["metadata_initialized"] = !hooks_.cluster_status() || core_.topology().applied().seeded;
         return out;
     }
 
@@ -288,7 +226,7 @@ private:
                 {"protocol", listener->tls() ? "amqp/ssl" : "amqp"}});
         }
         json::array certificates;
-        for (const TlsCertificate& one : certificates_())
+        for (const TlsCertificate& one : hooks_.certificates())
             certificates.push_back(json::object{
                 {"file", one.file.string()},
                 {"subject", one.subject},
@@ -315,10 +253,10 @@ private:
             {"disk_free_bytes", volume.has_value() ? volume->free_bytes : 0},
             {"disk_free_limit_bytes", watch_.disk_free_limit_bytes()},
             {"app_running", operate_.app_running()},
-            {"booting", is_booting_()},
+            {"booting", hooks_.is_booting()},
             {"under_maintenance", operate_.under_maintenance()},
-            {"cannot_serve", node_facts_().cannot_serve},
-            {"storage_problems", json_texts(node_facts_().storage_problems)},
+            {"cannot_serve", hooks_.node_facts().cannot_serve},
+            {"storage_problems", json_texts(hooks_.node_facts().storage_problems)},
             {"instance", instance_},
             {"connections", core.connections},
             {"channels", core.channels},
@@ -336,33 +274,14 @@ private:
 
     const Config& config_;
     const Core& core_;
-    CoreThread& thread_;  // what changes something goes through CoreThread::administer
     const Clock& clock_;
     const ResourceWatch& watch_;
     const std::vector<std::shared_ptr<Listener>>& listeners_;
-    std::function<void()> on_stop_requested_;
-    std::function<std::vector<TlsCertificate>()> certificates_;
-    std::function<std::optional<ClusterStatus>()> cluster_status_;
-    std::function<ToldFacts()> node_facts_;
-    std::function<void(std::optional<LogLevel>)> set_log_level_;
-    std::function<void()> rotate_logs_;
-    std::function<bool()> is_booting_;
-    std::function<Result<void>(bool)> suspend_listeners_;
-    LinkSupervisor& links_;
-    DiagnosticControl diagnostics_;
+    ControlHooks hooks_;
     const PidNames pids_;
-    ListControl lists_;
-    QuorumControl quorum_;
-    ReplicaControl replicas_;
-    StreamControl streams_;
     StopCheck stop_check_;
-    RecoveryControl recovery_;
     OperateControl operate_;
-    ClusterControl changes_;
-    DamageControl damage_;
-    BackupControl backup_;
-    AdminControl admin_;
-    ParameterControl parameters_;
+    VerbTable table_;
     Milliseconds started_ = clock_.now().monotonic;
     /// Another one after every start, also within a process.
     const std::int64_t instance_ = clock_.now().wall.count();
@@ -381,6 +300,7 @@ void BrokerControl::answer_member(
 }
 
 Result<std::unique_ptr<BrokerControl>> BrokerControl::open(
+    const std::filesystem::path& directory,
     const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
     ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
     ControlHooks hooks) {
@@ -395,7 +315,7 @@ Result<std::unique_ptr<BrokerControl>> BrokerControl::open(
     };
     control->thread_ = std::make_unique<ControlThread>(ControlThread::Parts{
         thread.loop(), handler, aside, std::move(speaks_http), std::move(speaks_amqp)});
-    if (const Result<void> started = control->thread_->start(config.data_dir, clock, log);
+    if (const Result<void> started = control->thread_->start(directory, clock, log);
         started.has_error())
         return started.error();
     return control;

@@ -3,6 +3,7 @@
 
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/control/control_thread.h"
+#include "broker/app/control/control_verb.h"
 #include "broker/app/node/resource_watch.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
@@ -23,8 +24,6 @@
 #include <vector>
 
 namespace lvt::broker {
-
-class LinkSupervisor;
 
 /// What control asks of the application, on the core's thread.
 struct ControlHooks {
@@ -59,13 +58,15 @@ struct ControlHooks {
     std::function<void()> on_damage_discarded;
     /// Closes the AMQP listeners or opens them again. Open connections are not affected.
     std::function<Result<void>(bool suspended)> suspend_listeners;
-    LinkSupervisor* links = nullptr;
+    /// The verbs of the optional parts of the node.
+    ControlVerbs verbs = {};
 };
 
 class BrokerControl {
 public:
-    /// Binds the control socket in the data directory; it is served from then on, and answers while the core's loop runs. All must outlive it.
+    /// Binds the control socket in `directory`; it is served from then on, and answers while the core's loop runs. All must outlive it.
     [[nodiscard]] static Result<std::unique_ptr<BrokerControl>> open(
+        const std::filesystem::path& directory,
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
         ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners,
         RecentLog& log, ControlHooks hooks);

@@ -1,8 +1,12 @@
-#include "broker/app/control/cluster_control.h"
-
+// The verbs that change the members of the cluster, and reset.
+#include "broker/app/cluster/shard_handover.h"
+#include "broker/app/control/verb_groups.h"
+#include "broker/app/node/node_reset.h"
 #include "broker/app/node/unreplicated_messages.h"
+#include "broker/core/topology/topology.h"
+#include "cluster/node/peer.h"
 
-#include <boost/json/array.hpp>
+#include <map>
 
 namespace lvt::broker {
 namespace {
@@ -10,29 +14,23 @@ namespace {
 namespace json = boost::json;
 using Kind = ClusterOutcome::Kind;
 
-// Exit codes of rabbitmqctl.
-constexpr int kClusterUsage = 64;
-constexpr int kClusterData = 65;
-constexpr int kUnavailable = 69;
-constexpr int kSoftware = 70;
-
-std::string cluster_text(const json::object& args, std::string_view key) {
-    const json::value* const value = args.if_contains(key);
-    return value && value->is_string() ? std::string(value->get_string()) : std::string();
-}
-
 ControlAnswer yes() { return {true, {}, 0}; }
+
+/// Reports success, and the messages that the command has deleted.
+ControlAnswer done_with_loss(const std::string& lost) {
+    return lost.empty() ? yes() : ControlAnswer{json::object{{"deleted_messages", lost}}, {}, 0};
+}
 
 /// As rabbitmqctl shows RabbitMQ's errors: Erlang terms in Elixir's spelling.
 ControlAnswer term(std::string_view tag, std::string_view words) {
-    return ControlAnswer::refusal(fmt::format("{{:{}, '{}'}}", tag, words), kUnavailable);
+    return ControlAnswer::refusal(fmt::format("{{:{}, '{}'}}", tag, words), kExitUnavailable);
 }
 
 ControlAnswer no_cluster() {
     return ControlAnswer::refusal(
         "this node has no cluster.listener and no mechanism of peer discovery, so it cannot be in "
         "a cluster. A node with a cookie gets a listener when it starts blank or is reset",
-        kUnavailable);
+        kExitUnavailable);
 }
 
 ControlAnswer answer_of_departure(Kind kind, const std::string& node) {
@@ -48,17 +46,17 @@ ControlAnswer answer_of_departure(Kind kind, const std::string& node) {
                     ":\"{}\"}}}}",
                     node,
                     node),
-                kUnavailable);
+                kExitUnavailable);
         case Kind::minority:
             return ControlAnswer::refusal(
                 "without it no majority of the remaining members would be running: bring one back "
                 "first, or remove one that is lost",
-                kUnavailable);
+                kExitUnavailable);
         case Kind::keeps_queues:
             return ControlAnswer::refusal(
                 "other nodes are still copying the replicated queues that have a replica on this "
                 "node. The copy continues: try again later",
-                kUnavailable);
+                kExitUnavailable);
         default:
             return term(
                 "no_running_cluster_nodes",
@@ -74,10 +72,10 @@ ControlAnswer answer_of_join(Kind kind, const std::string& self, const std::stri
             return {"The node is already a member of this cluster", {}, 0};
         case Kind::itself:
             return ControlAnswer::refusal(
-                fmt::format("Error: cannot cluster node with itself: {}", self), kSoftware);
+                fmt::format("Error: cannot cluster node with itself: {}", self), kExitSoftware);
         case Kind::bad_name:
             return ControlAnswer::refusal(
-                fmt::format("'{}' is neither NODE@HOST nor HOST:PORT", target), kClusterData);
+                fmt::format("'{}' is neither NODE@HOST nor HOST:PORT", target), kExitData);
         case Kind::alone:
             return term(
                 "inconsistent_cluster",
@@ -94,13 +92,19 @@ ControlAnswer answer_of_join(Kind kind, const std::string& self, const std::stri
                     "node's cluster.secret and cluster_name answered there in time; the logs of "
                     "both nodes say more",
                     target),
-                kUnavailable);
+                kExitUnavailable);
     }
+}
+
+ControlAnswer refusal_to_join(const std::string& held) {
+    return term(
+        "inconsistent_cluster",
+        fmt::format("This node holds messages: {}. Reset it first: that deletes its data.", held));
 }
 
 ControlAnswer answer_of_forgetting(const ClusterOutcome& outcome, const std::string& id) {
     const auto refused = [](std::string text) {
-        return ControlAnswer::refusal(std::move(text), kUnavailable);
+        return ControlAnswer::refusal(std::move(text), kExitUnavailable);
     };
     switch (outcome.kind) {
         case Kind::done:
@@ -120,118 +124,148 @@ ControlAnswer answer_of_forgetting(const ClusterOutcome& outcome, const std::str
     }
 }
 
-}  // namespace
+class ClusterControl {
+public:
+    ClusterControl(const ControlNode& node, std::filesystem::path data_dir, ClusterVerbHooks hooks)
+        : node_(node),
+          data_dir_(std::move(data_dir)),
+          hooks_(std::move(hooks)),
+          handover_(node.core, node.thread) {}
 
-bool ClusterControl::operate(
-    const std::string& verb, const json::object& args, ControlHandler::Done& done) {
-    if (verb == "discover_peers")
-        discover(std::move(done));
-    else if (verb == "forget_cluster_node")
-        forget(cluster_text(args, "node"), std::move(done));
-    else if (verb == "forget_cluster")
-        forget_cluster(cluster_text(args, "node"), std::move(done));
-    else if (verb == "join_cluster")
-        join(cluster_text(args, "node"), std::move(done));
-    else if (verb == "leave_cluster")
-        leave(args.contains("give_up_messages"), std::move(done));
-    else if (verb == "reset" || verb == "force_reset")
-        reset(verb == "force_reset", std::move(done));
-    else
-        return false;
-    return true;
-}
+    void discover(const ControlRequest& request) const {
+        ClusterServer* const cluster = hooks_.cluster();
+        if (!cluster) return request.reply(json::array{});
+        cluster->discover([request](auto names) {
+            if (names.has_error()) return request.fail(names.error().message);
+            request.reply(json::array(names->begin(), names->end()));
+        });
+    }
 
-ClusterServer::Done ClusterControl::then(std::function<void(Kind)> run) {
-    return [this, run = std::move(run)](ClusterOutcome outcome) {
-        thread_.loop().post([run, kind = outcome.kind] { run(kind); });
-    };
-}
+    void forget(const ControlRequest& request) const {
+        const std::string node = request.text("node");
+        ClusterServer* const cluster = hooks_.cluster();
+        if (!cluster) return request.done(answer_of_departure(Kind::unknown_node, node));
+        // The member's queues are gone by the time that the cluster replies with its ID.
+        std::map<std::string, std::string> losses;
+        for (const cluster::NodeId id : cluster->status().others)
+            losses[cluster::to_text(id)] = describe_loss(request.topology(), {id});
+        cluster->forget(
+            node, on_core([node, losses, request](const ClusterOutcome& out) {
+                if (out.kind == Kind::done && losses.contains(out.text))
+                    return request.done(done_with_loss(losses.at(out.text)));
+                if (out.kind != Kind::ambiguous)
+                    return request.done(answer_of_departure(out.kind, node));
+                request.fail(fmt::format("'{}' matches several members: {}", node, out.text));
+            }));
+    }
 
-void ClusterControl::discover(ControlHandler::Done done) {
-    ClusterServer* const cluster = hooks_.cluster();
-    if (!cluster) return done({json::array{}, {}, 0});
-    cluster->discover([done = std::move(done)](auto names) {
-        if (names.has_error())
-            return done(ControlAnswer::refusal(names.error().message, kUnavailable));
-        json::array out;
-        for (const std::string& name : *names) out.emplace_back(name);
-        done({std::move(out), {}, 0});
-    });
-}
+    void forget_cluster(const ControlRequest& request) const {
+        ClusterServer* const cluster = hooks_.cluster();
+        if (!cluster) return request.done(no_cluster());
+        const auto respond = [request](const ClusterOutcome& outcome) {
+            request.done(answer_of_forgetting(outcome, request.text("node")));
+        };
+        cluster->forget_cluster(request.text("node"), on_core(respond));
+    }
 
-void ClusterControl::forget(const std::string& node, ControlHandler::Done done) {
-    ClusterServer* const cluster = hooks_.cluster();
-    if (!cluster) return done(answer_of_departure(Kind::unknown_node, node));
-    cluster->forget(node, then([node, done = std::move(done)](Kind kind) {
-                        done(answer_of_departure(kind, node));
-                    }));
-}
+    void join(const ControlRequest& request) const {
+        ClusterServer* const cluster = hooks_.cluster();
+        if (!cluster) return request.done(no_cluster());
+        if (hooks_.app_running()) return request.fail("the app must be stopped first", kExitUsage);
+        const auto respond = [this, request](const ClusterOutcome& outcome) {
+            if (outcome.kind != Kind::alone || node_.core.status().queues > 0)
+                return request.done(answer_of_join(outcome.kind, node_.name, request.text("node")));
+            // RabbitMQ resets a joining node. Here that happens only if nothing is lost.
+            const std::string held = loss_by_reset(false);
+            if (held.empty()) return request.reply(json::object{{"reset_first", true}});
+            request.done(refusal_to_join(held));
+        };
+        cluster->join(request.text("node"), on_core(respond));
+    }
 
-void ClusterControl::join(const std::string& target, ControlHandler::Done done) {
-    ClusterServer* const cluster = hooks_.cluster();
-    if (!cluster) return done(no_cluster());
-    if (hooks_.app_running())
-        return done(ControlAnswer::refusal("the app must be stopped first", kClusterUsage));
-    cluster->join(target, then([this, target, done = std::move(done)](Kind kind) {
-                      // RabbitMQ resets a joining node. Here that happens only if no queue is lost.
-                      if (kind == Kind::alone && core_.status().queues == 0)
-                          return done({json::object{{"reset_first", true}}, {}, 0});
-                      done(answer_of_join(kind, node_, target));
-                  }));
-}
-
-void ClusterControl::leave(bool give_up_messages, ControlHandler::Done done) {
-    ClusterServer* const cluster = hooks_.cluster();
-    if (!cluster) return done(no_cluster());
-    const bool is_member = cluster->status().nodes.size() > 1;
-    const std::string held = is_member ? describe_held_messages(core_) : "";
-    if (!held.empty() && !give_up_messages)
-        return done(ControlAnswer::refusal(
-            fmt::format(
+    void leave(const ControlRequest& request) {
+        ClusterServer* const cluster = hooks_.cluster();
+        if (!cluster) return request.done(no_cluster());
+        const bool is_member = cluster->status().nodes.size() > 1;
+        const Topology& topology = request.topology();
+        const std::string held =
+            is_member ? describe_loss(topology, {.node = topology.node(), .hands_over = true}) : "";
+        if (!held.empty() && !request.args.contains("give_up_messages"))
+            return request.fail(fmt::format(
                 "this node holds messages that would be lost: {}. Let them be consumed first, or "
                 "give them up with --give-up-messages",
-                held),
-            kUnavailable));
-    depart(*cluster, then([this, done = std::move(done)](Kind kind) {
-        done(answer_of_departure(kind, node_));
-    }));
-}
+                held));
+        depart(*cluster, on_core([request](const ClusterOutcome& outcome) {
+            request.done(answer_of_departure(outcome.kind, request.node.name));
+        }));
+    }
 
-void ClusterControl::depart(ClusterServer& cluster, ClusterServer::Done done) {
-    const std::vector<cluster::NodeId> others = cluster.status().others;
-    if (others.empty()) return cluster.leave(std::move(done));
-    handover_.begin(others, [&cluster, done = std::move(done)](bool handed_over) {
-        if (!handed_over) return done({Kind::keeps_queues});
-        cluster.leave(done);
-    });
-}
+    template <bool Force>
+    void reset(const ControlRequest& request) {
+        if (hooks_.app_running()) return request.fail("the app must be stopped first", kExitUsage);
+        ClusterServer* const cluster = hooks_.cluster();
+        const std::string lost =
+            loss_by_reset(!Force && cluster && !cluster->status().others.empty());
+        if (!cluster) return wipe(request, lost);
+        const auto wiped = on_core([this, request, lost](const auto&) { wipe(request, lost); });
+        if (Force) return cluster->dissolve(wiped);
+        depart(*cluster, on_core([cluster, wiped, request](const ClusterOutcome& outcome) {
+            if (outcome.kind == Kind::done) return cluster->dissolve(wiped);
+            request.done(answer_of_departure(outcome.kind, request.node.name));
+        }));
+    }
 
-void ClusterControl::reset(bool force, ControlHandler::Done done) {
-    if (hooks_.app_running())
-        return done(ControlAnswer::refusal("the app must be stopped first", kClusterUsage));
-    ClusterServer* const cluster = hooks_.cluster();
-    if (!cluster) return wipe(std::move(done));
-    const auto wiped = then([this, done](Kind) { wipe(done); });
-    if (force) return cluster->dissolve(wiped);
-    depart(*cluster, then([this, cluster, wiped, done](Kind kind) {
-        if (kind != Kind::done) return done(answer_of_departure(kind, node_));
-        cluster->dissolve(wiped);
-    }));
-}
+private:
+    /// Returns a callback for the cluster, which calls `run` on the core's thread.
+    ClusterServer::Done on_core(std::function<void(const ClusterOutcome&)> run) const {
+        return [&loop = node_.thread.loop(), run = std::move(run)](const ClusterOutcome& outcome) {
+            loop.post([run, outcome] { run(outcome); });
+        };
+    }
 
-void ClusterControl::wipe(ControlHandler::Done done) {
-    const Result<void> marked = hooks_.mark_reset();
-    if (marked.has_error()) return done(ControlAnswer::refusal(marked.error().message, kSoftware));
-    done(yes());
-    hooks_.restart();
-}
+    /// Hands this node's replicas to other members, and then leaves the cluster.
+    void depart(ClusterServer& cluster, ClusterServer::Done done) {
+        const std::vector<cluster::NodeId> others = cluster.status().others;
+        if (others.empty()) return cluster.leave(std::move(done));
+        handover_.begin(others, [&cluster, done = std::move(done)](bool handed_over) {
+            if (!handed_over) return done({Kind::keeps_queues});
+            cluster.leave(done);
+        });
+    }
 
-void ClusterControl::forget_cluster(const std::string& id, ControlHandler::Done done) {
-    ClusterServer* const cluster = hooks_.cluster();
-    if (!cluster) return done(no_cluster());
-    cluster->forget_cluster(id, [this, id, done = std::move(done)](const ClusterOutcome& outcome) {
-        thread_.loop().post([done, answer = answer_of_forgetting(outcome, id)] { done(answer); });
-    });
+    /// Describes the messages that only this node's data directory has.
+    std::string loss_by_reset(bool hands_over) const {
+        const Topology& topology = node_.core.topology();
+        return describe_loss(topology, {topology.node(), hands_over, data_dir_});
+    }
+
+    void wipe(const ControlRequest& request, const std::string& lost) const {
+        const Result<void> marked = mark_reset(data_dir_);
+        if (marked.has_error()) return request.fail(marked.error().message, kExitSoftware);
+        request.done(done_with_loss(lost));
+        hooks_.restart();
+    }
+
+    const ControlNode& node_;
+    const std::filesystem::path data_dir_;
+    const ClusterVerbHooks hooks_;
+    ShardHandover handover_;
+};
+
+}  // namespace
+
+ControlVerbs cluster_control_verbs(
+    const ControlNode& node, const std::filesystem::path& data_dir, ClusterVerbHooks hooks) {
+    const auto self = std::make_shared<ClusterControl>(node, data_dir, std::move(hooks));
+    constexpr auto kRealNodes = ControlVerb::not_for_test_brokers;
+    return {
+        {"discover_peers", with_state(self, &ClusterControl::discover)},
+        {"forget_cluster_node", with_state(self, &ClusterControl::forget), kRealNodes},
+        {"forget_cluster", with_state(self, &ClusterControl::forget_cluster), kRealNodes},
+        {"join_cluster", with_state(self, &ClusterControl::join), kRealNodes},
+        {"leave_cluster", with_state(self, &ClusterControl::leave), kRealNodes},
+        {"reset", with_state(self, &ClusterControl::reset<false>), kRealNodes},
+        {"force_reset", with_state(self, &ClusterControl::reset<true>), kRealNodes}};
 }
 
 }  // namespace lvt::broker

@@ -1,60 +1,77 @@
-#include "broker/app/control/damage_control.h"
-
-#include "broker/core/queue/queue.h"
+// The verb discard_damaged_messages.
+#include "broker/app/control/verb_groups.h"
+#include "broker/core/definitions/long_names.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
 
 namespace lvt::broker {
 namespace {
 
-constexpr int kDiscardFailed = 70;
+struct DiscardRun {
+    ControlRequest request;
+    std::function<void()> on_discarded;
+    std::vector<storage::QueueUid> queues = {};
+    boost::json::array rows = {};
+};
 
-}  // namespace
-
-bool DamageControl::operate(const std::string& verb, const ControlHandler::Done& done) {
-    if (verb != "discard_damaged_messages") return false;
-    if (store_ == nullptr) {
-        done({boost::json::array(), {}, 0});
-        return true;
-    }
-    // The store may reply after this object is gone. The loop does not run any more by then.
-    store_->repair([this, &loop = thread_.loop(), done](const Result<void>& repaired) {
-        loop.post([this, repaired, done] {
-            if (repaired.has_value()) return check_queues(done);
-            done(ControlAnswer::refusal(repaired.error().message, kDiscardFailed));
-        });
+/// Cuts the long names that earlier versions have stored, and ends the run.
+void repair_definitions(const std::shared_ptr<DiscardRun>& run) {
+    ChangeDefinitions change{cut_long_names(run->request.topology())};
+    if (change.commands.empty()) return run->request.reply(std::move(run->rows));
+    run->request.administer(std::move(change), [run](const AdminReply& reply) {
+        if (reply.outcome == AdminOutcome::done) return run->request.reply(std::move(run->rows));
+        run->request.fail(
+            "the messages are discarded, but long names remain: " + reply.text, kExitSoftware);
     });
-    return true;
 }
 
-void DamageControl::check_queues(const ControlHandler::Done& done) {
-    const auto run = std::make_shared<Run>();
-    run->done = done;
-    core_.topology().for_each_queue([&](const Queue& queue) {
-        if (queue.order.cold().active()) run->queues.push_back(queue.uid);
-    });
-    check_next(run);
-}
-
-void DamageControl::check_next(const std::shared_ptr<Run>& run) {
+/// Checks one queue at a time, which bounds the memory of the reads.
+void check_next_queue(const std::shared_ptr<DiscardRun>& run) {
     if (run->queues.empty()) {
-        if (on_discarded_) on_discarded_();
-        return run->done({std::move(run->rows), {}, 0});
+        if (run->on_discarded) run->on_discarded();
+        return repair_definitions(run);
     }
     const storage::QueueUid uid = run->queues.back();
     run->queues.pop_back();
-    thread_.administer(DiscardDamaged{uid}, [this, run, uid](const AdminReply& reply) {
+    run->request.administer(DiscardDamaged{uid}, [run, uid](const AdminReply& reply) {
         if (reply.outcome == AdminOutcome::unavailable)
-            return run->done(ControlAnswer::refusal(reply.text, kDiscardFailed));
-        const QueueEntry* const queue = core_.topology().find_entry(uid);
+            return run->request.fail(reply.text, kExitSoftware);
+        const QueueEntry* const queue = run->request.topology().find_entry(uid);
         if (queue && reply.count > 0) {
             run->rows.push_back(boost::json::object{
                 {"vhost", json_text(queue->vhost->name())},
                 {"name", json_text(queue->name)},
                 {"discarded", reply.count}});
         }
-        thread_.loop().post([this, run] { check_next(run); });
+        run->request.node.thread.loop().post([run] { check_next_queue(run); });
     });
+}
+
+void discard_damaged(
+    storage::DurableStore* store, const std::function<void()>& on_discarded,
+    const ControlRequest& request) {
+    if (store == nullptr) return request.reply(boost::json::array());
+    const auto run = std::make_shared<DiscardRun>(DiscardRun{request, on_discarded});
+    // The store may reply after the verbs are gone. The loop does not run any more by then.
+    store->repair([run, &loop = request.node.thread.loop()](const Result<void>& repaired) {
+        loop.post([run, repaired] {
+            if (repaired.has_error())
+                return run->request.fail(repaired.error().message, kExitSoftware);
+            run->request.topology().for_each_queue([&](const Queue& queue) {
+                if (queue.order.cold().active()) run->queues.push_back(queue.uid);
+            });
+            check_next_queue(run);
+        });
+    });
+}
+
+}  // namespace
+
+ControlVerbs damage_control_verbs(
+    storage::DurableStore* store, std::function<void()> on_discarded) {
+    return {
+        {"discard_damaged_messages",
+         std::bind_front(discard_damaged, store, std::move(on_discarded))}};
 }
 
 }  // namespace lvt::broker

@@ -1,10 +1,9 @@
-#include "broker/app/control/diagnostic_control.h"
-
+// The verbs that show the log, the memory and the message sizes.
+#include "broker/app/control/verb_groups.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/api/message_stats.h"
 #include "broker/management/views/memory_breakdown.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -17,15 +16,6 @@ namespace lvt::broker {
 namespace json = boost::json;
 
 namespace {
-
-std::uint64_t count_field(const json::value& from, std::string_view key, std::uint64_t fallback) {
-    const json::value* const value =
-        from.is_object() ? from.get_object().if_contains(key) : nullptr;
-    if (!value) return fallback;
-    boost::system::error_code error;
-    const auto count = value->to_number<std::uint64_t>(error);
-    return error ? fallback : count;
-}
 
 /// Formats a line as the console does.
 std::string console_line(const RecentLog::Line& line) {
@@ -49,51 +39,45 @@ json::array size_rows(const MessageSizes& sizes) {
     return rows;
 }
 
-}  // namespace
-
-bool DiagnosticControl::operate(
-    const std::string& verb, const json::object& args, const ControlHandler::Done& done) const {
-    if (verb == "log_tail")
-        done({log_tail(args), {}, 0});
-    else if (verb == "memory_breakdown")
-        done({memory_breakdown(anonymous_memory_bytes(), &core_), {}, 0});
-    else if (verb == "message_size_stats")
-        message_sizes(args.contains("local"), done);
-    else
-        return false;
-    return true;
-}
-
-json::object DiagnosticControl::log_tail(const json::object& args) const {
-    const RecentLog::Excerpt excerpt = log_.lines_after(count_field(args, "after", 0));
+void show_log_tail(const RecentLog& log, const ControlRequest& request) {
+    const RecentLog::Excerpt excerpt = log.lines_after(request.count("after", 0));
     const std::size_t all = excerpt.lines.size();
-    const std::size_t shown = std::min<std::uint64_t>(all, count_field(args, "count", all));
+    const std::size_t shown = std::min<std::uint64_t>(all, request.count("count", all));
     json::array lines;
     for (std::size_t i = all - shown; i < all; ++i)
         lines.emplace_back(console_line(excerpt.lines[i]));
-    return {{"lines", std::move(lines)}, {"end", excerpt.end}};
+    request.reply(json::object{{"lines", std::move(lines)}, {"end", excerpt.end}});
+}
+
+void show_memory(const ControlRequest& request) {
+    request.reply(memory_breakdown(anonymous_memory_bytes(), &request.node.core));
 }
 
 /// Members that are down, or too old to know the request, are left out of the sum.
-void DiagnosticControl::message_sizes(bool local, const ControlHandler::Done& done) const {
-    const MessageSizes& own = core_.counters().sizes;
-    if (local || !members_.ask) return done({size_rows(own), {}, 0});
-    members_.ask(
-        InquiryKind::control,
-        R"({"verb":"message_size_stats"})",
-        std::nullopt,
-        [own, done](const std::vector<MemberSaid>& others) {
-            MessageSizes sum = own;
-            for (const MemberSaid& one : others) {
-                if (!one.told || one.told->code != 0) continue;
-                boost::system::error_code error;
-                const json::value rows = json::parse(one.told->text, error);
-                if (!rows.is_array() || rows.get_array().size() != sum.counts.size()) continue;
-                for (std::size_t i = 0; i < sum.counts.size(); ++i)
-                    sum.counts[i] += count_field(rows.get_array()[i], "count", 0);
-            }
-            done({size_rows(sum), {}, 0});
-        });
+void show_message_sizes(const ControlRequest& request) {
+    const MessageSizes& own = request.node.core.counters().sizes;
+    if (request.flag("local") || !request.node.members.ask) return request.reply(size_rows(own));
+    request.ask_members(request.verb, {}, [own, request](const std::vector<MemberSaid>& others) {
+        MessageSizes sum = own;
+        for (const MemberSaid& one : others) {
+            if (!one.told || one.told->code != 0) continue;
+            boost::system::error_code error;
+            const json::value rows = json::parse(one.told->text, error);
+            if (!rows.is_array() || rows.get_array().size() != sum.counts.size()) continue;
+            for (std::size_t i = 0; i < sum.counts.size(); ++i)
+                sum.counts[i] += count_field(rows.at(i), "count");
+        }
+        request.reply(size_rows(sum));
+    });
+}
+
+}  // namespace
+
+ControlVerbs diagnostic_control_verbs(const RecentLog& log) {
+    return {
+        {"log_tail", std::bind_front(show_log_tail, std::cref(log))},
+        {"memory_breakdown", show_memory},
+        {"message_size_stats", show_message_sizes, ControlVerb::for_members}};
 }
 
 }  // namespace lvt::broker

@@ -1,10 +1,10 @@
-#include "broker/app/control/list_control.h"
-
+// The verbs that list queues, exchanges, bindings, connections, channels and consumers. A long
+// listing is made in slices between the core's turns. In a cluster, each node lists what is on it.
+#include "broker/app/control/verb_groups.h"
 #include "broker/management/views/deprecated_report.h"
 #include "broker/management/views/listing.h"
 #include "broker/management/views/totals.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 
 #include <algorithm>
@@ -18,8 +18,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr int kUsageExitCode = 64;
-
 /// Of a queue whose home is down.
 constexpr std::array<std::string_view, 7> kKnownOfDown{
     "name", "vhost", "durable", "auto_delete", "arguments", "pid", "type"};
@@ -30,14 +28,9 @@ struct QueueStates {
     bool offline = true;
 };
 
-bool is_listed_set(const json::object& args, std::string_view key) {
-    const json::value* const value = args.if_contains(key);
-    return value && value->is_bool() && value->get_bool();
-}
-
 /// Both unless one is asked for.
-QueueStates states_of(const json::object& args) {
-    const QueueStates asked{is_listed_set(args, "online"), is_listed_set(args, "offline")};
+QueueStates states_of(const ControlRequest& request) {
+    const QueueStates asked{request.flag("online"), request.flag("offline")};
     return asked.online || asked.offline ? asked : QueueStates{};
 }
 
@@ -136,123 +129,107 @@ std::string with_guests_folded(const std::string& array, bool named) {
     return out + "]";
 }
 
-}  // namespace
-
-ListControl::ListControl(const Core& core, EventLoop& loop, PidNames pids, Members members)
-    : core_(core), loop_(loop), pids_(std::move(pids)), members_(std::move(members)) {}
-
-/// What a listing is to hold.
-struct ListControl::Wanted {
-    json::object args;
-    QueuePlaces places;
-    /// Made by others.
-    MemberArrays arrays = {};
-};
-
+/// Replies with this node's rows, followed by `others`.
 template <class Source>
-void ListControl::run(Source source, Wanted wanted, const ControlHandler::Done& done) {
+void list_rows(
+    const PidNames& pids, const Source& source, const ControlRequest& request, QueuePlaces places,
+    MemberArrays others = {}) {
     using Row = typename Source::Row;
-    auto columns = chosen_columns<Row>(wanted.args);
-    if (columns.empty()) return done(ControlAnswer::refusal("unknown column", kUsageExitCode));
-    ColumnContext context{pids_};
-    context.alarm = core_.alarm().any();
-    if (wants(columns, "messages_unconfirmed")) context.unconfirmed = core_.unconfirmed();
+    const Core& core = request.node.core;
+    auto columns = chosen_columns<Row>(request.args);
+    if (columns.empty()) return request.fail("unknown column", kExitUsage);
+    ColumnContext context{pids};
+    context.alarm = core.alarm().any();
+    if (wants(columns, "messages_unconfirmed")) context.unconfirmed = core.unconfirmed();
+    EventLoop& loop = request.node.thread.loop();
     run_listing(
-        [&loop = loop_](std::function<void()> slice) { loop.post(std::move(slice)); },
-        std::move(source),
-        Rows<Row>(
-            std::move(columns),
-            std::move(context),
-            std::move(wanted.places),
-            states_of(wanted.args)),
-        [done, arrays = std::move(wanted.arrays)](Rows<Row> rows) {
+        [&loop](std::function<void()> slice) { loop.post(std::move(slice)); },
+        source,
+        Rows<Row>(std::move(columns), std::move(context), std::move(places), states_of(request)),
+        [done = request.done, others = std::move(others)](Rows<Row> rows) {
             ControlAnswer answer;
             answer.serialized = std::move(rows).finish();
-            for (const std::string& array : arrays) append_rows(answer.serialized, array);
+            for (const std::string& array : others) append_rows(answer.serialized, array);
             done(std::move(answer));
         });
 }
 
 template <class Source>
-void ListControl::begin(Source source, const json::object& args, const ControlHandler::Done& done) {
-    run(std::move(source), {args, QueuePlaces(members_.self)}, done);
+void list_cluster_rows(const PidNames& pids, const Source& source, const ControlRequest& request) {
+    const Members& members = request.node.members;
+    if (!members.ask || request.flag("local"))
+        return list_rows(pids, source, request, QueuePlaces(members.self));
+    // A listing of offline queues only needs to know which members are down.
+    const std::string asked = states_of(request).online ? request.verb : "ping";
+    request.ask_members(asked, request.args, [&pids, source, request](auto others) {
+        QueuePlaces places(request.node.members.self, others);
+        list_rows(pids, source, request, std::move(places), arrays_of(others));
+    });
 }
 
-/// Every node makes the rows of what is on it.
+/// Every node has all exchanges and bindings.
 template <class Source>
-void ListControl::begin_for_all(
-    const std::string& verb, Source source, const json::object& args,
-    const ControlHandler::Done& done) {
-    if (!members_.ask || is_listed_set(args, "local")) return begin(std::move(source), args, done);
-    // Who is down must be known all the same.
-    const char* const asked = states_of(args).online ? verb.c_str() : "ping";
-    members_.ask(
-        InquiryKind::control,
-        json::serialize(json::object{{"verb", asked}, {"args", args}}),
-        std::nullopt,
-        [this, source = std::move(source), args, done](std::vector<MemberSaid> others) {
-            QueuePlaces places(members_.self, others);
-            run(source, {args, std::move(places), arrays_of(others)}, done);
-        });
+void show_definitions(const PidNames& pids, const ControlRequest& request) {
+    const Source source{request.node.core, request.vhost()};
+    list_rows(pids, source, request, QueuePlaces(request.node.members.self));
+}
+
+template <class Source>
+void show_of_vhost(const PidNames& pids, const ControlRequest& request) {
+    list_cluster_rows(pids, Source{request.node.core, request.vhost()}, request);
+}
+
+void show_connections(const PidNames& pids, const ControlRequest& request) {
+    list_cluster_rows(pids, ConnectionSource{request.node.core}, request);
 }
 
 /// What a channel has at other nodes is counted there, and known by the channel's name.
-void ListControl::list_channels(const json::object& args, const ControlHandler::Done& done) {
-    const auto columns = chosen_columns<ChannelState>(args);
-    const bool counts =
-        wants(columns, "consumer_count") || wants(columns, "messages_unacknowledged");
-    if (!members_.ask || !counts)
-        return begin_for_all("list_channels", ChannelSource{core_}, args, done);
-    const ChannelSource source{core_, true};
-    if (is_listed_set(args, "local")) return begin(source, args, done);
-    json::object asked = args;
+void show_channels(const PidNames& pids, const ControlRequest& request) {
+    const auto columns = chosen_columns<ChannelState>(request.args);
+    const bool counts = request.node.members.ask && (wants(columns, "consumer_count") ||
+                                                     wants(columns, "messages_unacknowledged"));
+    const ChannelSource source{request.node.core, counts};
+    if (!counts || request.flag("local")) return list_cluster_rows(pids, source, request);
+    ControlRequest with_names = request;
     const bool named = wants(columns, "name");
-    if (!named) asked.at("columns").as_array().emplace_back("name");
-    begin_for_all("list_channels", source, asked, [done, named](ControlAnswer answer) {
+    if (!named) with_names.args.at("columns").as_array().emplace_back("name");
+    with_names.done = [done = request.done, named](ControlAnswer answer) {
         if (answer.error.empty()) answer.serialized = with_guests_folded(answer.serialized, named);
+        done(std::move(answer));
+    };
+    list_cluster_rows(pids, source, with_names);
+}
+
+void show_deprecated_features(const ControlRequest& request) {
+    const std::vector<json::object> rows = deprecated_feature_rows(request.node.core);
+    request.reply(json::array(rows.begin(), rows.end()));
+}
+
+void show_deprecated_uses(const ControlRequest& request) {
+    const std::vector<json::object> rows =
+        deprecated_use_rows(request.node.core, request.node.name);
+    ControlAnswer answer;
+    answer.serialized = json::serialize(json::array(rows.begin(), rows.end()));
+    if (!request.node.members.ask || request.flag("local")) return request.done(std::move(answer));
+    request.ask_members(request.verb, {}, [answer, done = request.done](auto others) mutable {
+        for (const std::string& array : arrays_of(others)) append_rows(answer.serialized, array);
         done(std::move(answer));
     });
 }
 
-void ListControl::list_deprecated(
-    bool uses, const json::object& args, const ControlHandler::Done& done) {
-    const std::vector<json::object> rows =
-        uses ? deprecated_use_rows(core_, pids_.node) : deprecated_feature_rows(core_);
-    ControlAnswer answer;
-    answer.serialized = json::serialize(json::array(rows.begin(), rows.end()));
-    if (!uses || !members_.ask || is_listed_set(args, "local")) return done(std::move(answer));
-    members_.ask(
-        InquiryKind::control,
-        json::serialize(json::object{{"verb", "list_deprecated_uses"}}),
-        std::nullopt,
-        [answer = std::move(answer), done](std::vector<MemberSaid> others) mutable {
-            for (const std::string& array : arrays_of(others))
-                append_rows(answer.serialized, array);
-            done(std::move(answer));
-        });
-}
+}  // namespace
 
-bool ListControl::list(
-    const std::string& verb, const json::object& args, ControlHandler::Done& done) {
-    const json::value* const given = args.if_contains("vhost");
-    const Bytes vhost = given && given->is_string() ? Bytes(given->get_string()) : Bytes("/");
-    if (verb == "list_queues")
-        begin_for_all(verb, QueueSource{core_, vhost}, args, done);
-    else if (verb == "list_exchanges")
-        begin(ExchangeSource{core_, vhost}, args, done);
-    else if (verb == "list_bindings")
-        begin(BindingSource{core_, vhost}, args, done);
-    else if (verb == "list_connections")
-        begin_for_all(verb, ConnectionSource{core_}, args, done);
-    else if (verb == "list_channels")
-        list_channels(args, done);
-    else if (verb == "list_deprecated_features" || verb == "list_deprecated_uses")
-        list_deprecated(verb == "list_deprecated_uses", args, done);
-    else if (verb == "list_consumers")
-        begin_for_all(verb, ConsumerSource{core_, vhost}, args, done);
-    else
-        return false;
-    return true;
+ControlVerbs list_control_verbs(const PidNames& pids) {
+    const auto bound = [&pids](auto handler) { return std::bind_front(handler, std::cref(pids)); };
+    return {
+        {"list_queues", bound(show_of_vhost<QueueSource>), ControlVerb::for_members},
+        {"list_consumers", bound(show_of_vhost<ConsumerSource>), ControlVerb::for_members},
+        {"list_exchanges", bound(show_definitions<ExchangeSource>)},
+        {"list_bindings", bound(show_definitions<BindingSource>)},
+        {"list_connections", bound(show_connections), ControlVerb::for_members},
+        {"list_channels", bound(show_channels), ControlVerb::for_members},
+        {"list_deprecated_features", show_deprecated_features},
+        {"list_deprecated_uses", show_deprecated_uses, ControlVerb::for_members}};
 }
 
 }  // namespace lvt::broker

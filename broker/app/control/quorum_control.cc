@@ -1,12 +1,10 @@
-#include "broker/app/control/quorum_control.h"
-
-#include "broker/app/control/owner_request.h"
-#include "broker/app/control/queue_operand.h"
+// The verbs of `rabbitmq-queues` that inspect replicated queues or move their leaders.
+#include "broker/app/control/verb_groups.h"
+#include "broker/app/node/condition_timer.h"
+#include "broker/core/api/nested_json.h"
 #include "broker/management/json/peeked_message.h"
 #include "broker/management/views/leader_balance.h"
 
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -19,17 +17,10 @@ using cluster::NodeId;
 
 namespace {
 
-// These are the exit codes of rabbitmq-queues.
-constexpr int kQuorumData = 65;
-constexpr int kQuorumRefused = 69;
 /// A rebalance waits this long for the leaders to change, which allows for busy nodes.
 constexpr Milliseconds kRebalanceTimeout{15'000};
 /// The request is repeated if a node has not transferred its leadership within this time.
 constexpr Milliseconds kRebalanceRetryInterval{2000};
-
-ControlAnswer refused_with(std::string text) {
-    return ControlAnswer::refusal(std::move(text), kQuorumRefused);
-}
 
 std::string_view state_name(const ShardStatus& status) {
     if (status.is_behind) return "receive_snapshot";
@@ -71,9 +62,8 @@ json::object status_row(const std::string& node, const ShardStatus& status) {
 json::object member_status_row(const MemberSaid& reply) {
     if (!reply.told)
         return status_row(reply.node, json::array{"nodedown", json::value(reply.node)});
-    boost::system::error_code error;
-    json::value row = json::parse(reply.told->text, error);
-    if (reply.told->code != 0 || error || !row.is_object()) return status_row(reply.node, "noproc");
+    json::value row = parse_nested_json(reply.told->text);
+    if (reply.told->code != 0 || !row.is_object()) return status_row(reply.node, "noproc");
     row.get_object()["Node Name"] = reply.node;
     return std::move(row.get_object());
 }
@@ -111,145 +101,88 @@ json::array leader_table(
     return out;
 }
 
-}  // namespace
-
-bool QuorumControl::operate(
-    const std::string& verb, const json::object& args, ControlHandler::Done& done) {
-    if (verb == "quorum_status")
-        quorum_status(args, done);
-    else if (verb == "peek")
-        peek(args, done);
-    else if (verb == "rebalance")
-        rebalance(args, done);
-    else if (verb == "restart_stream")
-        restart_stream(args, done);
-    else if (verb == "reclaim_quorum_memory")
-        reclaim_memory(args, done);
-    else if (verb == "shard_status")
-        done(shard_status(args));
-    else if (verb == "hand_over_shard")
-        hand_over_shard(args, done);
-    else if (verb == "shorten_shard_log")
-        shorten_shard_log(id_of(text_argument(args, "shard")), done);
-    else
-        return false;
-    return true;
-}
-
-void QuorumControl::quorum_status(const json::object& args, const ControlHandler::Done& done) {
-    const QueueEntry* const queue = queue_argument(core_.topology(), args);
-    if (!queue) return done(refused_with("not_found"));
-    if (!has_quorum(*queue))
-        return done(refused_with("Cannot get quorum status of a classic queue"));
+void quorum_status(const ControlRequest& request) {
+    const QueueEntry* const queue = request.queue();
+    if (!queue) return request.fail("not_found");
+    if (!has_quorum(*queue)) return request.fail("Cannot get quorum status of a classic queue");
     if (!queue->shard) {
-        if (ask_home(core_.topology(), members_, {"quorum_status", args}, done, nullptr)) return;
+        if (request.forward_to_owner()) return;
         // A queue that is not replicated has no Raft log.
-        return done({json::array{status_row(node_, "leader")}, {}, 0});
+        return request.reply(json::array{status_row(request.node.name, "leader")});
     }
     const NodeId shard = queue->home;
-    const json::object question{
-        {"verb", "shard_status"}, {"args", json::object{{"shard", id_text(shard)}}}};
-    members_.ask(
-        InquiryKind::control,
-        json::serialize(question),
-        std::nullopt,
-        [this, shard, done](const std::vector<MemberSaid>& replies) {
+    const json::object args{{"shard", id_text(shard)}};
+    request.ask_members(
+        "shard_status", args, [shard, request](const std::vector<MemberSaid>& replies) {
             json::array rows;
-            const auto place = core_.topology().shards().find(shard);
-            if (place == core_.topology().shards().end()) return done(refused_with("not_found"));
-            const std::vector<ShardStatus> own = core_.shard_status();
+            const auto place = request.topology().shards().find(shard);
+            if (place == request.topology().shards().end()) return request.fail("not_found");
+            const std::vector<ShardStatus> own = request.node.core.shard_status();
             for (const ShardPlace::Member& member : place->second.members) {
                 if (member.part == ShardPart::left) continue;
                 const auto reply = std::ranges::find(replies, member.id, &MemberSaid::id);
                 const auto here = std::ranges::find(own, shard, &ShardStatus::shard);
-                if (member.id == members_.self && here != own.end())
-                    rows.push_back(status_row(node_, *here));
+                if (member.id == request.node.members.self && here != own.end())
+                    rows.push_back(status_row(request.node.name, *here));
                 else if (reply != replies.end())
                     rows.push_back(member_status_row(*reply));
                 else
                     rows.push_back(status_row(
-                        member.id == members_.self ? node_ : Bytes(member.name), "noproc"));
+                        member.id == request.node.members.self ? request.node.name
+                                                               : Bytes(member.name),
+                        "noproc"));
             }
-            done({std::move(rows), {}, 0});
+            request.reply(std::move(rows));
         });
 }
 
-ControlAnswer QuorumControl::shard_status(const json::object& args) const {
-    const std::vector<ShardStatus> all = core_.shard_status();
-    const auto found =
-        std::ranges::find(all, id_of(text_argument(args, "shard")), &ShardStatus::shard);
-    if (found == all.end()) return refused_with("noproc");
-    json::object row = status_row(node_, *found);
-    if (args.contains("stored")) row["Stored Index"] = found->stored.value();
-    return {std::move(row), {}, 0};
+/// Reports the state of this node's replica of a shard to another member.
+void show_shard_status(const ControlRequest& request) {
+    const std::vector<ShardStatus> all = request.node.core.shard_status();
+    const auto found = std::ranges::find(all, id_of(request.text("shard")), &ShardStatus::shard);
+    if (found == all.end()) return request.fail("noproc");
+    json::object row = status_row(request.node.name, *found);
+    if (request.args.contains("stored")) row["Stored Index"] = found->stored.value();
+    request.reply(std::move(row));
 }
 
-void QuorumControl::peek(const json::object& args, const ControlHandler::Done& done) {
-    const QueueEntry* const queue = queue_argument(core_.topology(), args);
-    if (!queue) return done(refused_with("not_found"));
-    if (!has_quorum(*queue)) return done(refused_with("Cannot peek into a classic queue"));
-    if (ask_home(core_.topology(), members_, {"peek", args}, done, nullptr)) return;
-    const json::value* const position = args.if_contains("position");
-    boost::system::error_code error;
-    const auto number = position ? position->to_number<std::uint64_t>(error) : 0;
-    if (error || number == 0)
-        return done(
-            ControlAnswer::refusal("position value must be a positive integer", kQuorumData));
-    peek_from(0, {queue->vhost->name(), queue->name, number - 1}, done);
-}
-
-void QuorumControl::peek_from(
-    storage::Seq from, const Peek& peek, const ControlHandler::Done& done) {
-    const PeekMessages request{peek.vhost, peek.queue, peek.before + 1, from, {}};
-    thread_.administer(request, [this, peek, done](const AdminReply& reply) {
-        if (reply.outcome != AdminOutcome::done) return done(refused_with(reply.text));
+/// Replies with the message that has `before` messages between `from` and itself.
+void peek_from(storage::Seq from, std::uint64_t before, const ControlRequest& request) {
+    const PeekMessages peek{request.text("vhost"), request.text("queue"), before + 1, from, {}};
+    request.administer(peek, [before, request](const AdminReply& reply) {
+        if (reply.outcome != AdminOutcome::done) return request.fail(reply.text);
         const MessagePreviews& seen = *reply.seen;
-        if (seen.messages.size() > peek.before)
-            return done({peeked_fields(seen.messages[peek.before]), {}, 0});
-        if (!seen.next) return done(refused_with("no_message_at_pos"));
-        Peek rest = peek;
-        rest.before -= seen.messages.size();
-        peek_from(*seen.next, rest, done);
+        if (seen.messages.size() > before)
+            return request.reply(peeked_fields(seen.messages[before]));
+        if (!seen.next) return request.fail("no_message_at_pos");
+        peek_from(*seen.next, before - seen.messages.size(), request);
     });
 }
 
-void QuorumControl::rebalance(const json::object& args, const ControlHandler::Done& done) {
-    if (rebalances_) return done(refused_with("rebalance_in_progress"));
-    Result<QueueChoice> choice = choice_argument(args);
-    if (choice.has_error())
-        return done(ControlAnswer::refusal(choice.error().message, kQuorumData));
-    const std::vector<HandOverShard> plan = balance_leaders(core_.topology(), *choice);
-    rebalances_ = true;
-    move_leaders(plan, [this, done, choice = std::move(*choice)](bool) {
-        rebalances_ = false;
-        done({leader_table(core_.topology(), choice, node_), {}, 0});
-    });
+void peek_at_position(const ControlRequest& request) {
+    const QueueEntry* const queue = request.queue();
+    if (!queue) return request.fail("not_found");
+    if (!has_quorum(*queue)) return request.fail("Cannot peek into a classic queue");
+    if (request.forward_to_owner()) return;
+    const std::uint64_t number = request.count("position", 0);
+    if (number == 0) return request.fail("position value must be a positive integer", kExitData);
+    peek_from(0, number - 1, request);
 }
 
-void QuorumControl::restart_stream(const json::object& args, const ControlHandler::Done& done) {
-    const QueueEntry* const queue = queue_argument(core_.topology(), args);
-    if (!queue || !queue->is_stream) return done(refused_with("there is no stream of this name"));
-    const Bytes preferred = text_argument(args, "node");
-    if (!queue->shard) return done(refused_with("the stream is not replicated"));
-    for (const ShardPlace::Member& member : queue->shard->members) {
-        const bool is_self = member.id == members_.self;
-        const Bytes name = is_self ? node_ : member.name;
-        const bool is_wanted = preferred.empty() ? member.id != queue->server : name == preferred;
-        if (!is_wanted || member.part != ShardPart::keeps || !(is_self || member.online)) continue;
-        return move_leaders({{queue->home, member.id}}, [done, name](bool moved) {
-            done(moved ? ControlAnswer{json::value(name), {}, 0} : refused_with("timeout"));
-        });
-    }
-    done(refused_with(
-        preferred.empty() ? "the stream has no other replica that is online"
-                          : preferred + " has no replica of the stream, or is not online"));
-}
+struct LeaderMoves {
+    explicit LeaderMoves(EventLoop& loop) : timer(loop) {}
 
-void QuorumControl::move_leaders(
-    const std::vector<HandOverShard>& plan, std::function<void(bool)> done) {
-    const auto holds = [this, plan, asked_at = Milliseconds::min()]() mutable {
+    ConditionTimer timer;
+    bool is_rebalancing = false;
+};
+
+/// Calls `done` with true when the leaders have moved, or with false after a timeout.
+void move_leaders(
+    LeaderMoves& moves, const ControlNode& node, const std::vector<HandOverShard>& plan,
+    std::function<void(bool)> done) {
+    const auto holds = [&node, plan, asked_at = Milliseconds::min()]() mutable {
         std::vector<HandOverShard> left;
-        const auto& shards = core_.topology().shards();
+        const auto& shards = node.core.topology().shards();
         for (const HandOverShard& one : plan) {
             const auto shard = shards.find(one.shard);
             if (shard != shards.end() && shard->second.server != one.to) left.push_back(one);
@@ -260,44 +193,114 @@ void QuorumControl::move_leaders(
             asked_at = now;
             hand_over(
                 left,
-                core_.topology(),
-                members_,
-                std::bind_front(&CoreThread::administer, &thread_));
+                node.core.topology(),
+                node.members,
+                std::bind_front(&CoreThread::administer, &node.thread));
         }
         return left.empty();
     };
-    timer_.await(kRebalanceTimeout, holds, std::move(done));
+    moves.timer.await(kRebalanceTimeout, holds, std::move(done));
 }
 
-void QuorumControl::hand_over_shard(const json::object& args, const ControlHandler::Done& done) {
-    const HandOverShard request{
-        id_of(text_argument(args, "shard")), id_of(text_argument(args, "node"))};
-    thread_.administer(request, [done](const AdminReply& reply) {
-        if (reply.outcome == AdminOutcome::done) return done({true, {}, 0});
-        done(refused_with("this node does not lead the shard, or the other node cannot lead it"));
+void rebalance(LeaderMoves& moves, const ControlRequest& request) {
+    if (moves.is_rebalancing) return request.fail("rebalance_in_progress");
+    std::optional<QueueChoice> choice = chosen_queues(request);
+    if (!choice) return;
+    const std::vector<HandOverShard> plan = balance_leaders(request.topology(), *choice);
+    moves.is_rebalancing = true;
+    move_leaders(moves, request.node, plan, [&moves, request, choice = std::move(*choice)](bool) {
+        moves.is_rebalancing = false;
+        request.reply(leader_table(request.topology(), choice, request.node.name));
     });
 }
 
-void QuorumControl::reclaim_memory(const json::object& args, const ControlHandler::Done& done) {
-    const QueueEntry* const queue = queue_argument(core_.topology(), args);
-    if (!queue) return done(refused_with("not_found"));
-    if (!has_quorum(*queue))
-        return done(refused_with("This operation is not applicable to classic queues"));
-    // A queue that is not replicated has no Raft log to shorten.
-    if (!queue->shard) return done({true, {}, 0});
-    const NodeId shard = queue->home;
-    const json::object question{
-        {"verb", "shorten_shard_log"}, {"args", json::object{{"shard", id_text(shard)}}}};
-    members_.ask(
-        InquiryKind::control,
-        json::serialize(question),
-        std::nullopt,
-        [this, shard, done](const std::vector<MemberSaid>&) { shorten_shard_log(shard, done); });
+/// Elects another leader for the stream's shard, and replies with its name.
+void restart_stream(LeaderMoves& moves, const ControlRequest& request) {
+    const QueueEntry* const queue = request.queue();
+    if (!queue || !queue->is_stream) return request.fail("there is no stream of this name");
+    const Bytes preferred = request.text("node");
+    if (!queue->shard) return request.fail("the stream is not replicated");
+    for (const ShardPlace::Member& member : queue->shard->members) {
+        const bool is_self = member.id == request.node.members.self;
+        const Bytes name = is_self ? request.node.name : member.name;
+        const bool is_wanted = preferred.empty() ? member.id != queue->server : name == preferred;
+        if (!is_wanted || member.part != ShardPart::keeps || !(is_self || member.online)) continue;
+        return move_leaders(
+            moves, request.node, {{queue->home, member.id}}, [request, name](bool moved) {
+                if (moved) return request.reply(json::value(name));
+                request.fail("timeout");
+            });
+    }
+    request.fail(
+        preferred.empty() ? "the stream has no other replica that is online"
+                          : preferred + " has no replica of the stream, or is not online");
 }
 
-void QuorumControl::shorten_shard_log(NodeId shard, const ControlHandler::Done& done) {
+void hand_over_shard(const ControlRequest& request) {
+    const HandOverShard transfer{id_of(request.text("shard")), id_of(request.text("node"))};
+    request.administer(transfer, [request](const AdminReply& reply) {
+        if (reply.outcome == AdminOutcome::done) return request.reply();
+        request.fail("this node does not lead the shard, or the other node cannot lead it");
+    });
+}
+
+void shorten_shard_log(NodeId shard, const ControlRequest& request) {
     // A node without a replica of the shard has nothing to do, and succeeds too.
-    thread_.administer(ShortenShardLog{shard}, [done](const AdminReply&) { done({true, {}, 0}); });
+    request.administer(ShortenShardLog{shard}, [request](const AdminReply&) { request.reply(); });
+}
+
+void reclaim_memory(const ControlRequest& request) {
+    const QueueEntry* const queue = request.queue();
+    if (!queue) return request.fail("not_found");
+    if (!has_quorum(*queue))
+        return request.fail("This operation is not applicable to classic queues");
+    // A queue that is not replicated has no Raft log to shorten.
+    if (!queue->shard) return request.reply();
+    const NodeId shard = queue->home;
+    const json::object args{{"shard", id_text(shard)}};
+    request.ask_members(
+        "shorten_shard_log", args, [shard, request](const std::vector<MemberSaid>&) {
+            shorten_shard_log(shard, request);
+        });
+}
+
+}  // namespace
+
+std::optional<QueueChoice> chosen_queues(const ControlRequest& request) {
+    QueueChoice out;
+    const Bytes type = request.text("type");
+    if (type == "classic") out.type = QueueType::classic;
+    if (type == "quorum") out.type = QueueType::quorum;
+    if (type == "stream") out.type = QueueType::stream;
+    for (const auto& [key, pattern] :
+         {std::pair("vhost_pattern", &out.vhosts), std::pair("queue_pattern", &out.queues)}) {
+        const Bytes text = request.text(key);
+        // These patterns match every name, so they are not evaluated.
+        if (text.empty() || text == ".*") continue;
+        Result<Regex> parsed = Regex::parse(text);
+        if (parsed.has_error()) {
+            request.fail(parsed.error().message, kExitData);
+            return std::nullopt;
+        }
+        *pattern = std::move(*parsed);
+    }
+    return out;
+}
+
+ControlVerbs quorum_control_verbs(EventLoop& loop) {
+    const auto moves = std::make_shared<LeaderMoves>(loop);
+    const auto shorten = [](const ControlRequest& request) {
+        shorten_shard_log(id_of(request.text("shard")), request);
+    };
+    return {
+        {"quorum_status", quorum_status, ControlVerb::for_members},
+        {"peek", peek_at_position, ControlVerb::for_members},
+        {"rebalance", with_state(moves, rebalance)},
+        {"restart_stream", with_state(moves, restart_stream)},
+        {"reclaim_quorum_memory", reclaim_memory},
+        {"shard_status", show_shard_status, ControlVerb::for_members},
+        {"hand_over_shard", hand_over_shard, ControlVerb::for_members},
+        {"shorten_shard_log", shorten, ControlVerb::for_members}};
 }
 
 }  // namespace lvt::broker

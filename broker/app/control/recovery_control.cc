@@ -1,28 +1,27 @@
-#include "broker/app/control/recovery_control.h"
-
+// The verbs behind `leveret ctl recover_cluster`.
+#include "broker/app/control/verb_groups.h"
+#include "broker/app/node/backup_staging.h"
 #include "broker/app/node/cluster_recovery.h"
+#include "broker/app/node/condition_timer.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
 #include "cluster/node/peer.h"
+#include "storage/named_thread.h"
 
-#include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
+#include <thread>
 
 namespace lvt::broker {
 namespace {
 
-constexpr int kRecoveryRefused = 69;
-constexpr int kRecoveryFailed = 70;
+constexpr const char* kNotAMember = "this node is not a member of a cluster";
 /// A node that has just started needs this time to hear from the members that are running.
 constexpr Milliseconds kListeningTime{5000};
-
-ControlAnswer not_a_member() {
-    return ControlAnswer::refusal("this node is not a member of a cluster", kRecoveryRefused);
-}
 
 /// Groups the durable queues by how much of their data this node has.
 boost::json::object recovery_report(const Core& core) {
@@ -53,32 +52,32 @@ boost::json::object recovery_report(const Core& core) {
         {"missing_queues", std::move(missing)}};
 }
 
-}  // namespace
-
-bool RecoveryControl::operate(
-    const std::string& verb, const boost::json::object& args, ControlHandler::Done& done) {
-    if (verb != "recover_cluster") return false;
-    if (!hooks_.members.ask || !hooks_.restart) {
-        done(not_a_member());
-        return true;
+struct RecoveryVerbState {
+    RecoveryVerbState(EventLoop& loop, const Clock& time, LogSink& sink)
+        : clock(time), log(sink), timer(loop) {}
+    RecoveryVerbState(const RecoveryVerbState&) = delete;
+    RecoveryVerbState& operator=(const RecoveryVerbState&) = delete;
+    ~RecoveryVerbState() {
+        stopping = true;
+        if (staging.joinable()) staging.join();
     }
-    const auto decide = [this, report_only = args.contains("report_only"), done](
-                            const std::vector<MemberSaid>& replies) {
-        recover(replies, report_only, done);
-    };
-    timer_.await(
-        kListeningTime,
-        [this] { return clock_.now().monotonic >= started_ + kListeningTime; },
-        [this, decide](bool) {
-            hooks_.members.ask(InquiryKind::control, R"({"verb":"ping"})", std::nullopt, decide);
-        });
-    return true;
-}
 
-void RecoveryControl::recover(
-    const std::vector<MemberSaid>& replies, bool report_only, const ControlHandler::Done& done) {
-    const ClusterStatus cluster = hooks_.cluster_status().value_or(ClusterStatus{});
-    if (cluster.removed || cluster.cluster_id.empty()) return done(not_a_member());
+    const Clock& clock;
+    LogSink& log;
+    ConditionTimer timer;
+    const Milliseconds started = clock.now().monotonic;
+    std::filesystem::path data_dir;
+    std::function<void()> restart;
+    /// This thread stages a backup. It is joinable until its result has been handled.
+    std::thread staging;
+    std::atomic<bool> stopping{false};
+};
+
+void decide_recovery(
+    const RecoveryVerbState& state, const std::vector<MemberSaid>& replies,
+    const ControlRequest& request) {
+    const ClusterStatus cluster = request.node.cluster_status().value_or(ClusterStatus{});
+    if (cluster.removed || cluster.cluster_id.empty()) return request.fail(kNotAMember);
     std::size_t voters = 0;
     std::size_t answering = 0;
     boost::json::array lost;
@@ -93,30 +92,106 @@ void RecoveryControl::recover(
         answering += node.voter && answers ? 1 : 0;
     }
     if (voters == 0 || 2 * answering > voters)
-        return done(ControlAnswer::refusal(
-            fmt::format(
-                "a majority of the cluster answers ({} of {} voting members), so there is nothing "
-                "to recover. Remove a lost node with forget_cluster_node",
-                answering,
-                voters),
-            kRecoveryRefused));
+        return request.fail(fmt::format(
+            "a majority of the cluster answers ({} of {} voting members), so there is nothing "
+            "to recover. Remove a lost node with forget_cluster_node",
+            answering,
+            voters));
     // A leader has a majority, even if this node cannot reach all of it.
     if (std::ranges::find(survivors, json_text(cluster.leader)) != survivors.end())
-        return done(ControlAnswer::refusal(
-            fmt::format(
-                "{} answers and leads the cluster. If it has just lost its majority, try again",
-                cluster.leader),
-            kRecoveryRefused));
-    boost::json::object report = recovery_report(core_);
+        return request.fail(fmt::format(
+            "{} answers and leads the cluster. If it has just lost its majority, try again",
+            cluster.leader));
+    boost::json::object report = recovery_report(request.node.core);
     report["old_cluster_id"] = cluster.cluster_id;
     report["lost_nodes"] = std::move(lost);
     report["other_survivors"] = std::move(survivors);
-    if (report_only) return done({std::move(report), {}, 0});
-    if (const Result<void> marked = mark_cluster_recovery(data_dir_); marked.has_error())
-        return done(ControlAnswer::refusal(marked.error().message, kRecoveryFailed));
-    log_.log(LogLevel::warning, "cluster: recover_cluster: {}", boost::json::serialize(report));
-    done({std::move(report), {}, 0});
-    hooks_.restart();
+    if (request.args.contains("report_only")) return request.reply(std::move(report));
+    if (const Result<void> marked = mark_cluster_recovery(state.data_dir, RecoverFrom::own_data);
+        marked.has_error())
+        return request.fail(marked.error().message, kExitSoftware);
+    state.log.log(
+        LogLevel::warning, "cluster: recover_cluster: {}", boost::json::serialize(report));
+    request.reply(std::move(report));
+    state.restart();
+}
+
+void recover_cluster(RecoveryVerbState& state, const ControlRequest& request) {
+    if (!request.node.members.ask || !state.restart) return request.fail(kNotAMember);
+    const auto decide = [&state, request](const std::vector<MemberSaid>& replies) {
+        decide_recovery(state, replies, request);
+    };
+    state.timer.await(
+        kListeningTime,
+        [&state] { return state.clock.now().monotonic >= state.started + kListeningTime; },
+        [request, decide](bool) { request.ask_members("ping", {}, decide); });
+}
+
+/// Returns why a backup must not replace this node's data, or an empty string.
+std::string why_not_blank(const RecoveryVerbState& state, const ControlRequest& request) {
+    const std::optional<ClusterStatus> cluster = request.node.cluster_status();
+    if (!cluster || !state.restart)
+        return "this broker is not configured for a cluster. Stop it, and replace its data "
+               "directory with the backup";
+    if (!cluster->others.empty() || cluster->removed)
+        return "this node is or was a member of a cluster with other nodes. Restore the backup on "
+               "a blank node, before you start the others";
+    bool has_queues = false;
+    request.topology().for_each_entry([&](const QueueEntry&) { has_queues = true; });
+    return has_queues ? "this node has queues or delaying exchanges. Reset it first" : "";
+}
+
+/// Makes the next start adopt the staged backup.
+Result<void> commit_restore(
+    const RecoveryVerbState& state, const ControlRequest& request,
+    const std::filesystem::path& backup) {
+    // The node may have joined a cluster while the backup was copied.
+    if (std::string refusal = why_not_blank(state, request); !refusal.empty()) {
+        discard_staged_backup(state.data_dir);
+        return Error{ErrorKind::invalid, std::move(refusal)};
+    }
+    state.log.log(LogLevel::warning, "cluster: recover_cluster restores {}", backup.string());
+    return mark_cluster_recovery(state.data_dir, RecoverFrom::backup);
+}
+
+void restore_cluster(RecoveryVerbState& state, const ControlRequest& request) {
+    const std::filesystem::path backup(request.text("backup"));
+    const bool report_only = request.args.contains("report_only");
+    std::string refusal = why_not_blank(state, request);
+    if (!backup.is_absolute()) refusal = "the backup needs an absolute path";
+    if (state.staging.joinable()) refusal = "another backup is being restored";
+    if (!refusal.empty()) return request.fail(refusal);
+    state.staging = named_thread("restore", [&state, backup, report_only, request] {
+        const Result<void> staged =
+            stage_backup({backup, state.data_dir}, state.stopping, state.log);
+        if (report_only || state.stopping) discard_staged_backup(state.data_dir);
+        if (state.stopping) return;
+        request.node.thread.loop().post([&state, backup, report_only, request, staged] {
+            state.staging.join();
+            if (staged.has_error())
+                return request.fail(
+                    fmt::format("cannot restore {}: {}", backup.string(), staged.error().message),
+                    kExitSoftware);
+            const Result<void> marked =
+                report_only ? Result<void>() : commit_restore(state, request, backup);
+            if (marked.has_error()) return request.fail(marked.error().message, kExitSoftware);
+            request.reply(boost::json::object{{"backup", json_text(backup.string())}});
+            if (!report_only) state.restart();
+        });
+    });
+}
+
+}  // namespace
+
+ControlVerbs recovery_control_verbs(
+    EventLoop& loop, const Clock& clock, const std::filesystem::path& data_dir, LogSink& log,
+    std::function<void()> restart) {
+    const auto state = std::make_shared<RecoveryVerbState>(loop, clock, log);
+    state->data_dir = data_dir;
+    state->restart = std::move(restart);
+    return {
+        {"recover_cluster", with_state(state, recover_cluster), ControlVerb::not_for_test_brokers},
+        {"restore_cluster", with_state(state, restore_cluster), ControlVerb::not_for_test_brokers}};
 }
 
 }  // namespace lvt::broker

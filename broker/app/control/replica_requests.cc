@@ -1,28 +1,22 @@
 #include "broker/app/control/replica_requests.h"
 
-#include "broker/app/control/quorum_control.h"
-
-#include <boost/json/parse.hpp>
-
-#include <memory>
-#include <utility>
+#include "broker/app/control/verb_groups.h"
+#include "broker/core/api/nested_json.h"
 
 namespace lvt::broker {
 
 ReplicaRequests make_replica_requests(
     const Core& core, CoreThread& thread, const Members& members, const std::string& node,
-    ReplicaControl::Cluster cluster) {
-    const auto quorum = std::make_shared<QuorumControl>(core, thread, members, node);
-    const auto replicas = std::make_shared<ReplicaControl>(core, thread, node, std::move(cluster));
-    return [quorum, replicas](
-               const std::string& verb, const boost::json::object& args, ReplicaDone done) {
-        ControlHandler::Done answer = [done = std::move(done)](ControlAnswer reply) {
-            boost::system::error_code error;
-            if (!reply.serialized.empty())
-                reply.value = boost::json::parse(reply.serialized, error);
+    std::function<std::optional<ClusterStatus>()> cluster) {
+    const auto table =
+        std::make_shared<VerbTable>(ControlNode{core, thread, members, node, std::move(cluster)});
+    table->add(quorum_control_verbs(thread.loop()));
+    table->add(replica_control_verbs(thread.loop()));
+    return [table](const std::string& verb, const boost::json::object& args, ReplicaDone done) {
+        table->run(verb, args, [done = std::move(done)](ControlAnswer reply) {
+            if (!reply.serialized.empty()) reply.value = parse_nested_json(reply.serialized);
             done(std::move(reply.value), reply.error);
-        };
-        if (!quorum->operate(verb, args, answer)) replicas->operate(verb, args, answer);
+        });
     };
 }
 

@@ -1,8 +1,7 @@
 // Gives the HTTP API the verbs of `rabbitmq-queues`, also on a broker without a control socket.
 #pragma once
 
-#include "broker/app/control/replica_control.h"
-#include "broker/management/views/members.h"
+#include "broker/app/control/control_verb.h"
 
 #include <string>
 
@@ -11,6 +10,6 @@ namespace lvt::broker {
 /// The result runs on the core's thread. `core` and `thread` must outlive it.
 [[nodiscard]] ReplicaRequests make_replica_requests(
     const Core& core, CoreThread& thread, const Members& members, const std::string& node,
-    ReplicaControl::Cluster cluster);
+    std::function<std::optional<ClusterStatus>()> cluster);
 
 }  // namespace lvt::broker

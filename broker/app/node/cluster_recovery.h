@@ -1,9 +1,11 @@
-// Makes the survivor of a lost majority the only member of a new cluster (`recover_cluster`).
+// Makes a node the only member of a new cluster (`recover_cluster`): the survivor of a lost
+// majority with its own data, or a blank node with a backup.
 //
 // The running broker only writes a mark and restarts. The start does the work before it contacts
 // any peer, and does it again if it is interrupted.
 #pragma once
 
+#include "cluster/raft/types.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
 #include "protocol/base/result.h"
@@ -13,12 +15,21 @@
 
 namespace lvt::broker {
 
-/// The mark is durable when this returns.
-[[nodiscard]] Result<void> mark_cluster_recovery(const std::filesystem::path& data_dir);
+enum class RecoverFrom : std::uint8_t { own_data, backup };
+
+/// The mark is durable when this returns. A backup must have been staged (stage_backup()).
+[[nodiscard]] Result<void> mark_cluster_recovery(
+    const std::filesystem::path& data_dir, RecoverFrom source);
 
 /// Does nothing unless the data directory is marked. Requires that the store is not open.
 [[nodiscard]] Result<void> finish_cluster_recovery(
     const std::filesystem::path& data_dir, const storage::StoreOptions& options, Random& random,
     LogSink& log);
+
+/// Keeps the data of the member `node`, and removes its identity and its cluster. If this is
+/// interrupted, the next start makes the node the only member of a new cluster.
+[[nodiscard]] Result<void> dissolve_cluster(
+    const std::filesystem::path& data_dir, cluster::NodeId node,
+    const storage::StoreOptions& options, LogSink& log);
 
 }  // namespace lvt::broker

@@ -98,112 +98,155 @@ Result<void> permit_all_loss(const std::filesystem::path& directory) {
 }
 
 /// Each permission covers one hole, so a journal with several holes needs several attempts.
+/// `before_loss` runs before data is given up.
 Result<void> open_with_loss(
-    OldStore& old, const std::filesystem::path& directory, bool marks_loss) {
+    OldStore& old, const std::filesystem::path& directory,
+    const std::function<Result<void>()>& before_loss) {
     (void)storage::PosixFs().remove(directory / "FORMAT");
     Result<void> opened = old.open();
     for (std::string before; opened.has_error() && opened.error().kind == ErrorKind::corrupt;) {
-        if (std::exchange(before, opened.error().message) == opened.error().message) break;
-        if (marks_loss) LVT_TRY(put_mark(directory, SetAsideMark::incomplete));
+        // RocksDB writes a manifest with a new number at each attempt, and its errors name that.
+        const std::string& message = opened.error().message;
+        const std::string cause = message.substr(0, message.find("MANIFEST-"));
+        if (std::exchange(before, cause) == cause) break;
+        LVT_TRY(before_loss());
         LVT_TRY(permit_all_loss(directory));
         opened = old.open();
     }
     return opened;
 }
 
+/// Stores a batch that has only unsettled messages. Returns false to cancel.
+using BatchSink = std::function<bool(storage::ColdBatch batch, const LoadedBatch& loaded)>;
+
 /// Returns the number of messages that were stored.
-Result<std::uint64_t> copy_messages(
-    const QueueRescue& rescue, OldStore& old, const QueueRecord& record, storage::Target next) {
+Result<std::uint64_t> read_messages(
+    OldStore& old, const QueueRecord& record, storage::Target next, const BatchSink& sink) {
     MessagePool pool;
-    SystemRandom random;
     std::uint64_t copied = 0;
     for (bool repaired = false; next.seq < record.next_seq();) {
-        const Result<storage::ColdBatch> batch = old.read(next.queue, next.seq, record.next_seq());
+        Result<storage::ColdBatch> batch = old.read(next.queue, next.seq, record.next_seq());
         if (batch.has_error()) return batch.error();
         if (!batch->damage.empty()) {
             if (std::exchange(repaired, true)) return Error{ErrorKind::corrupt, batch->damage};
             LVT_TRY(old.repair());
             continue;
         }
-        storage::RecordWriter out;
-        const LoadedBatch loaded = load(pool, *batch);
-        for (const LoadedBatch::Stored& stored : loaded.messages) {
-            if (!record.lives(stored.seq) || stored.message.has_error()) continue;
-            const Message& message = **stored.message;
-            const storage::Target target{next.queue, stored.seq};
-            // The highest bit keeps the ID apart from those that a node derives from its commits.
-            const std::uint64_t body_id =
-                is_in_pieces(message) ? random.next() | ~(kLastLsn >> 1) : 0;
-            write_whole(out, message, {&target, 1}, stored.header, body_id);
-            ++copied;
-        }
-        if (!out.empty() && !rescue.store(out.take()))
-            return Error{ErrorKind::io, "the node stops"};
         next.seq = batch->covered;
+        std::erase_if(batch->messages, [&](const auto& one) { return !record.lives(one.seq); });
+        LoadedBatch loaded = load(pool, *batch);
+        std::erase_if(loaded.messages, [](const auto& one) { return one.message.has_error(); });
+        copied += loaded.messages.size();
+        if (!loaded.messages.empty() && !sink(std::move(*batch), loaded))
+            return Error{ErrorKind::io, "the node stops"};
     }
     return copied;
+}
+
+/// Passes the queue's messages on, and marks the directory if some are missing. Returns false if
+/// the store has failed and answers no further read.
+Result<bool> copy_messages(
+    const std::filesystem::path& directory, OldStore& old, const QueueRecord& record,
+    storage::Target from, const BatchSink& sink) {
+    from.seq = std::min(std::max(from.seq, record.settled().floor()), record.next_seq());
+    std::uint64_t expected = 0;
+    for (const storage::SeqRun& run :
+         record.settled().missing({from.seq, record.next_seq() - from.seq}))
+        expected += run.count;
+    const Result<std::uint64_t> copied = read_messages(old, record, from, sink);
+    if (copied.has_error() && copied.error().kind != ErrorKind::corrupt) return copied.error();
+    if (copied.has_error() || *copied < expected)
+        LVT_TRY(put_mark(directory, SetAsideMark::incomplete));
+    return copied.has_value();
+}
+
+Bytes commit_payload(const LoadedBatch& loaded) {
+    SystemRandom random;
+    storage::RecordWriter out;
+    for (const LoadedBatch::Stored& stored : loaded.messages) {
+        const Message& message = **stored.message;
+        const storage::Target target{loaded.queue, stored.seq};
+        // The highest bit keeps the ID apart from those that a node derives from its commits.
+        const std::uint64_t body_id = is_in_pieces(message) ? random.next() | ~(kLastLsn >> 1) : 0;
+        write_whole(out, message, {&target, 1}, stored.header, body_id);
+    }
+    return out.take();
 }
 
 Result<void> rescue_queue(const QueueRescue& rescue, OldStore& old, storage::Target from) {
     const QueueRecord* const record = old.topology().find_record(from.queue);
     if (!record) return {};
-    from.seq = std::min(std::max(from.seq, record->settled().floor()), record->next_seq());
-    std::uint64_t expected = 0;
-    for (const storage::SeqRun& run :
-         record->settled().missing({from.seq, record->next_seq() - from.seq}))
-        expected += run.count;
-    const Result<std::uint64_t> copied = copy_messages(rescue, old, *record, from);
-    if (copied.has_error() && copied.error().kind != ErrorKind::corrupt) return copied.error();
-    if (copied.has_error() || *copied < expected)
-        LVT_TRY(put_mark(rescue.directory, SetAsideMark::incomplete));
+    const Result<bool> is_open = copy_messages(
+        rescue.directory, old, *record, from, [&](const auto&, const LoadedBatch& loaded) {
+            return rescue.store(commit_payload(loaded));
+        });
+    if (is_open.has_error()) return is_open.error();
     storage::RecordWriter state;
     write_state(state, record->state(from.queue));
     if (!rescue.store(state.take())) return Error{ErrorKind::io, "the node stops"};
-    // A store that has failed answers no further read.
-    return copied.has_error() ? old.open() : Result<void>();
+    return *is_open ? Result<void>() : old.open();
 }
 
-bool has_only_replicated_delays(const Topology& topology, const DelayingExchange& named) {
-    const VirtualHost* const vhost = topology.find_vhost(named.vhost);
+Result<void> rescue_delay_queue(
+    const DelayRescue& rescue, OldStore& old, const DelayingExchange& named, bool has_holes) {
+    const VirtualHost* const vhost = old.topology().find_vhost(named.vhost);
     const Exchange* const exchange = vhost ? vhost->find_exchange(named.name) : nullptr;
     // The old data is opened without its cluster, so only the ID identifies the replicated queue.
     const QueueEntry* const in_use = exchange ? exchange->delay_queue() : nullptr;
-    if (!in_use || in_use->uid != named.replicated_queue) return false;
-    return std::ranges::all_of(exchange->delay_queues, [&](const auto& queue) {
-        return queue.get() == in_use || !queue->record() || queue->record()->count() == 0;
-    });
+    const bool was_replicated = in_use && in_use->uid == named.replicated_queue;
+    if (has_holes && !was_replicated) LVT_TRY(put_mark(rescue.directory, SetAsideMark::incomplete));
+    // With another replicated queue, the old exchange has been deleted, and its messages with it.
+    if (!in_use || (exchange->delay_queues.size() > 1 && !was_replicated)) return {};
+    const QueueEntry& own = *exchange->delay_queues.front();
+    if (own.uid == named.replicated_queue || !own.record()) return {};
+    const Result<bool> is_open = copy_messages(
+        rescue.directory, old, *own.record(), {own.uid, 1}, [&](auto batch, const LoadedBatch&) {
+            return rescue.store(named, std::move(batch));
+        });
+    if (is_open.has_error()) return is_open.error();
+    return *is_open ? Result<void>() : old.open();
 }
 
-}  // namespace
-
-Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log) {
+/// Runs `read` on the old store. Data that cannot be read is no error, but marks the directory.
+Result<void> with_old_store(
+    const std::filesystem::path& directory, LogSink& log,
+    const std::function<Result<void>(OldStore&)>& read) {
     Result<void> result;
     try {
-        OldStore old(rescue.directory, log);
-        result = open_with_loss(old, rescue.directory, true);
-        for (const storage::Target& queue : rescue.queues)
-            if (result.has_value()) result = rescue_queue(rescue, old, queue);
+        OldStore old(directory, log);
+        result = read(old);
     } catch (const std::exception& failure) {
         return Error{ErrorKind::io, failure.what()};
     }
     if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
     log.log(LogLevel::error, "cluster: {}", result.error().message);
-    return put_mark(rescue.directory, SetAsideMark::incomplete);
+    return put_mark(directory, SetAsideMark::incomplete);
 }
 
-std::optional<DelayingExchange> find_private_delays(
-    const std::filesystem::path& directory, const std::vector<DelayingExchange>& exchanges,
-    LogSink& log) {
-    if (exchanges.empty()) return std::nullopt;
-    try {
-        OldStore old(directory, log);
-        if (open_with_loss(old, directory, false).has_error()) return exchanges.front();
-        for (const DelayingExchange& exchange : exchanges)
-            if (!has_only_replicated_delays(old.topology(), exchange)) return exchange;
-    } catch (const std::exception&) {
-        return exchanges.front();
-    }
-    return std::nullopt;
+}  // namespace
+
+Result<void> rescue_queues(const QueueRescue& rescue, LogSink& log) {
+    return with_old_store(rescue.directory, log, [&](OldStore& old) -> Result<void> {
+        LVT_TRY(open_with_loss(old, rescue.directory, [&] {
+            return put_mark(rescue.directory, SetAsideMark::incomplete);
+        }));
+        for (const storage::Target& queue : rescue.queues)
+            LVT_TRY(rescue_queue(rescue, old, queue));
+        return {};
+    });
+}
+
+Result<void> rescue_delays(const DelayRescue& rescue, LogSink& log) {
+    if (rescue.exchanges.empty()) return {};
+    return with_old_store(rescue.directory, log, [&](OldStore& old) -> Result<void> {
+        LVT_TRY(open_with_loss(old, rescue.directory, [&] {
+            return put_mark(rescue.directory, SetAsideMark::holes);
+        }));
+        const bool has_holes = has_mark(rescue.directory, SetAsideMark::holes);
+        for (const DelayingExchange& exchange : rescue.exchanges)
+            LVT_TRY(rescue_delay_queue(rescue, old, exchange, has_holes));
+        return {};
+    });
 }
 
 }  // namespace lvt::broker

@@ -1,15 +1,15 @@
-// Reads data that has been set aside: the messages of unreplicated queues, in the form in which the
-// node's new store takes them (RestoreMessages), and whether delayed messages wait there.
+// Reads from data that has been set aside what no other node has: the messages of unreplicated
+// queues (for RestoreMessages), and delayed messages that are in no shard (for RestoreDelayed).
 #pragma once
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/result.h"
+#include "storage/durable_store.h"
 #include "storage/types.h"
 
 #include <filesystem>
 #include <functional>
-#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -34,11 +34,18 @@ struct DelayingExchange {
     storage::QueueUid replicated_queue;
 };
 
+struct DelayRescue {
+    /// The directory set-aside-ID.
+    std::filesystem::path directory;
+    /// The durable x-delayed-message exchanges of the cluster.
+    std::vector<DelayingExchange> exchanges;
+    /// Stores delayed messages and waits until they are durable. Returns false to cancel.
+    std::function<bool(const DelayingExchange& exchange, storage::ColdBatch messages)> store;
+};
+
 /// Each node has a private queue for an x-delayed-message exchange, which only its own data knows.
-/// Returns the first of the `exchanges` for which the directory does not prove that this queue was
-/// empty and out of use. Blocks while it reads the directory.
-[[nodiscard]] std::optional<DelayingExchange> find_private_delays(
-    const std::filesystem::path& directory, const std::vector<DelayingExchange>& exchanges,
-    LogSink& log);
+/// Blocks until the messages of these queues are stored. If some may be lost, it records that in
+/// the directory (SetAsideMark::incomplete).
+[[nodiscard]] Result<void> rescue_delays(const DelayRescue& rescue, LogSink& log);
 
 }  // namespace lvt::broker

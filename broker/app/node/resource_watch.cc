@@ -13,6 +13,7 @@ namespace {
 constexpr Milliseconds kInterval{1000};
 /// Other programs can fill the volume of an idle node.
 constexpr Milliseconds kIdleCheckInterval{5000};
+constexpr Milliseconds kPersistentAlarm{10'000};
 
 /// Looked at whenever a quarter of the memory that is left could have been read, or this part of the disk: an octet that was read may be
 /// in the journal, in a page and twice in the store, until it is compacted. Within these bounds.
@@ -40,6 +41,7 @@ ResourceWatch::ResourceWatch(
           if (hooks_.on_second) hooks_.on_second();
           trim();
           check();
+          if (alarm_.memory && hooks_.on_memory_short) ask_for_relief();
       }) {
     check_soon();
 }
@@ -51,6 +53,7 @@ void ResourceWatch::wake() {
 
 void ResourceWatch::set_memory_limit(std::uint64_t bytes) {
     limits_.memory_bytes = bytes;
+    if (hooks_.on_memory_limit) hooks_.on_memory_limit(bytes);
     check();
 }
 
@@ -62,7 +65,7 @@ void ResourceWatch::set_disk_free_limit(std::uint64_t bytes) {
 void ResourceWatch::check() {
     const bool disk = disk_is_short();
     const bool memory = memory_is_short();
-    report({memory, disk, memory && spares_small()});
+    report({memory, disk, memory && spares_small(), memory && spares_links()});
     schedule();
 }
 
@@ -115,10 +118,23 @@ bool ResourceWatch::memory_is_short() {
     return limits_.memory_bytes != 0 && used > limits_.memory_bytes;
 }
 
+void ResourceWatch::ask_for_relief() {
+    const std::uint64_t used = anonymous_memory_bytes();
+    if (used <= limits_.memory_bytes) return;
+    const bool persists = clock_.now().monotonic >= memory_alarm_since_ + kPersistentAlarm;
+    hooks_.on_memory_short(used - limits_.memory_bytes, persists);
+}
+
 /// Not where a limit of next to nothing asks for an alarm.
 bool ResourceWatch::spares_small() const {
     const std::uint64_t limit = limits_.memory_bytes;
     return limit >= kSparingLimitMin && anonymous_memory_bytes() < limit + limit / 2;
+}
+
+bool ResourceWatch::spares_links() const {
+    const std::uint64_t links = hooks_.link_bytes ? hooks_.link_bytes() : 0;
+    return links > 0 && limits_.memory_bytes >= kSparingLimitMin &&
+           anonymous_memory_bytes() <= limits_.memory_bytes + links;
 }
 
 bool ResourceWatch::disk_is_short() {
@@ -150,6 +166,7 @@ void ResourceWatch::report(AlarmState now_on) {
             now_on.disk ? "set, publishers wait" : "cleared",
             limits_.data_dir.string(),
             limits_.disk_free_bytes);
+    if (!alarm_.memory) memory_alarm_since_ = clock_.now().monotonic;
     alarm_ = now_on;
     hooks_.on_alarm(alarm_);
 }

@@ -36,6 +36,13 @@ public:
         std::function<void()> on_second = nullptr;
         /// Whether the store has met a full disk, or a quota that no figure of the volume shows; may be empty.
         std::function<bool()> store_is_full = nullptr;
+        /// Called once per second during a memory alarm, with the bytes above the limit. The alarm
+        /// `persists` when it has outlasted the buffers that drain by themselves. May be empty.
+        std::function<void(std::uint64_t excess_bytes, bool persists)> on_memory_short = nullptr;
+        /// Called by set_memory_limit(); may be empty.
+        std::function<void(std::uint64_t bytes)> on_memory_limit = nullptr;
+        /// Returns the memory that shovels and federation links use; may be empty.
+        std::function<std::uint64_t()> link_bytes = nullptr;
     };
 
     ResourceWatch(
@@ -48,6 +55,7 @@ public:
         const auto size = static_cast<std::int64_t>(bytes);
         if (unwatched_bytes_.fetch_sub(size, std::memory_order_relaxed) <= size) check_soon();
     }
+    void set_link_bytes(std::function<std::uint64_t()> get) { hooks_.link_bytes = std::move(get); }
     AlarmState alarm() const { return alarm_; }
     std::uint64_t memory_limit_bytes() const { return limits_.memory_bytes; }
     std::uint64_t disk_free_limit_bytes() const { return limits_.disk_free_bytes; }
@@ -61,10 +69,12 @@ private:
     /// Gives back what the allocator holds, where much may be.
     void trim();
     bool memory_is_short();
+    void ask_for_relief();
     /// Sets the bytes that may be counted before the next check, and schedules that check.
     void schedule();
     bool disk_is_short();
     bool spares_small() const;
+    bool spares_links() const;
     void report(AlarmState now_on);
 
     WatchLimits limits_;
@@ -80,6 +90,7 @@ private:
     /// The value that the last check gave to unwatched_bytes_; 0 while the node is idle.
     std::int64_t granted_bytes_ = 0;
     // Monotonic.
+    Milliseconds memory_alarm_since_{0};
     Milliseconds next_trim_{0};
     Milliseconds trim_pause_{0};
     std::uint64_t used_before_ = 0;

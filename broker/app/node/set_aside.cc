@@ -1,5 +1,6 @@
 #include "broker/app/node/set_aside.h"
 
+#include "cluster/node/lineage.h"
 #include "cluster/node/state_file.h"
 #include "storage/durable_file.h"
 #include "storage/end_mark.h"
@@ -9,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 
 namespace lvt::broker {
@@ -19,8 +21,12 @@ constexpr const char* kIdentityDirectory = "cluster";
 constexpr std::size_t kFewestMembersToRejoin = 3;
 constexpr const char* kReasonFile = "reason";
 constexpr std::uint64_t kReasonBytesMax = 4096;
+constexpr std::array<const char*, 5> kStoreFiles{
+    "journal", "store", storage::EndMark::kName, "FORMAT", "copied"};
 
 const char* file_name_of(SetAsideMark mark) {
+    if (mark == SetAsideMark::kept) return "kept";
+    if (mark == SetAsideMark::holes) return "holes";
     return mark == SetAsideMark::disposable ? "disposable" : "incomplete";
 }
 
@@ -62,6 +68,25 @@ bool permits_hole(const std::filesystem::path& data_dir) {
            });
 }
 
+/// Returns true if the node has set its data aside, and has not become a member again.
+bool is_rejoining(const std::filesystem::path& data_dir) {
+    const auto earlier = list_set_aside(data_dir);
+    if (earlier.has_error() || earlier->empty()) return false;
+    storage::PosixFs files;
+    const auto state = cluster::StateFile(files, data_dir / kIdentityDirectory).load();
+    return state.has_value() && *state && !(*state)->cluster &&
+           cluster::is_same_node((*state)->id, earlier->back().state.id);
+}
+
+/// The store of a node that has not rejoined yet holds nothing, so it is simply made again.
+Result<void> restart_rejoining(
+    const std::filesystem::path& data_dir, std::string_view reason, LogSink& log) {
+    log.log(LogLevel::error, "cluster: {}. This node starts its repair again", reason);
+    if (const std::error_code error = discard_set_aside_messages(data_dir))
+        return Error{ErrorKind::io, fmt::format("{}: {}", data_dir.string(), error.message())};
+    return storage::PosixFs().sync_directory(data_dir);
+}
+
 }  // namespace
 
 Result<void> put_mark(const std::filesystem::path& directory, SetAsideMark mark) {
@@ -79,6 +104,7 @@ void remove_mark(const std::filesystem::path& directory, SetAsideMark mark) {
 }
 
 bool can_set_aside(const std::filesystem::path& data_dir) {
+    if (is_rejoining(data_dir)) return true;
     const auto state = load_member(data_dir);
     return state.has_value() && *state && !(*state)->removed &&
            (*state)->book.size() >= kFewestMembersToRejoin;
@@ -91,6 +117,7 @@ Result<void> set_aside(
     if (lock.has_error()) return lock.error();
     const auto state = load_member(data_dir);
     if (state.has_error()) return state.error();
+    if (is_rejoining(data_dir)) return restart_rejoining(data_dir, reason, log);
     if (!*state) return {};
     const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
     log.log(
@@ -106,13 +133,27 @@ Result<void> set_aside(
     LVT_TRY(files.make_directory(target));
     LVT_TRY(files.sync_directory(data_dir));
     std::filesystem::remove(data_dir / storage::kTableLossPermission, ignored);
-    for (const char* const name : {"journal", "store", storage::EndMark::kName, "FORMAT", "copied"})
+    // A restore needs the member's own mark to read the ends of its logs.
+    LVT_TRY(files.make_directory(target / kOwnMarkDirectory));
+    LVT_TRY(move_if_present(files, data_dir / "copied", target / kOwnMarkDirectory / "copied"));
+    for (const char* const name : kStoreFiles)
         LVT_TRY(move_if_present(files, data_dir / name, target / name));
     // With this mark a single broker opens the directory like a backup (storage/store_copy.h).
     const std::string all_commits = fmt::format("{}\n", std::numeric_limits<std::uint64_t>::max());
     LVT_TRY(storage::store_file(files, target / "copied", all_commits));
     // The identity moves last: until then, set_aside_if_due() recognises an interrupted move.
     return move_if_present(files, data_dir / kIdentityDirectory, target / kIdentityDirectory);
+}
+
+Result<void> repair_at_start(
+    const std::filesystem::path& data_dir, const Error& damage, LogSink& log) {
+    // What follows the semicolon is advice for a single broker.
+    const std::string reason = damage.message.substr(0, damage.message.find("; "));
+    const std::filesystem::path format = data_dir / "FORMAT";
+    if (!reason.starts_with(format.string())) return set_aside(data_dir, reason, log);
+    // The file holds no data, and a member's feature level keeps an earlier version out anyway.
+    log.log(LogLevel::warning, "cluster: {}; it is written again", reason);
+    return storage::PosixFs().remove(format);
 }
 
 Result<void> request_set_aside(const std::filesystem::path& data_dir, std::string_view reason) {
@@ -142,13 +183,49 @@ Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& lo
     cluster::StateFile identity(files, data_dir / kIdentityDirectory);
     if (const auto loaded = identity.load(); loaded.has_error()) {
         if (loaded.error().kind != ErrorKind::corrupt) return loaded.error();
-        if (can_set_aside(data_dir)) return set_aside(data_dir, loaded.error().message, log);
         // A member's votes are in its journal, so the second copy lacks nothing that Raft needs.
         log.log(LogLevel::warning, "cluster: {}; its backup is used", loaded.error().message);
-        return identity.store((*state)->encode());
+        LVT_TRY(identity.store((*state)->encode()));
     }
     if (!permits_hole(data_dir) || !can_set_aside(data_dir)) return {};
     return set_aside(data_dir, "a member must not start with a hole in its data", log);
+}
+
+bool awaits_new_store(const std::filesystem::path& data_dir) {
+    const auto earlier = list_set_aside(data_dir);
+    const Result<bool> has_store = storage::PosixFs().exists(data_dir / "journal");
+    return earlier.has_value() && !earlier->empty() && has_store.has_value() && !*has_store;
+}
+
+cluster::NodeId choose_member_id(const std::filesystem::path& data_dir, Random& random) {
+    const auto earlier = list_set_aside(data_dir);
+    if (earlier.has_value() && !earlier->empty())
+        return cluster::successor_id(earlier->back().state.id, random);
+    cluster::NodeId id;
+    while (id.value() == 0) id = cluster::NodeId{random.next()};
+    return id;
+}
+
+std::uint64_t set_aside_bytes(const std::filesystem::path& directory) {
+    std::uint64_t bytes = 0;
+    std::error_code error;
+    for (std::filesystem::recursive_directory_iterator at(directory, error), end;
+         !error && at != end;
+         at.increment(error)) {
+        std::error_code no_file;
+        const std::uintmax_t size = at->file_size(no_file);
+        if (!no_file) bytes += size;
+    }
+    return bytes;
+}
+
+std::error_code discard_set_aside_messages(const std::filesystem::path& directory) {
+    std::error_code error;
+    for (const char* const name : kStoreFiles) {
+        std::filesystem::remove_all(directory / name, error);
+        if (error) break;
+    }
+    return error;
 }
 
 Result<std::vector<SetAside>> list_set_aside(const std::filesystem::path& data_dir) {

@@ -2,6 +2,7 @@
 
 #include "broker/auth/password_hash.h"
 #include "broker/config/host/text_file.h"
+#include "broker/core/definitions/long_names.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/counted_json.h"
 #include "broker/management/json/definitions.h"
@@ -86,7 +87,12 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
         keep_default_user(config, random, *definitions);
         for (const std::string& line : definitions->ignored)
             log.log(LogLevel::warning, "{}: {}", file.string(), line);
+        for (const MetadataCommand& command : definitions->commands) {
+            if (const Bytes fault = long_name_in(command); !fault.empty())
+                log.log(LogLevel::warning, "{}: {}", file.string(), fault);
+        }
         imports.push_back({file.string(), import_of(std::move(*definitions))});
+        imports.back().import.is_configured = true;
     }
     const auto last = topology.global_parameters().find(kImportedDigest);
     const bool recorded = last != topology.global_parameters().end();

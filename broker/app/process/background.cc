@@ -15,7 +15,7 @@ namespace {
 /// A shell adds this to the number of the signal that has ended a process.
 constexpr int kSignalled = 128;
 
-int exit_code_of(int released, pid_t child) {
+int exit_code_of_child(int released, pid_t child) {
     char byte = 0;
     ssize_t size = 0;
     do size = ::read(released, &byte, 1);
@@ -39,7 +39,7 @@ std::optional<int> Background::begin() {
     if (child < 0) throw std::system_error(errno, std::generic_category(), "fork");
     if (child > 0) {
         caller_ = OwnedFd{};
-        return exit_code_of(released.get(), child);
+        return exit_code_of_child(released.get(), child);
     }
     ::setsid();
     return std::nullopt;

@@ -59,7 +59,12 @@ void add_test_options(CLI::App& test, Options& options) {
     TestSettings& settings = options.test.settings;
     test.footer("After --, it runs a command with AMQP_URL set, and returns its exit code.");
     test.add_option("--like", settings.like, "behave like rabbitmq, 3.13, 4.2 or leveret");
+    test.add_flag("--strict", settings.strict, "have only the features of that RabbitMQ");
+    test.add_option("--plugins", settings.plugins, "RabbitMQ's enabled plugins, with commas")
+        ->delimiter(',')
+        ->allow_extra_args(false);
     test.add_option("--nodes", settings.nodes, "1, 3 or 5 nodes, all in this process");
+    test.add_flag("--tls", settings.tls, "serve AMQP over TLS, with the certificate of a new CA");
     test.add_option("--definitions", options.definitions, "file to import before clients connect");
     test.add_option("--config", options.file, "configuration file; by default none is read");
     test.add_option("--set", options.set, "KEY=VALUE as in the configuration file; repeatable")

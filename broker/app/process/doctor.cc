@@ -5,6 +5,7 @@
 #include "broker/client/server_greeting.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
+#include "broker/config/keys/optional_parts.h"
 #include "broker/config/values.h"
 #include "broker/ctl/control_client.h"
 #include "broker/net/accept/listener.h"
@@ -36,28 +37,20 @@ public:
     bool enabled(LogLevel) const override { return false; }
 };
 
-/// A port that the broker will open, and the key that configures it.
-struct Port {
-    std::string_view key;
-    ListenAddress address;
+struct Port : ConfiguredPort {
     bool amqp = false;
 };
 
 std::vector<Port> ports_of(const Config& config) {
     std::vector<Port> all;
     for (const ListenAddress& one : config.listeners)
-        all.push_back({"listeners.tcp.default", one, true});
+        all.push_back({{"listeners.tcp.default", one}, true});
     for (const ListenAddress& one : config.tls_listeners)
-        all.push_back({"listeners.ssl.default", one});
-    const auto add = [&all](std::string_view key, const std::optional<ListenAddress>& address) {
-        if (address) all.push_back({key, *address});
-    };
-    add("management.tcp.port", config.management.listener);
-    add("management.ssl.port", config.management.tls_listener);
-    add("prometheus.tcp.port", config.prometheus.listener);
-    add("prometheus.ssl.port", config.prometheus.tls_listener);
-    add("sqs.tcp.port", config.sqs.listener);
-    add("sqs.ssl.port", config.sqs.tls_listener);
+        all.push_back({{"listeners.ssl.default", one}});
+    for (const OptionalPart& part : optional_parts()) {
+        if (!part.ports) continue;
+        for (const ConfiguredPort& port : part.ports(config)) all.push_back({port});
+    }
     // A blank node can start without a listener that only its secret implies.
     if (wants_cluster(config) &&
         (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {
@@ -65,7 +58,7 @@ std::vector<Port> ports_of(const Config& config) {
         const auto given = config.cluster_formation.find("cluster.listener");
         if (given == config.cluster_formation.end() ||
             parse_listen_address(given->second, peers).empty())
-            add("cluster.listener", peers);
+            all.push_back({{"cluster.listener", peers}});
     }
     return all;
 }

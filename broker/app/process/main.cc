@@ -6,6 +6,7 @@
 #include "broker/app/process/serve.h"
 #include "broker/app/process/test_command.h"
 #include "broker/config/host/machine.h"
+#include "broker/config/keys/optional_parts.h"
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
 #include "broker/load/bench.h"
@@ -60,8 +61,14 @@ int run(int argc, char** argv) {
     if (line.arguments.isolated) ::clearenv();
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
-    if (line.verb == lvt::broker::CommandLine::Verb::test)
+    if (line.verb == lvt::broker::CommandLine::Verb::test) {
+#ifdef LEVERET_WITHOUT_KIT
+        fmt::print(stderr, "leveret: {}\n", lvt::broker::missing_part("LEVERET_KIT"));
+        return lvt::broker::kConfigExitCode;
+#else
         return lvt::broker::run_test_command(line.test);
+#endif
+    }
     // Large blocks of memory (bodies, pages, buffers of a burst) go back to the system when they are freed, however many there were before.
     ::mallopt(M_MMAP_THRESHOLD, kMappedFrom);
     ::mallopt(M_TRIM_THRESHOLD, kTrimmedFrom);
@@ -79,7 +86,8 @@ int main(int argc, char** argv) {
         }
         return run(arguments.argc(), arguments.argv());
     } catch (const std::exception& failure) {
-        std::fputs(fmt::format("leveret: {}\n", failure.what()).c_str(), stderr);
-        return 1;
+        const lvt::Error error = lvt::error_of(failure, "leveret");
+        std::fputs((error.message + '\n').c_str(), stderr);
+        return lvt::broker::exit_code_of(error);
     }
 }

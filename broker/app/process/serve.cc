@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
@@ -21,11 +22,13 @@ namespace lvt::broker {
 namespace {
 
 constexpr int kFailedExitCode = 1;
+/// This is EX_SOFTWARE. A service manager restarts the broker after it.
+constexpr int kInternalErrorExitCode = 70;
 
 // Not fmt::print, which throws where the stream cannot be written: a full volume, a terminal that has gone.
 int complain(const Error& error) {
     std::fputs(fmt::format("leveret: {}\n", log_text(error.message, kLogLineMax)).c_str(), stderr);
-    return error.kind == ErrorKind::invalid ? kConfigExitCode : kFailedExitCode;
+    return exit_code_of(error);
 }
 
 /// Counts the plugins that RabbitMQ would run for the HTTP API and the metrics. Testcontainers for
@@ -46,18 +49,11 @@ void announce(const Application& application, LogSink& log) {
             listener->tls() ? "TLS (SSL)" : "TCP",
             listener->name());
     std::string text;
-    for (const auto& listener : application.listeners())
-        text += fmt::format(
-            "listening {}://{}\n", listener->tls() ? "amqps" : "amqp", listener->name());
-    for (const auto& listener : application.prometheus_listeners())
-        text += fmt::format(
-            "listening prometheus{}://{}\n", listener->tls() ? "+tls" : "", listener->name());
-    for (const std::string& url : application.sqs_listeners())
-        text += fmt::format("listening {}\n", url);
-    if (const std::string name = application.cluster_listener(); !name.empty())
-        text += fmt::format("listening cluster://{}\n", name);
-    for (const std::string& url : application.http_listeners())
-        text += fmt::format("listening {}\n", url);
+    std::vector<PortDescription> ports = application.describe().ports;
+    // The address of the web page comes last.
+    std::ranges::stable_partition(ports, [](auto& one) { return !one.scheme.starts_with("http"); });
+    for (const PortDescription& port : ports)
+        text += fmt::format("listening {}://{}\n", port.scheme, port.address);
     text += fmt::format(
         "Server startup complete; {} plugins started.\n", count_plugins(application.config()));
     std::fputs(text.c_str(), stdout);
@@ -98,7 +94,7 @@ Ended serve_once(
     std::atomic<int> exit_code{kFailedExitCode};
     std::atomic<bool> rejoin{false};
     options.on_fatal = [&](const Error& error) {
-        if (error.kind == ErrorKind::invalid) exit_code = kConfigExitCode;
+        exit_code = exit_code_of(error);
         if (!rejoin) main_loop.request_stop();
     };
     options.on_rejoin_requested = [&] {
@@ -114,7 +110,7 @@ Ended serve_once(
         restart = true;
         main_loop.request_stop();
     };
-    Result<std::unique_ptr<Application>> application = Application::start(std::move(options));
+    Result<std::unique_ptr<Application>> application = Application::start(options);
     if (application.has_error()) return {complain(application.error())};
     background.release_caller();
 
@@ -128,6 +124,11 @@ Ended serve_once(
 }
 
 }  // namespace
+
+int exit_code_of(const Error& error) {
+    if (error.kind == ErrorKind::internal) return kInternalErrorExitCode;
+    return error.kind == ErrorKind::invalid ? kConfigExitCode : kFailedExitCode;
+}
 
 Result<Config> load_process_config(const ConfigArguments& arguments) {
     ConfigSources sources = arguments.isolated ? ConfigSources{} : process_sources(arguments.file);

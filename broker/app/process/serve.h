@@ -28,10 +28,13 @@ struct ConfigArguments {
 [[nodiscard]] Result<Config> load_process_config(const ConfigArguments& arguments);
 
 /// Runs until SIGTERM, SIGINT, `leveret ctl stop` or, where that is wanted, the end of standard input. Answers the process's exit
-/// code: 0 after a clean stop, kConfigExitCode where the configuration is wrong or an address cannot be bound, 1 where the broker failed.
+/// code: 0 after a clean stop, kConfigExitCode where the configuration is wrong or an address cannot be bound, else exit_code_of().
 ///
 /// Standard output carries one "listening amqp://ADDRESS:PORT" line a listener and then the line that tools wait for,
 /// "Server startup complete; N plugins started.". The log goes to standard error by default.
 [[nodiscard]] int run_serve(const ConfigArguments& arguments);
+
+/// Returns 78 for a wrong configuration, 70 for a failed assertion, and 1 for other errors.
+int exit_code_of(const Error& error);
 
 }  // namespace lvt::broker

@@ -2,6 +2,7 @@
 
 #include "broker/app/embedding.h"
 #include "broker/app/process/argument_words.h"
+#include "broker/app/process/serve.h"
 #include "broker/app/testing/test_server.h"
 #include "broker/config/host/machine.h"
 
@@ -82,6 +83,10 @@ std::vector<std::string> command_environment(const json::object& facts) {
           std::pair("LEVERET_SQS_URL", "sqs_url"),
           std::pair("LEVERET_TOKEN", "token")})
         added[variable] = facts.at(key).as_string();
+    if (const json::value* const file = facts.if_contains("ca_file"))
+        added["LEVERET_CA_FILE"] = file->as_string();
+    if (const json::value* const path = facts.at("nodes").at(0).as_object().if_contains("ctl_dir"))
+        added["LEVERET_CTL_DIR"] = path->as_string();
     std::string& urls = added["AMQP_URLS"];
     for (const json::value& node : facts.at("nodes").as_array())
         urls.append(urls.empty() ? "" : ",").append(node.at("amqp_url").as_string());
@@ -135,7 +140,7 @@ int supervise_command(pid_t child, const OwnerWatch& owner) {
     return WIFSIGNALED(status) ? kSignalExitCodes + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/// Prints the report if the command has failed or a rule has never fired, and returns the exit code.
+/// Prints the report if the command has failed or a rule is unfired, and returns the exit code.
 int conclude_command(int exit_code, TestDispatcher& dispatcher) {
     http::Request request;
     request.target = "/test/report";
@@ -164,7 +169,7 @@ int run_test_command(const TestArguments& arguments) {
     const auto server = TestServer::start(arguments.settings, log);
     if (server.has_error()) {
         print_line(stderr, "leveret: " + server.error().message);
-        return server.error().kind == ErrorKind::invalid ? kConfigExitCode : 1;
+        return exit_code_of(server.error());
     }
     TestDispatcher& dispatcher = (*server)->dispatcher();
     if (arguments.command.empty()) {

@@ -2,6 +2,7 @@
 #include "broker/app/embedding.h"
 #include "broker/app/testing/api_relay.h"
 #include "broker/app/testing/test_server.h"
+#include "broker/testkit/fault_rules.h"
 #include "leveret/testing.h"
 #include "protocol/base/base64.h"
 #include "protocol/base/text.h"
@@ -10,7 +11,6 @@
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
-#include <array>
 #include <stdexcept>
 #include <utility>
 
@@ -19,18 +19,9 @@ namespace {
 
 namespace json = boost::json;
 
-/// The order is that of Fault.
-constexpr std::array<const char*, 10> kFaultActions{
-    "nack",
-    "lose_confirm",
-    "lose_ack",
-    "close",
-    "cut",
-    "silence",
-    "refuse",
-    "hold",
-    "block",
-    "cancel"};
+static_assert(
+    static_cast<int>(Fault::duplicate) == static_cast<int>(lvt::testkit::FaultAction::duplicate),
+    "Fault has the order of FaultAction");
 
 /// Returns an empty string if the object has no such string.
 std::string text_at(const json::object& object, const char* key) {
@@ -55,6 +46,20 @@ json::object common_filter(const Filter& filter) {
     return out;
 }
 
+json::object settle_request(const SettleOptions& options) {
+    return {
+        {"timeout_ms", options.timeout.count()},
+        {"empty", json::array(options.empty.begin(), options.empty.end())},
+        {"ignore_auto_ack", options.ignore_auto_ack},
+        {"ignore_lost_consumers", options.ignore_lost_consumers}};
+}
+
+std::string body_at(const json::object& message) {
+    std::string body = text_at(message, "body");
+    if (text_at(message, "body_encoding") != "base64") return body;
+    return lvt::base64_decoded(body).value_or("");
+}
+
 Event parse_event(const json::object& object) {
     Event event;
     event.number = object.at("number").to_number<std::uint64_t>();
@@ -66,9 +71,7 @@ Event parse_event(const json::object& object) {
     if (const json::value* const queues = object.if_contains("queues"))
         for (const json::value& one : queues->as_array())
             event.queues.emplace_back(one.as_string());
-    event.body = text_at(object, "body");
-    if (text_at(object, "body_encoding") == "base64")
-        event.body = lvt::base64_decoded(event.body).value_or("");
+    event.body = body_at(object);
     if (const json::value* const flag = object.if_contains("redelivered"))
         event.redelivered = flag->as_bool();
     if (const json::value* const code = object.if_contains("code"))
@@ -104,6 +107,8 @@ struct TestBroker::Running {
         if (reply.status != 200) throw std::runtime_error(reason_of(reply));
         return json::parse(reply.json).as_object();
     }
+    std::vector<Event> find_events(
+        const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout) const;
 
     lvt::broker::HostLogSink log;
     std::unique_ptr<lvt::broker::TestServer> server;
@@ -111,9 +116,42 @@ struct TestBroker::Running {
     json::object facts;
 };
 
+/// The broker cannot run a predicate, so each round asks it for as many events as are still missing.
+std::vector<Event> TestBroker::Running::find_events(
+    const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout) const {
+    json::object request = common_filter(filter);
+    put_if_set(request, "kind", filter.kind);
+    put_if_set(request, "reason", filter.reason);
+    if (filter.headers) request["headers"] = json::parse(*filter.headers);
+    if (filter.json) request["json"] = json::parse(*filter.json);
+    request["after"] = filter.after;
+    request["timeout_ms"] = timeout.count();
+    const lvt::SystemClock clock;
+    const lvt::Milliseconds deadline = clock.now().monotonic + timeout;
+    std::vector<Event> out;
+    for (;;) {
+        request["count"] = count - out.size();
+        const json::object reply = ask("POST", "/test/events", request);
+        for (const json::value& one : reply.at("events").as_array()) {
+            Event event = parse_event(one.as_object());
+            if (!filter.predicate || filter.predicate(event)) out.push_back(std::move(event));
+        }
+        if (out.size() >= count) return out;
+        const lvt::Milliseconds left = deadline - clock.now().monotonic;
+        if (left <= lvt::Milliseconds(0))
+            throw std::runtime_error(
+                fmt::format("{} of {} expected events satisfy the predicate", out.size(), count));
+        request["after"] = reply.at("last");
+        request["timeout_ms"] = left.count();
+    }
+}
+
 Result<TestBroker> TestBroker::start(TestOptions options) {
     lvt::broker::TestSettings settings;
     settings.like = options.like;
+    settings.strict = options.strict;
+    settings.plugins = options.plugins;
+    settings.tls = options.tls;
     settings.nodes = options.nodes;
     settings.definitions = options.definitions;
     settings.set.assign(options.settings.begin(), options.settings.end());
@@ -135,6 +173,7 @@ std::string TestBroker::amqp_uri() const { return text_at(running_->facts, "amqp
 std::string TestBroker::sqs_url() const { return text_at(running_->facts, "sqs_url"); }
 std::string TestBroker::http_url() const { return text_at(running_->facts, "http_url"); }
 std::string TestBroker::token() const { return text_at(running_->facts, "token"); }
+std::string TestBroker::ca_file() const { return text_at(running_->facts, "ca_file"); }
 
 Reply TestBroker::call(std::string_view method, std::string_view path, std::string_view json) {
     return running_->call(method, path, json);
@@ -158,26 +197,54 @@ bool TestBroker::publish(
     return json::parse(reply.json).at("routed").as_bool();
 }
 
-std::vector<Event> TestBroker::events(const EventFilter& filter) { return expect(filter, 0); }
-
-std::vector<Event> TestBroker::expect(
-    const EventFilter& filter, unsigned count, std::chrono::milliseconds timeout) {
-    json::object request = common_filter(filter);
-    put_if_set(request, "kind", filter.kind);
-    request["after"] = filter.after;
-    request["count"] = count;
-    request["timeout_ms"] = timeout.count();
-    const json::object reply = running_->ask("POST", "/test/events", request);
-    std::vector<Event> out;
-    for (const json::value& one : reply.at("events").as_array())
-        out.push_back(parse_event(one.as_object()));
+std::vector<QueuedMessage> TestBroker::messages(std::string_view queue, unsigned count) {
+    const json::object reply =
+        running_->ask("POST", "/test/messages", {{"queue", queue}, {"count", count}});
+    std::vector<QueuedMessage> out;
+    for (const json::value& one : reply.at("messages").as_array()) {
+        const json::object& fields = one.as_object();
+        out.push_back(
+            {text_at(fields, "exchange"),
+             text_at(fields, "routing_key"),
+             body_at(fields),
+             json::serialize(fields.at("properties"))});
+    }
     return out;
 }
 
+void TestBroker::wait_for_consumer(
+    std::string_view queue, unsigned count, std::chrono::milliseconds timeout) {
+    const json::object request{{"queue", queue}, {"count", count}, {"timeout_ms", timeout.count()}};
+    running_->ask("POST", "/test/consumers", request);
+}
+
+std::vector<Event> TestBroker::events(const EventFilter& filter) {
+    return running_->find_events(filter, 0, {});
+}
+
+std::vector<Event> TestBroker::expect(
+    const EventFilter& filter, unsigned count, std::chrono::milliseconds timeout) {
+    std::vector<Event> found = running_->find_events(filter, count, timeout);
+    if (count == 0 && !found.empty())
+        throw std::runtime_error(fmt::format("expected no event, but {} match", found.size()));
+    return found;
+}
+
 Outcome TestBroker::settle(std::chrono::milliseconds timeout) {
-    const Reply reply =
-        call("POST", "/test/settle", fmt::format(R"({{"timeout_ms":{}}})", timeout.count()));
+    return settle_with({.timeout = timeout});
+}
+
+Outcome TestBroker::settle_with(const SettleOptions& options) {
+    const Reply reply = call("POST", "/test/settle", json::serialize(settle_request(options)));
     return {reply.status == 200 ? std::string() : reason_of(reply)};
+}
+
+void TestBroker::advance_and_settle(
+    std::chrono::milliseconds duration, const SettleOptions& options) {
+    json::object request = settle_request(options);
+    request["advance_ms"] = duration.count();
+    request["settle"] = true;
+    running_->ask("POST", "/test/clock", request);
 }
 
 void TestBroker::advance(std::chrono::milliseconds duration, bool settle) {
@@ -188,7 +255,8 @@ void TestBroker::freeze(bool frozen) { running_->ask("POST", "/test/clock", {{"f
 
 std::uint64_t TestBroker::fault(const FaultRule& rule) {
     json::object request = common_filter(rule);
-    if (rule.action) request["do"] = kFaultActions.at(static_cast<std::size_t>(*rule.action));
+    if (rule.action)
+        request["do"] = action_name(static_cast<lvt::testkit::FaultAction>(*rule.action));
     put_if_set(request, "on", rule.on);
     put_if_set(request, "node", rule.node);
     put_if_set(request, "skip", rule.skip);
@@ -204,16 +272,16 @@ void TestBroker::release(std::uint64_t fault) {
 }
 
 Outcome TestBroker::all_faults_fired() {
-    const json::object reply = running_->ask("GET", "/test/faults");
-    Outcome outcome;
-    for (const json::value& rule : reply.at("unfired").as_array())
-        outcome.reason +=
-            fmt::format("a rule never fired: {}\n", text_at(rule.as_object(), "description"));
-    return outcome;
+    const Reply reply = call("POST", "/test/verify");
+    return {reply.status == 200 ? std::string() : reason_of(reply)};
 }
 
 std::string TestBroker::Node::amqp_uri() const {
     return text_at(running_->facts.at("nodes").at(index_).as_object(), "amqp_url");
+}
+
+std::string TestBroker::Node::ctl_dir() const {
+    return text_at(running_->facts.at("nodes").at(index_).as_object(), "ctl_dir");
 }
 
 void TestBroker::Node::change(const char* action) const {

@@ -1,6 +1,8 @@
 #include "broker/app/testing/test_dispatcher.h"
 
+#include "broker/app/testing/api_checks.h"
 #include "broker/app/testing/api_relay.h"
+#include "broker/testkit/request.h"
 #include "protocol/base/text.h"
 
 #include <boost/json/parse.hpp>
@@ -9,7 +11,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <initializer_list>
 #include <optional>
 #include <stdexcept>
 
@@ -26,11 +27,14 @@ struct BadTestCall : std::runtime_error {
 enum class TestRoute : std::uint8_t {
     describe,
     events,
+    messages,
+    consumers,
     settle,
     clock,
     add_fault,
     faults,
     release,
+    verify,
     node,
     leader,
     heal,
@@ -48,11 +52,14 @@ struct TestRouteRow {
 constexpr TestRouteRow kTestRoutes[] = {
     {http::Verb::get, "/test", TestRoute::describe},
     {http::Verb::post, "/test/events", TestRoute::events},
+    {http::Verb::post, "/test/messages", TestRoute::messages},
+    {http::Verb::post, "/test/consumers", TestRoute::consumers},
     {http::Verb::post, "/test/settle", TestRoute::settle},
     {http::Verb::post, "/test/clock", TestRoute::clock},
     {http::Verb::post, "/test/faults", TestRoute::add_fault},
     {http::Verb::get, "/test/faults", TestRoute::faults},
     {http::Verb::del, "/test/faults/", TestRoute::release},
+    {http::Verb::post, "/test/verify", TestRoute::verify},
     {http::Verb::post, "/test/nodes/", TestRoute::node},
     {http::Verb::post, "/test/leader", TestRoute::leader},
     {http::Verb::post, "/test/heal", TestRoute::heal},
@@ -79,30 +86,18 @@ json::object parse_call_body(const std::string& text) {
     return std::move(value.get_object());
 }
 
-void allow_fields(const json::object& body, std::initializer_list<std::string_view> known) {
-    for (const auto& field : body) {
-        const std::string_view key = field.key();
-        if (std::ranges::find(known, key) != known.end()) continue;
-        throw BadTestCall(fmt::format(
-            "unknown field '{}'; this call takes {}",
-            key,
-            known.size() == 0 ? "none" : fmt::format("{}", fmt::join(known, ", "))));
-    }
-}
-
-/// Without a fallback, the field is required.
-std::string string_field(const json::object& body, const char* key, const char* fallback) {
-    const json::value* const value = body.if_contains(key);
-    if (!value && fallback) return fallback;
-    if (!value || !value->is_string()) throw BadTestCall(fmt::format("{}: expected a string", key));
-    return std::string(value->get_string());
-}
-
 std::optional<std::uint64_t> number_in_path(std::string_view text) {
     std::uint64_t number = 0;
     const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
     if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size()) return std::nullopt;
     return number;
+}
+
+testkit::Answer verdict_on(const testkit::Answer& faults) {
+    std::string reason;
+    for (const json::value& rule : faults.body.at("unfired").as_array())
+        reason.append(reason.empty() ? "" : "; ").append(rule.at("problem").as_string());
+    return reason.empty() ? testkit::Answer{} : testkit::Answer::failure(409, "unfired", reason);
 }
 
 json::object describe_node(const TestNodes& nodes, unsigned index) {
@@ -115,6 +110,7 @@ json::object describe_node(const TestNodes& nodes, unsigned index) {
         {"amqp_url", status.amqp_url},
         {"management_url", status.management_url},
         {"sqs_url", status.sqs_url}};
+    if (!status.ctl_dir.empty()) out["ctl_dir"] = status.ctl_dir;
     if (!status.failure.empty()) out["failure"] = status.failure;
     return out;
 }
@@ -153,6 +149,8 @@ http::Response TestDispatcher::dispatch(const http::Request& request) {
         return test_error(405, "method_not_allowed", "the method is unknown");
     const std::string_view path = target.substr(0, target.find('?'));
     if (path != "/test" && !path.starts_with("/test/")) {
+        if (const std::string mistake = check_api_call(request); !mistake.empty())
+            throw BadTestCall(mistake);
         if (auto response = relay_to_api(nodes_, request)) return std::move(*response);
         return test_error(503, "unavailable", "the HTTP API needs a running node");
     }
@@ -175,6 +173,10 @@ http::Response TestDispatcher::dispatch(const http::Request& request) {
             return response_of({200, describe()});
         case TestRoute::events:
             return response_of(kit_.events(body));
+        case TestRoute::messages:
+            return response_of(kit_.messages(body));
+        case TestRoute::consumers:
+            return response_of(kit_.consumers(body));
         case TestRoute::settle:
             return response_of(kit_.settle(body));
         case TestRoute::clock:
@@ -193,11 +195,13 @@ http::Response TestDispatcher::dispatch(const http::Request& request) {
             return response_of(find_leader(body));
         case TestRoute::report:
             return response_of(report(body));
+        case TestRoute::verify:
         case TestRoute::heal:
         case TestRoute::reset:
             break;
     }
-    allow_fields(body, {});
+    if (const auto error = testkit::Request(body).finish()) return response_of(*error);
+    if (row->route == TestRoute::verify) return response_of(verdict_on(kit_.faults()));
     if (row->route == TestRoute::reset) return response_of(reset());
     const Result<void> healed = nodes_.heal();
     return response_of(healed.has_error() ? unavailable(healed.error()) : testkit::Answer{});
@@ -211,40 +215,35 @@ testkit::Answer TestDispatcher::change_node(const std::string& index, const json
             "not_found",
             fmt::format("there is no node '{}'; the last one is {}", index, nodes_.size() - 1));
     const auto node = static_cast<unsigned>(*number);
-    allow_fields(body, {"do"});
-    const std::string action = string_field(body, "do", "");
+    testkit::Request request(body);
+    const auto action = request.word("do", testkit::words_of("stop crash start isolate"));
+    if (!action) request.reject("'do' must be stop, crash, start or isolate");
+    if (auto error = request.finish()) return std::move(*error);
     if (action == "stop" || action == "crash") {
         nodes_.stop(node, action == "crash");
     } else if (action == "start") {
         if (const Result<void> started = nodes_.start(node); started.has_error())
             return unavailable(started.error());
-    } else if (action == "isolate") {
+    } else {
         if (nodes_.size() == 1) throw BadTestCall("isolate needs a cluster: set `nodes` to 3");
         nodes_.isolate(node);
-    } else {
-        throw BadTestCall(
-            fmt::format("do: expected stop, crash, start or isolate, got '{}'", action));
     }
     return {200, describe_node(nodes_, node)};
 }
 
 testkit::Answer TestDispatcher::find_leader(const json::object& body) {
-    constexpr std::int64_t kDayMs = 86'400'000;
-    allow_fields(body, {"queue", "vhost", "timeout_ms"});
-    const std::string queue = string_field(body, "queue", nullptr);
-    const std::string vhost =
-        string_field(body, "vhost", nodes_.config().default_user.vhost.c_str());
-    std::int64_t timeout_ms = 5000;
-    if (const json::value* const value = body.if_contains("timeout_ms"))
-        timeout_ms = value->is_int64() ? value->get_int64() : -1;
-    if (timeout_ms < 0 || timeout_ms > kDayMs)
-        throw BadTestCall(fmt::format("timeout_ms: expected an integer from 0 to {}", kDayMs));
-    const auto leader = nodes_.leader_of(vhost, queue, Milliseconds(timeout_ms));
+    testkit::Request request(body);
+    const std::string queue = request.text("queue").value_or("");
+    const std::string vhost = request.text("vhost").value_or(nodes_.config().default_user.vhost);
+    const Milliseconds timeout = request.timeout();
+    if (queue.empty()) request.reject("queue: expected the name of a queue");
+    if (auto error = request.finish()) return std::move(*error);
+    const auto leader = nodes_.leader_of(vhost, queue, timeout);
     if (leader.has_error())
         return testkit::Answer::failure(404, "not_found", leader.error().message);
     if (*leader) return {200, {{"node", **leader}}};
     return testkit::Answer::timeout(
-        fmt::format("queue '{}' has no leader after {} ms", queue, timeout_ms));
+        fmt::format("queue '{}' has no leader after {} ms", queue, timeout.count()));
 }
 
 testkit::Answer TestDispatcher::report(const json::object& body) {

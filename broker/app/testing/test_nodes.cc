@@ -6,6 +6,7 @@
 #include "broker/app/testing/reserved_port.h"
 #include "broker/core/topology/topology.h"
 #include "broker/testkit/kit.h"
+#include "broker/testkit/kit_state.h"
 #include "protocol/base/random.h"
 
 #include <fmt/format.h>
@@ -23,6 +24,14 @@ constexpr Milliseconds kPollInterval{5};
 
 std::string local_http_url(const ListenAddress& address) {
     return "http://" + local_authority(address.host, address.port);
+}
+
+/// Makes all AMQP listeners use TLS, so that no test passes without it.
+void use_tls(Config& config, const TestFiles& files) {
+    for (ListenAddress& address : std::exchange(config.listeners, {}))
+        config.tls_listeners.push_back(std::move(address));
+    config.tls.identity = {};
+    config.tls.identity.certfile = files.server_file();
 }
 
 }  // namespace
@@ -48,7 +57,8 @@ TestNodes::~TestNodes() {
     for (const auto& node : nodes_) halt(*node, true);
 }
 
-Result<void> TestNodes::open(const TestSettings& settings, const std::string& host) {
+Result<void> TestNodes::open(
+    const TestSettings& settings, const std::string& host, const TestFiles& files) {
     const auto reserve = [](Node& node, ListenAddress& address) -> Result<void> {
         Result<ReservedPort> reserved = ReservedPort::reserve(address);
         if (reserved.has_error()) return std::move(reserved).error();
@@ -69,6 +79,8 @@ Result<void> TestNodes::open(const TestSettings& settings, const std::string& ho
         Result<Config> config = test_node_config(settings, host, i, peers);
         if (config.has_error()) return std::move(config).error();
         node.config = std::move(*config);
+        if (settings.tls) use_tls(node.config, files);
+        node.status.ctl_dir = files.make_ctl_directory(i).string();
         for (ListenAddress* const address : client_addresses(node.config))
             LVT_TRY(reserve(node, *address));
         node.status.management_url = local_http_url(*node.config.management.listener);
@@ -120,8 +132,10 @@ Result<void> TestNodes::launch(unsigned index) {
     options.config = node.config;
     options.log = &node.log;
     options.memory = &node.memory;
+    options.message_clock = &kit_.state().clock;
     options.kit = &kit_;
     options.kit_node = index;
+    options.control_directory = node.status.ctl_dir;
     options.on_ready = [this, &node] {
         const std::lock_guard lock(mutex_);
         node.is_ready = true;
@@ -133,7 +147,7 @@ Result<void> TestNodes::launch(unsigned index) {
         changed_.notify_all();
     };
     for (const ReservedPort& port : node.ports) port.set_shared(true);
-    Result<std::unique_ptr<Application>> started = Application::start(std::move(options));
+    Result<std::unique_ptr<Application>> started = Application::start(options);
     if (started.has_error()) return std::move(started).error();
     const std::lock_guard lock(mutex_);
     node.application = std::move(*started);
@@ -157,6 +171,7 @@ void TestNodes::halt(Node& node, bool crash) {
 void TestNodes::stop(unsigned index, bool crash) {
     const std::lock_guard changing(change_mutex_);
     if (!nodes_[index]->application) return;
+    kit_.prepare_outage(index, false);
     kit_.note_node(index, crash ? "crash" : "stop");
     halt(*nodes_[index], crash);
 }
@@ -174,6 +189,7 @@ void TestNodes::isolate(unsigned index) {
     const std::lock_guard changing(change_mutex_);
     if (const std::lock_guard lock(mutex_); std::exchange(nodes_[index]->status.isolated, true))
         return;
+    kit_.prepare_outage(index, true);
     kit_.note_isolated(index, true);
     refresh_links();
 }

@@ -2,6 +2,7 @@
 // while it is stopped, crashed and started.
 #pragma once
 
+#include "broker/app/testing/test_files.h"
 #include "broker/app/testing/test_settings.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
@@ -28,6 +29,8 @@ struct TestNodeStatus {
     std::string amqp_url;
     std::string management_url;
     std::string sqs_url;
+    /// `leveret ctl --data-dir` takes it. It is empty if the node has no control socket.
+    std::string ctl_dir;
     /// It is "running", "starting" or "stopped".
     const char* state = "stopped";
     bool isolated = false;
@@ -46,7 +49,8 @@ public:
     TestNodes& operator=(const TestNodes&) = delete;
 
     /// Creates and starts the nodes, and returns when clients can connect to all of them.
-    [[nodiscard]] Result<void> open(const TestSettings& settings, const std::string& host);
+    [[nodiscard]] Result<void> open(
+        const TestSettings& settings, const std::string& host, const TestFiles& files);
     /// Ends all present and later waits.
     void close();
 

@@ -1,13 +1,16 @@
 #include "broker/app/testing/test_server.h"
 
 #include "broker/app/embedding.h"
-#include "broker/app/http/http_service.h"
+#include "broker/app/services/http_service.h"
+#include "broker/app/testing/api_checks.h"
+#include "broker/app/testing/test_files.h"
 #include "protocol/base/random.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
 
 #include <chrono>
+#include <cstdio>
 #include <future>
 #include <list>
 #include <optional>
@@ -28,8 +31,14 @@ bool is_same_token(std::string_view given, std::string_view token) {
     return difference == 0;
 }
 
-testkit::KitOptions kit_options(const TestSettings& settings) {
+testkit::KitOptions kit_options(const TestSettings& settings, const Config& config) {
     testkit::KitOptions options;
+    options.vhost = config.default_user.vhost;
+    options.profile = test_profile(settings, config);
+    // The bindings recognise these lines by their beginning.
+    options.show_warning = [](const std::string& text) {
+        (void)std::fputs(("leveret: warning: " + text + '\n').c_str(), stderr);
+    };
     if (settings.record_bytes != 0) options.record_bytes_max = settings.record_bytes;
     return options;
 }
@@ -38,8 +47,11 @@ testkit::KitOptions kit_options(const TestSettings& settings) {
 
 class TestServer::Parts final : public http::Handler {
 public:
-    Parts(const TestSettings& settings, LogSink& log)
-        : log_(log), token_(settings.token), kit_(kit_options(settings)), nodes_(kit_, log) {
+    Parts(const TestSettings& settings, const Config& config, LogSink& log)
+        : log_(log),
+          token_(settings.token),
+          kit_(kit_options(settings, config)),
+          nodes_(kit_, log) {
         SystemRandom random;
         if (token_.empty()) token_ = fmt::format("{:016x}{:016x}", random.next(), random.next());
     }
@@ -55,30 +67,31 @@ public:
     Parts& operator=(const Parts&) = delete;
 
     Result<void> open(const TestSettings& settings, const ListenAddress& address) {
-        LVT_TRY(nodes_.open(settings, address.host));
+        if (settings.tls) LVT_TRY(files_.make_certificates(address.host));
+        LVT_TRY(nodes_.open(settings, address.host, files_));
         const Config& config = nodes_.config();
-        auto service = HttpService::bind(
-            {config, loop_, clock_, log_}, {"test", address, std::nullopt, config.tls, false});
-        if (service.has_error()) return std::move(service).error();
-        service_ = std::move(*service);
+        const auto on_fatal = [this](const Error& error) {
+            log_.log(LogLevel::critical, "the test kit's server stops: {}", error.message);
+        };
+        service_ = std::make_unique<HttpService>(
+            HttpService::Parts{config, loop_, clock_, log_, on_fatal},
+            HttpService::Ports{"test", address, std::nullopt, config.tls, {}, {}, false});
+        LVT_TRY(service_->bind());
         const std::uint16_t port = service_->all().front()->port();
-        dispatcher_.emplace(
-            kit_,
-            nodes_,
-            boost::json::object{
-                {"http_url", "http://" + local_authority(address.host, port)},
-                {"token", token_},
-                {"user", config.default_user.name},
-                {"password", config.default_user.password},
-                {"vhost", config.default_user.vhost},
-                {"like", settings.like}});
+        boost::json::object facts{
+            {"http_url", "http://" + local_authority(address.host, port)},
+            {"token", token_},
+            {"user", config.default_user.name},
+            {"password", config.default_user.password},
+            {"vhost", config.default_user.vhost},
+            {"like", settings.like}};
+        if (settings.tls) facts["ca_file"] = files_.ca_file().string();
+        dispatcher_.emplace(kit_, nodes_, std::move(facts));
         http::ServerOptions options;
         // A test that waits in a debugger keeps its connection.
         options.header_timeout = std::chrono::hours(24);
         service_->add_server(options, *this);
-        service_->start("test", [this](const Error& error) {
-            log_.log(LogLevel::critical, "the test kit's server stops: {}", error.message);
-        });
+        service_->start_thread("test");
         return {};
     }
 
@@ -133,6 +146,7 @@ private:
     LogSink& log_;
     SystemClock clock_;
     std::string token_;
+    TestFiles files_;
     testkit::Kit kit_;
     TestNodes nodes_;
     std::optional<TestDispatcher> dispatcher_;
@@ -145,7 +159,13 @@ private:
 Result<std::unique_ptr<TestServer>> TestServer::start(const TestSettings& settings, LogSink& log) {
     const Result<ListenAddress> address = check_test_settings(settings);
     if (address.has_error()) return address.error();
-    auto parts = std::make_unique<Parts>(settings, log);
+    // The profile is read from the configuration as the test has given it.
+    TestSettings lenient = settings;
+    lenient.strict = false;
+    const Result<Config> config = test_node_config(lenient, address->host, 0, {});
+    if (config.has_error()) return config.error();
+    LVT_TRY(check_definition_files(config->load_definitions));
+    auto parts = std::make_unique<Parts>(settings, *config, log);
     LVT_TRY(parts->open(settings, *address));
     return std::unique_ptr<TestServer>(new TestServer(std::move(parts)));
 }

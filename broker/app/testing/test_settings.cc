@@ -1,8 +1,10 @@
 #include "broker/app/testing/test_settings.h"
 
 #include "broker/config/load/load_config.h"
+#include "broker/config/load/plugins.h"
 #include "broker/config/values.h"
 #include "broker/net/io/socket_address.h"
+#include "broker/testkit/words.h"
 
 #include <fmt/format.h>
 
@@ -48,6 +50,32 @@ void add_peers(ConfigSources& sources, unsigned node, const TestPeers& peers) {
             host_and_port(kTestHost, peers.ports[i]));
 }
 
+Result<void> check_profile(const TestSettings& settings) {
+    const auto profiles = testkit::words_of("rabbitmq 3.13 4.2 leveret");
+    if (std::ranges::count(profiles, settings.like) == 0)
+        return wrong_setting(
+            "like: expected rabbitmq, 3.13, 4.2 or leveret, got '{}'; did you mean '{}'?",
+            settings.like,
+            testkit::nearest_word(settings.like, profiles));
+    if (settings.like == "leveret" && (settings.strict || !settings.plugins.empty()))
+        return wrong_setting("strict and plugins describe a RabbitMQ, but `like` is leveret");
+    std::vector<std::string_view> names{"rabbitmq_sharding"};
+    for (const BuiltInPlugin& plugin : built_in_plugins()) names.push_back(plugin.name);
+    for (const std::string& name : settings.plugins) {
+        if (const Bytes problem = testkit::check_word("plugin", name, names); !problem.empty())
+            return wrong_setting("plugins: {}", problem);
+    }
+    return {};
+}
+
+/// Turns off what a strict profile lacks and the configuration decides. FeatureGate does the rest.
+void restrict_to(const testkit::Profile& profile, Config& config) {
+    if (!profile.is_strict) return;
+    if (!config.replicate)
+        config.replicate = profile.is_4_2 ? Replicate::quorum : Replicate::policy;
+    if (!profile.has_plugin("rabbitmq_event_exchange")) config.features.event_vhost.clear();
+}
+
 Result<void> check_confinement(const Config& config) {
     if (!config.data_dir.empty())
         return wrong_setting("data_dir: a test broker keeps everything in memory");
@@ -78,9 +106,7 @@ Result<void> place_listeners(Config& config, const std::string& host, unsigned n
 }  // namespace
 
 Result<ListenAddress> check_test_settings(const TestSettings& settings) {
-    const std::string& like = settings.like;
-    if (like != "rabbitmq" && like != "3.13" && like != "4.2" && like != "leveret")
-        return wrong_setting("like: expected rabbitmq, 3.13, 4.2 or leveret, got '{}'", like);
+    LVT_TRY(check_profile(settings));
     if (settings.nodes != 1 && settings.nodes != 3 && settings.nodes != 5)
         return wrong_setting("nodes: expected 1, 3 or 5, got {}", settings.nodes);
     if (!std::ranges::all_of(settings.token, [](char one) { return one > ' ' && one <= '~'; }))
@@ -93,6 +119,21 @@ Result<ListenAddress> check_test_settings(const TestSettings& settings) {
         if (parse_listen_address(text, address).empty()) return address;
     return wrong_setting(
         "--listen: expected a numeric address with an optional port, got '{}'", settings.listen);
+}
+
+testkit::Profile test_profile(const TestSettings& settings, const Config& config) {
+    testkit::Profile profile{
+        .is_rabbitmq = settings.like != "leveret",
+        .is_4_2 = config.compatibility.version == Compatibility::rabbitmq_4_2().version,
+        .is_strict = settings.strict,
+        .chooses_replication = config.replicate.has_value(),
+        .plugins = settings.plugins};
+    for (const std::string& name : settings.plugins) {
+        const BuiltInPlugin* const plugin = find_built_in_plugin(name);
+        if (plugin && !plugin->dependency.empty()) profile.plugins.emplace_back(plugin->dependency);
+        if (name.ends_with("_federation")) profile.plugins.emplace_back("rabbitmq_federation");
+    }
+    return profile;
 }
 
 Result<Config> test_node_config(
@@ -117,6 +158,7 @@ Result<Config> test_node_config(
     config->keeps_default_user = true;
     config->features.timeout_closes_channel = settings.like != "leveret";
     if (!settings.listen.empty() && !config->sqs.keys_only) config->sqs.accepts_any_key = true;
+    restrict_to(test_profile(settings, *config), *config);
     LVT_TRY(place_listeners(*config, host, node));
     return config;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/config/config.h"
+#include "broker/testkit/kit_options.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -15,7 +16,12 @@ namespace lvt::broker {
 struct TestSettings {
     /// The profile is "rabbitmq", "3.13", "4.2" or "leveret".
     std::string like = "rabbitmq";
+    /// Only the features of the profile's RabbitMQ and of `plugins` exist.
+    bool strict = false;
+    std::vector<std::string> plugins;
     unsigned nodes = 1;
+    /// AMQP uses TLS, with a certificate of a new CA.
+    bool tls = false;
     std::filesystem::path definitions;
     std::filesystem::path config_file;
     /// These configuration keys override the profile and the file.
@@ -31,6 +37,9 @@ struct TestSettings {
 /// Checks the settings other than configuration keys, and returns the address of the kit's own
 /// HTTP server. All other listeners use its host.
 [[nodiscard]] Result<ListenAddress> check_test_settings(const TestSettings& settings);
+
+/// `config` is that of any node.
+[[nodiscard]] testkit::Profile test_profile(const TestSettings& settings, const Config& config);
 
 /// The nodes of a test cluster find each other on loopback. A single node has no ports here.
 struct TestPeers {

@@ -22,8 +22,8 @@ Expected take_consumer_timeout(const std::string& value, Milliseconds& out) {
     // Users of RabbitMQ set years to turn the timeout off, so the range is wider than usual.
     constexpr std::int64_t kCenturyMs = 3'153'600'000'000;
     std::int64_t number = 0;
-    const bool is_off = value == "undefined" || value == "infinity";
-    Expected expected = is_off ? Expected() : parse_integer(value, 0, INT64_MAX, number);
+    Expected expected =
+        means_no_limit(value) ? Expected() : parse_integer(value, 0, INT64_MAX, number);
     if (expected.empty()) out = Milliseconds(number > kCenturyMs ? 0 : number);
     return expected;
 }
@@ -50,6 +50,11 @@ Expected take_permit(Draft& draft, const std::string& name, const std::string& v
     return expected;
 }
 
+/// A link that uses a wrong value reports it, so that it prevents no start.
+Expected take_link_tls(Draft& draft, const std::string& name, const std::string& value) {
+    return take_text(value, kPathMax, draft.config.features.link_tls_options[name]);
+}
+
 #define TAKE(expression) \
     [](Draft& d, const std::string&, const std::string& value) -> Expected { return expression; }
 
@@ -68,6 +73,16 @@ const KeyRule kCompatibilityKeyRules[] = {
     {"shovel.topology.predeclared",
      "false",
      TAKE(parse_boolean(value, d.config.features.shovels_predeclared))},
+    {"links.limit_to_author",
+     "false",
+     TAKE(parse_boolean(value, d.config.features.links_limited_to_author))},
+    {"amqp_client.ssl_options.cacertfile", nullptr, take_link_tls},
+    {"amqp_client.ssl_options.certfile", nullptr, take_link_tls},
+    {"amqp_client.ssl_options.keyfile", nullptr, take_link_tls},
+    {"amqp_client.ssl_options.verify", nullptr, take_link_tls},
+    {"amqp_client.ssl_options.depth", nullptr, take_link_tls},
+    {"amqp_client.ssl_options.server_name_indication", nullptr, take_link_tls},
+    {"amqp_client.ssl_options.password", nullptr, take_link_tls, Group::none, true},
     {"event_exchange.vhost",
      nullptr,
      TAKE(take_text(value, kNameMax, d.config.features.event_vhost))},

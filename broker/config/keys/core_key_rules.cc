@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <map>
 #include <utility>
 
 namespace lvt::broker {
@@ -14,7 +15,7 @@ namespace {
 constexpr std::int64_t kCountMax = std::numeric_limits<std::int32_t>::max();
 
 Expected take_count_limit(const std::string& value, CountLimit& out) {
-    if (value == "infinity") {
+    if (means_no_limit(value)) {
         out.reset();
         return {};
     }
@@ -71,12 +72,21 @@ Expected take_stamp_mode(const std::string& value, MessageStamps::Mode& out) {
     return expected;
 }
 
-Expected take_positive(const std::string& value, std::int64_t& out) {
-    return parse_integer(value, 1, std::numeric_limits<std::int64_t>::max(), out);
+Expected take_count(std::string_view text, std::int64_t& out) {
+    return parse_integer(text, 0, std::numeric_limits<std::int64_t>::max(), out);
 }
 
-Expected take_positive_bytes(const std::string& value, std::int64_t& out) {
-    return take_bytes(value, 1, std::uint64_t{1} << 50, out);
+Expected take_byte_count(std::string_view text, std::int64_t& out) {
+    return take_bytes(std::string(text), 0, std::uint64_t{1} << 50, out);
+}
+
+/// Parses a limit of new virtual hosts into `limits[key]`. One that is turned off has no entry.
+Expected take_default_limit(
+    const std::string& value, Expected (*take)(std::string_view, std::int64_t&),
+    std::map<std::string, std::int64_t>& limits, const std::string& key) {
+    if (!means_no_limit(value)) return take(value, limits[key]);
+    limits.erase(key);
+    return {};
 }
 
 #define TAKE(expression)                                                              \
@@ -109,10 +119,10 @@ const KeyRule kCoreKeyRules[] = {
      TAKE(take_text(value, kPathMax, defaults.limits[name].vhost_pattern))},
     {"default_limits.vhosts.$.max_connections",
      nullptr,
-     TAKE(take_positive(value, defaults.limits[name].values["max-connections"]))},
+     TAKE(take_default_limit(value, take_count, defaults.limits[name].values, "max-connections"))},
     {"default_limits.vhosts.$.max_queues",
      nullptr,
-     TAKE(take_positive(value, defaults.limits[name].values["max-queues"]))},
+     TAKE(take_default_limit(value, take_count, defaults.limits[name].values, "max-queues"))},
 
     {"default_policies.operator.$.vhost_pattern",
      nullptr,
@@ -125,19 +135,22 @@ const KeyRule kCoreKeyRules[] = {
      TAKE(take_text(value, kNameMax, defaults.policies[name].apply_to))},
     {"default_policies.operator.$.expires",
      nullptr,
-     TAKE(take_duration(value, defaults.policies[name].definition["expires"]))},
+     TAKE(take_default_limit(value, take_duration, defaults.policies[name].definition, "expires"))},
     {"default_policies.operator.$.message_ttl",
      nullptr,
-     TAKE(take_duration(value, defaults.policies[name].definition["message-ttl"]))},
+     TAKE(take_default_limit(
+         value, take_duration, defaults.policies[name].definition, "message-ttl"))},
     {"default_policies.operator.$.max_length",
      nullptr,
-     TAKE(take_positive(value, defaults.policies[name].definition["max-length"]))},
+     TAKE(take_default_limit(value, take_count, defaults.policies[name].definition, "max-length"))},
     {"default_policies.operator.$.max_length_bytes",
      nullptr,
-     TAKE(take_positive_bytes(value, defaults.policies[name].definition["max-length-bytes"]))},
+     TAKE(take_default_limit(
+         value, take_byte_count, defaults.policies[name].definition, "max-length-bytes"))},
     {"default_policies.operator.$.delivery_limit",
      nullptr,
-     TAKE(take_positive(value, defaults.policies[name].definition["delivery-limit"]))},
+     TAKE(take_default_limit(
+         value, take_count, defaults.policies[name].definition, "delivery-limit"))},
 
     {"default_users.$.vhost_pattern",
      nullptr,

@@ -63,6 +63,8 @@ constexpr Renamed kRenamed[] = {
     {"rabbitmq_shovel.", "shovel."},
     {"rabbitmq_tracing.", "tracing."},
     {"rabbitmq_aws.", "aws."},
+    {"amqp_client.", "amqp_client."},
+    {"amqp10_client.", "amqp10_client."},
     {"ra.", "raft."},
     {"sysmon_handler.", "sysmon_handler."},
     {"kernel.inet_dist_use_interface", "distribution.listener.interface"},

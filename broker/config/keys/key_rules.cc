@@ -1,5 +1,6 @@
 #include "broker/config/keys/key_rules.h"
 
+#include "broker/config/keys/optional_parts.h"
 #include "broker/config/keys/takers.h"
 #include "broker/config/syntax/conf_file.h"
 
@@ -64,7 +65,7 @@ const KeyRule
              "true",
              TAKE(parse_boolean(value, d.config.tcp.nodelay))},
             {"tcp_listen_options.keepalive",
-             "false",
+             "true",
              TAKE(parse_boolean(value, d.config.tcp.keepalive))},
             {"tcp_listen_options.sndbuf",
              nullptr,
@@ -233,7 +234,7 @@ const KeyRule
              "plaintext",
              TAKE(take_formatter(value, d.config.log.file_json))},
             {"log.connection.level",
-             "info",
+             "debug",
              TAKE(parse_log_level(value, d.config.log.connection_level))},
 };
 
@@ -249,9 +250,8 @@ std::span<const KeyRule> key_rules() {
         for (const KeyRule& rule : login_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : compatibility_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : tls_key_rules()) all.push_back(rule);
-        for (const KeyRule& rule : prometheus_key_rules()) all.push_back(rule);
-        for (const KeyRule& rule : management_key_rules()) all.push_back(rule);
-        for (const KeyRule& rule : sqs_key_rules()) all.push_back(rule);
+        for (const OptionalPart& part : optional_parts())
+            if (part.key_rules) std::ranges::copy(part.key_rules(), std::back_inserter(all));
         for (const KeyRule& rule : cluster_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : encryption_key_rules()) all.push_back(rule);
         return all;

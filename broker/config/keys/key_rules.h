@@ -125,16 +125,10 @@ struct KeyRule {
 [[nodiscard]] std::span<const KeyRule> security_key_rules();
 /// Those of TLS, for every kind of listener.
 [[nodiscard]] std::span<const KeyRule> tls_key_rules();
-/// Those of the metrics' listener.
-[[nodiscard]] std::span<const KeyRule> prometheus_key_rules();
-/// Those of SQS's API.
-[[nodiscard]] std::span<const KeyRule> sqs_key_rules();
 /// Those of the cluster.
 [[nodiscard]] std::span<const KeyRule> cluster_key_rules();
 /// Those of encrypted values.
 [[nodiscard]] std::span<const KeyRule> encryption_key_rules();
-/// Those of the HTTP API.
-[[nodiscard]] std::span<const KeyRule> management_key_rules();
 /// Those of CoreRules.
 [[nodiscard]] std::span<const KeyRule> core_key_rules();
 /// Those of logins.

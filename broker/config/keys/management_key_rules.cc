@@ -1,5 +1,6 @@
 // The keys of the HTTP API.
 #include "broker/config/keys/key_rules.h"
+#include "broker/config/keys/optional_parts.h"
 #include "broker/config/keys/takers.h"
 
 #include <algorithm>

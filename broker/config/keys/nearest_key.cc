@@ -4,13 +4,13 @@
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/syntax/conf_file.h"
 #include "cluster/discovery/registry.h"
+#include "protocol/base/edit_distance.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <numeric>
 #include <optional>
 #include <span>
 #include <utility>
@@ -22,26 +22,6 @@ namespace {
 /// Two strings are similar if at most every fourth character has to change.
 constexpr std::size_t kCharactersPerEdit = 4;
 constexpr std::size_t kKeyBytesMax = 200;
-
-/// Returns the edit distance: insertions, deletions, replacements and swaps of neighbours.
-std::size_t edits_between(std::string_view from, std::string_view to) {
-    std::vector<std::size_t> before_last;
-    std::vector<std::size_t> last;
-    std::vector<std::size_t> row(to.size() + 1);
-    std::iota(row.begin(), row.end(), std::size_t{0});
-    for (std::size_t i = 1; i <= from.size(); ++i) {
-        before_last = std::exchange(last, row);
-        row[0] = i;
-        for (std::size_t j = 1; j <= to.size(); ++j) {
-            const bool same = from[i - 1] == to[j - 1];
-            row[j] = std::min({last[j] + 1, row[j - 1] + 1, last[j - 1] + (same ? 0 : 1)});
-            const bool swapped =
-                i > 1 && j > 1 && from[i - 1] == to[j - 2] && from[i - 2] == to[j - 1];
-            if (swapped) row[j] = std::min(row[j], before_last[j - 2] + 1);
-        }
-    }
-    return row.back();
-}
 
 using Words = std::vector<std::string>;
 

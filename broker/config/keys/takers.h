@@ -17,6 +17,11 @@ namespace lvt::broker {
 inline constexpr std::size_t kNameMax = 255;
 inline constexpr std::size_t kPathMax = 4095;
 
+/// Returns whether the value is one of the ways in which RabbitMQ's users turn a limit off.
+inline bool means_no_limit(std::string_view value) {
+    return value == "infinity" || value == "undefined" || value == "false" || value == "-1";
+}
+
 template <class T>
 Expected take_integer(const std::string& value, std::int64_t min, std::int64_t max, T& out) {
     std::int64_t number = 0;

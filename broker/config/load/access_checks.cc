@@ -173,7 +173,7 @@ void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral)
         tls.fail_if_no_peer_cert = tls.verify_peer;
 }
 
-Result<void> finish_prometheus(Draft& draft, bool ephemeral) {
+void finish_prometheus(Draft& draft, bool ephemeral) {
     const auto address = [ephemeral](const std::string& ip, std::uint16_t port) {
         const std::string everywhere = ephemeral ? "127.0.0.1" : "::";
         return ListenAddress{ip.empty() ? everywhere : ip, port};
@@ -181,18 +181,18 @@ Result<void> finish_prometheus(Draft& draft, bool ephemeral) {
     PrometheusConfig& prometheus = draft.config.prometheus;
     prometheus.tls = finished(draft.prometheus_tls);
     // As in RabbitMQ, TLS replaces the default port.
-    const bool over_tls = draft.prometheus_tls_port || !prometheus.tls.identity.certfile.empty();
-    if (draft.prometheus_enabled && !draft.prometheus_port && !over_tls)
+    const bool has_certificate = !prometheus.tls.identity.certfile.empty();
+    if (draft.prometheus_enabled && !draft.prometheus_port && !has_certificate)
         draft.prometheus_port = ephemeral ? 0 : kPrometheusPort;
     if (draft.prometheus_port)
         prometheus.listener = address(draft.prometheus_ip, *draft.prometheus_port);
-    if (!over_tls) return {};
+    if (!has_certificate && !draft.prometheus_tls_port) return;
+    // Version 0.2.0 starts with any of these keys, so a mistake in them does not stop the start.
+    if (const std::string fault = fault_of(prometheus.tls); !fault.empty())
+        return draft.config.warnings.push_back(fault + "; the TLS port for metrics stays closed");
     const std::uint16_t usual = ephemeral ? 0 : kPrometheusPort - 1;
     prometheus.tls_listener =
         address(draft.prometheus_tls_ip, draft.prometheus_tls_port.value_or(usual));
-    if (const std::string fault = fault_of(prometheus.tls); !fault.empty())
-        return Error{ErrorKind::invalid, fault};
-    return {};
 }
 
 Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral) {

@@ -42,7 +42,7 @@ using SettingMap = std::map<std::string, Setting>;
 /// Completes the HTTP API's ports and TLS settings.
 void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral);
 /// Sets the listeners of the metrics. It fails if the TLS keys do not fit together.
-[[nodiscard]] Result<void> finish_prometheus(Draft& draft, bool ephemeral);
+void finish_prometheus(Draft& draft, bool ephemeral);
 /// Sets the listeners of the SQS API. Fails with `invalid` if a key is missing or has no effect.
 [[nodiscard]] Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral);
 

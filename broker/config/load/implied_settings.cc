@@ -178,7 +178,7 @@ void finish_deployment(Draft& draft, const SettingMap& settings, const ConfigSou
     const Result<PluginNames> plugins = read_enabled_plugins(config.plugins_file);
     if (plugins.has_error()) return config.warnings.push_back(plugins.error().message);
     for (const std::string& name : *plugins)
-        if (const std::string_view missing = missing_without(name); !missing.empty())
+        if (const std::string missing = missing_without(name); !missing.empty())
             config.warnings.push_back(fmt::format(
                 "{}: {} is not in this broker: {}", config.plugins_file.string(), name, missing));
 }

@@ -4,6 +4,7 @@
 #include "broker/config/keys/accepted_keys.h"
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/nearest_key.h"
+#include "broker/config/keys/optional_parts.h"
 #include "broker/config/load/access_checks.h"
 #include "broker/config/load/environment.h"
 #include "broker/config/load/file_settings.h"
@@ -53,6 +54,7 @@ public:
         report_later_parts();
         LVT_TRY(finish_security());
         finish();
+        LVT_TRY(check_optional_parts(config()));
         return std::move(draft_.config);
     }
 
@@ -218,10 +220,11 @@ private:
         return {
             ErrorKind::invalid,
             fmt::format(
-                "{}: unknown key '{}'{}",
+                "{}: unknown key '{}'{}{}",
                 given.source,
                 given.key,
-                meant.empty() ? "" : fmt::format("; did you mean '{}'?", meant))};
+                meant.empty() ? "" : fmt::format("; did you mean '{}'?", meant),
+                discovery_hint(given.key))};
     }
 
     /// The mechanisms of peer discovery know their keys themselves.
@@ -235,11 +238,12 @@ private:
             return Error{
                 ErrorKind::invalid,
                 fmt::format(
-                    "{}: {}: expected {}, got '{}'",
+                    "{}: {}: expected {}, got '{}'{}",
                     given.source,
                     given.key,
                     check.expected,
-                    check.secret || given.hidden ? "..." : without_passwords(given.value))};
+                    check.secret || given.hidden ? "..." : without_passwords(given.value),
+                    discovery_hint(key))};
         config().cluster_formation[key] = given.value;
         settings_[key] = {
             key,
@@ -400,7 +404,7 @@ private:
         if (!config().tls_listeners.empty()) fault = fault_of(tls);
         if (fault.empty() && draft_.management_tls_port) fault = fault_of(http_tls);
         if (!fault.empty()) return Error{ErrorKind::invalid, fault};
-        LVT_TRY(finish_prometheus(draft_, sources_.ephemeral));
+        finish_prometheus(draft_, sources_.ephemeral);
         return finish_sqs(draft_, settings_, sources_.ephemeral);
     }
 

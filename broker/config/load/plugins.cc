@@ -16,33 +16,14 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::size_t kPluginsFileBytesMax = std::size_t{64} * 1024;
-constexpr std::string_view kDiscoveryCommon = "rabbitmq_peer_discovery_common";
 
-constexpr BuiltInPlugin kBuiltIn[] = {
-    {"autocluster"},
+/// Every build has these. The others belong to optional parts.
+constexpr BuiltInPlugin kCorePlugins[] = {
     {"rabbitmq_auth_mechanism_ssl"},
     {"rabbitmq_consistent_hash_exchange"},
     {"rabbitmq_delayed_message_exchange"},
     {"rabbitmq_event_exchange"},
-    {"rabbitmq_exchange_federation", "rabbitmq_federation_common"},
-    {"rabbitmq_federation"},
-    {"rabbitmq_federation_common"},
-    {"rabbitmq_federation_management", "rabbitmq_federation"},
-    {"rabbitmq_federation_prometheus", "rabbitmq_federation"},
-    {"rabbitmq_management", "rabbitmq_management_agent"},
-    {"rabbitmq_management_agent", "rabbitmq_web_dispatch"},
-    {"rabbitmq_peer_discovery_aws", kDiscoveryCommon},
-    {kDiscoveryCommon},
-    {"rabbitmq_peer_discovery_consul", kDiscoveryCommon},
-    {"rabbitmq_peer_discovery_etcd", kDiscoveryCommon},
-    {"rabbitmq_peer_discovery_k8s", kDiscoveryCommon},
-    {"rabbitmq_prometheus", "rabbitmq_management_agent"},
-    {"rabbitmq_queue_federation", "rabbitmq_federation_common"},
     {"rabbitmq_random_exchange"},
-    {"rabbitmq_shovel"},
-    {"rabbitmq_shovel_management", "rabbitmq_shovel"},
-    {"rabbitmq_shovel_prometheus", "rabbitmq_shovel"},
-    {"rabbitmq_web_dispatch"},
 };
 
 struct MissingPlugin {
@@ -67,17 +48,30 @@ constexpr MissingPlugin kMissingPlugins[] = {
 
 }  // namespace
 
-std::span<const BuiltInPlugin> built_in_plugins() { return kBuiltIn; }
-
-const BuiltInPlugin* find_built_in_plugin(std::string_view name) {
-    const auto* const found = std::ranges::find(kBuiltIn, name, &BuiltInPlugin::name);
-    return found == std::end(kBuiltIn) ? nullptr : found;
+std::span<const BuiltInPlugin> built_in_plugins() {
+    static const std::vector<BuiltInPlugin> kAll = [] {
+        std::vector<BuiltInPlugin> all(std::begin(kCorePlugins), std::end(kCorePlugins));
+        for (const OptionalPart& part : optional_parts())
+            if (part.is_built()) all.insert(all.end(), part.plugins.begin(), part.plugins.end());
+        std::ranges::sort(all, {}, &BuiltInPlugin::name);
+        return all;
+    }();
+    return kAll;
 }
 
-std::string_view missing_without(std::string_view plugin) {
+const BuiltInPlugin* find_built_in_plugin(std::string_view name) {
+    const std::span<const BuiltInPlugin> all = built_in_plugins();
+    const auto found = std::ranges::find(all, name, &BuiltInPlugin::name);
+    return found == all.end() ? nullptr : &*found;
+}
+
+std::string missing_without(std::string_view plugin) {
     if (find_built_in_plugin(plugin)) return {};
+    for (const OptionalPart& part : optional_parts())
+        if (std::ranges::count(part.plugins, plugin, &BuiltInPlugin::name) > 0)
+            return missing_part(part.option);
     for (const MissingPlugin& one : kMissingPlugins)
-        if (plugin.find(one.word) != std::string_view::npos) return one.what;
+        if (plugin.find(one.word) != std::string_view::npos) return std::string(one.what);
     return "nothing does its work";
 }
 
@@ -92,7 +86,11 @@ std::filesystem::path enabled_plugins_file(
 Result<PluginNames> read_enabled_plugins(const std::filesystem::path& file) {
     PluginNames plugins;
     if (std::error_code error; !std::filesystem::exists(file, error)) {
-        for (const BuiltInPlugin& one : kBuiltIn) plugins.emplace(one.name);
+        // Dependencies are only implied. A tool disables every named plugin that it does not want,
+        // and disabling a dependency would take the wanted plugin with it.
+        for (const BuiltInPlugin& one : built_in_plugins())
+            if (std::ranges::count(built_in_plugins(), one.name, &BuiltInPlugin::dependency) == 0)
+                plugins.emplace(one.name);
         return plugins;
     }
     const Result<std::string> text = read_text_file(file, kPluginsFileBytesMax);

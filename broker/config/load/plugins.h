@@ -3,6 +3,7 @@
 // nothing on or off.
 #pragma once
 
+#include "broker/config/keys/optional_parts.h"
 #include "protocol/base/result.h"
 
 #include <filesystem>
@@ -14,19 +15,13 @@
 
 namespace lvt::broker {
 
-struct BuiltInPlugin {
-    std::string_view name;
-    /// RabbitMQ enables this plugin implicitly with it. It may be empty.
-    std::string_view dependency = {};
-};
-
 using PluginNames = std::set<std::string, std::less<>>;
 
 /// Returns the plugins sorted by name.
 [[nodiscard]] std::span<const BuiltInPlugin> built_in_plugins();
 [[nodiscard]] const BuiltInPlugin* find_built_in_plugin(std::string_view name);
 /// Returns what users of the plugin will miss, or an empty string if the broker does its work.
-[[nodiscard]] std::string_view missing_without(std::string_view plugin);
+[[nodiscard]] std::string missing_without(std::string_view plugin);
 
 /// Returns RABBITMQ_ENABLED_PLUGINS_FILE, else the image's file, else one in `data_dir`.
 [[nodiscard]] std::filesystem::path enabled_plugins_file(

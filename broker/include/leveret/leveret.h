@@ -36,8 +36,8 @@ leveret_broker* leveret_start(const char* settings, char* error, size_t error_si
 const char* leveret_url(const leveret_broker* broker);
 
 /* Starts a test broker (docs/testing.md), and otherwise works like leveret_start(). Besides
- * configuration keys, `settings` may have like, nodes, definitions and record_bytes. A data
- * directory and peer discovery are refused. */
+ * configuration keys, `settings` may have like, strict, plugins, tls, nodes, definitions and
+ * record_bytes. A data directory and peer discovery are refused. */
 leveret_broker* leveret_test_start(const char* settings, char* error, size_t error_size);
 
 /* Makes a call of docs/testing-protocol.md, such as POST /test/settle, or of the HTTP API, and

@@ -18,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -42,18 +43,12 @@ struct TestOptions {
     /// This limits the memory of the record. 0 stands for 64 MiB.
     std::size_t record_bytes = 0;
     LogSink log = {};
-};
-
-/// An event must match all fields that are set.
-struct EventFilter {
-    std::optional<std::string> kind = {};
-    std::optional<std::string> connection = {};
-    std::optional<std::string> vhost = {};
-    std::optional<std::string> exchange = {};
-    std::optional<std::string> routing_key = {};
-    std::optional<std::string> queue = {};
-    /// Only events with a higher number match.
-    std::uint64_t after = 0;
+    /// Only the features of the profile's RabbitMQ and of `plugins` exist. Otherwise the use of
+    /// another feature prints a warning to standard error.
+    bool strict = false;
+    std::vector<std::string> plugins = {};
+    /// AMQP uses TLS. Clients must trust TestBroker::ca_file().
+    bool tls = false;
 };
 
 /// A field that does not apply to the kind is empty.
@@ -73,6 +68,43 @@ struct Event {
     std::string json;
 };
 
+/// An event must match all fields that are set.
+struct EventFilter {
+    std::optional<std::string> kind = {};
+    std::optional<std::string> connection = {};
+    std::optional<std::string> vhost = {};
+    std::optional<std::string> exchange = {};
+    std::optional<std::string> routing_key = {};
+    std::optional<std::string> queue = {};
+    /// Only events with a higher number match.
+    std::uint64_t after = 0;
+    std::optional<std::string> reason = {};
+    /// These two are JSON objects. The message's headers, or its body, must have each of their keys
+    /// with that value.
+    std::optional<std::string> headers = {};
+    std::optional<std::string> json = {};
+    std::function<bool(const Event&)> predicate = {};
+};
+
+/// A message that waits in a queue.
+struct QueuedMessage {
+    std::string exchange;
+    std::string routing_key;
+    std::string body;
+    /// This is a JSON object, as in the HTTP API.
+    std::string properties;
+};
+
+struct SettleOptions {
+    std::chrono::milliseconds timeout = kTestTimeout;
+    /// These queues must be empty even if they have no consumer.
+    std::vector<std::string> empty = {};
+    /// An automatic ack hides when the work ends, so it is an error unless this is set.
+    bool ignore_auto_ack = false;
+    /// Settle does not wait for a consumer that a fault has taken away.
+    bool ignore_lost_consumers = false;
+};
+
 enum class Fault : std::uint8_t {
     nack,
     lose_confirm,
@@ -84,6 +116,12 @@ enum class Fault : std::uint8_t {
     hold,
     block,
     cancel,
+    // These apply to SQS.
+    throttle,
+    fail,
+    lose_reply,
+    fail_entry,
+    duplicate,
 };
 
 /// The defaults of the fields that are not set depend on the action.
@@ -103,7 +141,7 @@ struct FaultRule {
     std::optional<Fault> action = {};
     /// A nacked message is stored nevertheless.
     std::optional<bool> store = {};
-    /// These are the reply code and text of Fault::close.
+    /// These are the reply code and text of Fault::close. The code of Fault::fail is 500 or 503.
     std::optional<unsigned> code = {};
     std::optional<std::string> text = {};
 };
@@ -133,6 +171,8 @@ public:
     public:
         unsigned index() const { return index_; }
         std::string amqp_uri() const;
+        /// `leveret ctl --data-dir` takes this path.
+        std::string ctl_dir() const;
         void stop() const { change("stop"); }
         void crash() const { change("crash"); }
         void start() const { change("start"); }
@@ -160,6 +200,8 @@ public:
     /// Other processes reach the kit at this URL, with the token.
     std::string http_url() const;
     std::string token() const;
+    /// It is empty without TestOptions::tls.
+    std::string ca_file() const;
 
     /// Makes any call of docs/testing-protocol.md, or of the HTTP API. It throws for no status.
     Reply call(std::string_view method, std::string_view path, std::string_view json = {});
@@ -170,6 +212,13 @@ public:
         std::string_view exchange, std::string_view routing_key, std::string_view body,
         std::string_view properties = "{}");
 
+    /// Returns the queue's first ready messages, and changes nothing.
+    std::vector<QueuedMessage> messages(std::string_view queue, unsigned count = 1000);
+    /// Waits until the queue has `count` consumers.
+    void wait_for_consumer(
+        std::string_view queue, unsigned count = 1,
+        std::chrono::milliseconds timeout = kTestTimeout);
+
     std::vector<Event> events(const EventFilter& filter = {});
     /// Waits until `count` events match, including earlier ones, and returns all that match.
     std::vector<Event> expect(
@@ -177,15 +226,17 @@ public:
         std::chrono::milliseconds timeout = kTestTimeout);
     /// Waits until all work is done. The outcome of a timeout says who holds what.
     Outcome settle(std::chrono::milliseconds timeout = kTestTimeout);
+    Outcome settle_with(const SettleOptions& options);
 
     /// Moves the clock of messages and queues. With `settle`, it settles at each deadline.
     void advance(std::chrono::milliseconds duration, bool settle = false);
+    void advance_and_settle(std::chrono::milliseconds duration, const SettleOptions& options);
     void freeze(bool frozen = true);
 
     /// Returns the rule's ID, for release().
     std::uint64_t fault(const FaultRule& rule);
     void release(std::uint64_t fault);
-    /// Fails if a rule has never fired. A test with faults should end with this check.
+    /// Fails if a rule has not fired as often as it asks for. A test with faults should end with it.
     Outcome all_faults_fired();
 
     /// These three apply to all nodes, and keep their ports and durable data.

@@ -51,50 +51,36 @@ bool is_same_origin(std::string_view origin, const http::Request& request) {
 
 }  // namespace
 
-bool identify(const CallPtr& call) {
-    if (!call->for_member) {
-        if (!authenticate(call)) return false;
-        ++call->api.attempts->succeeded;
-        return true;
-    }
-    if (call->for_member->owner) {
-        call->visitor = Visitor::the_owner();
-        return true;
-    }
-    // It has logged in there; here it may be gone already.
-    const User* const user = call->api.core.topology().find_user(call->for_member->user);
-    if (!user) {
-        call->refuse_login("Login failed");
-        return false;
-    }
-    call->visitor = Visitor::of(*user);
-    return true;
-}
-
-bool authenticate(const CallPtr& call) {
+void authenticate(const CallPtr& call, std::function<void()> proceed) {
+    const Topology& topology = call->api.core.topology();
+    const std::optional<MemberRequest>& member = call->for_member;
     const std::string_view header = call->request.header("authorization");
-    if (header.empty() && call->request.trusted) {
+    if (member ? member->owner : header.empty() && call->request.trusted) {
         call->visitor = Visitor::the_owner();
-        return true;
+        return proceed();
     }
-    const ApiOptions& options = call->api.options;
-    if (options.no_passwords) {
-        call->refuse("HTTP access denied: basic auth disabled");
-        return false;
+    if (member) {
+        // It has logged in there; here it may be gone already.
+        if (!member->rights && !topology.find_user(member->user))
+            return call->refuse_login("Login failed");
+        call->visitor = Visitor::of({member->user, member->rights}, topology);
+        return proceed();
     }
-    if (header.empty()) {
-        ask_for_login(call);
-        return false;
-    }
-    const HttpLogin login =
-        log_in(call->api.core.topology(), options.loopback_users, call->request, call->api.log);
-    if (!login.user) {
-        ++call->api.attempts->failed;
-        call->refuse_login(login.refusal);
-        return false;
-    }
-    call->visitor = Visitor::of(*login.user);
-    return true;
+    if (call->api.options.no_passwords)
+        return call->refuse("HTTP access denied: basic auth disabled");
+    if (header.empty()) return ask_for_login(call);
+    auto done = [call, &topology, proceed = std::move(proceed)](LoginResult login) {
+        // Older members could not answer the requests that are forwarded to them.
+        if (login.principal && login.principal->rights && !topology.supports(FeatureLevel::v0_4))
+            login = {std::nullopt, "Only internal users can log in until all nodes run 0.4.0"};
+        if (!login.principal) {
+            ++call->api.attempts->failed;
+            return call->refuse_login(login.refusal);
+        }
+        call->visitor = Visitor::of(*login.principal, topology);
+        proceed();
+    };
+    log_in(call->api.authenticator, call->request, call->api.log, std::move(done));
 }
 
 bool authorise(const CallPtr& call, Access access) {

@@ -2,10 +2,12 @@
 // becomes text on the HTTP server's.
 #pragma once
 
+#include "broker/auth/authenticator.h"
 #include "broker/auth/password_rule.h"
 #include "broker/core/core.h"
 #include "broker/http/memory_budget.h"
 #include "broker/local/amqp_caller.h"
+#include "broker/management/api/shared_parts.h"
 #include "broker/management/api/turn_queue.h"
 #include "broker/management/views/listing.h"
 #include "broker/management/views/members.h"
@@ -24,7 +26,6 @@
 
 namespace lvt::broker {
 
-class LinkSupervisor;
 struct MemberFacts;
 
 struct ListeningAt {
@@ -73,8 +74,6 @@ struct ApiOptions {
     std::string version;
     std::string data_dir;
     std::vector<std::string> config_files;
-    /// Users that may log in from the machine itself only.
-    std::set<Bytes> loopback_users;
     /// What new passwords must be like.
     PasswordRule passwords;
     /// Nobody logs in with a password: only the owner is let in.
@@ -113,6 +112,7 @@ struct Api {
     Random& random;
     PidNames pids;
     AmqpCaller& caller;
+    Authenticator& authenticator;
     /// Runs it on the core's thread, between two turns. Any thread.
     PostSlice post;
     std::function<void(AdminRequest, std::function<void(AdminReply)>)> administer;
@@ -124,7 +124,8 @@ struct Api {
     /// Lists the queues that would be unavailable without this node, given the cluster's members.
     std::function<void(std::vector<MemberFacts>, std::function<void(boost::json::array)>)>
         critical_queues;
-    LinkSupervisor& links;
+    /// The routes of a service find its objects here.
+    const SharedParts& parts;
     /// Over HTTP.
     std::shared_ptr<AuthAttempts> attempts = std::make_shared<AuthAttempts>();
     /// What the core had counted of AMQP when it was last to be forgotten.

@@ -2,15 +2,16 @@
 
 #include "broker/core/context/permission_check.h"
 #include "broker/core/topology/topology.h"
+#include "broker/core/topology/topology_errors.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/totals.h"
+#include "protocol/base/parse_number.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace lvt::broker {
 
@@ -20,20 +21,18 @@ namespace {
 
 constexpr const char* kJson = "application/json";
 
-bool has_tag(const std::vector<Bytes>& tags, std::string_view wanted) {
-    return std::find(tags.begin(), tags.end(), wanted) != tags.end();
-}
-
 }  // namespace
 
-Visitor Visitor::of(const User& user) {
+Visitor Visitor::of(const Principal& principal, const Topology& topology) {
+    const Rights& rights = topology.rights_of(principal);
     Visitor visitor;
-    visitor.name = user.name;
-    visitor.tags = user.tags;
-    visitor.administrator = has_tag(user.tags, "administrator");
-    visitor.monitor = visitor.administrator || has_tag(user.tags, "monitoring");
-    visitor.policymaker = visitor.administrator || has_tag(user.tags, "policymaker");
-    visitor.manager = visitor.monitor || visitor.policymaker || has_tag(user.tags, "management");
+    visitor.name = principal.user;
+    visitor.rights = principal.rights;
+    visitor.tags = rights.tags;
+    visitor.administrator = rights.has_tag("administrator");
+    visitor.monitor = visitor.administrator || rights.has_tag("monitoring");
+    visitor.policymaker = visitor.administrator || rights.has_tag("policymaker");
+    visitor.manager = visitor.monitor || visitor.policymaker || rights.has_tag("management");
     return visitor;
 }
 
@@ -63,8 +62,7 @@ Call::Call(const Api& api, http::Request request, http::Respond respond, boost::
 
 bool Call::may_enter(ByteView vhost_name) const {
     if (visitor.owner) return true;
-    const User* const user = api.core.topology().find_user(visitor.name);
-    return user && user->permissions.contains(vhost_name);
+    return api.core.topology().rights_of(visitor.principal()).permissions.contains(vhost_name);
 }
 
 bool Call::may_see(ByteView vhost_name) const { return visitor.monitor || may_enter(vhost_name); }
@@ -87,7 +85,7 @@ std::vector<Bytes> Call::open_vhosts() const {
 const VirtualHost* Call::find_vhost() const { return api.core.topology().find_vhost(vhost); }
 
 bool Call::may(const VirtualHost& in, Right right, ByteView name) const {
-    return visitor.owner || has_right(api.core.topology(), visitor.name, in, right, name);
+    return visitor.owner || has_right(api.core.topology(), visitor.principal(), in, right, name);
 }
 
 void Call::respond(http::MakeResponse make) { respond_(std::move(make)); }
@@ -133,6 +131,7 @@ void Call::ask_members(std::optional<cluster::NodeId> only, Members::Done done) 
     question.target = request.target.substr(api.options.path_prefix.size());
     question.user = visitor.name;
     question.owner = visitor.owner;
+    question.rights = visitor.rights;
     question.reason = request.header("x-reason");
     question.body = body;
     api.members.ask(InquiryKind::http, encode(question), only, std::move(done));
@@ -186,13 +185,7 @@ std::optional<bool> Call::flag_field(std::string_view key) const {
 std::optional<std::int64_t> Call::number_field(std::string_view key) const {
     const json::value* const value = body.if_contains(key);
     if (!value) return std::nullopt;
-    if (const json::string* const text = value->if_string()) {
-        std::int64_t number = 0;
-        const auto [end, error] =
-            std::from_chars(text->data(), text->data() + text->size(), number);
-        if (error != std::errc() || end != text->data() + text->size()) return std::nullopt;
-        return number;
-    }
+    if (value->is_string()) return parse_number<std::int64_t>(value->get_string());
     boost::system::error_code error;
     const auto number = value->to_number<std::int64_t>(error);
     if (error) return std::nullopt;
@@ -255,7 +248,7 @@ void Call::remove(MetadataCommand command) {
 }
 
 void Call::amqp(AmqpJob job, Tone tone, std::function<void(AmqpOutcome)> finished) {
-    job.user = visitor.name;
+    job.principal = visitor.principal();
     job.owner = visitor.owner;
     if (job.vhost.empty()) job.vhost = vhost;
     api.caller.run(
@@ -263,6 +256,7 @@ void Call::amqp(AmqpJob job, Tone tone, std::function<void(AmqpOutcome)> finishe
         [self = shared_from_this(), tone, finished = std::move(finished)](AmqpOutcome outcome) {
             if (!outcome.error) return finished(std::move(outcome));
             const amqp::AmqpError& error = *outcome.error;
+            if (lacks_majority(error)) return self->fail(503, "service_unavailable", error.text);
             const bool plain = tone == Tone::plain;
             switch (error.code) {
                 case amqp::ReplyCode::not_found:

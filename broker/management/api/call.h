@@ -18,7 +18,6 @@
 
 namespace lvt::broker {
 
-struct User;
 enum class Right : std::uint8_t;
 
 /// Who asks, by its tags (RabbitMQ's management tags; each stands for those below it as there).
@@ -31,8 +30,14 @@ struct Visitor {
     bool manager = false;
     /// Whom the broker belongs to, by the control socket: no user, but every right.
     bool owner = false;
+    /// See Principal::rights.
+    std::shared_ptr<const Rights> rights;
 
-    static Visitor of(const User& user);
+    Principal principal() const { return {name, rights}; }
+    /// Returns true if the topology has a user to which permissions can be given.
+    bool has_record() const { return !owner && !rights; }
+
+    static Visitor of(const Principal& principal, const Topology& topology);
     static Visitor the_owner();
 };
 

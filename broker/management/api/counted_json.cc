@@ -1,5 +1,6 @@
 #include "broker/management/api/counted_json.h"
 
+#include "broker/core/api/nested_json.h"
 #include "protocol/amqp/table.h"
 
 #include <boost/json/array.hpp>
@@ -106,7 +107,7 @@ RequestJson read_request_json(std::string_view text, std::shared_ptr<http::Memor
         parser.write(text, error);
         if (error) return {.fault = "not_json"};
         json::value value = parser.release();
-        if (!value.is_object()) return {.fault = "not_json"};
+        if (!value.is_object() || has_infinite_number(value)) return {.fault = "not_json"};
         return {.object = std::move(value.get_object())};
     } catch (const JsonBudgetExceeded& none) {
         return {.missing_bytes = none.bytes};

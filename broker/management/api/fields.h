@@ -13,12 +13,20 @@
 
 namespace lvt::broker {
 
-/// One or more keys of a row's object. Where `put` is null it is rabbitmqctl's column of that name.
+/// One or more keys of a row's object. With a name alone, it is rabbitmqctl's column of that name.
 template <class Row>
 struct Field {
+    using Put = void (*)(boost::json::object& out, const Row& row, const ColumnContext& context);
+
+    constexpr Field(std::string_view names, Put function = nullptr) : name(names), put(function) {}
+    /// `Read` returns the value of the one key (see read_cell()).
+    template <class Read, class = std::enable_if_t<!std::is_convertible_v<Read, Put>>>
+    constexpr Field(std::string_view key, Read) : name(key), value(&read_cell<Read, Row>) {}
+
     /// What `columns` calls it, or all its names with blanks between.
     std::string_view name;
-    void (*put)(boost::json::object& out, const Row& row, const ColumnContext& context) = nullptr;
+    Put put = nullptr;
+    typename Column<Row>::Value value = nullptr;
 };
 
 // All that there are, by Row.
@@ -73,29 +81,24 @@ public:
     boost::json::object object(const Row& row, const ColumnContext& context) const {
         boost::json::object out;
         out.reserve(chosen_.size());
-        for (const Chosen& one : chosen_) {
-            if (one.column)
-                out.emplace(one.column->name, one.column->value(row, context));
+        for (const Field<Row>& field : chosen_) {
+            if (field.put)
+                field.put(out, row, context);
             else
-                one.field->put(out, row, context);
+                out.emplace(field.name, field.value(row, context));
         }
         return out;
     }
 
 private:
     FieldChoice() = default;
-    void choose(const Field<Row>& field) {
-        chosen_.push_back({&field, nullptr});
-        if (field.put) return;
+    void choose(Field<Row> field) {
         for (const Column<Row>& column : columns<Row>())
-            if (column.name == field.name) chosen_.back().column = &column;
+            if (!field.put && !field.value && column.name == field.name) field.value = column.value;
+        chosen_.push_back(field);
     }
 
-    struct Chosen {
-        const Field<Row>* field;
-        const Column<Row>* column;
-    };
-    std::vector<Chosen> chosen_;
+    std::vector<Field<Row>> chosen_;
 };
 
 /// Rows that each node of a cluster makes of its own; the others are the same on all.

@@ -1,7 +1,5 @@
 #include "broker/management/api/http_login.h"
 
-#include "broker/auth/password_hash.h"
-#include "broker/core/topology/topology.h"
 #include "broker/http/path.h"
 #include "broker/management/api/call.h"
 #include "protocol/base/log_text.h"
@@ -10,42 +8,42 @@
 
 namespace lvt::broker {
 
-HttpLogin log_in(
-    const Topology& topology, const std::set<Bytes>& loopback_users, const http::Request& request,
-    LogSink& log) {
+void log_in(
+    Authenticator& authenticator, const http::Request& request, LogSink& log, LoginDone done) {
     const auto credentials = http::basic_credentials(request.header("authorization"));
-    const User* const user = credentials ? topology.find_user(credentials->user) : nullptr;
-    // The check takes as long for an unknown user, so that timing reveals no names.
-    const bool proved = verify_password(
-        credentials ? credentials->password : std::string(), user ? user->password_hash : Bytes());
-    if (!user || !proved) {
-        if (credentials)
+    if (!credentials) return done({std::nullopt, "Login failed"});
+    authenticator.check(
+        {credentials->user, credentials->password, request.loopback},
+        [&log, user = credentials->user, done = std::move(done)](LoginResult result) {
+            if (result.principal) return done(std::move(result));
+            if (result.refusal == kOnlyFromLoopback)
+                return done({std::nullopt, "User can only log in via localhost"});
             log.log(
                 LogLevel::warning,
-                "HTTP access denied: user '{}' - invalid credentials",
-                log_text(credentials->user));
-        return {nullptr, "Login failed"};
-    }
-    if (!request.loopback && loopback_users.contains(user->name))
-        return {nullptr, "User can only log in via localhost"};
-    return {user};
+                "HTTP access denied: user '{}' - {}",
+                log_text(user),
+                result.refusal);
+            done({std::nullopt, "Login failed"});
+        });
 }
 
-std::optional<http::Response> refuse_unless_monitor(
-    const Topology& topology, const std::set<Bytes>& loopback_users, const http::Request& request,
-    LogSink& log, std::string_view realm) {
-    const http::Headers ask{{"www-authenticate", fmt::format("Basic realm=\"{}\"", realm)}};
-    if (request.header("authorization").empty()) return http::Response{401, ask};
-    const HttpLogin login = log_in(topology, loopback_users, request, log);
-    http::Response refusal;
-    if (!login.user)
-        refusal = json_response(401, error_body("not_authorized", login.refusal));
-    else if (!Visitor::of(*login.user).monitor)
-        refusal = json_response(401, error_body("not_authorised", "Not monitor user"));
-    else
-        return std::nullopt;
-    refusal.headers = ask;
-    return refusal;
+void admit_monitor(
+    Authenticator& authenticator, const Topology& topology, const http::Request& request,
+    LogSink& log, std::string_view realm, http::Respond refuse, std::function<void()> proceed) {
+    const auto reject = [refuse = std::move(refuse),
+                         ask = fmt::format("Basic realm=\"{}\"", realm)](http::Response response) {
+        response.headers = {{"www-authenticate", ask}};
+        refuse([response] { return response; });
+    };
+    if (request.header("authorization").empty()) return reject(http::Response{401});
+    auto done = [&topology, reject, proceed = std::move(proceed)](const LoginResult& login) {
+        if (!login.principal)
+            return reject(json_response(401, error_body("not_authorized", login.refusal)));
+        if (!Visitor::of(*login.principal, topology).monitor)
+            return reject(json_response(401, error_body("not_authorised", "Not monitor user")));
+        proceed();
+    };
+    log_in(authenticator, request, log, std::move(done));
 }
 
 }  // namespace lvt::broker

@@ -1,35 +1,25 @@
 // Authenticates HTTP clients by name and password (RFC 7617), on the core's thread.
 #pragma once
 
+#include "broker/auth/authenticator.h"
 #include "broker/http/message.h"
-#include "protocol/base/bytes.h"
 #include "protocol/base/log_sink.h"
 
-#include <optional>
-#include <set>
+#include <functional>
 #include <string_view>
 
 namespace lvt::broker {
 
 class Topology;
-struct User;
 
-struct HttpLogin {
-    /// It is null if the login has failed.
-    const User* user = nullptr;
-    /// The client gets this reason if the login has failed.
-    std::string_view refusal = {};
-};
+/// Requires an Authorization header. The refusal in the result may be shown to the client.
+void log_in(
+    Authenticator& authenticator, const http::Request& request, LogSink& log, LoginDone done);
 
-/// Requires an Authorization header. `loopback_users` may log in only from this machine.
-[[nodiscard]] HttpLogin log_in(
-    const Topology& topology, const std::set<Bytes>& loopback_users, const http::Request& request,
-    LogSink& log);
-
-/// Returns the response that rejects the client, unless its user has the tag monitoring or
-/// administrator.
-[[nodiscard]] std::optional<http::Response> refuse_unless_monitor(
-    const Topology& topology, const std::set<Bytes>& loopback_users, const http::Request& request,
-    LogSink& log, std::string_view realm);
+/// Calls `proceed` if the user has the tag monitoring or administrator. Otherwise it rejects the
+/// client through `refuse`.
+void admit_monitor(
+    Authenticator& authenticator, const Topology& topology, const http::Request& request,
+    LogSink& log, std::string_view realm, http::Respond refuse, std::function<void()> proceed);
 
 }  // namespace lvt::broker

@@ -4,9 +4,11 @@
 #include "broker/management/api/counted_json.h"
 #include "broker/management/api/gzip.h"
 #include "broker/management/api/web_page.h"
+#include "broker/management/json/json_values.h"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <fstream>
 #include <sstream>
 
@@ -79,7 +81,13 @@ http::MakeResponse read_definitions_of(Call& call, ImportScope scope) {
     return nullptr;
 }
 
-http::Response not_found() {
+/// No listing or export could show another name, so no client could find its object again.
+bool are_unicode(const std::vector<std::string>& names) {
+    return std::ranges::all_of(
+        names, [](const std::string& name) { return json_text(name) == std::string_view(name); });
+}
+
+http::Response not_found_response() {
     return json_response(404, error_body("Object Not Found", "Not Found"));
 }
 
@@ -145,9 +153,11 @@ void ManagementApi::admit(http::Request head, std::function<void()> proceed, htt
     call->names = std::move(found->names);
     if (found->choice->vhost_place >= 0) call->vhost = call->names[found->choice->vhost_place];
     api_.post([call = std::move(call), access = found->choice->endpoint->access, proceed] {
-        if (!authenticate(call) || !authorise(call, access)) return;
-        if (!call->vhost.empty() && !call->find_vhost()) return call->no_such_vhost();
-        proceed();
+        authenticate(call, [call, access, proceed] {
+            if (!authorise(call, access)) return;
+            if (!call->vhost.empty() && !call->find_vhost()) return call->no_such_vhost();
+            proceed();
+        });
     });
 }
 
@@ -162,13 +172,13 @@ std::optional<ManagementApi::Found> ManagementApi::find(
             [] { return json_response(403, error_body("forbidden", "Cross-site request")); });
 
     std::string_view target = request.target;
-    if (!target.starts_with(api_.options.path_prefix)) return answered(not_found);
+    if (!target.starts_with(api_.options.path_prefix)) return answered(not_found_response);
     target.remove_prefix(api_.options.path_prefix.size());
     const bool reads = request.verb == http::Verb::get || request.verb == http::Verb::head;
     if (reads && handle_outside_api(target.substr(0, target.find('?')), respond))
         return std::nullopt;
     auto match = router_.match(target);
-    if (!match) return answered(not_found);
+    if (!match) return answered(not_found_response);
     const Path& path = paths_[match->pattern];
     if (request.verb == http::Verb::options)
         return answered([] { return http::Response{200, {}, {}, {}}; });
@@ -231,10 +241,10 @@ void ManagementApi::answer_member(MemberRequest question, http::Respond respond)
     request.loopback = true;
     if (!question.reason.empty()) request.headers.emplace_back("x-reason", question.reason);
     auto match = router_.match(request.target);
-    if (!match) return respond(not_found);
+    if (!match) return respond(not_found_response);
     const Path& path = paths_[match->pattern];
     const auto found = path.find(request.verb);
-    if (found == path.end()) return respond(not_found);
+    if (found == path.end()) return respond(not_found_response);
     auto call = std::make_shared<Call>(
         api_, std::move(request), std::move(respond), std::move(question.body));
     call->names = std::move(match->names);
@@ -253,7 +263,7 @@ bool ManagementApi::handle_outside_api(std::string_view path, const http::Respon
     file.read(text.data(), static_cast<std::streamsize>(text.size()));
     text.resize(static_cast<std::size_t>(file.gcount()));
     respond([text = std::move(text)] {
-        return text.empty() ? not_found() : http::Response{200, {}, "text/plain", text};
+        return text.empty() ? not_found_response() : http::Response{200, {}, "text/plain", text};
     });
     return true;
 }
@@ -267,20 +277,22 @@ void ManagementApi::begin(CallPtr call, const Choice& choice, http::MakeResponse
             fault = [wrong = *wrong] {
                 return json_response(400, error_body(wrong.error, wrong.reason));
             };
+    } else if (call->request.verb == http::Verb::put && !are_unicode(call->names)) {
+        fault = [] { return json_response(400, error_body("bad_request", "a name is not UTF-8")); };
     } else if (endpoint.body == Body::definitions) {
         fault = read_definitions_of(
             *call, choice.vhost_place >= 0 ? ImportScope::vhost : ImportScope::broker);
     }
-    api_.post([call = std::move(call), fault = std::move(fault), choice] {
-        const Endpoint& endpoint = *choice.endpoint;
-        if (endpoint.access != Access::open) {
-            if (!identify(call)) return;
-            if (!authorise(call, endpoint.access)) return;
-        }
+    auto run = [call, fault = std::move(fault), choice] {
+        const Access access = choice.endpoint->access;
+        if (access != Access::open && !call->for_member) ++call->api.attempts->succeeded;
+        if (!authorise(call, access)) return;
         if (choice.vhost_place >= 0 && !call->find_vhost()) return call->no_such_vhost();
         if (fault) return call->respond(fault);
-        endpoint.run(call);
-    });
+        choice.endpoint->run(call);
+    };
+    if (endpoint.access == Access::open) return api_.post(std::move(run));
+    api_.post([call = std::move(call), run = std::move(run)] { authenticate(call, run); });
 }
 
 }  // namespace lvt::broker

@@ -85,9 +85,9 @@ private:
     std::map<std::string, std::size_t> known_paths_;
 };
 
+/// Sets the call's visitor and calls `proceed`, now or later, or else answers the client.
+void authenticate(const CallPtr& call, std::function<void()> proceed);
 /// Core's thread. False: the client has been told why not.
-bool identify(const CallPtr& call);
-bool authenticate(const CallPtr& call);
 bool authorise(const CallPtr& call, Access access);
 
 /// A browser that saves a file sends no headers of a page's: RabbitMQ's page puts the login into the address, as `auth`.

@@ -1,6 +1,7 @@
 #include "broker/management/api/node_facts.h"
 
 #include "broker/management/json/json_values.h"
+#include "protocol/base/json_fields.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -9,23 +10,6 @@ namespace lvt::broker {
 namespace {
 
 namespace json = boost::json;
-
-std::uint64_t number(const json::object& from, std::string_view key) {
-    const json::value* const value = from.if_contains(key);
-    boost::system::error_code error;
-    const auto out = value ? value->to_number<std::uint64_t>(error) : 0;
-    return error ? 0 : out;
-}
-
-std::string fact_text(const json::object& from, std::string_view key) {
-    const json::value* const value = from.if_contains(key);
-    return value && value->is_string() ? std::string(value->get_string()) : std::string();
-}
-
-bool is_set(const json::object& from, std::string_view key) {
-    const json::value* const value = from.if_contains(key);
-    return value && value->is_bool() && value->get_bool();
-}
 
 struct Number {
     std::string_view key;
@@ -41,12 +25,6 @@ constexpr Number kNumbers[] = {
     {"fd_total", &NodeFacts::files_max},
 };
 
-const json::array& fact_list(const json::object& from, std::string_view key) {
-    static const json::array none;
-    const json::value* const value = from.if_contains(key);
-    return value && value->is_array() ? value->get_array() : none;
-}
-
 void encode_storage_facts(const ToldFacts& facts, json::object& out) {
     json::array commits;
     for (const auto& [id, commit] : facts.commits)
@@ -55,23 +33,36 @@ void encode_storage_facts(const ToldFacts& facts, json::object& out) {
     out["storage_problems"] = json_texts(facts.storage_problems);
     out["disk_stalled"] = facts.disk_stalled;
     out["damaged"] = facts.is_damaged;
+    out["leaving"] = facts.is_leaving;
     out["copying"] = facts.is_copying;
     out["message_clock"] = facts.message_clock_ms;
     out["message_clock_in_use"] = facts.message_clock_in_use;
 }
 
 void decode_storage_facts(const json::object& from, ToldFacts& out) {
-    for (const json::value& one : fact_list(from, "commits")) {
+    for (const json::value& one : array_field(from, "commits")) {
         if (const json::object* const row = one.if_object())
-            out.commits[number(*row, "node")] = {number(*row, "start"), number(*row, "lsn")};
+            out.commits[count_field(*row, "node")] = {
+                count_field(*row, "start"), count_field(*row, "lsn")};
     }
-    for (const json::value& one : fact_list(from, "storage_problems"))
+    for (const json::value& one : array_field(from, "storage_problems"))
         if (one.is_string()) out.storage_problems.emplace_back(one.get_string());
-    out.disk_stalled = is_set(from, "disk_stalled");
-    out.is_damaged = is_set(from, "damaged");
-    out.is_copying = is_set(from, "copying");
-    out.message_clock_ms = number(from, "message_clock");
-    out.message_clock_in_use = is_set(from, "message_clock_in_use");
+    out.disk_stalled = is_true_field(from, "disk_stalled");
+    out.is_damaged = is_true_field(from, "damaged");
+    out.is_leaving = is_true_field(from, "leaving");
+    out.is_copying = is_true_field(from, "copying");
+    out.message_clock_ms = count_field(from, "message_clock");
+    out.message_clock_in_use = is_true_field(from, "message_clock_in_use");
+}
+
+std::vector<std::uint64_t> fact_ids(const json::object& from, std::string_view key) {
+    std::vector<std::uint64_t> ids;
+    for (const json::value& one : array_field(from, key)) {
+        boost::system::error_code error;
+        const auto id = one.to_number<std::uint64_t>(error);
+        if (!error) ids.push_back(id);
+    }
+    return ids;
 }
 
 }  // namespace
@@ -111,6 +102,11 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"replicates_by_policy", facts.replicates_by_policy}};
     for (const Number& one : kNumbers) out[one.key] = facts.*one.member;
     encode_storage_facts(facts, out);
+    out["diverged_shards"] =
+        json::array(facts.diverged_shards.begin(), facts.diverged_shards.end());
+    out["dispensable"] = json::array(facts.dispensable.begin(), facts.dispensable.end());
+    out["complete_shards"] =
+        json::array(facts.complete_shards.begin(), facts.complete_shards.end());
     return json::serialize(out);
 }
 
@@ -120,36 +116,32 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     const json::object* const from = error ? nullptr : value.if_object();
     if (!from) return std::nullopt;
     ToldFacts out;
-    const json::value* const listeners = from->if_contains("listeners");
-    for (const json::value& one :
-         listeners && listeners->is_array() ? listeners->get_array() : json::array()) {
+    for (const json::value& one : array_field(*from, "listeners")) {
         if (!one.is_object()) continue;
         const json::object& row = one.get_object();
         out.listeners.push_back(
-            {fact_text(row, "protocol"),
-             fact_text(row, "address"),
-             static_cast<std::uint16_t>(number(row, "port"))});
+            {string_field(row, "protocol"),
+             string_field(row, "address"),
+             static_cast<std::uint16_t>(count_field(row, "port"))});
     }
-    for (const Number& one : kNumbers) out.*one.member = number(*from, one.key);
-    out.pid = static_cast<std::int64_t>(number(*from, "pid"));
-    out.processors = static_cast<unsigned>(number(*from, "processors"));
-    out.memory_alarm = is_set(*from, "mem_alarm");
-    out.disk_alarm = is_set(*from, "disk_alarm");
-    out.accepts_clients = is_set(*from, "accepts_clients");
-    out.under_maintenance = is_set(*from, "under_maintenance");
-    out.clock_ms = number(*from, "clock");
+    for (const Number& one : kNumbers) out.*one.member = count_field(*from, one.key);
+    out.pid = static_cast<std::int64_t>(count_field(*from, "pid"));
+    out.processors = static_cast<unsigned>(count_field(*from, "processors"));
+    out.memory_alarm = is_true_field(*from, "mem_alarm");
+    out.disk_alarm = is_true_field(*from, "disk_alarm");
+    out.accepts_clients = is_true_field(*from, "accepts_clients");
+    out.under_maintenance = is_true_field(*from, "under_maintenance");
+    out.clock_ms = count_field(*from, "clock");
     decode_storage_facts(*from, out);
-    out.product = fact_text(*from, "product");
-    out.version = fact_text(*from, "version");
-    if (const json::value* const links = from->if_contains("links"); links && links->is_array()) {
-        for (const json::value& one : links->get_array()) {
-            const auto id = one.to_number<std::uint64_t>(error);
-            if (!error) out.links.push_back(id);
-        }
-    }
-    out.feature_level = number(*from, "feature_level");
-    out.knows_shards = is_set(*from, "knows_shards");
-    out.replicates_by_policy = is_set(*from, "replicates_by_policy");
+    out.product = string_field(*from, "product");
+    out.version = string_field(*from, "version");
+    out.links = fact_ids(*from, "links");
+    out.diverged_shards = fact_ids(*from, "diverged_shards");
+    out.dispensable = fact_ids(*from, "dispensable");
+    out.complete_shards = fact_ids(*from, "complete_shards");
+    out.feature_level = count_field(*from, "feature_level");
+    out.knows_shards = is_true_field(*from, "knows_shards");
+    out.replicates_by_policy = is_true_field(*from, "replicates_by_policy");
     return out;
 }
 

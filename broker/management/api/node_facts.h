@@ -36,12 +36,21 @@ struct ToldFacts : NodeFacts {
     bool disk_stalled = false;
     /// It waits to set its data aside.
     bool is_damaged = false;
+    /// The others can do without it, and it sets its data aside unless another member is first.
+    bool is_leaving = false;
     /// One of its replicas lacks messages.
     bool is_copying = false;
     /// The highest commit that it knows of each member, itself included, by the member's ID.
     std::map<std::uint64_t, StoredCommit> commits = {};
     /// The ids of the members to which its connections work in both directions, and its own.
     std::vector<std::uint64_t> links = {};
+    /// The shards whose log contradicts its replica, so that it takes no part in them. The ID 0
+    /// stands for the definitions.
+    std::vector<std::uint64_t> diverged_shards = {};
+    /// The damaged members that none of its shards needs.
+    std::vector<std::uint64_t> dispensable = {};
+    /// Its replicas of these shards vote and have every message, even if it is damaged or copying.
+    std::vector<std::uint64_t> complete_shards = {};
 };
 
 /// A member of the cluster, as this node knows it.

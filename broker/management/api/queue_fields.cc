@@ -6,6 +6,7 @@
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "protocol/amqp/properties.h"
+#include "protocol/base/split.h"
 #include "protocol/base/text.h"
 
 #include <algorithm>
@@ -17,26 +18,14 @@ namespace lvt::broker {
 namespace json = boost::json;
 using Context = ColumnContext;
 
-namespace {
-
-template <class Accepts>
-bool any_word(std::string_view words, Accepts&& accepts) {
-    while (!words.empty()) {
-        const std::size_t blank = std::min(words.find(' '), words.size());
-        if (accepts(words.substr(0, blank))) return true;
-        words.remove_prefix(std::min(blank + 1, words.size()));
-    }
-    return false;
-}
-
-}  // namespace
-
 bool needs_any(const Shape& shape, std::string_view names) {
-    return any_word(names, [&](std::string_view name) { return shape.needs(name); });
+    return std::ranges::any_of(
+        split(names, ' '), [&](std::string_view name) { return shape.needs(name); });
 }
 
 bool orders_by_any(const Shape& shape, std::string_view names) {
-    return any_word(names, [&](std::string_view name) { return shape.orders_by(name); });
+    return std::ranges::any_of(
+        split(names, ' '), [&](std::string_view name) { return shape.orders_by(name); });
 }
 
 json::value text_or_null(ByteView text) {
@@ -205,8 +194,7 @@ void put_rights(json::object& out, const VirtualHost& vhost, ByteView name, cons
 constexpr Field<QueueEntry> kQueueFields[] = {
     {"name"},
     {"vhost"},
-    {"node",
-     [](json::object& out, const QueueEntry&, const Context& c) { out["node"] = c.pids.node; }},
+    {"node", [](auto&, auto& c) { return c.pids.node; }},
     {"type"},
     {"state"},
     {"durable"},
@@ -219,29 +207,14 @@ constexpr Field<QueueEntry> kQueueFields[] = {
          // Tools look for classic queues that still have RabbitMQ's first storage format.
          if (q.settings.type == QueueType::classic) out["storage_version"] = 2;
      }},
-    {"arguments",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["arguments"] = json_of(q.arguments);
-     }},
-    {"policy",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["policy"] = text_or_null(q.policy_name);
-     }},
-    {"operator_policy",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["operator_policy"] = text_or_null(q.operator_policy_name);
-     }},
-    {"effective_policy_definition",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["effective_policy_definition"] = json_of(q.policy);
-     }},
+    {"arguments", [](auto& q) { return json_of(q.arguments); }},
+    {"policy", [](auto& q) { return text_or_null(q.policy_name); }},
+    {"operator_policy", [](auto& q) { return text_or_null(q.operator_policy_name); }},
+    {"effective_policy_definition", [](auto& q) { return json_of(q.policy); }},
     {"consumers"},
     {"consumer_utilisation"},
     {"consumer_capacity"},
-    {"exclusive_consumer_tag",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["exclusive_consumer_tag"] = tag_of(exclusive_consumer(q));
-     }},
+    {"exclusive_consumer_tag", [](auto& q) { return tag_of(exclusive_consumer(q)); }},
     {"single_active_consumer_tag single_active_consumer_ctag",
      [](json::object& out, const QueueEntry& q, const Context&) {
          out["single_active_consumer_tag"] = tag_of(single_active_consumer(q));
@@ -283,21 +256,12 @@ constexpr Field<QueueEntry> kQueueFields[] = {
     {"message_bytes_unacknowledged"},
     {"message_bytes_ram"},
     {"message_bytes_persistent"},
-    {"message_bytes_paged_out",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["message_bytes_paged_out"] = contents_of(q).order.cold().bytes;
-     }},
+    {"message_bytes_paged_out", [](auto& q) { return contents_of(q).order.cold().bytes; }},
     {"memory"},
     {"head_message_timestamp", put_head_timestamp},
     {"oldest_message_age", put_oldest_age},
-    {"paused",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["paused"] = contents_of(q).paused;
-     }},
-    {"declared_by",
-     [](json::object& out, const QueueEntry& q, const Context&) {
-         out["declared_by"] = text_or_null(contents_of(q).maker);
-     }},
+    {"paused", [](auto& q) { return contents_of(q).paused; }},
+    {"declared_by", [](auto& q) { return text_or_null(contents_of(q).maker); }},
     {kRights,
      [](json::object& out, const QueueEntry& q, const Context& c) {
          put_rights(out, *q.vhost, q.name, c);
@@ -308,27 +272,18 @@ constexpr Field<QueueEntry> kQueueFields[] = {
      [](json::object& out, const QueueEntry&, const Context& c) {
          put_unremembered(out, "reductions", 0, c.stats);
      }},
-    {"garbage_collection",
-     [](json::object& out, const QueueEntry&, const Context&) {
-         out["garbage_collection"] = no_garbage_collection();
-     }},
+    {"garbage_collection", [](auto&) { return no_garbage_collection(); }},
     {"backing_queue_status", put_backing_queue},
 };
 
 constexpr Field<ExchangeRow> kExchangeFields[] = {
     {"name"},
-    {"vhost",
-     [](json::object& out, const ExchangeRow& e, const Context&) {
-         out["vhost"] = json_text(e.vhost->name());
-     }},
+    {"vhost", [](auto& e) { return json_text(e.vhost->name()); }},
     {"type"},
     {"durable"},
     {"auto_delete"},
     {"internal"},
-    {"arguments",
-     [](json::object& out, const ExchangeRow& e, const Context&) {
-         out["arguments"] = e ? json_of(e->arguments) : json::object();
-     }},
+    {"arguments", [](auto& e) { return e ? json_of(e->arguments) : json::object(); }},
     {"policy",
      [](json::object& out, const ExchangeRow& e, const Context&) {
          if (e && !e->policy_name.empty()) out["policy"] = json_text(e->policy_name);
@@ -341,10 +296,7 @@ constexpr Field<ExchangeRow> kExchangeFields[] = {
      [](json::object& out, const ExchangeRow& e, const Context&) {
          if (e && e->delays) out["messages_delayed"] = e->messages_delayed();
      }},
-    {"user_who_performed_action",
-     [](json::object& out, const ExchangeRow&, const Context&) {
-         out["user_who_performed_action"] = "rmq-internal";
-     }},
+    {"user_who_performed_action", [](auto&) { return "rmq-internal"; }},
     {kRights,
      [](json::object& out, const ExchangeRow& e, const Context& c) {
          put_rights(out, *e.vhost, e ? ByteView(e->name()) : "amq.default", c);
@@ -352,31 +304,14 @@ constexpr Field<ExchangeRow> kExchangeFields[] = {
 };
 
 constexpr Field<BindingRow> kBindingFields[] = {
-    {"source",
-     [](json::object& out, const BindingRow& b, const Context&) {
-         out["source"] = b.key ? json_text(b.source->name()) : json::string();
-     }},
-    {"vhost",
-     [](json::object& out, const BindingRow& b, const Context&) {
-         out["vhost"] = json_text(b.vhost->name());
-     }},
-    {"destination",
-     [](json::object& out, const BindingRow& b, const Context&) {
-         out["destination"] = json_text(b.key ? b.key->destination : b.queue->name);
-     }},
-    {"destination_type",
-     [](json::object& out, const BindingRow& b, const Context&) {
-         out["destination_type"] = !b.key || b.key->to_queue ? "queue" : "exchange";
-     }},
+    {"source", [](auto& b) { return b.key ? json_text(b.source->name()) : json::string(); }},
+    {"vhost", [](auto& b) { return json_text(b.vhost->name()); }},
+    {"destination", [](auto& b) { return json_text(b.key ? b.key->destination : b.queue->name); }},
+    {"destination_type", [](auto& b) { return !b.key || b.key->to_queue ? "queue" : "exchange"; }},
     {"routing_key"},
     {"arguments",
-     [](json::object& out, const BindingRow& b, const Context&) {
-         out["arguments"] = b.key ? json_of(amqp::TableView(b.key->arguments)) : json::object();
-     }},
-    {"properties_key",
-     [](json::object& out, const BindingRow& b, const Context&) {
-         out["properties_key"] = properties_key(b);
-     }},
+     [](auto& b) { return b.key ? json_of(amqp::TableView(b.key->arguments)) : json::object(); }},
+    {"properties_key", [](auto& b) { return properties_key(b); }},
 };
 
 }  // namespace

@@ -28,7 +28,7 @@ public:
           others_(std::move(others)),
           first_bytes_(accepts_gzip(call_->request) ? kPackedBytes : kPartBytes) {}
 
-    void go_on() override {
+    void write_next_part() override {
         const bool more = source_.resume(sink_);
         if (!begun() && !call_->make_room(sink_.taken_bytes() + more_text())) return;
         if (sink_.fault()) return call_->fail(400, sink_.fault()->error, sink_.fault()->reason);
@@ -72,7 +72,7 @@ void answer_from(
             OrderedSource<Source> ordered(call->api.core, std::move(source), sink.shape());
             const auto answer = std::make_shared<RowAnswer<OrderedSource<Source>>>(
                 call, std::move(ordered), std::move(sink), std::nullopt);
-            return answer->go_on();
+            return answer->write_next_part();
         }
     }
     // The other members' text will be parsed into values, which take more memory.
@@ -84,10 +84,10 @@ void answer_from(
     const bool keeps_rows = sink.keeps_rows();
     const auto answer = std::make_shared<RowAnswer<Source>>(
         call, std::move(source), std::move(sink), std::move(others));
-    if (!keeps_rows) return answer->go_on();
+    if (!keeps_rows) return answer->write_next_part();
     call->api.whole_lists->enter(call->api.post, [call, answer](TurnQueue::Turn turn) {
         call->turn = std::move(turn);
-        answer->go_on();
+        answer->write_next_part();
     });
 }
 

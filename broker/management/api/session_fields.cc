@@ -1,5 +1,6 @@
 // Fields of connections, channels and consumers.
 #include "broker/core/api/guest.h"
+#include "broker/core/api/tls_peer.h"
 #include "broker/core/queue/stream_log.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/api/fields.h"
@@ -27,47 +28,11 @@ void put_reductions(json::object& out, const Row&, const Context& c) {
     put_unremembered(out, "reductions", 0, c.stats);
 }
 
-template <class Row>
-void put_garbage_collection(json::object& out, const Row&, const Context&) {
-    out["garbage_collection"] = no_garbage_collection();
-}
-
-template <class Row>
-void put_node(json::object& out, const Row&, const Context& c) {
-    out["node"] = c.pids.node;
-}
-
-/// A column of rabbitmqctl has "" where there is nothing, the API null.
-template <auto& Name>
-void put_column_or_null(json::object& out, const SessionState& s, const Context& c) {
-    for (const Column<SessionState>& column : columns<SessionState>()) {
-        if (column.name != Name) continue;
-        json::value value = column.value(s, c);
-        const bool nothing = value.is_string() && value.get_string().empty();
-        out[Name] = nothing ? json::value(nullptr) : std::move(value);
-    }
-}
-
-/// As above, with a number.
-template <auto& Name>
-void put_column_or_zero(json::object& out, const SessionState& s, const Context& c) {
-    for (const Column<SessionState>& column : columns<SessionState>()) {
-        if (column.name != Name) continue;
-        json::value value = column.value(s, c);
-        out[Name] = value.is_string() ? json::value(0) : std::move(value);
-    }
-}
-
-constexpr char kSslProtocol[] = "ssl_protocol";
-constexpr char kSslKeyExchange[] = "ssl_key_exchange";
-constexpr char kSslCipher[] = "ssl_cipher";
-constexpr char kSslHash[] = "ssl_hash";
-constexpr char kPeerCertSubject[] = "peer_cert_subject";
-constexpr char kPeerCertIssuer[] = "peer_cert_issuer";
-constexpr char kPeerCertValidity[] = "peer_cert_validity";
-constexpr char kRecvCnt[] = "recv_cnt";
-constexpr char kSendCnt[] = "send_cnt";
-constexpr char kSendPend[] = "send_pend";
+/// A column of rabbitmqctl has "" where there is nothing, and the API has null.
+template <Bytes TlsPeer::*Member>
+constexpr auto kTlsField = [](const SessionState& s) {
+    return text_or_null(s.tls ? ByteView(*s.tls.*Member) : ByteView());
+};
 
 /// The name that the client gave itself.
 void put_name_of_client(json::object& out, const SessionState& s) {
@@ -97,20 +62,16 @@ json::object connection_details(const SessionState& s) {
 
 constexpr Field<SessionState> kConnectionFields[] = {
     {"name"},
-    {"node", put_node<SessionState>},
-    {"type",
-     [](json::object& out, const SessionState&, const Context&) { out["type"] = "network"; }},
+    {"node", [](auto&, auto& c) { return c.pids.node; }},
+    {"type", [](auto&) { return "network"; }},
     {"state"},
     {"user"},
-    {"user_who_performed_action",
-     [](json::object& out, const SessionState& s, const Context&) {
-         out["user_who_performed_action"] = json_text(s.user);
-     }},
+    {"user_who_performed_action", [](auto& s) { return json_text(s.user); }},
     {"user_provided_name", put_provided_name},
     {"vhost"},
     {"protocol",
-     [](json::object& out, const SessionState&, const Context&) {
-         out["protocol"] = "AMQP 0-9-1";
+     [](json::object& out, const SessionState& s, const Context&) {
+         out["protocol"] = s.protocol;
      }},
     {"auth_mechanism"},
     {"host"},
@@ -118,13 +79,13 @@ constexpr Field<SessionState> kConnectionFields[] = {
     {"peer_host"},
     {"peer_port"},
     {"ssl"},
-    {"ssl_protocol", put_column_or_null<kSslProtocol>},
-    {"ssl_key_exchange", put_column_or_null<kSslKeyExchange>},
-    {"ssl_cipher", put_column_or_null<kSslCipher>},
-    {"ssl_hash", put_column_or_null<kSslHash>},
-    {"peer_cert_subject", put_column_or_null<kPeerCertSubject>},
-    {"peer_cert_issuer", put_column_or_null<kPeerCertIssuer>},
-    {"peer_cert_validity", put_column_or_null<kPeerCertValidity>},
+    {"ssl_protocol", kTlsField<&TlsPeer::protocol>},
+    {"ssl_key_exchange", kTlsField<&TlsPeer::key_exchange>},
+    {"ssl_cipher", kTlsField<&TlsPeer::cipher>},
+    {"ssl_hash", kTlsField<&TlsPeer::hash>},
+    {"peer_cert_subject", kTlsField<&TlsPeer::subject>},
+    {"peer_cert_issuer", kTlsField<&TlsPeer::issuer>},
+    {"peer_cert_validity", kTlsField<&TlsPeer::validity>},
     {"channels"},
     {"consumers",
      [](json::object& out, const SessionState& s, const Context&) {
@@ -140,42 +101,30 @@ constexpr Field<SessionState> kConnectionFields[] = {
     {"channel_max"},
     {"frame_max"},
     {"timeout"},
-    {"client_properties",
-     [](json::object& out, const SessionState& s, const Context&) {
-         out["client_properties"] = json_of(s.client_properties);
-     }},
+    {"client_properties", [](auto& s) { return json_of(s.client_properties); }},
     {"connected_at"},
     {"recv_oct recv_oct_details send_oct send_oct_details",
      [](json::object& out, const SessionState& s, const Context& c) {
          add_stats(out, stats_of(s), c.stats.now, c.stats.octets);
      }},
-    {"recv_cnt", put_column_or_zero<kRecvCnt>},
-    {"send_cnt", put_column_or_zero<kSendCnt>},
-    {"send_pend", put_column_or_zero<kSendPend>},
+    {"recv_cnt"},
+    {"send_cnt"},
+    {"send_pend"},
     {"reductions reductions_details", put_reductions<SessionState>},
-    {"garbage_collection", put_garbage_collection<SessionState>},
+    {"garbage_collection", [](auto&) { return no_garbage_collection(); }},
 };
 
 constexpr Field<ChannelState> kChannelFields[] = {
     {"name"},
     {"number"},
-    {"node", put_node<ChannelState>},
-    {"state",
-     [](json::object& out, const ChannelState&, const Context&) { out["state"] = "running"; }},
+    {"node", [](auto&, auto& c) { return c.pids.node; }},
+    {"state", [](auto&) { return "running"; }},
     {"user"},
-    {"user_who_performed_action",
-     [](json::object& out, const ChannelState& ch, const Context&) {
-         out["user_who_performed_action"] = json_text(ch.session->user);
-     }},
+    {"user_who_performed_action", [](auto& ch) { return json_text(ch.session->user); }},
     {"vhost"},
-    {"connection_details",
-     [](json::object& out, const ChannelState& ch, const Context&) {
-         out["connection_details"] = connection_details(*ch.session);
-     }},
+    {"connection_details", [](auto& ch) { return connection_details(*ch.session); }},
     {"message_stats",
-     [](json::object& out, const ChannelState& ch, const Context& c) {
-         out["message_stats"] = stats_object(stats_of(ch), c.stats.now, c.stats.messages);
-     }},
+     [](auto& ch, auto& c) { return stats_object(stats_of(ch), c.stats.now, c.stats.messages); }},
     {"transactional"},
     {"confirm"},
     {"consumer_count"},
@@ -185,19 +134,16 @@ constexpr Field<ChannelState> kChannelFields[] = {
     {"acks_uncommitted"},
     {"prefetch_count"},
     {"global_prefetch_count"},
-    {"pending_raft_commands",
-     [](json::object& out, const ChannelState&, const Context&) {
-         out["pending_raft_commands"] = 0;
-     }},
+    {"pending_raft_commands", [](auto&) { return 0; }},
     {"reductions reductions_details", put_reductions<ChannelState>},
-    {"garbage_collection", put_garbage_collection<ChannelState>},
+    {"garbage_collection", [](auto&) { return no_garbage_collection(); }},
 };
 
 constexpr Field<ConsumerRow> kConsumerFields[] = {
     {"consumer_tag"},
     {"queue",
-     [](json::object& out, const ConsumerRow& r, const Context&) {
-         out["queue"] = json::object{
+     [](auto& r) {
+         return json::object{
              {"name", json_text(r.queue.name)}, {"vhost", json_text(r.queue.vhost->name())}};
      }},
     {"channel_details",
@@ -213,10 +159,7 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
          out["channel_details"] = std::move(details);
      }},
     {"ack_required"},
-    {"exclusive",
-     [](json::object& out, const ConsumerRow& r, const Context&) {
-         out["exclusive"] = r.consumer.exclusive;
-     }},
+    {"exclusive", [](auto& r) { return r.consumer.exclusive; }},
     {"prefetch_count"},
     {"active"},
     {"activity_status"},
@@ -227,15 +170,9 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
          out["consumer_timeout"] =
              settings.consumer_timeout_ms.value_or(settings.default_consumer_timeout_ms);
      }},
-    {"arguments",
-     [](json::object& out, const ConsumerRow& r, const Context&) {
-         out["arguments"] = json_of(r.consumer.arguments);
-     }},
+    {"arguments", [](auto& r) { return json_of(r.consumer.arguments); }},
     // RabbitMQ has no like of these.
-    {"messages_unacknowledged",
-     [](json::object& out, const ConsumerRow& r, const Context&) {
-         out["messages_unacknowledged"] = r.consumer.unacked.count();
-     }},
+    {"messages_unacknowledged", [](auto& r) { return r.consumer.unacked.count(); }},
     {"offset offset_lag",
      [](json::object& out, const ConsumerRow& r, const Context&) {
          const StreamLog* const log = contents_of(r.queue).stream.get();

@@ -1,12 +1,13 @@
 #include "broker/management/api/shape.h"
 
+#include "protocol/base/parse_number.h"
+#include "protocol/base/split.h"
 #include "protocol/base/text.h"
 
 #include <boost/json/array.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 
 namespace lvt::broker {
@@ -16,13 +17,8 @@ namespace json = boost::json;
 namespace {
 
 std::vector<std::string> words_of(std::string_view text, char separator) {
-    std::vector<std::string> words;
-    while (!text.empty()) {
-        const std::size_t end = std::min(text.find(separator), text.size());
-        if (end > 0) words.emplace_back(text.substr(0, end));
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
-    return words;
+    const std::vector<std::string_view> words = split(text, separator);
+    return {words.begin(), words.end()};
 }
 
 using Paths = std::vector<std::vector<std::string>>;
@@ -87,14 +83,6 @@ void sort_by(std::vector<json::object>& rows, KeyOf&& key_of) {
     rows.swap(sorted);
 }
 
-/// Nothing: it is no number.
-std::optional<std::int64_t> number_of(std::string_view text) {
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-    return number;
-}
-
 }  // namespace
 
 bool comes_before(const json::value& a, const json::value& b) {
@@ -142,8 +130,8 @@ Shape::Shape(const http::Query& query)
 }
 
 void Shape::read_page(const http::Query& query) {
-    const auto number = number_of(query.text("page"));
-    const auto size = number_of(query.text("page_size", "100"));
+    const auto number = parse_number<std::int64_t>(query.text("page"));
+    const auto size = parse_number<std::int64_t>(query.text("page_size", "100"));
     if (number && size && *number > 0 && *size > 0 && *size <= kPageSizeMax) {
         page_ = Page{*number, *size};
         return;

@@ -113,15 +113,18 @@ void import(const CallPtr& call) {
         return call->refuse_operator_policies();
     for (const std::string& line : definitions->ignored)
         call->api.log.log(LogLevel::warning, "{}", line);
-    if (!call->visitor.owner) permit_in_new_vhosts(*call, definitions->commands);
+    if (call->visitor.has_record()) permit_in_new_vhosts(*call, definitions->commands);
     auto respond = [call, ignored = std::move(definitions->ignored)](const AdminReply& reply) {
-        for (const std::string& line : passed_over_by_import(reply))
-            call->api.log.log(LogLevel::warning, "{}", line);
+        const auto skipped = passed_over_by_import(reply);
+        for (const std::string& line : skipped) call->api.log.log(LogLevel::warning, "{}", line);
         const std::string fault = fault_of_import(reply);
         if (!fault.empty()) return call->bad_request(fault);
         json::array warnings = import_warnings(ignored, reply);
         if (warnings.empty()) return call->done(204);
-        call->value(json::object{{"warnings", std::move(warnings)}});
+        // RabbitMQ's tools accept only 204, so the list is sent only on request (RFC 7240).
+        if (call->request.header("prefer").find("return=representation") != std::string_view::npos)
+            return call->value(json::object{{"warnings", std::move(warnings)}});
+        call->done(204, {{"x-import-warnings", std::to_string(ignored.size() + skipped.size())}});
     };
     call->api.administer(import_of(std::move(*definitions)), std::move(respond));
 }

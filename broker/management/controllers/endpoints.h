@@ -26,13 +26,12 @@ std::span<const Endpoint> session_endpoints();
 std::span<const Endpoint> user_endpoints();
 std::span<const Endpoint> vhost_endpoints();
 
-/// Returns the endpoints of every controller, for ManagementApi.
+/// Returns the endpoints that belong to no other service, for ManagementApi.
 inline std::vector<std::span<const Endpoint>> all_endpoints() {
     return {
         node_endpoints(),
         health_endpoints(),
         deprecated_endpoints(),
-        link_endpoints(),
         log_endpoints(),
         replica_endpoints(),
         queue_endpoints(),

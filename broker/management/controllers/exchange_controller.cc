@@ -103,7 +103,8 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
     const json::value& given = call->body.at("properties");
     const auto properties = properties_of(given.is_object() ? given.get_object() : json::object());
     Bytes routing_key = call->text_field("routing_key").value_or("");
-    if (properties.has_error() || routing_key.size() > 255) {
+    const std::optional<ShortView> short_key = ShortView::of(routing_key);
+    if (properties.has_error() || !short_key) {
         call->bad_request(
             properties.has_error() ? properties.error().message : "routing_key is too long");
         return false;
@@ -114,6 +115,8 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
         return false;
     }
     Bytes exchange = exchange_named(call);
+    const std::optional<ShortView> short_name = ShortView::of(exchange);
+    if (!short_name) return call->bad_request("the name of the exchange is too long"), false;
     auto checked = check_publish_properties(
         *scan,
         call->visitor.name,
@@ -126,7 +129,7 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
         return true;
     }
     MessageParts parts{
-        exchange, routing_key, *properties, payload->size(), scan->priority, scan->persistent()};
+        *short_name, *short_key, *properties, payload->size(), scan->priority, scan->persistent()};
     if (scan->has(amqp::property::kExpiration))
         parts.expiration_ms = std::get<std::uint64_t>(parse_expiration(scan->expiration));
     job.publish = MessageBuilder::build(call->api.caller.pool(), parts, *payload);

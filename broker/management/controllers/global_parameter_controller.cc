@@ -1,12 +1,11 @@
 // /global-parameters and /cluster-name, which is one of them.
+#include "broker/core/api/nested_json.h"
+#include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/controllers/endpoints.h"
+#include "broker/management/json/admin_operations.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
-
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
-#include <fmt/format.h>
 
 namespace lvt::broker {
 
@@ -14,8 +13,6 @@ namespace json = boost::json;
 using http::Verb;
 
 namespace {
-
-constexpr std::size_t kValueBytesMax = 1024 * 1024;
 
 Bytes shown_cluster_name(const Call& call) {
     return cluster_name(call.api.core.topology(), call.api.options.cluster_name);
@@ -32,9 +29,8 @@ std::vector<json::object> global_parameters(const Call& call) {
         global_parameter_json(kClusterNameParameter, json_text(shown_cluster_name(call))));
     for_each_parameter_of_users(
         call.api.core.topology(), [&](const Bytes& name, const Bytes& value) {
-            boost::system::error_code error;
             if (name != kClusterNameParameter)
-                rows.push_back(global_parameter_json(name, json::parse(value, error)));
+                rows.push_back(global_parameter_json(name, parse_nested_json(value)));
         });
     return rows;
 }
@@ -47,27 +43,34 @@ void get_global_parameter(const CallPtr& call) {
     call->not_found();
 }
 
+/// Returns false, and rejects the request, if the broker itself reads the parameter and the user is
+/// no administrator. A policymaker's authority ends at its virtual hosts.
+bool may_change_parameter(const CallPtr& call) {
+    const ByteView name = call->names[0];
+    const bool steers_cluster = name == kReplicateParameter || name == kClusterNameParameter ||
+                                name == kClusterTagsParameter;
+    if (!steers_cluster || call->visitor.administrator) return true;
+    call->refuse("Not administrator user");
+    return false;
+}
+
 void put_global(const CallPtr& call, Bytes name, const json::value& value, bool existed) {
-    PutGlobalParameter command{std::move(name), json::serialize(value)};
-    if (command.value.size() > kValueBytesMax)
-        return call->bad_request(
-            fmt::format("value is longer than the limit of {} bytes", kValueBytesMax));
-    call->put({std::move(command)}, existed);
+    Result<PutGlobalParameter> put = make_global_parameter(std::move(name), value);
+    if (put.has_error()) return call->bad_request(put.error().message);
+    call->put({std::move(*put)}, existed);
 }
 
 void put_global_parameter(const CallPtr& call) {
-    if (!call->require({"value"})) return;
+    if (!may_change_parameter(call) || !call->require({"value"})) return;
     const Bytes name = call->names[0];
-    if (is_of_broker(name)) return call->bad_request("a name must not begin with a zero");
-    const json::value value = call->body.at("value");
-    if (name == kClusterNameParameter && !value.is_string())
-        return call->bad_request("the name of the cluster must be a string");
-    put_global(call, name, value, call->api.core.topology().global_parameters().contains(name));
+    const bool existed = call->api.core.topology().global_parameters().contains(name);
+    put_global(call, name, call->body.at("value"), existed);
 }
 
 void delete_global_parameter(const CallPtr& call) {
-    if (is_of_broker(call->names[0])) return call->not_found();
-    call->remove(DeleteGlobalParameter{call->names[0]});
+    if (!may_change_parameter(call)) return;
+    auto deletion = global_parameter_deletion(call->names[0]);
+    deletion ? call->remove(std::move(*deletion)) : call->not_found();
 }
 
 void get_cluster_name(const CallPtr& call) {
@@ -76,9 +79,7 @@ void get_cluster_name(const CallPtr& call) {
 
 void put_cluster_name(const CallPtr& call) {
     if (!call->require({"name"})) return;
-    const json::value name = call->body.at("name");
-    if (!name.is_string()) return call->bad_request("the name of the cluster must be a string");
-    put_global(call, Bytes(kClusterNameParameter), name, true);
+    put_global(call, Bytes(kClusterNameParameter), call->body.at("name"), true);
 }
 
 constexpr Endpoint kGlobalParameterEndpoints[] = {

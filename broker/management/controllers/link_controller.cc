@@ -16,6 +16,10 @@ using http::Verb;
 
 namespace {
 
+LinkSupervisor& supervisor_of(const CallPtr& call) {
+    return *call->api.parts.find<LinkSupervisor>();
+}
+
 bool is_federation(const LinkStatus& link) { return !is_shovel(link); }
 
 bool is_federation_down(const LinkStatus& link) {
@@ -24,7 +28,7 @@ bool is_federation_down(const LinkStatus& link) {
 
 template <bool (*Wanted)(const LinkStatus&)>
 void list_links(const CallPtr& call) {
-    call->api.links.list([call](const std::vector<LinkStatus>& links) {
+    supervisor_of(call).list([call](const std::vector<LinkStatus>& links) {
         const std::vector<Bytes> vhosts = call->open_vhosts();
         std::vector<json::object> rows;
         for (const LinkStatus& link : links)
@@ -43,7 +47,7 @@ void get_shovel(const CallPtr& call) {
     const auto found = parameters.find(shovel_parameter_name(*call));
     if (found == parameters.end() || call->open_vhosts().empty()) return call->not_found();
     call->object(
-        {{"value", shown_parameter(found->second)},
+        {{"value", shown_parameter(found->second, call->visitor.administrator)},
          {"vhost", json_text(call->vhost)},
          {"component", kShovelComponent},
          {"name", json_text(call->names[1])}});
@@ -60,7 +64,7 @@ void restart_link(const CallPtr& call, const LinkStatus* link) {
         return call->not_found();
     if (link->state == LinkState::stopped && !call->visitor.policymaker)
         return call->refuse("User not authorised to access object");
-    call->api.links.restart(link->id, [call](const AdminReply& reply) {
+    supervisor_of(call).restart(link->id, [call](const AdminReply& reply) {
         if (reply.outcome == AdminOutcome::done) return call->done(204);
         if (reply.outcome == AdminOutcome::not_found) return call->not_found();
         if (reply.outcome == AdminOutcome::invalid) return call->bad_request(reply.text);
@@ -69,7 +73,7 @@ void restart_link(const CallPtr& call, const LinkStatus* link) {
 }
 
 void restart_shovel(const CallPtr& call) {
-    call->api.links.list([call](const std::vector<LinkStatus>& links) {
+    supervisor_of(call).list([call](const std::vector<LinkStatus>& links) {
         const LinkId id{Bytes(kShovelComponent), call->vhost, call->names[1]};
         const auto found = std::ranges::find(links, id, &LinkStatus::id);
         restart_link(call, found == links.end() ? nullptr : &*found);
@@ -78,7 +82,7 @@ void restart_shovel(const CallPtr& call) {
 
 /// The node in the path is ignored, because the link may have moved since it was listed.
 void restart_federation_link(const CallPtr& call) {
-    call->api.links.list([call](const std::vector<LinkStatus>& links) {
+    supervisor_of(call).list([call](const std::vector<LinkStatus>& links) {
         restart_link(call, find_federation_link(links, call->names[1]));
     });
 }

@@ -1,9 +1,9 @@
 // The endpoint /nodes/{node}/log returns the last lines of a node's log to administrators.
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
+#include "protocol/base/parse_number.h"
 
 #include <algorithm>
-#include <charconv>
 
 namespace lvt::broker {
 
@@ -11,14 +11,6 @@ namespace json = boost::json;
 using http::Verb;
 
 namespace {
-
-/// Returns nothing if the text is not a number.
-std::optional<std::uint64_t> log_position(std::string_view text) {
-    std::uint64_t position = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), position);
-    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-    return position;
-}
 
 http::Response log_response(const RecentLog::Excerpt& excerpt) {
     json::array lines;
@@ -46,7 +38,8 @@ void get_log_of_member(const CallPtr& call) {
 /// from the last response.
 void get_log(const CallPtr& call) {
     if (call->names[0] != call->api.options.node_name) return get_log_of_member(call);
-    const std::optional<std::uint64_t> after = log_position(call->query.text("after", "0"));
+    const std::optional<std::uint64_t> after =
+        parse_number<std::uint64_t>(call->query.text("after", "0"));
     if (!after) return call->bad_request("after must be a position of the log");
     const auto excerpt = std::make_shared<RecentLog::Excerpt>(call->api.log.lines_after(*after));
     std::uint64_t bytes = 0;

@@ -1,9 +1,11 @@
 // The endpoints for a queue's messages: peek, move, pause, tail and a stream's remembered offsets.
 // Requests are forwarded to the node that has the queue.
+#include "broker/core/api/link_queues.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/message_preview.h"
 #include "broker/core/topology/topology.h"
+#include "broker/core/topology/topology_errors.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
 
@@ -28,12 +30,22 @@ constexpr std::size_t kPositionsMax = 10'000;
 bool is_for_here(const CallPtr& call, Right right) {
     const QueueEntry* const queue = call->find_vhost()->find_queue(call->names[1]);
     if (!queue) return call->not_found(), false;
-    if (!call->may(*call->find_vhost(), right, queue->name)) {
+    const bool hides_events = right == Right::read && !call->visitor.monitor &&
+                              has_purpose(queue->arguments, kEventsPurpose) &&
+                              !call->api.core.features().events_for_all_readers;
+    if (hides_events || !call->may(*call->find_vhost(), right, queue->name)) {
         call->refuse(fmt::format(
             "access to queue '{}' in vhost '{}' refused for user '{}'",
             queue->name,
             call->vhost,
             call->visitor.name));
+        return false;
+    }
+    // An exclusive queue belongs to one AMQP connection, so the reply is that of /get.
+    if (queue->exclusive && !call->visitor.owner) {
+        const amqp::AmqpError error = locked(*queue);
+        call->bad_request(
+            fmt::format("{} {}", static_cast<unsigned>(error.code), error.reply_text()));
         return false;
     }
     if (call->api.members.is_here(*queue) || !call->is_of_all()) return true;
@@ -160,7 +172,7 @@ void move(const CallPtr& call) {
     MoveMessages request;
     request.vhost = call->vhost;
     request.queue = call->names[1];
-    if (!call->visitor.owner) request.user = call->visitor.name;
+    if (!call->visitor.owner) request.principal = call->visitor.principal();
     const bool all = call->flag_field("all").value_or(false);
     const bool counted = call->body.contains("count");
     if (all + counted + call->body.contains("positions") != 1)

@@ -11,6 +11,7 @@
 #include "broker/management/views/memory_breakdown.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/totals.h"
+#include "broker/management/views/unavailable_queues.h"
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
@@ -99,7 +100,7 @@ json::object tags_object(const std::map<std::string, std::string>& tags) {
 /// The global parameter of that name, which RabbitMQ's exports have, overrides the configuration.
 json::value cluster_tags(const Api& api) {
     const auto& parameters = api.core.topology().global_parameters();
-    if (const auto found = parameters.find(ByteView("cluster_tags")); found != parameters.end()) {
+    if (const auto found = parameters.find(kClusterTagsParameter); found != parameters.end()) {
         boost::system::error_code error;
         json::value tags = json::parse(found->second, error);
         if (tags.is_object()) return tags;
@@ -125,6 +126,7 @@ json::object overview_json(const CallPtr& call) {
         {"product_version", options.version},
         {"product_name", options.product},
         {"rabbitmq_version", options.version},
+        {"leveret_version", LEVERET_VERSION},
         {"cluster_name", json_text(cluster_name(call->api.core.topology(), options.cluster_name))},
         {"cluster_tags", cluster_tags(call->api)},
         {"node_tags", tags_object(options.node_tags)},
@@ -176,27 +178,27 @@ void add_counts(json::object& overview, const json::object& other) {
         [](std::string_view name) { return name != "queues" && name != "exchanges"; });
 }
 
-/// Those of members that are down are left out, as by RabbitMQ.
-std::uint64_t queues_of_running(const Call& call, const std::vector<MemberSaid>& others) {
-    const std::vector<Bytes> vhosts = call.visible_vhosts();
+/// As in RabbitMQ, `object_totals` omits the queues of members that are down.
+void put_queue_counts(json::object& out, const Call& call, const std::vector<MemberSaid>& others) {
     const Topology& topology = call.api.core.topology();
+    const UnavailableQueues unavailable(topology, call.api.members.self, others);
     std::uint64_t all = 0;
-    for (const Bytes& name : vhosts) all += topology.find_vhost(name)->queues().size();
-    const bool complete =
-        std::ranges::all_of(others, [](const MemberSaid& one) { return one.told.has_value(); });
-    if (complete) return all;
-    const QueuePlaces places(call.api.members.self, others);
-    for (const Bytes& name : vhosts)
-        for (const auto& [queue_name, queue] : topology.find_vhost(name)->queues())
-            if (places.of(*queue) == QueuePlaces::Place::down) --all;
-    return all;
+    std::uint64_t down = 0;
+    for (const Bytes& name : call.visible_vhosts()) {
+        const VirtualHost& vhost = *topology.find_vhost(name);
+        all += vhost.queues().size();
+        down += unavailable.count_in(vhost);
+    }
+    out.at("object_totals").as_object()["queues"] =
+        unavailable.all_members_replied() ? all : all - down;
+    out["unavailable_queues"] = down;
 }
 
 void get_overview(const CallPtr& call) {
     if (!call->is_of_all()) return call->object(overview_json(call));
     call->ask_members(std::nullopt, [call](const std::vector<MemberSaid>& others) {
         json::object out = overview_json(call);
-        out.at("object_totals").as_object()["queues"] = queues_of_running(*call, others);
+        put_queue_counts(out, *call, others);
         for (const MemberSaid& one : others) {
             boost::system::error_code error;
             const json::value counts = json::parse(one.told ? one.told->text : "", error);

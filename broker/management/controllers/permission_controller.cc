@@ -1,57 +1,20 @@
 // /permissions and /topic-permissions, of all, of a user, of a virtual host.
 #include "broker/core/topology/topology.h"
 #include "broker/management/controllers/endpoints.h"
-#include "broker/management/json/json_values.h"
+#include "broker/management/json/admin_operations.h"
 
 namespace lvt::broker {
 
-namespace json = boost::json;
 using http::Verb;
 
 namespace {
 
-json::object permissions_json(ByteView user, ByteView vhost, const Permissions& permissions) {
-    return {
-        {"user", json_text(user)},
-        {"vhost", json_text(vhost)},
-        {"configure", json_text(permissions.configure.source())},
-        {"write", json_text(permissions.write.source())},
-        {"read", json_text(permissions.read.source())}};
+void answer_permissions(const CallPtr& call, NameFilter user, NameFilter vhost) {
+    call->list(permission_rows(call->api.core.topology(), user, vhost));
 }
 
-json::object topic_json(
-    ByteView user, ByteView vhost, ByteView exchange, const TopicPermissions& permissions) {
-    return {
-        {"user", json_text(user)},
-        {"vhost", json_text(vhost)},
-        {"exchange", json_text(exchange)},
-        {"write", json_text(permissions.write_source)},
-        {"read", json_text(permissions.read_source)}};
-}
-
-/// Those that fit; an empty name fits all.
-void answer_permissions(const CallPtr& call, ByteView user_name, ByteView vhost_name) {
-    std::vector<json::object> rows;
-    for (const auto& [name, user] : call->api.core.topology().users()) {
-        if (!user_name.empty() && name != user_name) continue;
-        for (const auto& [vhost, permissions] : user.permissions)
-            if (vhost_name.empty() || vhost == vhost_name)
-                rows.push_back(permissions_json(name, vhost, permissions));
-    }
-    call->list(std::move(rows));
-}
-
-void answer_topics(const CallPtr& call, ByteView user_name, ByteView vhost_name) {
-    std::vector<json::object> rows;
-    for (const auto& [name, user] : call->api.core.topology().users()) {
-        if (!user_name.empty() && name != user_name) continue;
-        for (const auto& [vhost, exchanges] : user.topic_permissions) {
-            if (!vhost_name.empty() && vhost != vhost_name) continue;
-            for (const auto& [exchange, permissions] : exchanges)
-                rows.push_back(topic_json(name, vhost, exchange, permissions));
-        }
-    }
-    call->list(std::move(rows));
+void answer_topics(const CallPtr& call, NameFilter user, NameFilter vhost) {
+    call->list(topic_permission_rows(call->api.core.topology(), user, vhost));
 }
 
 void list_permissions(const CallPtr& call) { answer_permissions(call, {}, {}); }
@@ -76,9 +39,8 @@ void list_user_topics(const CallPtr& call) {
 void get_permission(const CallPtr& call) {
     const User* const user = find_user(call, 1);
     if (!user) return;
-    const auto found = user->permissions.find(call->vhost);
-    if (found == user->permissions.end()) return call->not_found();
-    call->object(permissions_json(user->name, call->vhost, found->second));
+    JsonRows rows = permission_rows(call->api.core.topology(), user->name, call->vhost);
+    rows.empty() ? call->not_found() : call->object(std::move(rows.front()));
 }
 
 /// Null and told where there is none: a change of what does not exist is a bad request.

@@ -2,6 +2,7 @@
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/controllers/endpoints.h"
+#include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/link_parameters.h"
 #include "broker/management/json/table_json.h"
@@ -17,23 +18,6 @@ using http::Verb;
 
 namespace {
 
-constexpr std::string_view kOperatorPolicy = "operator_policy";
-constexpr std::string_view kVhostLimits = "vhost-limits";
-
-json::object definition_json(const Policy& policy) {
-    return {
-        {"pattern", json_text(policy.pattern)},
-        {"apply-to", json_text(policy.apply_to)},
-        {"definition", json_of(policy.definition)},
-        {"priority", policy.priority}};
-}
-
-json::object policy_json(ByteView vhost, ByteView name, const Policy& policy) {
-    json::object out{{"vhost", json_text(vhost)}, {"name", json_text(name)}};
-    for (auto& [key, value] : definition_json(policy)) out[key] = std::move(value);
-    return out;
-}
-
 const Policies& policies_of(const Call& call, ByteView vhost, bool of_operator) {
     const VhostDefinitions& all = call.api.core.topology().definitions(vhost);
     return of_operator ? all.operator_policies : all.policies;
@@ -43,8 +27,8 @@ template <bool OfOperator>
 void list_policies(const CallPtr& call) {
     std::vector<json::object> rows;
     for (const Bytes& vhost : call->open_vhosts())
-        for (const auto& [name, policy] : policies_of(*call, vhost, OfOperator))
-            rows.push_back(policy_json(vhost, name, policy));
+        for (json::object& row : policy_rows(call->api.core.topology(), vhost, OfOperator))
+            rows.push_back(std::move(row));
     call->list(std::move(rows));
 }
 
@@ -53,7 +37,7 @@ void get_policy(const CallPtr& call) {
     const Policies& all = policies_of(*call, call->vhost, OfOperator);
     const auto found = all.find(call->names[1]);
     if (found == all.end()) return call->not_found();
-    call->object(policy_json(call->vhost, found->first, found->second));
+    call->object(policy_row(call->vhost, found->first, found->second));
 }
 
 /// What a faulty policy is answered with.
@@ -95,15 +79,11 @@ void put_policy(const CallPtr& call) {
     put_policy_from(call, json::object(call->body), call->names[1], OfOperator);
 }
 
-void delete_policy_named(const CallPtr& call, const Bytes& name, bool of_operator) {
-    if (of_operator && call->api.options.operator_policies_fixed)
-        return call->refuse_operator_policies();
-    call->remove(DeletePolicy{call->vhost, name, of_operator});
-}
-
 template <bool OfOperator>
 void delete_policy(const CallPtr& call) {
-    delete_policy_named(call, call->names[1], OfOperator);
+    if (OfOperator && call->api.options.operator_policies_fixed)
+        return call->refuse_operator_policies();
+    call->remove(DeletePolicy{call->vhost, call->names[1], OfOperator});
 }
 
 json::object parameter_json(ByteView component, ByteView vhost, ByteView name, json::value value) {
@@ -122,14 +102,14 @@ bool is_restricted(const Call& call, std::string_view component) {
 std::vector<json::object> parameters(const Call& call, std::string_view component) {
     std::vector<json::object> rows;
     for (const Bytes& vhost : call.open_vhosts()) {
-        if (component.empty() || component == kOperatorPolicy) {
+        if (component.empty() || component == kOperatorPolicyComponent) {
             for (const auto& [name, policy] : policies_of(call, vhost, true))
                 rows.push_back(
-                    parameter_json(kOperatorPolicy, vhost, name, definition_json(policy)));
+                    parameter_json(kOperatorPolicyComponent, vhost, name, policy_value(policy)));
         }
         const amqp::Table& limits = call.api.core.topology().definitions(vhost).limits;
-        if ((component.empty() || component == kVhostLimits) && !limits.empty())
-            rows.push_back(parameter_json(kVhostLimits, vhost, "limits", json_of(limits)));
+        if ((component.empty() || component == kVhostLimitsComponent) && !limits.empty())
+            rows.push_back(parameter_json(kVhostLimitsComponent, vhost, "limits", json_of(limits)));
     }
     const std::vector<Bytes> vhosts = call.open_vhosts();
     for (const auto& [global, value] : call.api.core.topology().global_parameters()) {
@@ -137,8 +117,8 @@ std::vector<json::object> parameters(const Call& call, std::string_view componen
         if (!kept || (!component.empty() && kept->component != component)) continue;
         if (is_restricted(call, kept->component)) continue;
         if (std::ranges::find(vhosts, kept->vhost) == vhosts.end()) continue;
-        rows.push_back(
-            parameter_json(kept->component, kept->vhost, kept->name, shown_parameter(value)));
+        json::value shown = shown_parameter(value, call.visitor.administrator);
+        rows.push_back(parameter_json(kept->component, kept->vhost, kept->name, std::move(shown)));
     }
     return rows;
 }
@@ -171,32 +151,32 @@ void put_parameter(const CallPtr& call) {
     if (!call->require({"value"})) return;
     const json::value value = call->body.at("value");
     const std::string& component = call->names[0];
-    if (component == kOperatorPolicy && value.is_object())
+    if (component == kOperatorPolicyComponent && value.is_object())
         return put_policy_from(call, value.get_object(), call->names[2], true);
-    if (component == kVhostLimits && call->names[2] == "limits") {
+    if (component == kVhostLimitsComponent && call->names[2] == "limits") {
         auto limits = table_of(value);
-        if (limits.has_error())
-            return call->bad_request("Validation failed\n\nvalue " + limits.error().message + "\n");
+        if (limits.has_error()) return refuse_policy(call, "value " + limits.error().message);
         PutLimits put{false, call->vhost, std::move(*limits)};
         if (const Bytes fault = fault_in_limits(put); !fault.empty())
-            return call->bad_request(fmt::format("Validation failed\n\n{}\n", fault));
+            return refuse_policy(call, fault);
         const bool existed = !call->api.core.topology().definitions(call->vhost).limits.empty();
         return call->put({std::move(put)}, existed);
     }
     const VhostParameter parameter{call->vhost, component, call->names[2]};
-    if (auto change = change_link_parameter(parameter, value, &call->api.core.topology()))
-        return put_link_parameter(call, parameter, std::move(*change));
-    call->bad_request(fmt::format("Validation failed\n\ncomponent {} not found\n", component));
+    const Core& core = call->api.core;
+    auto change = call->visitor.administrator
+                      ? change_link_parameter(parameter, value, &core.topology())
+                      : change_link_parameter_as(call->visitor.name, parameter, value, core);
+    if (change) return put_link_parameter(call, parameter, std::move(*change));
+    refuse_policy(call, fmt::format("component {} not found", component));
 }
 
 void delete_parameter(const CallPtr& call) {
     if (is_restricted(*call, call->names[0])) return call->refuse("Not administrator user");
-    if (call->names[0] == kOperatorPolicy) return delete_policy_named(call, call->names[2], true);
-    if (call->names[0] == kVhostLimits && call->names[2] == "limits")
-        return call->remove(PutLimits{false, call->vhost, {}});
-    if (auto global = global_name({call->vhost, call->names[0], call->names[2]}))
-        return call->remove(DeleteGlobalParameter{std::move(*global)});
-    call->not_found();
+    if (call->names[0] == kOperatorPolicyComponent && call->api.options.operator_policies_fixed)
+        return call->refuse_operator_policies();
+    auto deletion = parameter_deletion({call->vhost, call->names[0], call->names[2]});
+    deletion ? call->remove(std::move(*deletion)) : call->not_found();
 }
 
 constexpr Access kPolicies = Access::policymaker;

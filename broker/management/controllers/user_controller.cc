@@ -3,10 +3,9 @@
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
+#include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
-
-#include <fmt/format.h>
 
 namespace lvt::broker {
 
@@ -15,18 +14,12 @@ using http::Verb;
 
 namespace {
 
-json::array tags_json(const std::vector<Bytes>& tags) {
-    json::array out;
-    for (const Bytes& tag : tags) out.push_back(json_text(tag));
-    return out;
-}
-
 json::object user_json(const User& user) {
     return {
         {"name", json_text(user.name)},
         {"password_hash", json_text(user.password_hash)},
         {"hashing_algorithm", json_text(hashing_algorithm(user.password_hash))},
-        {"tags", tags_json(user.tags)},
+        {"tags", json_texts(user.tags)},
         {"limits", json_of(user.limits)}};
 }
 
@@ -48,7 +41,7 @@ void who_am_i(const CallPtr& call) {
     // Old clients look for `administrator`.
     call->object(
         {{"name", json_text(call->visitor.name)},
-         {"tags", tags_json(call->visitor.tags)},
+         {"tags", json_texts(call->visitor.tags)},
          {"is_internal_user", true},
          {"administrator", call->visitor.administrator}});
 }
@@ -74,45 +67,24 @@ void get_user(const CallPtr& call) {
     if (const User* const user = find_named_user(call)) call->object(user_json(*user));
 }
 
-/// A list, or a text with commas.
-std::vector<Bytes> tags_of(const json::value& value) {
-    std::vector<Bytes> out;
-    const auto add = [&](std::string_view text) {
-        while (text.starts_with(' ')) text.remove_prefix(1);
-        while (text.ends_with(' ')) text.remove_suffix(1);
-        if (!text.empty()) out.emplace_back(text);
-    };
-    if (const json::array* const all = value.if_array()) {
-        for (const json::value& one : *all)
-            if (one.is_string()) add(one.get_string());
-    } else if (value.is_string()) {
-        std::string_view text = value.get_string();
-        while (!text.empty()) {
-            const std::size_t comma = std::min(text.find(','), text.size());
-            add(text.substr(0, comma));
-            text.remove_prefix(std::min(comma + 1, text.size()));
-        }
-    }
-    return out;
-}
-
 void put_user(const CallPtr& call) {
     const User* const known = call->api.core.topology().find_user(call->names[0]);
     if (!call->require({"tags"})) return;
     // Without a password nobody logs in with one: so a user's login is switched off.
-    PutUser put{call->names[0], {}, tags_of(call->body.at("tags"))};
+    PutUser put{call->names[0], {}, parse_tags(call->body.at("tags"), " ")};
     const auto hash = call->text_field("password_hash");
     const auto password = call->text_field("password");
     if (hash && password) return call->bad_request("both_password_and_password_hash_are_provided");
     if (hash) {
         const Bytes algorithm = call->text_field("hashing_algorithm").value_or("");
-        if (!hash->empty() && !is_password_hash(*hash, algorithm))
+        if (!is_storable_hash(*hash, algorithm))
             return call->bad_request("{not_base64,password_hash}");
         put.password_hash = *hash;
     } else if (password) {
-        if (!call->api.options.passwords.fault_of(*password).empty())
-            return call->bad_request("credential_validation_failed");
-        put.password_hash = hash_password(*password, call->api.random.bytes(4));
+        const auto made =
+            hash_new_password(*password, call->api.options.passwords, call->api.random);
+        if (made.has_error()) return call->bad_request("credential_validation_failed");
+        put.password_hash = *made;
     }
     call->put({std::move(put)}, known != nullptr);
 }
@@ -134,9 +106,7 @@ void delete_users(const CallPtr& call) {
         for (const json::value& one : *all)
             if (one.is_string()) commands.push_back(DeleteUser{Bytes(one.get_string())});
     }
-    call->administer(
-        ChangeDefinitions{std::move(commands), ChangeDefinitions::Require::nothing},
-        [call](const AdminReply&) { call->done(204); });
+    call->put(std::move(commands), true);
 }
 
 json::object limits_json(const User& user) {
@@ -158,34 +128,21 @@ void get_limits(const CallPtr& call) {
     call->list(std::move(rows));
 }
 
-amqp::Table other_user_limits(const User& user, const std::string& limit) {
-    amqp::Table out;
-    for (const auto& [name, value] : user.limits.view())
-        if (name != limit) out.add_value(name, value);
-    return out;
-}
-
-void set_limits(const CallPtr& call, amqp::Table limits) {
-    call->administer(
-        ChangeDefinitions{
-            {PutLimits{true, call->names[0], std::move(limits)}},
-            ChangeDefinitions::Require::nothing},
-        [call](const AdminReply&) { call->done(204); });
-}
-
 void put_user_limit(const CallPtr& call) {
     const User* const user = find_named_user(call);
     if (!user || !call->require({"value"})) return;
     const auto value = call->number_field("value");
     if (!value) return call->bad_request("value must be an integer");
-    amqp::Table limits = other_user_limits(*user, call->names[1]);
-    limits.add_long(call->names[1], *value);
-    set_limits(call, std::move(limits));
+    amqp::Table limits = limits_without(user->limits, call->names[1]);
+    // The core refuses an unknown limit, however long its name is.
+    limits.add_long(ShortView::cut(call->names[1]), *value);
+    call->put({PutLimits{true, user->name, std::move(limits)}}, true);
 }
 
 void delete_user_limit(const CallPtr& call) {
     const User* const user = find_named_user(call);
-    if (user) set_limits(call, other_user_limits(*user, call->names[1]));
+    if (!user) return;
+    call->put({PutLimits{true, user->name, limits_without(user->limits, call->names[1])}}, true);
 }
 
 constexpr Endpoint kUserEndpoints[] = {

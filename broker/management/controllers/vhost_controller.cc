@@ -1,14 +1,21 @@
 // /vhosts, /vhost-limits, /aliveness-test.
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
+#include "broker/http/path.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
+#include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/api_stats.h"
+#include "broker/management/views/totals.h"
+#include "broker/management/views/unavailable_queues.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 namespace lvt::broker {
 
@@ -17,13 +24,7 @@ using http::Verb;
 
 namespace {
 
-constexpr const char* kAlivenessQueue = "aliveness-test";
-
-json::array vhost_texts(const std::vector<Bytes>& words) {
-    json::array out;
-    for (const Bytes& word : words) out.push_back(json_text(word));
-    return out;
-}
+constexpr char kAlivenessQueue[] = "aliveness-test";
 
 json::object vhost_json(const Call& call, const VirtualHost& host) {
     const VhostDefinitions& about = call.api.core.topology().definitions(host.name());
@@ -32,11 +33,11 @@ json::object vhost_json(const Call& call, const VirtualHost& host) {
     json::object out{
         {"name", json_text(host.name())},
         {"description", json_text(about.description)},
-        {"tags", vhost_texts(about.tags)},
+        {"tags", json_texts(about.tags)},
         {"default_queue_type", type},
         {"metadata",
          json::object{
-             {"description", json_text(about.description)}, {"tags", vhost_texts(about.tags)}}},
+             {"description", json_text(about.description)}, {"tags", json_texts(about.tags)}}},
         {"protected_from_deletion", is_protected(call.api.core.topology(), host.name())},
         {"tracing", host.tracing},
         {"cluster_state", json::object{{call.api.options.node_name, "running"}}}};
@@ -44,47 +45,98 @@ json::object vhost_json(const Call& call, const VirtualHost& host) {
     return out;
 }
 
+/// Each member counts only the queues that it serves, and its own clients.
+bool needs_counts_of_members(const Call& call) {
+    return call.is_of_all() &&
+           needs_any(
+               Shape(call.query),
+               "messages messages_details messages_ready messages_ready_details "
+               "messages_unacknowledged messages_unacknowledged_details message_stats recv_oct "
+               "recv_oct_details send_oct send_oct_details cluster_state unavailable_queues");
+}
+
+/// Asks the other members for all their rows. The query's order, page and columns apply to the sums.
+void ask_for_vhost_rows(const Call& call, Members::Done done) {
+    MemberRequest question;
+    question.verb = name_of(Verb::get);
+    question.target = "/api/vhosts";
+    char separator = '?';
+    for (const char* const samples : {"lengths", "msg_rates", "data_rates"}) {
+        for (const char* const suffix : {"age", "incr"}) {
+            const std::string key = fmt::format("{}_{}", samples, suffix);
+            const auto value = call.query.find(key);
+            if (!value) continue;
+            question.target += fmt::format("{}{}={}", separator, key, percent_encoded(*value));
+            separator = '&';
+        }
+    }
+    question.user = call.visitor.name;
+    question.owner = call.visitor.owner;
+    question.rights = call.visitor.rights;
+    call.api.members.ask(InquiryKind::http, encode(question), std::nullopt, std::move(done));
+}
+
+/// Returns a row for each virtual host that the call refers to, with the members' counts added.
+std::vector<json::object> summed_vhost_rows(const Call& call, std::vector<MemberSaid> replies) {
+    const Topology& topology = call.api.core.topology();
+    const UnavailableQueues unavailable(topology, call.api.members.self, replies);
+    std::vector<json::object> rows;
+    std::map<std::string, std::size_t, std::less<>> row_of_name;
+    for (const auto& [name, host] : topology.vhosts()) {
+        if (!call.may_see(name) || (!call.names.empty() && name != call.vhost)) continue;
+        json::object row = vhost_json(call, *host);
+        row["unavailable_queues"] = unavailable.count_in(*host);
+        row_of_name.emplace(std::string_view(row.at("name").as_string()), rows.size());
+        rows.push_back(std::move(row));
+    }
+    std::vector<json::object> others;
+    for (const std::string& array : arrays_of(replies)) append_objects(others, array);
+    for (const json::object& other : others) {
+        const json::value* const name = other.if_contains("name");
+        if (!name || !name->is_string()) continue;
+        const auto found = row_of_name.find(std::string_view(name->get_string()));
+        if (found != row_of_name.end()) add_numbers(rows[found->second], other);
+    }
+    return rows;
+}
+
 void list_vhosts(const CallPtr& call) {
+    if (needs_counts_of_members(*call)) {
+        return ask_for_vhost_rows(*call, [call](std::vector<MemberSaid> replies) {
+            call->list(summed_vhost_rows(*call, std::move(replies)));
+        });
+    }
     std::vector<json::object> rows;
     for (const auto& [name, host] : call->api.core.topology().vhosts())
         if (call->may_see(name)) rows.push_back(vhost_json(*call, *host));
     call->list(std::move(rows));
 }
 
-void get_vhost(const CallPtr& call) { call->object(vhost_json(*call, *call->find_vhost())); }
-
-/// A text with commas, or a list of texts.
-std::vector<Bytes> vhost_words(const json::value& value) {
-    std::vector<Bytes> out;
-    if (const json::array* const all = value.if_array()) {
-        for (const json::value& one : *all)
-            if (one.is_string()) out.emplace_back(one.get_string());
-        return out;
-    }
-    std::string_view text = value.is_string() ? std::string_view(value.get_string()) : "";
-    while (!text.empty()) {
-        const std::size_t comma = std::min(text.find(','), text.size());
-        if (comma > 0) out.emplace_back(text.substr(0, comma));
-        text.remove_prefix(std::min(comma + 1, text.size()));
-    }
-    return out;
+void get_vhost(const CallPtr& call) {
+    if (!needs_counts_of_members(*call))
+        return call->object(vhost_json(*call, *call->find_vhost()));
+    ask_for_vhost_rows(*call, [call](std::vector<MemberSaid> replies) {
+        std::vector<json::object> rows = summed_vhost_rows(*call, std::move(replies));
+        // The virtual host may have been deleted while the members replied.
+        if (rows.empty()) return call->not_found();
+        call->object(std::move(rows.front()));
+    });
 }
 
 void put_vhost(const CallPtr& call) {
     const Bytes name = call->names[0];
     const bool existed = call->api.core.topology().find_vhost(name) != nullptr;
-    const VhostDefinitions& known = call->api.core.topology().definitions(name);
-    DescribeVhost about{name, known.description, known.tags, known.default_queue_type};
+    DescribeVhost about = current_description(call->api.core.topology(), name);
     if (const auto text = call->text_field("description")) about.description = *text;
     if (const auto text = call->text_field("default_queue_type")) about.default_queue_type = *text;
     if (const json::value* const tags = call->body.if_contains("tags"); tags && !tags->is_null())
-        about.tags = vhost_words(*tags);
+        about.tags = parse_tags(*tags);
     const auto tracing = call->flag_field("tracing");
     std::vector<MetadataCommand> commands;
     if (!existed) commands.push_back(PutVhost{name});
     commands.push_back(std::move(about));
     // Who makes a virtual host may use it, as with RabbitMQ.
-    if (!existed && !call->visitor.owner)
+    if (!existed && call->visitor.has_record())
         commands.push_back(PutPermissions{call->visitor.name, name, ".*", ".*", ".*"});
     call->administer(
         ChangeDefinitions{std::move(commands), ChangeDefinitions::Require::nothing},
@@ -129,11 +181,8 @@ void list_limits(const CallPtr& call) {
 
 /// The limits without the one that the path names.
 amqp::Table other_limits(const CallPtr& call) {
-    amqp::Table out;
-    const amqp::Table& known = call->api.core.topology().definitions(call->vhost).limits;
-    for (const auto& [name, value] : known.view())
-        if (name != call->names[1]) out.add_value(name, value);
-    return out;
+    const Topology& topology = call->api.core.topology();
+    return limits_without(topology.definitions(call->vhost).limits, call->names[1]);
 }
 
 void put_limit(const CallPtr& call) {
@@ -141,20 +190,13 @@ void put_limit(const CallPtr& call) {
     const auto value = call->number_field("value");
     if (!value) return call->bad_request("value must be an integer");
     amqp::Table limits = other_limits(call);
-    limits.add_long(call->names[1], *value);
-    call->administer(
-        ChangeDefinitions{
-            {PutLimits{false, call->vhost, std::move(limits)}},
-            ChangeDefinitions::Require::nothing},
-        [call](const AdminReply&) { call->done(204); });
+    // The core refuses an unknown limit, however long its name is.
+    limits.add_long(ShortView::cut(call->names[1]), *value);
+    call->put({PutLimits{false, call->vhost, std::move(limits)}}, true);
 }
 
 void delete_limit(const CallPtr& call) {
-    call->administer(
-        ChangeDefinitions{
-            {PutLimits{false, call->vhost, other_limits(call)}},
-            ChangeDefinitions::Require::nothing},
-        [call](const AdminReply&) { call->done(204); });
+    call->put({PutLimits{false, call->vhost, other_limits(call)}}, true);
 }
 
 /// A message goes through a queue of its own and comes back.

@@ -1,9 +1,10 @@
 #include "broker/management/json/definitions.h"
 
-#include "broker/auth/password_hash.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/vhost_parameter.h"
+#include "broker/management/json/admin_operations.h"
+#include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_file.h"
 #include "broker/management/json/link_parameters.h"
 #include "broker/management/json/table_json.h"
@@ -68,9 +69,10 @@ public:
     std::int32_t number(std::string_view key, std::int32_t fallback) const {
         const json::value* const value = find(key);
         if (!value) return fallback;
-        const std::int64_t* const number = value->if_int64();
-        if (!number || *number < INT32_MIN || *number > INT32_MAX) throw wrong(key, "a number");
-        return static_cast<std::int32_t>(*number);
+        boost::system::error_code error;
+        const auto number = value->to_number<std::int32_t>(error);
+        if (error) throw wrong(key, "a number");
+        return number;
     }
     /// An object, or what RabbitMQ 3.10 makes of one in some places: [] or [["key", value], ...].
     amqp::Table table(std::string_view key) const {
@@ -189,6 +191,8 @@ private:
             if (!value) throw Fault{item.where() + ": field 'value' is missing"};
             // Every cluster has its own.
             if (item.text("name") == "internal_cluster_id") return;
+            if (is_of_broker(item.text("name")))
+                throw Fault{item.where() + ": a name must not begin with a zero"};
             add(PutGlobalParameter{item.text("name"), json::serialize(*value)});
         });
     }
@@ -264,15 +268,15 @@ private:
         const Bytes name = item.text("name");
         Bytes hash;
         if (item.has("password")) {
-            const Bytes password = item.text("password");
-            if (const std::string fault = passwords_.fault_of(password); !fault.empty())
-                throw Fault{fmt::format("{}: field 'password': {}", item.where(), fault)};
-            hash = hash_password(password, random_.bytes(4));
+            const auto made = hash_new_password(item.text("password"), passwords_, random_);
+            if (made.has_error())
+                throw Fault{item.where() + ": field 'password': " + made.error().message};
+            hash = *made;
         } else {
             hash = item.text_or("password_hash", "");
         }
         const Bytes algorithm = item.text_or("hashing_algorithm", "");
-        if (!hash.empty() && !is_password_hash(hash, algorithm)) {
+        if (!is_storable_hash(hash, algorithm)) {
             throw Fault{fmt::format(
                 "{}: field 'password_hash' is no hash of '{}'", item.where(), algorithm)};
         }
@@ -320,6 +324,8 @@ private:
         if (!obstacle.empty())
             note(fmt::format(
                 "parameter '{}' is kept, but cannot run: {}", item.text("name"), obstacle));
+        for (const std::string& warning : change.warnings)
+            note(fmt::format("parameter '{}': {}", item.text("name"), warning));
         for (MetadataCommand& command : change.commands) add(std::move(command));
     }
 

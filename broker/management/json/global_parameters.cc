@@ -8,6 +8,20 @@
 #include <algorithm>
 
 namespace lvt::broker {
+namespace {
+
+/// connection.start carries the name, and clients need not accept more than 4,096 bytes there.
+constexpr std::size_t kAdvertisedNameBytesMax = 1024;
+
+/// Cuts a long name, but not within a UTF-8 character.
+Bytes as_advertised(Bytes name) {
+    std::size_t size = std::min(name.size(), kAdvertisedNameBytesMax);
+    while (size > 0 && (static_cast<unsigned char>(name[size]) & 0xC0U) == 0x80U) --size;
+    name.resize(size);
+    return name;
+}
+
+}  // namespace
 
 Bytes cluster_name(const Topology& topology, std::string_view configured) {
     const auto found = topology.global_parameters().find(kClusterNameParameter);
@@ -26,8 +40,9 @@ Bytes advertised_cluster_name(const Topology& topology, const Config& config) {
     const auto shared = topology.global_parameters().find(kDefaultClusterName);
     if (shared != topology.global_parameters().end() &&
         (configured.empty() || std::ranges::any_of(config.settings, is_default_name)))
-        return cluster_name(topology, shared->second);
-    return cluster_name(topology, configured.empty() ? config.node_name : configured);
+        return as_advertised(cluster_name(topology, shared->second));
+    return as_advertised(
+        cluster_name(topology, configured.empty() ? config.node_name : configured));
 }
 
 }  // namespace lvt::broker

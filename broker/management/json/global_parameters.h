@@ -19,6 +19,7 @@ void for_each_parameter_of_users(const Topology& topology, Visit&& visit) {
         visit(at->first, at->second);
 }
 
+inline constexpr ByteView kClusterTagsParameter = "cluster_tags";
 inline constexpr std::string_view kClusterNameParameter = "cluster_name";
 
 /// What administrators have set, or what the configuration says.

@@ -1,5 +1,6 @@
 #include "broker/management/json/json_file.h"
 
+#include "broker/core/api/nested_json.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/text_encoding.h"
@@ -70,7 +71,9 @@ Result<json::value> parse_json_file(std::string_view text, json::storage_ptr sto
     if (error) return fault_at(text, read, error);
     parser.finish(error);
     if (error) return fault_at(text, text.size(), error);
-    return parser.release();
+    json::value value = parser.release();
+    if (has_infinite_number(value)) return Error{ErrorKind::invalid, "a number is too large"};
+    return value;
 }
 
 }  // namespace lvt::broker

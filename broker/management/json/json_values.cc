@@ -3,6 +3,7 @@
 #include "protocol/base/utf8.h"
 
 #include <bit>
+#include <cmath>
 #include <cstdint>
 
 namespace lvt::broker {
@@ -41,9 +42,10 @@ json::array json_elements(ByteView array) {
 json::value json_field(const amqp::FieldValue& value) {
     switch (value.tag) {
         case 'f':
-            return std::bit_cast<float>(static_cast<std::uint32_t>(big_endian(value.raw)));
+            return json_real(
+                std::bit_cast<float>(static_cast<std::uint32_t>(big_endian(value.raw))));
         case 'd':
-            return std::bit_cast<double>(big_endian(value.raw));
+            return json_real(std::bit_cast<double>(big_endian(value.raw)));
         case 'T':
             return big_endian(value.raw);
         case 'D':
@@ -69,9 +71,7 @@ json::value json_field(const amqp::FieldValue& value) {
     return "undefined";
 }
 
-}  // namespace
-
-json::string json_text(ByteView bytes) {
+json::string with_replacements(ByteView bytes, ByteView replacement) {
     json::string out;
     while (!bytes.empty()) {
         std::size_t good = 0;
@@ -83,10 +83,25 @@ json::string json_text(ByteView bytes) {
         out.append(json::string_view(bytes.data(), good));
         bytes.remove_prefix(good);
         if (bytes.empty()) break;
-        out.append(json::string_view(kReplacement.data(), kReplacement.size()));
+        out.append(json::string_view(replacement.data(), replacement.size()));
         bytes.remove_prefix(1);
     }
     return out;
+}
+
+}  // namespace
+
+json::string json_text(ByteView bytes) {
+    json::string out = with_replacements(bytes, kReplacement);
+    // A name or a key must still fit its limit when an export is imported.
+    const bool has_outgrown_limit = bytes.size() <= UINT8_MAX && out.size() > UINT8_MAX;
+    return has_outgrown_limit ? with_replacements(bytes, "?") : std::move(out);
+}
+
+json::value json_real(double number) {
+    if (std::isfinite(number)) return number;
+    if (std::isnan(number)) return "NaN";
+    return number > 0 ? "Infinity" : "-Infinity";
 }
 
 json::array json_table(amqp::TableView table) {

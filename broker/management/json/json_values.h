@@ -14,7 +14,11 @@
 namespace lvt::broker {
 
 /// JSON holds UTF-8 alone: octets that are none become U+FFFD.
+/// They become '?' where U+FFFD would make a short string longer than 255 bytes.
 [[nodiscard]] boost::json::string json_text(ByteView bytes);
+
+/// JSON has only finite numbers, so the others become "NaN", "Infinity" and "-Infinity".
+[[nodiscard]] boost::json::value json_real(double number);
 
 /// [[NAME, TYPE, VALUE], ...], the types by RabbitMQ's names. The elements of an array are [TYPE, VALUE]; a byte array that is no text is the
 /// list of its octets.

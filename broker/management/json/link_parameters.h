@@ -1,5 +1,5 @@
 // Sets and shows the parameters of shovels and federation. Their URIs hold passwords, which only
-// an export of the definitions reveals.
+// administrators and ctl see.
 #pragma once
 
 #include "broker/core/api/metadata_command.h"
@@ -12,6 +12,7 @@
 
 namespace lvt::broker {
 
+class Core;
 class Topology;
 
 struct LinkParameterChange {
@@ -21,6 +22,8 @@ struct LinkParameterChange {
     std::string fault;
     /// Says why a value that RabbitMQ accepts cannot run here, if it cannot.
     std::string unsupported;
+    /// Each line names something that is ignored.
+    std::vector<std::string> warnings;
     /// The user needs access to these virtual hosts.
     std::vector<Bytes> local_vhosts;
 };
@@ -30,7 +33,13 @@ struct LinkParameterChange {
 [[nodiscard]] std::optional<LinkParameterChange> change_link_parameter(
     const VhostParameter& parameter, const boost::json::value& value, const Topology* topology);
 
-/// Parses a stored value, and hides its passwords.
-[[nodiscard]] boost::json::value shown_parameter(ByteView stored);
+/// Is like change_link_parameter() for a user who is no administrator. It also checks the user's
+/// tags and links.limit_to_author, and records the user as the author.
+[[nodiscard]] std::optional<LinkParameterChange> change_link_parameter_as(
+    const Bytes& author, const VhostParameter& parameter, const boost::json::value& value,
+    const Core& core);
+
+/// Parses a stored value, and hides its passwords unless an administrator reads it.
+[[nodiscard]] boost::json::value shown_parameter(ByteView stored, bool to_administrator);
 
 }  // namespace lvt::broker

@@ -4,13 +4,12 @@
 #include "broker/management/json/table_json.h"
 #include "protocol/amqp/properties.h"
 #include "protocol/base/base64.h"
+#include "protocol/base/parse_number.h"
 #include "protocol/base/utf8.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
-
-#include <charconv>
 
 namespace lvt::broker {
 
@@ -81,13 +80,7 @@ ByteView without_part_of_character(ByteView text) {
 }
 
 std::optional<std::uint64_t> octet_count_of(const json::value& value) {
-    if (const json::string* const text = value.if_string()) {
-        std::uint64_t number = 0;
-        const auto [end, error] =
-            std::from_chars(text->data(), text->data() + text->size(), number);
-        if (error != std::errc() || end != text->data() + text->size()) return std::nullopt;
-        return number;
-    }
+    if (value.is_string()) return parse_number<std::uint64_t>(value.get_string());
     boost::system::error_code error;
     const auto number = value.to_number<std::uint64_t>(error);
     if (error) return std::nullopt;
@@ -173,8 +166,9 @@ Result<Bytes> properties_of(const json::object& properties) {
         const auto number = value->is_string() ? std::nullopt : octet_count_of(*value);
         if (!value->is_string() && !number) return wrong(name);
         const Bytes text = number ? std::to_string(*number) : Bytes(value->get_string());
-        if (text.size() > 255) return wrong(name);
-        builder.set_text(flag, text);
+        const std::optional<ShortView> checked = ShortView::of(text);
+        if (!checked) return wrong(name);
+        builder.set_text(flag, *checked);
     }
     const auto number = [&](const char* name,
                             std::uint64_t max) -> Result<std::optional<std::uint64_t>> {

@@ -24,8 +24,8 @@ json::value field_json(const amqp::FieldValue& value) {
     }
     std::uint64_t bits = 0;
     for (const char c : value.raw) bits = bits << 8 | static_cast<unsigned char>(c);
-    if (value.tag == 'd') return std::bit_cast<double>(bits);
-    if (value.tag == 'f') return std::bit_cast<float>(static_cast<std::uint32_t>(bits));
+    if (value.tag == 'd') return json_real(std::bit_cast<double>(bits));
+    if (value.tag == 'f') return json_real(std::bit_cast<float>(static_cast<std::uint32_t>(bits)));
     if (value.tag == 'T') return bits;
     return nullptr;
 }

@@ -1,13 +1,14 @@
 #include "broker/auth/password_hash.h"
+#include "broker/core/api/nested_json.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/json/definitions.h"
 #include "broker/management/json/global_parameters.h"
+#include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 
 #include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
 
 #include <set>
 
@@ -16,39 +17,31 @@ namespace {
 
 namespace json = boost::json;
 
-json::string text(ByteView bytes) { return json::string(bytes.data(), bytes.size()); }
-
-json::array texts(const std::vector<Bytes>& words) {
-    json::array out;
-    for (const Bytes& word : words) out.push_back(text(word));
-    return out;
-}
-
 /// Turns each command into an element of the list that it belongs to.
 class Writer {
 public:
     void operator()(const PutVhost& c) {
         vhosts_.push_back(json::object{
-            {"name", text(c.name)},
+            {"name", json_text(c.name)},
             {"limits", json::array()},
             {"metadata", json::object{{"description", ""}, {"tags", json::array()}}}});
     }
     void operator()(const PutDelayQueue&) {}  // comes with its exchange
     void operator()(const DescribeVhost& c) {
         json::object& metadata = vhosts_.back().as_object()["metadata"].as_object();
-        metadata["description"] = text(c.description);
-        metadata["tags"] = texts(c.tags);
+        metadata["description"] = json_text(c.description);
+        metadata["tags"] = json_texts(c.tags);
         if (!c.default_queue_type.empty())
-            metadata["default_queue_type"] = text(c.default_queue_type);
+            metadata["default_queue_type"] = json_text(c.default_queue_type);
         if (!c.default_queue_type.empty() && c.default_queue_type != "classic")
             with_other_default_.insert(c.name);
     }
     void operator()(const PutUser& c) {
         users_.push_back(json::object{
-            {"name", text(c.name)},
-            {"password_hash", text(c.password_hash)},
-            {"hashing_algorithm", text(hashing_algorithm(c.password_hash))},
-            {"tags", texts(c.tags)},
+            {"name", json_text(c.name)},
+            {"password_hash", json_text(c.password_hash)},
+            {"hashing_algorithm", json_text(hashing_algorithm(c.password_hash))},
+            {"tags", json_texts(c.tags)},
             {"limits", json::object()}});
     }
     void operator()(const PutLimits& c) {
@@ -60,47 +53,47 @@ public:
             {"component", "vhost-limits"},
             {"name", "limits"},
             {"value", json_of(c.limits)},
-            {"vhost", text(c.name)}});
+            {"vhost", json_text(c.name)}});
     }
     void operator()(const PutPermissions& c) {
         permissions_.push_back(json::object{
-            {"user", text(c.user)},
-            {"vhost", text(c.vhost)},
-            {"configure", text(c.configure)},
-            {"write", text(c.write)},
-            {"read", text(c.read)}});
+            {"user", json_text(c.user)},
+            {"vhost", json_text(c.vhost)},
+            {"configure", json_text(c.configure)},
+            {"write", json_text(c.write)},
+            {"read", json_text(c.read)}});
     }
     void operator()(const PutTopicPermissions& c) {
         topic_permissions_.push_back(json::object{
-            {"user", text(c.user)},
-            {"vhost", text(c.vhost)},
-            {"exchange", text(c.exchange)},
-            {"write", text(c.write)},
-            {"read", text(c.read)}});
+            {"user", json_text(c.user)},
+            {"vhost", json_text(c.vhost)},
+            {"exchange", json_text(c.exchange)},
+            {"write", json_text(c.write)},
+            {"read", json_text(c.read)}});
     }
     void operator()(const PutPolicy& c) {
         json::object value{
-            {"pattern", text(c.pattern)},
-            {"apply-to", text(c.apply_to)},
+            {"pattern", json_text(c.pattern)},
+            {"apply-to", json_text(c.apply_to)},
             {"priority", c.priority},
             {"definition", json_of(c.definition)}};
         if (c.of_operator) {
             parameters_.push_back(json::object{
                 {"component", "operator_policy"},
-                {"name", text(c.name)},
+                {"name", json_text(c.name)},
                 {"value", std::move(value)},
-                {"vhost", text(c.vhost)}});
+                {"vhost", json_text(c.vhost)}});
             return;
         }
-        value["vhost"] = text(c.vhost);
-        value["name"] = text(c.name);
+        value["vhost"] = json_text(c.vhost);
+        value["name"] = json_text(c.name);
         policies_.push_back(std::move(value));
     }
     void operator()(const PutExchange& c) {
         exchanges_.push_back(json::object{
-            {"name", text(c.name)},
-            {"vhost", text(c.vhost)},
-            {"type", text(c.type)},
+            {"name", json_text(c.name)},
+            {"vhost", json_text(c.vhost)},
+            {"type", json_text(c.type)},
             {"durable", c.durable},
             {"auto_delete", c.auto_delete},
             {"internal", c.internal},
@@ -114,20 +107,20 @@ public:
         if (!type && with_other_default_.contains(c.vhost))
             arguments.add_string("x-queue-type", "classic");
         queues_.push_back(json::object{
-            {"name", text(c.name)},
-            {"vhost", text(c.vhost)},
-            {"type", text(word.value_or("classic"))},
+            {"name", json_text(c.name)},
+            {"vhost", json_text(c.vhost)},
+            {"type", json_text(word.value_or("classic"))},
             {"durable", c.durable},
             {"auto_delete", c.auto_delete},
             {"arguments", json_of(arguments)}});
     }
     void operator()(const PutBinding& c) {
         bindings_.push_back(json::object{
-            {"source", text(c.source)},
-            {"vhost", text(c.vhost)},
-            {"destination", text(c.destination)},
+            {"source", json_text(c.source)},
+            {"vhost", json_text(c.vhost)},
+            {"destination", json_text(c.destination)},
             {"destination_type", c.to_queue ? "queue" : "exchange"},
-            {"routing_key", text(c.routing_key)},
+            {"routing_key", json_text(c.routing_key)},
             {"arguments", json_of(c.arguments)}});
     }
     void operator()(const PutGlobalParameter& c) {
@@ -139,18 +132,17 @@ public:
         }
         const auto parameter = vhost_parameter(c.name);
         if (!parameter && is_of_broker(c.name)) return;
-        boost::system::error_code error;
-        json::value value = json::parse(c.value, error);
+        json::value value = parse_nested_json(c.value);
         if (parameter) {
             parameters_.push_back(json::object{
-                {"component", text(parameter->component)},
-                {"name", text(parameter->name)},
+                {"component", json_text(parameter->component)},
+                {"name", json_text(parameter->name)},
                 {"value", std::move(value)},
-                {"vhost", text(parameter->vhost)}});
+                {"vhost", json_text(parameter->vhost)}});
             return;
         }
         global_parameters_.push_back(
-            json::object{{"name", text(c.name)}, {"value", std::move(value)}});
+            json::object{{"name", json_text(c.name)}, {"value", std::move(value)}});
     }
     template <class Other>
     void operator()(const Other&) {}

@@ -4,10 +4,10 @@
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/views/totals.h"
+#include "protocol/base/parse_number.h"
 
 #include <boost/json/array.hpp>
 
-#include <charconv>
 #include <string>
 
 namespace lvt::broker {
@@ -18,11 +18,8 @@ namespace {
 
 /// Nothing where it is not asked, or makes no sense.
 std::optional<Milliseconds> seconds_of(const http::Query& query, const std::string& name) {
-    const std::string_view text = query.text(name);
-    std::int32_t seconds = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-    if (error != std::errc() || end != text.data() + text.size() || seconds <= 0)
-        return std::nullopt;
+    const auto seconds = parse_number<std::int32_t>(query.text(name)).value_or(0);
+    if (seconds <= 0) return std::nullopt;
     return Milliseconds(std::int64_t{seconds} * 1000);
 }
 

@@ -1,9 +1,10 @@
 #include "broker/management/views/leader_balance.h"
 
+#include "protocol/base/parse_number.h"
+
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
-#include <charconv>
 #include <map>
 
 namespace lvt::broker {
@@ -114,10 +115,7 @@ void hand_over(
 std::string id_text(NodeId id) { return fmt::format("{:016x}", id.value()); }
 
 NodeId id_of(std::string_view text) {
-    std::uint64_t value = 0;
-    const char* const end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data(), end, value, 16);
-    return parsed.ec == std::errc() && parsed.ptr == end ? NodeId(value) : NodeId{};
+    return NodeId(parse_number<std::uint64_t>(text, 16).value_or(0));
 }
 
 }  // namespace lvt::broker

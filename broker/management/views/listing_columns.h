@@ -40,10 +40,25 @@ bool is_mirrored(const QueueEntry& queue);
 /// The nodes that keep it beside this one, which serves it, and can be reached; of these those that have all messages where `synchronised`.
 boost::json::array mirror_names(const QueueEntry& queue, bool synchronised);
 
+/// Adapts a lambda without captures. It takes a row, and the context if it needs that.
+template <class Read, class Row>
+boost::json::value read_cell(const Row& row, const ColumnContext& context) {
+    if constexpr (std::is_invocable_v<Read, const Row&>)
+        return boost::json::value(Read()(row));
+    else
+        return boost::json::value(Read()(row, context));
+}
+
 template <class Row>
 struct Column {
+    using Value = boost::json::value (*)(const Row& row, const ColumnContext& context);
+
+    constexpr Column(std::string_view title, Value function) : name(title), value(function) {}
+    template <class Read, class = std::enable_if_t<std::is_class_v<Read>>>
+    constexpr Column(std::string_view title, Read) : Column(title, &read_cell<Read, Row>) {}
+
     std::string_view name;
-    boost::json::value (*value)(const Row& row, const ColumnContext& context);
+    Value value;
 };
 
 /// One binding; `key` null stands for the default exchange's binding of `queue`.

@@ -1,8 +1,9 @@
 #include "broker/management/views/members.h"
 
+#include "broker/core/api/nested_json.h"
+#include "broker/management/views/rights_json.h"
 #include "protocol/amqp/table.h"
 
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
@@ -11,9 +12,6 @@ namespace lvt::broker {
 namespace json = boost::json;
 
 namespace {
-
-/// Tables of clients are in rows.
-constexpr std::size_t kRowDepthMax = 2 * amqp::kNestingMax + 8;
 
 constexpr std::pair<http::Verb, std::string_view> kVerbs[] = {
     {http::Verb::get, "GET"},
@@ -37,7 +35,10 @@ std::string_view name_of(http::Verb verb) {
 }
 
 std::string encode(const MemberRequest& request) {
-    json::object out{{"verb", request.verb}, {"target", request.target}, {"user", request.user}};
+    json::object out{{"verb", request.verb}, {"target", request.target}};
+    // With its own key, a member of 0.3.0 cannot mistake the principal for a user of the same name.
+    out[request.rights ? "principal" : "user"] = request.user;
+    if (request.rights) out["rights"] = rights_json(*request.rights);
     if (request.owner) out["owner"] = true;
     if (!request.reason.empty()) out["reason"] = request.reason;
     if (!request.body.empty()) out["body"] = request.body;
@@ -45,9 +46,8 @@ std::string encode(const MemberRequest& request) {
 }
 
 std::optional<MemberRequest> decode_member_request(std::string_view text) {
-    boost::system::error_code error;
-    const json::value value = json::parse(text, error);
-    const json::object* const from = error ? nullptr : value.if_object();
+    const json::value value = parse_nested_json(text);
+    const json::object* const from = value.if_object();
     if (!from) return std::nullopt;
     const auto take = [&](std::string_view key, std::string& out) {
         const json::value* const found = from->if_contains(key);
@@ -57,7 +57,11 @@ std::optional<MemberRequest> decode_member_request(std::string_view text) {
     MemberRequest out;
     const json::value* const owner = from->if_contains("owner");
     out.owner = owner && owner->is_bool() && owner->get_bool();
-    const bool named = take("user", out.user) || out.owner;
+    if (const json::value* const rights = from->if_contains("rights")) {
+        out.rights = rights_from_json(*rights);
+        if (!out.rights) return std::nullopt;
+    }
+    const bool named = take(out.rights ? "principal" : "user", out.user) || out.owner;
     (void)take("reason", out.reason);
     if (const json::value* const body = from->if_contains("body"); body && body->is_object())
         out.body = body->get_object();
@@ -90,11 +94,8 @@ MemberArrays arrays_of(std::vector<MemberSaid>& others) {
 }
 
 void append_objects(std::vector<json::object>& rows, std::string_view array) {
-    boost::system::error_code error;
-    json::parse_options options;
-    options.max_depth = kRowDepthMax;
-    json::value all = json::parse(array, error, {}, options);
-    if (error || !all.is_array()) return;
+    json::value all = parse_nested_json(array);
+    if (!all.is_array()) return;
     for (json::value& row : all.get_array())
         if (row.is_object()) rows.push_back(std::move(row.get_object()));
 }

@@ -2,6 +2,7 @@
 // there; who is asked puts the answers together. The core's thread only.
 #pragma once
 
+#include "broker/auth/principal.h"
 #include "broker/core/queue/queue.h"
 #include "broker/http/message.h"
 #include "cluster/raft/types.h"
@@ -72,6 +73,8 @@ struct MemberRequest {
     /// Of a connection that is closed; may be empty.
     std::string reason;
     boost::json::object body = {};
+    /// See Principal::rights.
+    std::shared_ptr<const Rights> rights = nullptr;
 
     bool operator==(const MemberRequest&) const = default;
 };

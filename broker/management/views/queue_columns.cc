@@ -74,28 +74,17 @@ json::value mirrors(const QueueEntry& queue, const Context& context) {
 }
 
 constexpr Column<QueueEntry> kQueueColumns[] = {
-    {"name", [](const QueueEntry& q, const Context&) -> json::value { return json_text(q.name); }},
-    {"vhost",
-     [](const QueueEntry& q, const Context&) -> json::value { return json_text(q.vhost->name()); }},
-    {"durable", [](const QueueEntry& q, const Context&) -> json::value { return q.durable; }},
-    {"auto_delete",
-     [](const QueueEntry& q, const Context&) -> json::value { return q.auto_delete; }},
-    {"exclusive", [](const QueueEntry& q, const Context&) -> json::value { return q.exclusive; }},
-    {"arguments",
-     [](const QueueEntry& q, const Context&) -> json::value { return json_table(q.arguments); }},
-    {"policy",
-     [](const QueueEntry& q, const Context&) -> json::value { return json_text(q.policy_name); }},
-    {"operator_policy",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return json_text(q.operator_policy_name);
-     }},
-    {"effective_policy_definition",
-     [](const QueueEntry& q, const Context&) -> json::value { return json_table(q.policy); }},
-    {"pid", [](const QueueEntry& q, const Context& c) -> json::value { return c.pids.of(q); }},
-    {"owner_pid",
-     [](const QueueEntry& q, const Context& c) -> json::value {
-         return q.owner ? c.pids.of(*q.owner) : json::string();
-     }},
+    {"name", [](auto& q) { return json_text(q.name); }},
+    {"vhost", [](auto& q) { return json_text(q.vhost->name()); }},
+    {"durable", [](auto& q) { return q.durable; }},
+    {"auto_delete", [](auto& q) { return q.auto_delete; }},
+    {"exclusive", [](auto& q) { return q.exclusive; }},
+    {"arguments", [](auto& q) { return json_table(q.arguments); }},
+    {"policy", [](auto& q) { return json_text(q.policy_name); }},
+    {"operator_policy", [](auto& q) { return json_text(q.operator_policy_name); }},
+    {"effective_policy_definition", [](auto& q) { return json_table(q.policy); }},
+    {"pid", [](auto& q, auto& c) { return c.pids.of(q); }},
+    {"owner_pid", [](auto& q, auto& c) { return q.owner ? c.pids.of(*q.owner) : json::string(); }},
     {"exclusive_consumer_pid",
      [](const QueueEntry& q, const Context& c) -> json::value {
          const Consumer* const consumer = exclusive_consumer_column(contents_of(q));
@@ -106,77 +95,32 @@ constexpr Column<QueueEntry> kQueueColumns[] = {
          const Consumer* const consumer = exclusive_consumer_column(contents_of(q));
          return consumer ? json_text(consumer->tag) : json::string();
      }},
-    {"messages",
-     [](const QueueEntry& q, const Context&) -> json::value { return messages(contents_of(q)); }},
-    {"messages_ready",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return contents_of(q).order.ready();
-     }},
-    {"messages_unacknowledged",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return std::uint64_t{contents_of(q).unacked};
-     }},
-    {"messages_ready_ram",
-     [](const QueueEntry& q, const Context&) -> json::value { return in_memory(contents_of(q)); }},
-    {"messages_unacknowledged_ram",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return std::uint64_t{contents_of(q).unacked};
-     }},
-    {"messages_ram",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return in_memory(contents_of(q)) + contents_of(q).unacked;
-     }},
-    {"messages_persistent",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return contents_of(q).persistents.count;
-     }},
-    {"messages_paged_out",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return contents_of(q).order.absent_count();
-     }},
-    {"message_bytes_ready",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return contents_of(q).order.ready_body_bytes();
-     }},
-    {"message_bytes_ram",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return body_bytes_in_memory(contents_of(q));
-     }},
-    {"message_bytes_persistent",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return persistent_body_bytes(contents_of(q));
-     }},
-    {"message_bytes",
-     [](const QueueEntry& q, const Context&) -> json::value { return body_bytes(contents_of(q)); }},
-    {"message_bytes_unacknowledged",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return contents_of(q).unacked_body_bytes;
-     }},
+    {"messages", [](auto& q) { return messages(contents_of(q)); }},
+    {"messages_ready", [](auto& q) { return contents_of(q).order.ready(); }},
+    {"messages_unacknowledged", [](auto& q) { return std::uint64_t{contents_of(q).unacked}; }},
+    {"messages_ready_ram", [](auto& q) { return in_memory(contents_of(q)); }},
+    {"messages_unacknowledged_ram", [](auto& q) { return std::uint64_t{contents_of(q).unacked}; }},
+    {"messages_ram", [](auto& q) { return in_memory(contents_of(q)) + contents_of(q).unacked; }},
+    {"messages_persistent", [](auto& q) { return contents_of(q).persistents.count; }},
+    {"messages_paged_out", [](auto& q) { return contents_of(q).order.absent_count(); }},
+    {"message_bytes_ready", [](auto& q) { return contents_of(q).order.ready_body_bytes(); }},
+    {"message_bytes_ram", [](auto& q) { return body_bytes_in_memory(contents_of(q)); }},
+    {"message_bytes_persistent", [](auto& q) { return persistent_body_bytes(contents_of(q)); }},
+    {"message_bytes", [](auto& q) { return body_bytes(contents_of(q)); }},
+    {"message_bytes_unacknowledged", [](auto& q) { return contents_of(q).unacked_body_bytes; }},
     {"head_message_timestamp", head_timestamp},
     {"disk_reads", none},
     {"disk_writes", none},
-    {"consumers",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return contents_of(q).consumers.size();
-     }},
+    {"consumers", [](auto& q) { return contents_of(q).consumers.size(); }},
     {"consumer_utilisation", capacity},
     {"consumer_capacity", capacity},
-    {"memory",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return sizeof(Queue) + contents_of(q).order.resident_bytes();
-     }},
+    {"memory", [](auto& q) { return sizeof(Queue) + contents_of(q).order.resident_bytes(); }},
     {"slave_pids", mirrors<false>},
     {"synchronised_slave_pids", mirrors<true>},
     {"mirror_pids", mirrors<false>},
     {"synchronised_mirror_pids", mirrors<true>},
-    {"state",
-     [](const QueueEntry& queue, const Context&) -> json::value {
-         return contents_of(queue).is_damaged() ? "damaged" : "running";
-     }},
-    {"type",
-     [](const QueueEntry& q, const Context&) -> json::value {
-         return json::string(queue_type_name(q.settings.type));
-     }},
+    {"state", [](auto& queue) { return contents_of(queue).is_damaged() ? "damaged" : "running"; }},
+    {"type", [](auto& q) { return json::string(queue_type_name(q.settings.type)); }},
     {"leader",
      [](const QueueEntry& q, const Context& c) -> json::value {
          const bool has_members = q.settings.type != QueueType::classic || q.replicated;
@@ -187,56 +131,26 @@ constexpr Column<QueueEntry> kQueueColumns[] = {
 };
 
 constexpr Column<ExchangeRow> kExchangeColumns[] = {
-    {"name",
-     [](const ExchangeRow& e, const Context&) -> json::value {
-         return e ? json_text(e->name()) : json::string();
-     }},
-    {"type",
-     [](const ExchangeRow& e, const Context&) -> json::value {
-         return e ? e->type_name() : "direct";
-     }},
-    {"durable",
-     [](const ExchangeRow& e, const Context&) -> json::value { return !e || e->durable; }},
-    {"auto_delete",
-     [](const ExchangeRow& e, const Context&) -> json::value { return e && e->auto_delete; }},
-    {"internal",
-     [](const ExchangeRow& e, const Context&) -> json::value { return e && e->internal; }},
-    {"arguments",
-     [](const ExchangeRow& e, const Context&) -> json::value {
-         return e ? json_table(e->arguments) : json::array{};
-     }},
-    {"policy",
-     [](const ExchangeRow& e, const Context&) -> json::value {
-         return e ? json_text(e->policy_name) : json::string();
-     }},
+    {"name", [](auto& e) { return e ? json_text(e->name()) : json::string(); }},
+    {"type", [](auto& e) { return e ? e->type_name() : "direct"; }},
+    {"durable", [](auto& e) { return !e || e->durable; }},
+    {"auto_delete", [](auto& e) { return e && e->auto_delete; }},
+    {"internal", [](auto& e) { return e && e->internal; }},
+    {"arguments", [](auto& e) { return e ? json_table(e->arguments) : json::array{}; }},
+    {"policy", [](auto& e) { return e ? json_text(e->policy_name) : json::string(); }},
     {"messages_delayed",
-     [](const ExchangeRow& e, const Context&) -> json::value {
-         return e && e->delays ? json::value(e->messages_delayed()) : json::string();
-     }},
+     [](auto& e) { return e && e->delays ? json::value(e->messages_delayed()) : json::string(); }},
 };
 
 constexpr Column<BindingRow> kBindingColumns[] = {
-    {"source_name",
-     [](const BindingRow& b, const Context&) -> json::value {
-         return b.key ? json_text(b.source->name()) : json::string();
-     }},
-    {"source_kind", [](const BindingRow&, const Context&) -> json::value { return "exchange"; }},
+    {"source_name", [](auto& b) { return b.key ? json_text(b.source->name()) : json::string(); }},
+    {"source_kind", [](auto&) { return "exchange"; }},
     {"destination_name",
-     [](const BindingRow& b, const Context&) -> json::value {
-         return json_text(b.key ? b.key->destination : b.queue->name);
-     }},
-    {"destination_kind",
-     [](const BindingRow& b, const Context&) -> json::value {
-         return !b.key || b.key->to_queue ? "queue" : "exchange";
-     }},
-    {"routing_key",
-     [](const BindingRow& b, const Context&) -> json::value {
-         return json_text(b.key ? b.key->routing_key : b.queue->name);
-     }},
+     [](auto& b) { return json_text(b.key ? b.key->destination : b.queue->name); }},
+    {"destination_kind", [](auto& b) { return !b.key || b.key->to_queue ? "queue" : "exchange"; }},
+    {"routing_key", [](auto& b) { return json_text(b.key ? b.key->routing_key : b.queue->name); }},
     {"arguments",
-     [](const BindingRow& b, const Context&) -> json::value {
-         return b.key ? json_table(amqp::TableView(b.key->arguments)) : json::array{};
-     }},
+     [](auto& b) { return b.key ? json_table(amqp::TableView(b.key->arguments)) : json::array{}; }},
 };
 
 }  // namespace

@@ -69,15 +69,13 @@ Result<boost::json::object> describe_route(
         return Error{
             ErrorKind::not_found,
             fmt::format("no exchange '{}' in vhost '{}'", question.exchange, vhost.name())};
-    if (question.routing_key.size() > 255)
-        return Error{ErrorKind::invalid, "routing_key is too long"};
+    const std::optional<ShortView> key = ShortView::of(question.routing_key);
+    if (!key) return Error{ErrorKind::invalid, "routing_key is too long"};
     const Result<Bytes> properties = properties_of(question.properties);
     if (properties.has_error()) return properties.error();
     MessagePool pool;
     const MessagePtr message = MessageBuilder::build(
-        pool,
-        {exchange ? ByteView(exchange->name()) : ByteView(), question.routing_key, *properties},
-        {});
+        pool, {exchange ? ShortView::cut(exchange->name()) : ShortView(), *key, *properties}, {});
     return route_json(preview_route(vhost, exchange, *message));
 }
 

@@ -71,26 +71,13 @@ json::value of_tls(const SessionState& session, const Context&) {
 }
 
 constexpr Column<SessionState> kConnectionColumns[] = {
-    {"pid", [](const SessionState& s, const Context& c) -> json::value { return c.pids.of(s); }},
-    {"name",
-     [](const SessionState& s, const Context&) -> json::value {
-         return json_text(connection_name(s));
-     }},
-    {"port",
-     [](const SessionState& s, const Context&) -> json::value {
-         return HostAndPort(s.local).port;
-     }},
-    {"host",
-     [](const SessionState& s, const Context&) -> json::value {
-         return json_text(HostAndPort(s.local).host);
-     }},
-    {"peer_port",
-     [](const SessionState& s, const Context&) -> json::value { return HostAndPort(s.peer).port; }},
-    {"peer_host",
-     [](const SessionState& s, const Context&) -> json::value {
-         return json_text(HostAndPort(s.peer).host);
-     }},
-    {"ssl", [](const SessionState& s, const Context&) -> json::value { return s.tls != nullptr; }},
+    {"pid", [](auto& s, auto& c) { return c.pids.of(s); }},
+    {"name", [](auto& s) { return json_text(connection_name(s)); }},
+    {"port", [](auto& s) { return HostAndPort(s.local).port; }},
+    {"host", [](auto& s) { return json_text(HostAndPort(s.local).host); }},
+    {"peer_port", [](auto& s) { return HostAndPort(s.peer).port; }},
+    {"peer_host", [](auto& s) { return json_text(HostAndPort(s.peer).host); }},
+    {"ssl", [](auto& s) { return s.tls != nullptr; }},
     {"ssl_protocol", of_tls<&TlsPeer::protocol>},
     {"ssl_key_exchange", of_tls<&TlsPeer::key_exchange>},
     {"ssl_cipher", of_tls<&TlsPeer::cipher>},
@@ -99,118 +86,64 @@ constexpr Column<SessionState> kConnectionColumns[] = {
     {"peer_cert_issuer", of_tls<&TlsPeer::issuer>},
     {"peer_cert_validity", of_tls<&TlsPeer::validity>},
     {"state", state},
-    {"channels",
-     [](const SessionState& s, const Context&) -> json::value { return s.channels.size(); }},
+    {"channels", [](auto& s) { return s.channels.size(); }},
     {"protocol",
-     [](const SessionState&, const Context&) -> json::value {
+     [](const SessionState& s, const Context&) -> json::value {
+         if (s.protocol != kAmqpProtocol) return json_text(s.protocol);
          return json::array{0, 9, 1};
      }},
-    {"auth_mechanism",
-     [](const SessionState& s, const Context&) -> json::value { return json_text(s.mechanism); }},
-    {"user",
-     [](const SessionState& s, const Context&) -> json::value { return json_text(s.user); }},
-    {"vhost",
-     [](const SessionState& s, const Context&) -> json::value {
-         return json_text(s.vhost->name());
-     }},
-    {"timeout", [](const SessionState& s, const Context&) -> json::value { return s.heartbeat_s; }},
-    {"frame_max", [](const SessionState& s, const Context&) -> json::value { return s.frame_max; }},
-    {"channel_max",
-     [](const SessionState& s, const Context&) -> json::value { return s.channel_max; }},
-    {"client_properties",
-     [](const SessionState& s, const Context&) -> json::value {
-         return json_table(s.client_properties);
-     }},
-    {"recv_oct",
-     [](const SessionState& s, const Context&) -> json::value { return load(s.stats->recv_oct); }},
-    {"recv_cnt",
-     [](const SessionState& s, const Context&) -> json::value { return load(s.stats->recv_cnt); }},
-    {"send_oct",
-     [](const SessionState& s, const Context&) -> json::value { return load(s.stats->send_oct); }},
-    {"send_cnt",
-     [](const SessionState& s, const Context&) -> json::value { return load(s.stats->send_cnt); }},
-    {"send_pend",
-     [](const SessionState& s, const Context&) -> json::value { return load(s.stats->send_pend); }},
-    {"connected_at",
-     [](const SessionState& s, const Context&) -> json::value { return s.connected_at.count(); }},
+    {"auth_mechanism", [](auto& s) { return json_text(s.mechanism); }},
+    {"user", [](auto& s) { return json_text(s.user); }},
+    {"vhost", [](auto& s) { return json_text(s.vhost->name()); }},
+    {"timeout", [](auto& s) { return s.heartbeat_s; }},
+    {"frame_max", [](auto& s) { return s.frame_max; }},
+    {"channel_max", [](auto& s) { return s.channel_max; }},
+    {"client_properties", [](auto& s) { return json_table(s.client_properties); }},
+    {"recv_oct", [](auto& s) { return load(s.stats->recv_oct); }},
+    {"recv_cnt", [](auto& s) { return load(s.stats->recv_cnt); }},
+    {"send_oct", [](auto& s) { return load(s.stats->send_oct); }},
+    {"send_cnt", [](auto& s) { return load(s.stats->send_cnt); }},
+    {"send_pend", [](auto& s) { return load(s.stats->send_pend); }},
+    {"connected_at", [](auto& s) { return s.connected_at.count(); }},
 };
 
 constexpr Column<ChannelState> kChannelColumns[] = {
-    {"pid", [](const ChannelState& ch, const Context& c) -> json::value { return c.pids.of(ch); }},
-    {"connection",
-     [](const ChannelState& ch, const Context& c) -> json::value {
-         return c.pids.of(*ch.session);
-     }},
-    {"name",
-     [](const ChannelState& ch, const Context&) -> json::value {
-         return json_text(channel_name(ch));
-     }},
-    {"number", [](const ChannelState& ch, const Context&) -> json::value { return ch.id.value(); }},
-    {"user",
-     [](const ChannelState& ch, const Context&) -> json::value {
-         return json_text(ch.session->user);
-     }},
-    {"vhost",
-     [](const ChannelState& ch, const Context&) -> json::value {
-         return json_text(ch.session->vhost->name());
-     }},
-    {"transactional",
-     [](const ChannelState& ch, const Context&) -> json::value {
-         return ch.mode == ChannelMode::transaction;
-     }},
-    {"confirm",
-     [](const ChannelState& ch, const Context&) -> json::value {
-         return ch.mode == ChannelMode::confirm;
-     }},
-    {"consumer_count",
-     [](const ChannelState& ch, const Context&) -> json::value { return consumer_count(ch); }},
-    {"messages_unacknowledged",
-     [](const ChannelState& ch, const Context&) -> json::value { return in_hand(ch); }},
-    {"messages_uncommitted",
-     [](const ChannelState& ch, const Context&) -> json::value {
-         return ch.transaction.publishes.size();
-     }},
-    {"acks_uncommitted",
-     [](const ChannelState& ch, const Context&) -> json::value { return uncommitted_settles(ch); }},
+    {"pid", [](auto& ch, auto& c) { return c.pids.of(ch); }},
+    {"connection", [](auto& ch, auto& c) { return c.pids.of(*ch.session); }},
+    {"name", [](auto& ch) { return json_text(channel_name(ch)); }},
+    {"number", [](auto& ch) { return ch.id.value(); }},
+    {"user", [](auto& ch) { return json_text(ch.session->user); }},
+    {"vhost", [](auto& ch) { return json_text(ch.session->vhost->name()); }},
+    {"transactional", [](auto& ch) { return ch.mode == ChannelMode::transaction; }},
+    {"confirm", [](auto& ch) { return ch.mode == ChannelMode::confirm; }},
+    {"consumer_count", [](auto& ch) { return consumer_count(ch); }},
+    {"messages_unacknowledged", [](auto& ch) { return in_hand(ch); }},
+    {"messages_uncommitted", [](auto& ch) { return ch.transaction.publishes.size(); }},
+    {"acks_uncommitted", [](auto& ch) { return uncommitted_settles(ch); }},
     {"messages_unconfirmed",
      [](const ChannelState& ch, const Context& c) -> json::value {
          const auto found = c.unconfirmed.find(ch.incarnation);
          return found == c.unconfirmed.end() ? 0 : found->second;
      }},
-    {"prefetch_count",
-     [](const ChannelState& ch, const Context&) -> json::value { return ch.prefetch; }},
-    {"global_prefetch_count",
-     [](const ChannelState& ch, const Context&) -> json::value { return ch.credit.limit; }},
+    {"prefetch_count", [](auto& ch) { return ch.prefetch; }},
+    {"global_prefetch_count", [](auto& ch) { return ch.credit.limit; }},
 };
 
 constexpr Column<ConsumerRow> kConsumerColumns[] = {
-    {"queue_name",
-     [](const ConsumerRow& r, const Context&) -> json::value { return json_text(r.queue.name); }},
-    {"channel_pid",
-     [](const ConsumerRow& r, const Context& c) -> json::value {
-         return c.pids.of(*r.consumer.channel);
-     }},
-    {"consumer_tag",
-     [](const ConsumerRow& r, const Context&) -> json::value { return json_text(r.consumer.tag); }},
-    {"ack_required",
-     [](const ConsumerRow& r, const Context&) -> json::value { return !r.consumer.no_ack; }},
-    {"prefetch_count",
-     [](const ConsumerRow& r, const Context&) -> json::value { return r.consumer.prefetch.limit; }},
-    {"active",
-     [](const ConsumerRow& r, const Context&) -> json::value {
-         return ConsumerRound::is_active(r.consumer);
-     }},
+    {"queue_name", [](auto& r) { return json_text(r.queue.name); }},
+    {"channel_pid", [](auto& r, auto& c) { return c.pids.of(*r.consumer.channel); }},
+    {"consumer_tag", [](auto& r) { return json_text(r.consumer.tag); }},
+    {"ack_required", [](auto& r) { return !r.consumer.no_ack; }},
+    {"prefetch_count", [](auto& r) { return r.consumer.prefetch.limit; }},
+    {"active", [](auto& r) { return ConsumerRound::is_active(r.consumer); }},
     {"activity_status",
      [](const ConsumerRow& r, const Context&) -> json::value {
          if (!r.queue.settings.single_active_consumer) return "up";
          return ConsumerRound::is_active(r.consumer) ? "single_active" : "waiting";
      }},
-    {"arguments",
-     [](const ConsumerRow& r, const Context&) -> json::value {
-         return json_table(r.consumer.arguments);
-     }},
+    {"arguments", [](auto& r) { return json_table(r.consumer.arguments); }},
     {"offset",
-     [](const ConsumerRow& r, const Context&) -> json::value {
+     [](auto& r) {
          return r.consumer.cursor ? json::value(r.consumer.cursor->offset()) : json::string();
      }},
     {"offset_lag",

@@ -1,6 +1,7 @@
 // Listener: one bound address. Accepted sockets are handed on as file descriptors.
 #pragma once
 
+#include "broker/net/accept/arrival.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/io/socket_address.h"
 #include "broker/net/io/socket_options.h"
@@ -33,6 +34,8 @@ struct ListenerOptions {
     int descriptors_end = 0;
     /// Accepted sockets have these from the beginning; nothing = the system's.
     std::optional<SocketOptions> sockets = {};
+    /// This is the protocol of a listener whose connections go to lanes.
+    SessionFactory make_session = {};
 };
 
 /// Loop's thread only, but for bind().
@@ -63,6 +66,10 @@ public:
     /// While Accepted runs: the ends of its socket, without asking the system where it has told already.
     SocketEnd accepted_from() const { return socket_end(accepted_from_); }
     SocketEnd accepted_at(int fd) const { return only_end_ ? *only_end_ : local_end(fd); }
+    /// Takes the socket that Accepted got, and may only be called while that runs.
+    Arrival arrival(int fd) const {
+        return {OwnedFd(fd), accepted_from(), accepted_at(fd), options_.make_session};
+    }
 
     void on_readable() override;
     void on_writable() override {}

@@ -34,16 +34,17 @@ constexpr unsigned kUnansweredMin = 3;
 }  // namespace
 
 ConnectionDriver::ConnectionDriver(
-    LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls)
-    : lane_(lane), id_(id), socket_(lane.loop, fd), tls_(std::move(tls)) {
+    LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls,
+    std::unique_ptr<ProtocolSession> session)
+    : lane_(lane),
+      id_(id),
+      socket_(lane.loop, fd),
+      tls_(std::move(tls)),
+      session_(std::move(session)) {
     arm_linger(fd, lane.socket_options);
 }
 
 ConnectionDriver::~ConnectionDriver() = default;
-
-void ConnectionDriver::attach(std::unique_ptr<Connection> session) {
-    session_ = std::move(session);
-}
 
 void ConnectionDriver::on_readable() {
     waiting_readable_ = false;
@@ -78,7 +79,7 @@ ssize_t ConnectionDriver::receive(const BodySpace& body) {
     if (tls_) return tls_->receive(lane_.read_buffer.get(), most);
     if (body.octets.empty()) return ::recv(socket_.fd(), lane_.read_buffer.get(), most, 0);
     // Up to where the next frame's part of the body begins, so that this is received in its place too.
-    const std::size_t behind = body.more_follows ? amqp::kFrameOverheadBytes : most;
+    const std::size_t behind = body.framing_bytes > 0 ? body.framing_bytes : most;
     const std::array<iovec, 2> parts{
         {{body.octets.data(), body.octets.size()}, {lane_.read_buffer.get(), behind}}};
     return ::readv(socket_.fd(), parts.data(), parts.size());
@@ -94,13 +95,9 @@ void ConnectionDriver::on_writable() {
 
 bool ConnectionDriver::flush(Time now) {
     for (int round = 0; round < kFlushRounds; ++round) {
-        if (gone_ || waiting_writable_ || unheard_) {
-            // Without a socket that takes bytes only what the session owes the core is made.
-            session_->end_of_turn(now);
-            return false;
-        }
+        // Even without a socket that takes bytes, the session may have commands for the core.
         session_->end_of_turn(now);
-        if (session_->output_buffer().empty()) return false;
+        if (gone_ || waiting_writable_ || unheard_ || output_.empty()) return false;
         const ssize_t sent = send_output();
         if (sent < 0) {
             if (errno == EINTR) continue;
@@ -116,20 +113,19 @@ bool ConnectionDriver::flush(Time now) {
         lane_.sent_bytes += static_cast<std::size_t>(sent);
         if (!check_peer_at_ && lane_.socket_options.user_timeout > Milliseconds(0))
             check_peer_at_ = now.monotonic + lane_.socket_options.user_timeout;
-        if (session_->output_buffer().empty() && !session_->has_more_output()) return false;
+        if (output_.empty() && !session_->has_more_output()) return false;
     }
     return true;
 }
 
 ssize_t ConnectionDriver::send_output() {
-    const OutputBuffer& output = session_->output_buffer();
-    if (output.in_one_piece()) {
-        const ByteView all = output.view();
+    if (output_.in_one_piece()) {
+        const ByteView all = output_.view();
         return tls_ ? tls_->send(all)
                     : ::send(socket_.fd(), all.data(), all.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     }
     std::array<ByteView, kGatheredPartsMax> pieces;
-    const std::size_t count = output.gather(pieces);
+    const std::size_t count = output_.gather(pieces);
     if (tls_) {
         // A record each, of so many octets: what must be sent again begins with the same ones.
         if (pieces[0].size() >= kTlsRecordBytes) return tls_->send(pieces[0]);
@@ -210,11 +206,11 @@ void ConnectionDriver::close_socket() {
 }
 
 bool ConnectionDriver::is_lingering() const {
-    return session_->is_lingering() && session_->output().empty();
+    return session_->is_lingering() && output_.empty();
 }
 
 bool ConnectionDriver::finished() const {
-    return session_->done() && (gone_ || session_->output().empty());
+    return session_->done() && (gone_ || output_.empty());
 }
 
 std::optional<Milliseconds> ConnectionDriver::next_deadline() const {

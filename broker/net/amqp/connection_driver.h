@@ -5,7 +5,7 @@
 #include "broker/net/io/event_loop.h"
 #include "broker/net/io/socket_options.h"
 #include "broker/net/tls/tls_stream.h"
-#include "broker/session/connection.h"
+#include "broker/session/protocol_session.h"
 
 #include <functional>
 #include <memory>
@@ -48,13 +48,14 @@ class ConnectionDriver final : public SocketEvents,
                                public std::enable_shared_from_this<ConnectionDriver> {
 public:
     /// Owns `fd` from here on; `tls` is null where nothing is encrypted.
-    ConnectionDriver(LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls);
+    ConnectionDriver(
+        LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls,
+        std::unique_ptr<ProtocolSession> session);
     ~ConnectionDriver() override;
 
     SessionId id() const { return id_; }
-    /// Set once, right after construction.
-    void attach(std::unique_ptr<Connection> session);
-    Connection& session() { return *session_; }
+    ProtocolSession& session() { return *session_; }
+    std::size_t unsent_bytes() const { return output_.size(); }
 
     void on_readable() override;
     void on_writable() override;
@@ -71,7 +72,7 @@ public:
     void drop(Time now);
     /// Both the session and the socket are at their end.
     bool finished() const;
-    /// Whether close-ok is sent, and the client has not closed its socket yet.
+    /// Whether the protocol has ended, and the client has not closed its socket yet.
     bool is_lingering() const;
     /// Closes the socket in an orderly way: what was sent arrives.
     void close_socket();
@@ -109,7 +110,8 @@ private:
     SessionId id_;
     WatchedSocket socket_;
     std::unique_ptr<TlsStream> tls_;
-    std::unique_ptr<Connection> session_;
+    const std::unique_ptr<ProtocolSession> session_;
+    const OutputBuffer& output_ = session_->output_buffer();
     /// This keeps the input while the driver is silent, and is null otherwise.
     std::unique_ptr<Bytes> unheard_;
     bool waiting_readable_ = false;

@@ -28,7 +28,10 @@ CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
     : core_(core),
       clock_(clock),
       on_fatal_(std::move(on_fatal)),
-      timer_(loop_, [this] { on_timer(); }) {}
+      timer_(loop_, [this] { on_timer(); }),
+      authenticator_(
+          {internal_backend([&core](ByteView user) { return core.find_password_hash(user); })},
+          core.loopback_users(), clock) {}
 
 CoreThread::~CoreThread() { stop_and_join(); }
 
@@ -172,6 +175,7 @@ void CoreThread::carry_out(Time now) {
         loop_.post([done = std::move(asked_.extract(answer.id).mapped()),
                     reply = std::move(answer.reply)] { done(reply); });
     }
+    for (LoginCheck& check : output.logins) check_login(std::move(check));
     if (output.grown_bytes > 0 && on_growth_) on_growth_(output.grown_bytes);
     output.clear();
     const std::uint64_t epoch = core_.topology().epoch();
@@ -183,6 +187,19 @@ void CoreThread::carry_out(Time now) {
         // After this turn, so that an inline lane has sent its last frames.
         loop_.post([done = std::exchange(stop_done_, nullptr)] { done(); });
     }
+}
+
+/// A backend may answer at once, so it is asked after the turn.
+void CoreThread::check_login(LoginCheck check) {
+    loop_.post([this, check = std::move(check)]() mutable {
+        authenticator_.check(
+            std::move(check.attempt),
+            [this, lane = check.lane, session = check.session](LoginResult result) {
+                const Time now = clock_.now();
+                core_.on_login(lane, session, std::move(result), now);
+                end_of_turn(now);
+            });
+    });
 }
 
 void CoreThread::tell_cluster(TurnOutput& output) const {

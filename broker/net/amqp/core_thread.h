@@ -2,6 +2,7 @@
 // and carries out what comes of them.
 #pragma once
 
+#include "broker/auth/authenticator.h"
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
 #include "broker/net/amqp/turn_tap.h"
@@ -46,6 +47,8 @@ public:
     ~CoreThread();
 
     EventLoop& loop() { return loop_; }
+    /// At first its only backend is `internal`.
+    Authenticator& authenticator() { return authenticator_; }
     /// Before start(); a broker in memory has none.
     void set_store(storage::DurableStore& store) { store_ = &store; }
     /// Must be called before start(), and only by the test kit.
@@ -145,6 +148,7 @@ private:
     void end_of_turn(Time now);
     void carry_out(Time now);
     void tell_cluster(TurnOutput& output) const;
+    void check_login(LoginCheck check);
     void perform(StoreRequest& request);
     void post_store_event(const std::function<void(StoreMailbox&)>& note);
 
@@ -155,6 +159,7 @@ private:
     FatalHandler on_fatal_;
     EventLoop loop_;
     LoopTimer timer_;
+    Authenticator authenticator_;
     std::vector<LaneListener*> lanes_;
     LaneListener* inline_lane_ = nullptr;
     std::vector<std::function<void(EffectBatch&)>> inner_lanes_;

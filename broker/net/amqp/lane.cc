@@ -44,13 +44,7 @@ Lane::Lane(
           options_.on_read,
           [this](Time now) { end_of_turn(now); }},
       timer_(std::make_unique<LoopTimer>(context_.loop, [this] { on_timer(); })) {
-    encode_greetings();
-}
-
-void Lane::encode_greetings() {
-    SessionOptions& session = options_.session;
-    session.plain_start = connection_start(session, false, false);
-    session.tls_start = connection_start(session, false, true);
+    options_.session.set_cluster_name(advertised_);
 }
 
 Lane::~Lane() {
@@ -82,10 +76,7 @@ void Lane::join() {
 void Lane::advertise(const Bytes& cluster_name) {
     if (cluster_name == advertised_) return;
     advertised_ = cluster_name;
-    const auto rename = [this, cluster_name] {
-        options_.session.cluster_name = cluster_name;
-        encode_greetings();
-    };
+    const auto rename = [this, cluster_name] { options_.session.set_cluster_name(cluster_name); };
     if (is_inline()) return rename();
     context_.loop.post(rename);
 }
@@ -108,24 +99,17 @@ void Lane::open_session(Arrival&& arrival) {
         free_slots_.pop_back();
     }
     const SessionId id{slot, next_epoch_++};
-    auto driver = std::make_shared<ConnectionDriver>(
-        context_, id, arrival.socket.release(), std::move(arrival.tls));
-    driver->attach(std::make_unique<Connection>(
-        id,
-        options_.session,
-        pool_,
-        random_,
-        log_,
-        commands_,
-        PeerInfo{
-            host_and_port(arrival.remote.address, arrival.remote.port),
-            arrival.remote.loopback,
-            host_and_port(arrival.local.address, arrival.local.port),
-            std::move(arrival.tls_peer),
-            std::move(arrival.admission),
-            arrival.owner},
-        now));
-    drivers_[slot] = std::move(driver);
+    PeerInfo peer{
+        host_and_port(arrival.remote.address, arrival.remote.port),
+        arrival.remote.loopback,
+        host_and_port(arrival.local.address, arrival.local.port),
+        std::move(arrival.tls_peer),
+        std::move(arrival.admission),
+        arrival.owner};
+    auto session = arrival.make_session(
+        {id, options_.session, pool_, random_, log_, commands_, std::move(peer), now});
+    drivers_[slot] = std::make_shared<ConnectionDriver>(
+        context_, id, arrival.socket.release(), std::move(arrival.tls), std::move(session));
     connections_.fetch_add(1, std::memory_order_relaxed);
     drivers_[slot]->touch();
     if (TurnTap* const tap = core_.tap()) tap->on_accepted(id);
@@ -244,8 +228,8 @@ void Lane::flush_touched(Time now) {
     flushing_.swap(context_.touched);
     for (ConnectionDriver* const driver : flushing_) {
         driver->touched = false;
-        const bool waits = context_.sent_bytes >= kTurnSentBytes &&
-                           driver->session().output_buffer().size() > kLittleBytes;
+        const bool waits =
+            context_.sent_bytes >= kTurnSentBytes && driver->unsent_bytes() > kLittleBytes;
         if (driver->in_queue || waits)
             queue(*driver);
         else

@@ -1,4 +1,4 @@
-// Lane: the sockets of one I/O thread and their AMQP sessions. Or of the core's own thread: then it is "inline", and what it
+// Lane: the sockets of one I/O thread and their sessions, of any protocol. Or of the core's own thread: then it is "inline", and what it
 // says to the core is done before it goes on.
 #pragma once
 
@@ -69,7 +69,7 @@ public:
     void look_again();
     enum class Drop : std::uint8_t {
         all,
-        /// Only the connections that have been sent close-ok.
+        /// Only the connections whose protocol has ended.
         lingering,
     };
     /// Treats sockets as gone, for a stop that clients do not follow. Any thread may call it.
@@ -88,7 +88,6 @@ public:
     const std::vector<std::shared_ptr<ConnectionDriver>>& drivers() const { return drivers_; }
 
 private:
-    void encode_greetings();
     void touch_all();
     void notify_if_empty();
 

@@ -64,10 +64,8 @@ void EventLoop::post(std::function<void()> handler) {
 void run_guarded(EventLoop& loop, const FatalHandler& on_fatal) {
     try {
         loop.run();
-    } catch (const AssertionFailure& failure) {
-        on_fatal({ErrorKind::invalid, fmt::format("internal error: {}", failure.what())});
     } catch (const std::exception& failure) {
-        on_fatal({ErrorKind::io, fmt::format("internal error: {}", failure.what())});
+        on_fatal(error_of(failure, "internal error"));
     }
 }
 

@@ -30,6 +30,7 @@ void set_options(int listening, const SocketOptions& options) {
     if (options.nodelay) set_option(listening, IPPROTO_TCP, TCP_NODELAY, 1);
     if (options.sndbuf) set_option(listening, SOL_SOCKET, SO_SNDBUF, *options.sndbuf);
     if (options.recbuf) set_option(listening, SOL_SOCKET, SO_RCVBUF, *options.recbuf);
+    if (!options.keepalive) return;
     set_option(listening, SOL_SOCKET, SO_KEEPALIVE, 1);
     set_option(listening, IPPROTO_TCP, TCP_KEEPIDLE, kKeepIdleSeconds);
     set_option(listening, IPPROTO_TCP, TCP_KEEPINTVL, kKeepIntervalSeconds);

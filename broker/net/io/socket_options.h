@@ -16,6 +16,7 @@ struct SocketOptions {
     /// Zero: the connection ends with a reset. Above zero: it ends with FIN, and unsent data is
     /// discarded after this many seconds. Empty: it ends with FIN, within the system's limits.
     std::optional<int> linger_s = 0;
+    bool keepalive = true;
 };
 
 /// Applies the options to a listening socket. Accepted sockets inherit them.

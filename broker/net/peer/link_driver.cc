@@ -10,7 +10,7 @@ namespace lvt::broker {
 namespace {
 
 /// The size of one read.
-constexpr std::size_t kLinkReadBytes = std::size_t{128} * 1024;
+constexpr std::size_t kLinkInputBytes = std::size_t{128} * 1024;
 /// Most frames have at most this many parts, including the header.
 constexpr std::size_t kUsualParts = 8;
 
@@ -72,7 +72,7 @@ void LinkDriver::on_writable() {
 
 void LinkDriver::on_readable() {
     if (is_closed()) return;
-    std::array<char, kLinkReadBytes> buffer;
+    std::array<char, kLinkInputBytes> buffer;
     const ssize_t got = stream_.receive(buffer.data(), buffer.size());
     if (got == 0) return on_lost("it has closed the connection");
     if (got < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
@@ -99,7 +99,7 @@ void LinkDriver::wait_for_input() {
 }
 
 void LinkDriver::close() {
-    if (!is_closed()) stream_.say_goodbye();
+    if (!is_closed()) stream_.shut_down();
     socket_.close();
 }
 

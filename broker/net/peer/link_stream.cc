@@ -79,7 +79,7 @@ std::size_t LinkStream::send_parts(std::span<const ByteView> parts) {
     return sent < 0 ? 0 : static_cast<std::size_t>(sent);
 }
 
-void LinkStream::say_goodbye() {
+void LinkStream::shut_down() {
     if (!tls_) return;
     tls_->say_goodbye();
     // Unread input would make close() answer with a reset, which can overtake an alert.

@@ -49,7 +49,7 @@ public:
     bool holds_input() const { return tls_ && tls_->holds_input(); }
     /// Sends the final TLS alert, so that the peer learns the reason. Call it before the socket
     /// closes.
-    void say_goodbye();
+    void shut_down();
 
 private:
     const int fd_;

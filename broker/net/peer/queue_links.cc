@@ -1,5 +1,7 @@
 #include "broker/net/peer/queue_links.h"
 
+#include "cluster/raft/follower_link.h"
+
 namespace lvt::broker {
 namespace {
 
@@ -40,7 +42,8 @@ void QueueLinks::on_timer() {
 }
 
 void QueueLinks::send_to_group(GroupMessage message) {
-    if (const std::uint64_t link = shards_.link_to(message.to))
+    const std::uint64_t link = shards_.link_to(message.to);
+    if (link != 0 && !cluster::bypasses_entries(message.bytes))
         transport_.reply(link, cluster::FrameType::group, message.bytes);
     else
         hooks_.send_otherwise(std::move(message));

@@ -2,6 +2,7 @@
 
 #include "broker/net/tls/tls_names.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/retry_later.h"
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -25,12 +26,10 @@ constexpr std::string_view kBindingLabel = "EXPORTER-Channel-Binding";
 
 int fd_of(BIO* bio) { return static_cast<int>(reinterpret_cast<std::intptr_t>(BIO_get_data(bio))); }
 
-bool is_for_later(int error) { return error == EAGAIN || error == EWOULDBLOCK || error == EINTR; }
-
 int socket_write(BIO* bio, const char* data, std::size_t size, std::size_t* written) {
     BIO_clear_retry_flags(bio);
     const ssize_t sent = ::send(fd_of(bio), data, size, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (sent < 0 && is_for_later(errno)) BIO_set_retry_write(bio);
+    if (sent < 0 && can_retry_later(errno)) BIO_set_retry_write(bio);
     *written = sent > 0 ? static_cast<std::size_t>(sent) : 0;
     return sent > 0 ? 1 : 0;
 }
@@ -38,7 +37,7 @@ int socket_write(BIO* bio, const char* data, std::size_t size, std::size_t* writ
 int socket_read(BIO* bio, char* data, std::size_t size, std::size_t* read) {
     BIO_clear_retry_flags(bio);
     const ssize_t got = ::recv(fd_of(bio), data, size, MSG_DONTWAIT);
-    if (got < 0 && is_for_later(errno)) BIO_set_retry_read(bio);
+    if (got < 0 && can_retry_later(errno)) BIO_set_retry_read(bio);
     if (got == 0) BIO_set_flags(bio, BIO_FLAGS_IN_EOF);
     *read = got > 0 ? static_cast<std::size_t>(got) : 0;
     return got > 0 ? 1 : 0;

@@ -1,6 +1,7 @@
 #include "broker/sqs/auth/access.h"
 
 #include "broker/core/topology/vhost_parameter.h"
+#include "protocol/base/json_fields.h"
 
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
@@ -17,11 +18,6 @@ Bytes key_parameter(ByteView vhost, ByteView id) {
         .value_or(Bytes());
 }
 
-Bytes text_in(const json::object& object, const char* name) {
-    const json::value* const value = object.if_contains(name);
-    return value && value->is_string() ? Bytes(value->get_string()) : Bytes();
-}
-
 }  // namespace
 
 std::optional<AccessKey> find_access_key(
@@ -31,8 +27,8 @@ std::optional<AccessKey> find_access_key(
     boost::system::error_code error;
     const json::value value = json::parse(found->second, error);
     if (error || !value.is_object()) return std::nullopt;
-    AccessKey key{Bytes(id), text_in(value.get_object(), "secret")};
-    key.user = text_in(value.get_object(), "user");
+    AccessKey key{Bytes(id), string_field(value.get_object(), "secret")};
+    key.user = string_field(value.get_object(), "user");
     return key.secret.empty() || key.user.empty() ? std::nullopt : std::optional(std::move(key));
 }
 

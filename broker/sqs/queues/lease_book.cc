@@ -1,8 +1,9 @@
 #include "broker/sqs/queues/lease_book.h"
 
+#include "protocol/base/parse_number.h"
+
 #include <fmt/format.h>
 
-#include <charconv>
 #include <utility>
 
 namespace lvt::sqs {
@@ -14,12 +15,7 @@ constexpr std::size_t kPartDigits = 16;
 constexpr std::uint64_t kLeaseBytes = 512;
 
 std::optional<std::uint64_t> part_of(ByteView text, std::size_t place) {
-    const ByteView digits = text.substr(place * kPartDigits, kPartDigits);
-    std::uint64_t number = 0;
-    const auto [end, error] =
-        std::from_chars(digits.data(), digits.data() + digits.size(), number, 16);
-    if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-    return number;
+    return parse_number<std::uint64_t>(text.substr(place * kPartDigits, kPartDigits), 16);
 }
 
 }  // namespace

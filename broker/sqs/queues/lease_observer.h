@@ -18,6 +18,10 @@ public:
     virtual void on_lease(
         broker::SessionId session, broker::ChannelId channel, const Lease& lease,
         LeaseEvent event) = 0;
+    /// A client deletes the lease's message. Returns true if it must become visible instead.
+    virtual bool keeps_message(
+        broker::SessionId session, broker::ChannelId channel, const Lease& lease,
+        ByteView receipt_handle) = 0;
     /// The endpoint is about to publish `copy` to the dead-letter queue `target`.
     virtual void on_redrive(
         broker::SessionId session, ByteView source, ByteView target,

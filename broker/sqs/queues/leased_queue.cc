@@ -124,6 +124,10 @@ void LeasedQueue::on_failed(const amqp::AmqpError& error) {
 std::optional<ApiError> LeasedQueue::remove(ByteView receipt_handle) {
     const auto receipt = Receipt::parse(receipt_handle);
     if (!receipt) return invalid_handle(receipt_handle);
+    if (const auto seen = tools_.observer ? leases_.find(*receipt) : std::nullopt) {
+        if (tools_.observer->keeps_message(tools_.session.id(), channel(), *seen, receipt_handle))
+            return set_visibility(receipt_handle, Milliseconds(0));
+    }
     const auto lease = leases_.take(*receipt);
     if (!lease) return settle_late(*receipt, std::nullopt);
     report(*lease, LeaseEvent::deleted);

@@ -1,6 +1,7 @@
 #include "broker/sqs/queues/queue_notes.h"
 
 #include "broker/core/topology/vhost_parameter.h"
+#include "protocol/base/parse_number.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -9,7 +10,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace lvt::sqs {
 
@@ -66,13 +66,6 @@ const AttributeRule* find_rule(ByteView name) {
     return found == std::end(kAttributeRules) ? nullptr : found;
 }
 
-std::optional<std::int64_t> attribute_number(ByteView text) {
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-    return number;
-}
-
 struct RedriveAllow {
     bool allows_all = false;
     std::vector<Bytes> sources;
@@ -111,7 +104,7 @@ bool is_valid(const AttributeRule& rule, const Bytes& value) {
     if (value.size() > kAttributeBytesMax) return false;
     if (rule.kind == Kind::redrive_allow) return value.empty() || read_redrive_allow(value);
     if (rule.kind == Kind::number) {
-        const auto number = attribute_number(value);
+        const auto number = parse_number<std::int64_t>(value);
         return number && *number >= rule.from && *number <= rule.to;
     }
     if (rule.kind == Kind::flag) return value == "true" || value == "false";
@@ -155,7 +148,7 @@ std::int64_t QueueNotes::number(ByteView attribute) const {
     const AttributeRule& rule = *find_rule(attribute);
     // A definitions file may have set an invalid value.
     const bool is_set = found != attributes.end() && is_valid(rule, found->second);
-    return attribute_number(is_set ? ByteView(found->second) : rule.fallback).value_or(0);
+    return parse_number<std::int64_t>(is_set ? ByteView(found->second) : rule.fallback).value_or(0);
 }
 
 bool QueueNotes::flag(ByteView attribute) const {
@@ -192,7 +185,7 @@ ApiResult<std::optional<Redrive>> read_redrive(ByteView policy) {
     if (!target || !target->is_string() || !count) return invalid;
     const auto queue = queue_of_arn(target->get_string());
     const auto receives = count->is_int64()    ? std::optional(count->get_int64())
-                          : count->is_string() ? attribute_number(count->get_string())
+                          : count->is_string() ? parse_number<std::int64_t>(count->get_string())
                                                : std::nullopt;
     if (!queue || !receives || *receives < 1 || *receives > count_max) return invalid;
     return std::optional(Redrive{*queue, *receives});

@@ -38,6 +38,7 @@ constexpr ErrorName kErrorNames[] = {
     {"ServiceUnavailable", "ServiceUnavailable", 503},
     {"InternalFailure", "InternalFailure", 500},
     {"UnknownOperationException", "UnknownOperationException", 404},
+    {"RequestThrottled", "RequestThrottled", 403},
 };
 static_assert(std::size(kErrorNames) == static_cast<std::size_t>(kLastErrorCode) + 1);
 

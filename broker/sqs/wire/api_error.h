@@ -39,8 +39,10 @@ enum class ErrorCode : std::uint8_t {
     service_unavailable,
     internal_failure,
     unknown_operation,
+    /// Only a fault rule of the test kit causes it, at the client's node.
+    request_throttled,
 };
-inline constexpr ErrorCode kLastErrorCode = ErrorCode::unknown_operation;
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::request_throttled;
 
 struct ApiError {
     ErrorCode code = ErrorCode::internal_failure;

@@ -1,10 +1,10 @@
 #include "broker/sqs/wire/fields.h"
 
+#include "protocol/base/parse_number.h"
+
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
 #include <fmt/format.h>
-
-#include <charconv>
 
 namespace lvt::sqs {
 
@@ -15,12 +15,7 @@ namespace {
 std::optional<std::int64_t> number_of(const json::value& value) {
     if (const auto* const number = value.if_int64()) return *number;
     const auto* const text = value.if_string();
-    if (!text || text->empty()) return std::nullopt;
-    std::int64_t number = 0;
-    const char* const end = text->data() + text->size();
-    const auto [stop, error] = std::from_chars(text->data(), end, number);
-    if (error != std::errc() || stop != end) return std::nullopt;
-    return number;
+    return text ? parse_number<std::int64_t>(*text) : std::nullopt;
 }
 
 }  // namespace

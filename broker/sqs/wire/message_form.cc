@@ -5,13 +5,13 @@
 #include "broker/sqs/wire/read_message.h"
 #include "protocol/amqp/properties.h"
 #include "protocol/base/base64.h"
+#include "protocol/base/parse_number.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>
 #include <cctype>
-#include <charconv>
 #include <functional>
 
 namespace lvt::sqs {
@@ -38,7 +38,6 @@ constexpr ByteView kDeliveryCount = "x-delivery-count";
 constexpr ByteView kSentMs = "timestamp_in_ms";
 /// This prefix escapes an attribute whose name has a meaning in AMQP.
 constexpr ByteView kEscape = "sqs.";
-constexpr std::size_t kShortTextMax = 255;
 constexpr std::int64_t kSecondMs = 1000;
 
 struct TextProperty {
@@ -56,7 +55,7 @@ constexpr TextProperty kTextProperties[] = {
 };
 
 const TextProperty* text_property(const MessageAttribute& attribute) {
-    if (attribute.type != "String" || attribute.value.size() > kShortTextMax) return nullptr;
+    if (attribute.type != "String" || !ShortView::of(attribute.value)) return nullptr;
     const auto* const found = std::find_if(
         std::begin(kTextProperties), std::end(kTextProperties), [&](const TextProperty& one) {
             return one.attribute == attribute.name;
@@ -72,14 +71,12 @@ bool has_meaning(ByteView name) {
 
 /// Returns the number only if formatting it reproduces the text exactly.
 std::optional<std::int64_t> plain_number(const Bytes& text) {
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-    return std::to_string(number) == text ? std::optional(number) : std::nullopt;
+    const auto number = parse_number<std::int64_t>(text);
+    return number && std::to_string(*number) == text ? number : std::nullopt;
 }
 
 /// Returns the SQS type that the header's AMQP type implies.
-ByteView add_header(amqp::Table& headers, ByteView name, const MessageAttribute& attribute) {
+ByteView add_header(amqp::Table& headers, ShortView name, const MessageAttribute& attribute) {
     if (attribute.is_binary()) {
         headers.add_value(name, FieldValue{'x', attribute.value});
         return "Binary";
@@ -100,17 +97,17 @@ void add_attributes(
     amqp::Table long_names;
     for (const MessageAttribute& attribute : entry.attributes) {
         if (const TextProperty* const own = text_property(attribute)) {
-            properties.set_text(own->flag, attribute.value);
+            properties.set_text(own->flag, ShortView::asserted(attribute.value));
             continue;
         }
         Bytes name = has_meaning(attribute.name) ? Bytes(kEscape) + attribute.name : attribute.name;
-        if (name.size() > kShortTextMax) {
-            // No attribute has two periods in a row.
-            name = fmt::format("{}.{}", kEscape, md5_of(attribute.name));
-            long_names.add_string(name, attribute.name);
-        }
-        if (add_header(headers, name, attribute) != attribute.type)
-            types.add_string(name, attribute.type);
+        const bool is_long = !ShortView::of(name);
+        // No attribute has two periods in a row.
+        if (is_long) name = fmt::format("{}.{}", kEscape, md5_of(attribute.name));
+        const ShortView header = ShortView::asserted(name);
+        if (is_long) long_names.add_string(header, attribute.name);
+        if (add_header(headers, header, attribute) != attribute.type)
+            types.add_string(header, attribute.type);
     }
     if (!types.empty()) headers.add_table(kTypes, types);
     if (!long_names.empty()) headers.add_table(kLongNames, long_names);
@@ -185,7 +182,7 @@ std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
         for (const auto& [name, value] : view) {
             const bool escaped = name.starts_with(kEscape);
             if (has_meaning(name) && !escaped) continue;
-            auto attribute = attribute_of(escaped ? name.substr(kEscape.size()) : name, value);
+            auto attribute = attribute_of(name.substr(escaped ? kEscape.size() : 0), value);
             if (!attribute) continue;
             if (const auto type = types.find(name); type && type->string())
                 attribute->type = Bytes(*type->string());
@@ -274,13 +271,20 @@ broker::MessagePtr copy_for(
     std::optional<std::uint64_t> expiration;
     if (message.expiration_ms()) {
         expiration = static_cast<std::uint64_t>(std::max<std::int64_t>(retention_ms, 1));
-        properties.set_text(property::kExpiration, std::to_string(*expiration));
+        properties.set_text(
+            property::kExpiration, ShortView::asserted(std::to_string(*expiration)));
     }
     const Bytes built =
         properties.set_headers(headers).set_delivery_mode(amqp::kPersistent).build();
     return broker::MessageBuilder::build(
         pool,
-        {"", queue, built, message.body().size(), message.priority(), true, expiration},
+        {"",
+         ShortView::cut(queue),
+         built,
+         message.body().size(),
+         message.priority(),
+         true,
+         expiration},
         message.body());
 }
 
@@ -292,7 +296,7 @@ broker::MessagePtr make_message(
     amqp::Table headers;
     headers.add_long(kSentMs, envelope.sent_ms);
     add_attributes(entry, headers, properties);
-    const auto add = [&](ByteView name, const Bytes& value) {
+    const auto add = [&](ShortView name, const Bytes& value) {
         if (!value.empty()) headers.add_string(name, value);
     };
     add(kGroupId, entry.group_id);
@@ -302,19 +306,22 @@ broker::MessagePtr make_message(
     if (envelope.delay_ms > 0) headers.add_long(kDelay, envelope.delay_ms);
     properties.set_headers(headers)
         .set_delivery_mode(amqp::kPersistent)
-        .set_text(property::kMessageId, envelope.message_id)
+        .set_text(property::kMessageId, ShortView::asserted(envelope.message_id))
         .set_timestamp(static_cast<std::uint64_t>(envelope.sent_ms / kSecondMs));
-    if (!envelope.user.empty()) properties.set_text(property::kUserId, envelope.user);
+    // The name of a user may be too long for the property.
+    if (const auto user = ShortView::of(envelope.user); user && !user->empty())
+        properties.set_text(property::kUserId, *user);
     std::optional<std::uint64_t> expiration;
     if (envelope.retention_ms > 0) {
         expiration = envelope.retention_ms;
-        properties.set_text(property::kExpiration, std::to_string(envelope.retention_ms));
+        properties.set_text(
+            property::kExpiration, ShortView::asserted(std::to_string(envelope.retention_ms)));
     }
     const Bytes built = properties.build();
+    const ShortView exchange = ShortView::asserted(envelope.exchange);
+    const ShortView key = ShortView::asserted(envelope.routing_key);
     return broker::MessageBuilder::build(
-        pool,
-        {envelope.exchange, envelope.routing_key, built, entry.body.size(), 0, true, expiration},
-        entry.body);
+        pool, {exchange, key, built, entry.body.size(), 0, true, expiration}, entry.body);
 }
 
 json::object received_message(

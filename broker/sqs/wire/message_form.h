@@ -18,6 +18,7 @@ namespace lvt::sqs {
 
 /// What the broker adds to a message that a client sends.
 struct Envelope {
+    /// The caller has checked that these two have at most 255 bytes.
     Bytes exchange;
     Bytes routing_key;
     Bytes message_id;

@@ -9,8 +9,6 @@ namespace lvt::sqs {
 
 namespace {
 
-constexpr std::uint8_t kPeerMessageVersion = 1;
-
 template <class T, class... Of>
 constexpr bool kIsAnyOf = (std::is_same_v<std::remove_const_t<T>, Of> || ...);
 

@@ -10,6 +10,9 @@
 
 namespace lvt::sqs {
 
+/// This first byte also tells SQS's messages from those that other services relay.
+inline constexpr std::uint8_t kPeerMessageVersion = 1;
+
 /// These actions are carried out by the leader of their queue.
 using LeaderAction = std::variant<
     SendMessages, ReceiveMessage, DeleteMessages, ChangeVisibility, PurgeQueue, GetQueueAttributes,

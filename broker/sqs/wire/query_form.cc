@@ -1,13 +1,13 @@
 #include "broker/sqs/wire/query_form.h"
 
 #include "broker/http/path.h"
+#include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <optional>
 #include <vector>
@@ -58,18 +58,11 @@ constexpr ListRule kListRules[] = {
     {"ChangeMessageVisibilityBatchRequestEntry", "Entries", Shape::entries},
 };
 
-std::optional<std::uint64_t> place_of(ByteView word) {
-    std::uint64_t number = 0;
-    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
-    if (error != std::errc() || end != word.data() + word.size()) return std::nullopt;
-    return number;
-}
-
 /// Returns the elements in the order of their numbers. A single element may omit its number.
 std::vector<const FormNode*> elements_of(const FormNode& node) {
     std::vector<std::pair<std::uint64_t, const FormNode*>> numbered;
     for (const auto& [word, child] : node.children) {
-        const auto place = place_of(word);
+        const auto place = parse_number<std::uint64_t>(word);
         if (!place) return {&node};
         numbered.emplace_back(*place, &child);
     }

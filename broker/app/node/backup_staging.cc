@@ -1,0 +1,150 @@
+#include "broker/app/node/backup_staging.h"
+
+#include "broker/app/node/set_aside.h"
+#include "broker/app/node/store_salvage.h"
+#include "cluster/node/state_file.h"
+#include "storage/end_mark.h"
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
+#include "storage/table_check.h"
+
+#include <fmt/format.h>
+
+#include <system_error>
+
+namespace lvt::broker {
+namespace {
+
+constexpr const char* kStagingDirectory = "restoring";
+
+Error staging_error(const std::filesystem::path& path, const std::error_code& error) {
+    return Error{ErrorKind::io, fmt::format("{}: {}", path.string(), error.message())};
+}
+
+Result<void> stage_file(
+    storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to) {
+    std::error_code error;
+    std::filesystem::copy_file(from, to, error);
+    // A backup is often kept read-only.
+    using Options = std::filesystem::perm_options;
+    if (!error)
+        std::filesystem::permissions(to, std::filesystem::perms::owner_write, Options::add, error);
+    if (error) return staging_error(from, error);
+    const auto file = files.open(to, storage::OpenMode::read);
+    if (file.has_error()) return file.error();
+    LVT_TRY((*file)->sync());
+    return to.extension() == ".sst" ? storage::check_table(to) : Result<void>();
+}
+
+/// Creates `to` even if `from` does not exist.
+Result<void> stage_directory(
+    storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to,
+    const std::atomic<bool>& cancelled) {
+    LVT_TRY(files.make_directory(to));
+    const Result<bool> exists = files.exists(from);
+    if (exists.has_error()) return exists.error();
+    if (!*exists) return {};
+    const Result<std::vector<std::string>> names = files.list(from);
+    if (names.has_error()) return names.error();
+    for (const std::string& name : *names) {
+        if (cancelled) return Error{ErrorKind::io, "the broker stops"};
+        LVT_TRY(stage_file(files, from / name, to / name));
+    }
+    return files.sync_directory(to);
+}
+
+/// `marked` is the folder with the file `copied`.
+Result<StoreOrigin> origin_of(
+    storage::Fs& files, const std::filesystem::path& backup, const std::filesystem::path& marked) {
+    const auto copied = storage::StoreCopy::copied_up_to(files, marked);
+    if (copied.has_error()) return copied.error();
+    const auto state = cluster::StateFile(files, backup / "cluster").load();
+    if (state.has_error()) return state.error();
+    if (*state && (*state)->cluster)
+        return StoreOrigin{(*state)->id, copied->value_or(storage::Lsn{})};
+    return StoreOrigin{{}, copied->value_or(kAllCommits)};
+}
+
+Result<void> copy_and_salvage(
+    const BackupStaging& staging, const std::filesystem::path& marked,
+    const std::atomic<bool>& cancelled, LogSink& log) {
+    discard_staged_backup(staging.data_dir);
+    storage::PosixFs files;
+    const std::filesystem::path& backup = staging.backup;
+    for (const char* const name : {"FORMAT", "journal"}) {
+        const Result<bool> exists = files.exists(backup / name);
+        if (exists.has_error()) return exists.error();
+        if (!*exists)
+            return Error{
+                ErrorKind::invalid, fmt::format("it is not a backup: '{}' is missing", name)};
+    }
+    std::error_code ignored;
+    Result<std::unique_ptr<storage::FileLock>> lock = std::unique_ptr<storage::FileLock>();
+    if (std::filesystem::exists(backup / "lock", ignored)) lock = files.lock(backup / "lock");
+    // Any other error means that the directory is read-only.
+    if (lock.has_error() && lock.error().kind == ErrorKind::invalid) return lock.error();
+    const Result<StoreOrigin> origin = origin_of(files, backup, marked);
+    if (origin.has_error()) return origin.error();
+    const std::filesystem::path target = staging.data_dir / kStagingDirectory;
+    LVT_TRY(files.make_directory(target));
+    for (const char* const name : {"store", "journal"})
+        LVT_TRY(stage_directory(files, backup / name, target / name, cancelled));
+    LVT_TRY(stage_file(files, backup / "FORMAT", target / "FORMAT"));
+    LVT_TRY(salvage_store(side_store_options(target), *origin, log));
+    return files.sync_directory(staging.data_dir);
+}
+
+}  // namespace
+
+Result<void> stage_backup(
+    const BackupStaging& staging, const std::atomic<bool>& cancelled, LogSink& log) {
+    std::error_code ignored;
+    const std::filesystem::path own = staging.backup / kOwnMarkDirectory;
+    const bool is_set_aside = std::filesystem::exists(own, ignored);
+    Result<void> staged =
+        copy_and_salvage(staging, is_set_aside ? own : staging.backup, cancelled, log);
+    if (is_set_aside && staged.has_error() && staged.error().kind == ErrorKind::corrupt) {
+        // A hole in the journal may be one in a shard's log too.
+        log.log(LogLevel::warning, "the latest messages are left out: {}", staged.error().message);
+        staged = copy_and_salvage(staging, staging.backup, cancelled, log);
+    }
+    if (staged.has_value()) return {};
+    discard_staged_backup(staging.data_dir);
+    // The advice in a message has to name the source, since the copy is gone.
+    Error error = staged.error();
+    const std::string copy = (staging.data_dir / kStagingDirectory).string();
+    const std::string source = staging.backup.string();
+    for (std::size_t at = error.message.find(copy); at != std::string::npos;
+         at = error.message.find(copy, at + source.size()))
+        error.message.replace(at, copy.size(), source);
+    return error;
+}
+
+void discard_staged_backup(const std::filesystem::path& data_dir) {
+    std::error_code ignored;
+    std::filesystem::remove_all(data_dir / kStagingDirectory, ignored);
+}
+
+Result<void> adopt_staged_backup(const std::filesystem::path& data_dir) {
+    storage::PosixFs files;
+    const auto lock = files.lock(data_dir / "lock");
+    if (lock.has_error()) return lock.error();
+    const std::filesystem::path staged = data_dir / kStagingDirectory;
+    std::error_code error;
+    std::filesystem::remove(data_dir / storage::EndMark::kName, error);
+    if (error) return staging_error(data_dir / storage::EndMark::kName, error);
+    for (const char* const name : {"store", "journal", "copied", "FORMAT"}) {
+        const Result<bool> is_staged = files.exists(staged / name);
+        if (is_staged.has_error()) return is_staged.error();
+        if (!*is_staged) continue;
+        std::filesystem::remove_all(data_dir / name, error);
+        if (error) return staging_error(data_dir / name, error);
+        LVT_TRY(files.rename(staged / name, data_dir / name));
+        LVT_TRY(files.sync_directory(data_dir));
+        LVT_TRY(files.sync_directory(staged));
+    }
+    discard_staged_backup(data_dir);
+    return {};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,116 @@
+// ClientPorts owns the path from a client's port to the core: listeners, admission, PROXY headers,
+// TLS handshakes and lanes. All protocols that run on lanes share it.
+#pragma once
+
+#include "broker/app/node/filtered_log.h"
+#include "broker/app/node/node_parts.h"
+#include "broker/net/accept/handshake_thread.h"
+#include "broker/net/accept/listener.h"
+#include "broker/net/amqp/lane.h"
+#include "broker/session/body_budget.h"
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace lvt::broker {
+
+/// What a node reports about one of its listeners.
+struct PortDescription {
+    /// This is RabbitMQ's name for the protocol, such as "amqp/ssl". Listings omit a port without.
+    std::string protocol;
+    /// The log shows the address after this scheme, such as "amqps".
+    std::string scheme;
+    /// It has the form "127.0.0.1:5672", with the real port.
+    std::string address;
+};
+
+struct NodeDescription {
+    std::vector<PortDescription> ports;
+    std::vector<TlsCertificate> certificates;
+};
+
+/// While the core's thread runs, only that thread may call it, except where noted.
+class ClientPorts {
+public:
+    struct Protocol {
+        /// It is the scheme of URLs, such as "amqp".
+        std::string name;
+        /// The keys of the addresses are KEYS.tcp.N and KEYS.ssl.N.
+        std::string keys;
+        SessionFactory make_session;
+        /// Each connection starts with a PROXY header.
+        bool is_proxied = false;
+    };
+
+    explicit ClientPorts(NodeParts& node);
+
+    /// Binds ports, which accept clients whenever the node does. TLS follows `ssl_options`. It must
+    /// be called before make_lanes(). The error's text names the key.
+    [[nodiscard]] Result<void> listen(
+        const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol);
+    /// These may be changed until make_lanes().
+    SessionOptions& session_options() { return session_options_; }
+    /// Requires NodeParts::watch.
+    void make_lanes();
+    void start();
+
+    /// Accepts clients for the first time.
+    [[nodiscard]] Result<void> open();
+    /// Binds the ports again and accepts clients. If one port fails, all stay closed.
+    [[nodiscard]] Result<void> reopen();
+    /// Refuses connections until reopen(), but keeps the ports and serves internal clients.
+    void suspend();
+    /// Refuses internal clients too, and abandons the handshakes in progress.
+    void refuse_clients();
+    void close_listeners();
+    /// Serves a client that came through no port. `port` makes the connection's name unique, and
+    /// `trusted` sets PeerInfo::owner.
+    void serve_amqp(OwnedFd socket, std::uint16_t port, bool trusted);
+
+    /// Calls `done` on a lane's thread once every lane has been empty. Any thread may call it.
+    void when_empty(std::function<void()> done);
+    /// Any thread may call it.
+    void drop_connections(Lane::Drop which);
+    /// Ends the threads after their pending work. The core's thread must not call it.
+    void begin_stop();
+
+    bool is_accepting() const { return is_accepting_; }
+    bool is_suspended() const { return is_suspended_; }
+    std::size_t connection_count() const;
+    void describe(NodeDescription& out) const;
+    /// Returns AMQP's listeners in the order of the configuration, those without TLS first.
+    const std::vector<std::shared_ptr<Listener>>& amqp_listeners() const { return amqp_listeners_; }
+    const std::vector<std::unique_ptr<Lane>>& lanes() const { return lanes_; }
+    BodyBudget& bodies() { return *bodies_; }
+
+private:
+    struct Port {
+        std::shared_ptr<Listener> listener;
+        Protocol protocol;
+    };
+
+    void accept_clients();
+    void accept(const Port& port, int fd);
+    /// Gives a connection to the next lane, or closes it if the node accepts no clients.
+    void hand_over(Arrival&& arrival);
+
+    NodeParts& node_;
+    FilteredLog connection_log_;
+    LogLimit refusals_;
+    SessionOptions session_options_;
+    AdmissionControl admission_;
+    std::unique_ptr<BodyBudget> bodies_;
+    std::vector<std::unique_ptr<Lane>> lanes_;
+    std::size_t next_lane_ = 0;
+    /// These two are null unless a port needs them.
+    std::shared_ptr<TlsContext> tls_;
+    std::unique_ptr<HandshakeThread> handshakes_;
+    std::vector<Port> ports_;
+    std::vector<std::shared_ptr<Listener>> amqp_listeners_;
+    bool is_accepting_ = false;
+    bool is_suspended_ = false;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,109 @@
+#include "broker/app/node/node_parts.h"
+
+#include "broker/app/node/cluster_recovery.h"
+#include "broker/app/node/data_directory.h"
+#include "broker/app/node/durable_storage.h"
+#include "broker/app/node/node_memory.h"
+#include "broker/app/node/node_reset.h"
+#include "broker/app/node/standalone.h"
+#include "broker/core/topology/configured_rules.h"
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
+
+namespace lvt::broker {
+namespace {
+
+CoreOptions core_options(
+    const ApplicationOptions& node, const Budgets& budgets, const PasswordRule& passwords) {
+    const Config& config = node.config;
+    CoreOptions options;
+    options.durable = !config.data_dir.empty() || node.memory != nullptr;
+    options.default_user = config.default_user.name;
+    // A user whose password breaks the rule gets none, and cannot log in with one.
+    if (passwords.fault_of(config.default_user.password).empty())
+        options.default_pass = config.default_user.password;
+    else
+        options.default_pass.clear();
+    // Imported definitions bring their own users and virtual hosts.
+    if (config.load_definitions.empty() || config.definitions_are_unnamed ||
+        config.keeps_default_user)
+        options.default_vhost = config.default_user.vhost;
+    else
+        options.default_vhost.clear();
+    options.default_user_tags = config.default_user.tags;
+    options.default_configure = config.default_user.configure;
+    options.default_write = config.default_user.write;
+    options.default_read = config.default_user.read;
+    options.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
+    options.rules = config.rules;
+    options.rules.node_name = config.node_name;
+    options.compatibility = config.compatibility;
+    options.features = config.features;
+    options.node_name = config.node_name;
+    options.consumer_timeout = config.consumer_timeout;
+    options.close_barrier = config.close_barrier;
+    options.slow_start_window = config.slow_start.enabled ? config.slow_start.initial_window : 0;
+    options.slow_start_interval = config.slow_start.interval;
+    options.poison_returns_max = config.poison_max_returns;
+    options.blocked_nack_after = config.blocked_nack_after;
+    options.resident_bytes_max = budgets.resident_bytes_max;
+    options.unsynced_bytes_max = budgets.unsynced_bytes_max;
+    options.unacked_bytes_max = budgets.unacked_bytes_max;
+    options.pinned_bytes_max = budgets.pinned_bytes_max;
+    options.replicate = config.replicate;
+    options.leader_locator =
+        config.leader_locator.value_or(config.master_locator.value_or(options.leader_locator));
+    options.shard_log_bytes_max = budgets.shard_log_bytes_max;
+    return options;
+}
+
+}  // namespace
+
+Result<void> NodeParts::make_core(std::size_t lanes) {
+    LVT_TRY(check_data_directory(config.data_dir));
+    Result<PasswordRule> rule = PasswordRule::make(config.password_demand);
+    if (rule.has_error()) return rule.error();
+    passwords = std::move(*rule);
+    if (const std::string fault = passwords.fault_of(config.default_user.password); !fault.empty())
+        log.log(
+            LogLevel::warning,
+            "default_pass: {}: where '{}' is made now, it cannot log in with a password",
+            fault,
+            config.default_user.name);
+    if (Bytes fault = vhost_defaults_error(config.rules.vhost_defaults); !fault.empty())
+        return Error{ErrorKind::invalid, std::move(fault)};
+    LVT_TRY(finish_reset(config.data_dir, log));
+    Result<Budgets> measured = measure_budgets(config);
+    if (measured.has_error()) return std::move(measured).error();
+    budgets = std::move(*measured);
+    LVT_TRY(finish_cluster_recovery(config.data_dir, budgets.store, random, log));
+    if (!wants_cluster(config)) LVT_TRY(become_standalone(config.data_dir, budgets.store, log));
+    core = std::make_unique<Core>(core_options(options, budgets, passwords), lanes, random, log);
+    thread = std::make_unique<CoreThread>(*core, message_clock, fail);
+    return {};
+}
+
+Result<storage::Lsn> NodeParts::recover() {
+    storage::Lsn foreign;
+    if (options.memory) {
+        store = options.memory->store;
+    } else if (!config.data_dir.empty()) {
+        store = make_durable_store(budgets.store, log);
+        storage::PosixFs fs;
+        const auto copied = storage::StoreCopy::copied_up_to(fs, config.data_dir);
+        if (copied.has_error()) return copied.error();
+        foreign = copied->value_or(storage::Lsn{});
+    }
+    storage::Lsn last;
+    if (store) {
+        thread->set_store(*store);
+        const Result<storage::Lsn> found = store->recover(core->recovery(foreign));
+        if (found.has_error()) return found.error();
+        last = *found;
+        storage_watch = std::make_unique<StorageWatch>(*core, *store, log);
+    }
+    LVT_TRY(core->finish_recovery(last, message_clock.now()));
+    return last;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,154 @@
+#include "broker/app/services/sqs_server.h"
+
+#include "broker/app/services/service_list.h"
+#include "broker/net/io/socket_address.h"
+#include "broker/sqs/wire/peer_message.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <utility>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Long polls hold a connection each.
+constexpr std::size_t kSqsConnectionsMax = 4096;
+/// This fits a batch of one megabyte in which every character is escaped as six.
+constexpr std::uint64_t kSqsBodyBytesMax = 6 * 1024 * 1024 + 64 * 1024;
+
+}  // namespace
+
+std::unique_ptr<Service> make_sqs_server(NodeContext& node) {
+    return std::make_unique<SqsServer>(node);
+}
+
+SqsServer::SqsServer(NodeContext& node)
+    : HttpService(
+          node, node.clock,
+          {"sqs",
+           node.config.sqs.listener,
+           node.config.sqs.tls_listener,
+           node.config.sqs.tls,
+           {"", "sqs"},
+           {"", "sqss"}}),
+      node_(node),
+      timer_(node.thread->loop(), [this] {
+          endpoint_->on_timer();
+          arm();
+      }) {
+    node.parts.add(*this);
+}
+
+void SqsServer::attach() {
+    const Config& config = node_.config;
+    CoreThread& thread = *node_.thread;
+    const std::size_t lane = thread.add_inner_lane([this](EffectBatch& batch) {
+        endpoint_->on_effects(batch);
+        arm();
+    });
+    // The other half of the memory for unacknowledged messages is left to AMQP consumers.
+    const std::uint64_t in_flight_bytes_max = budgets_of(config, 0).unacked_bytes_max / 2;
+    const std::uint64_t watermark = config.memory_limit_bytes;
+    endpoint_ = &node_.keep(std::make_shared<sqs::Endpoint>(sqs::EndpointParts{
+        *node_.core,
+        node_.clock,
+        random_,
+        config.sqs.vhost,
+        config.sqs.creates_queues,
+        [&thread, lane](CommandBatch batch) { thread.submit_inner(lane, std::move(batch)); },
+        thread.index_of_inner(lane),
+        std::bind_front(&CoreThread::administer, &thread),
+        in_flight_bytes_max,
+        watermark / 4,
+        watermark / 16,
+        watermark / 8,
+        [&thread](cluster::NodeId peer, Bytes bytes) {
+            thread.call([peer, bytes = std::move(bytes)](Core& core, Time) mutable {
+                core.relay(peer, std::move(bytes));
+            });
+        },
+        observer_}));
+    node_.relay_subscribers[sqs::kPeerMessageVersion] = [this](const Relayed& relayed) {
+        endpoint_->on_relayed(relayed);
+        arm();
+    };
+    make_handler();
+}
+
+void SqsServer::make_handler() {
+    const Config& config = node_.config;
+    sqs::AccessRules access;
+    access.vhost = config.sqs.vhost;
+    access.default_user = config.default_user.name;
+    access.keys_only = config.sqs.keys_only;
+    access.accepts_any_key = config.sqs.accepts_any_key;
+    if (access.accepts_any_key)
+        node_.log.log(
+            LogLevel::warning,
+            "sqs.accept_any_key is set: every client that reaches the SQS port acts as user '{}'",
+            access.default_user);
+    access.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
+    handler_ = &node_.keep(std::make_shared<sqs::Handler>(sqs::HandlerParts{
+        *endpoint_,
+        *node_.core,
+        node_.clock,
+        std::move(access),
+        [this](std::function<void()> work) {
+            node_.thread->loop().post([this, work = std::move(work)] {
+                work();
+                arm();
+            });
+        },
+        [this] { return node_.clients.is_accepting(); },
+        [this](const std::string& peer) { return watch(peer); },
+        [&resources = *node_.watch](std::size_t bytes) {
+            resources.wake();
+            resources.count_read(bytes);
+        },
+        [this](const std::string& peer) { return make_cut(peer); }}));
+}
+
+void SqsServer::arm() {
+    if (const auto deadline = endpoint_->next_deadline())
+        timer_.arm_at_latest(*deadline, node_.clock.now().monotonic);
+}
+
+void SqsServer::start() {
+    if (all().empty()) return;
+    http::ServerOptions options;
+    options.connections_max = kSqsConnectionsMax;
+    options.body_bytes_max = kSqsBodyBytesMax;
+    add_server(options, *handler_);
+    start_thread("sqs");
+}
+
+void SqsServer::on_client(int fd, const std::string& peer) {
+    // The previous client with this descriptor has disconnected.
+    sockets_.erase(std::exchange(peers_[fd], peer));
+    sockets_[peer] = fd;
+}
+
+/// The HTTP server owns the socket and may have closed it. The descriptor is then invalid, or
+/// belongs to another client.
+std::function<bool()> SqsServer::watch(const std::string& peer) const {
+    const auto found = sockets_.find(peer);
+    if (found == sockets_.end()) return nullptr;
+    return [peer, fd = found->second] {
+        const SocketEnd remote = remote_end(fd);
+        if (host_and_port(remote.address, remote.port) != peer) return true;
+        pollfd socket{fd, POLLRDHUP, 0};
+        return ::poll(&socket, 1, 0) > 0;
+    };
+}
+
+std::function<void()> SqsServer::make_cut(const std::string& peer) const {
+    const auto found = sockets_.find(peer);
+    if (found == sockets_.end()) return [] {};
+    return [is_gone = watch(peer), fd = found->second] {
+        if (!is_gone()) ::shutdown(fd, SHUT_RDWR);
+    };
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,63 @@
+#include "broker/auth/authenticator.h"
+
+#include "broker/auth/password_hash.h"
+
+#include <utility>
+
+namespace lvt::broker {
+
+namespace {
+
+class InternalBackend final : public LoginBackend {
+public:
+    explicit InternalBackend(std::function<const Bytes*(ByteView)> find_hash)
+        : find_hash_(std::move(find_hash)) {}
+
+    void check(const LoginAttempt& attempt, LoginDone done) override {
+        const Bytes* const hash = find_hash_(attempt.user);
+        // An unknown user takes as long to reject as a wrong password.
+        if (attempt.is_proved ? hash != nullptr
+                              : verify_password(attempt.password, hash ? *hash : ByteView()))
+            return done({Principal{attempt.user}});
+        done({std::nullopt, attempt.is_proved ? "there is no such user" : "invalid credentials"});
+    }
+
+private:
+    std::function<const Bytes*(ByteView)> find_hash_;
+};
+
+}  // namespace
+
+std::shared_ptr<LoginBackend> internal_backend(std::function<const Bytes*(ByteView)> find_hash) {
+    return std::make_shared<InternalBackend>(std::move(find_hash));
+}
+
+struct Authenticator::Pending {
+    LoginAttempt attempt;
+    LoginDone done;
+    Bytes refusals;
+};
+
+void Authenticator::check(LoginAttempt attempt, LoginDone done) {
+    ask_backend(std::make_shared<Pending>(Pending{std::move(attempt), std::move(done), {}}), 0);
+}
+
+void Authenticator::ask_backend(const std::shared_ptr<Pending>& pending, std::size_t index) {
+    if (index == backends_.size()) return pending->done({std::nullopt, pending->refusals});
+    backends_[index]->check(pending->attempt, [this, pending, index](LoginResult result) {
+        if (result.principal)
+            return pending->done(admit(std::move(*result.principal), pending->attempt.loopback));
+        pending->refusals.append(index > 0 ? "; " : "").append(result.refusal);
+        ask_backend(pending, index + 1);
+    });
+}
+
+LoginResult Authenticator::admit(Principal principal, bool loopback) const {
+    if (!loopback && loopback_users_.contains(principal.user))
+        return {std::nullopt, Bytes(kOnlyFromLoopback)};
+    if (principal.expires_at && *principal.expires_at <= clock_.now().wall)
+        return {std::nullopt, "the credentials have expired"};
+    return {std::move(principal)};
+}
+
+}  // namespace lvt::broker

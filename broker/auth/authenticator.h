@@ -1,0 +1,64 @@
+// Authenticator: checks the logins of all protocols, the HTTP API, ctl and links, by asking its
+// backends in order. It and its backends are called on the core's thread, between two turns.
+#pragma once
+
+#include "broker/auth/principal.h"
+
+#include <functional>
+#include <memory>
+#include <set>
+#include <vector>
+
+namespace lvt::broker {
+
+/// This is the refusal of a user of loopback_users who connects from another machine.
+inline constexpr ByteView kOnlyFromLoopback = "user can only log in via localhost";
+
+/// It is called once on the core's thread, during check() or later, but never within a turn.
+using LoginDone = std::function<void(LoginResult)>;
+
+class LoginBackend {
+public:
+    LoginBackend() = default;
+    LoginBackend(const LoginBackend&) = delete;
+    LoginBackend& operator=(const LoginBackend&) = delete;
+    virtual ~LoginBackend() = default;
+
+    /// It must not block. `attempt` stays valid for as long as the backend keeps `done`. A backend
+    /// that cannot reach its service must refuse after a timeout.
+    virtual void check(const LoginAttempt& attempt, LoginDone done) = 0;
+};
+
+using LoginBackends = std::vector<std::shared_ptr<LoginBackend>>;
+
+/// Returns the backend `internal`. `find_hash` returns a user's password hash, or null if there is
+/// no such user.
+std::shared_ptr<LoginBackend> internal_backend(std::function<const Bytes*(ByteView)> find_hash);
+
+class Authenticator {
+public:
+    /// `clock` must outlive it.
+    Authenticator(LoginBackends backends, std::set<Bytes> loopback_users, const Clock& clock)
+        : backends_(std::move(backends)),
+          loopback_users_(std::move(loopback_users)),
+          clock_(clock) {}
+
+    /// The list may only be changed before the first login, and must not be left empty.
+    LoginBackends& backends() { return backends_; }
+
+    /// The first backend that accepts the login decides. If none does, the refusal lists the reasons
+    /// of all.
+    void check(LoginAttempt attempt, LoginDone done);
+
+private:
+    struct Pending;
+
+    void ask_backend(const std::shared_ptr<Pending>& pending, std::size_t index);
+    LoginResult admit(Principal principal, bool loopback) const;
+
+    LoginBackends backends_;
+    const std::set<Bytes> loopback_users_;
+    const Clock& clock_;
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,41 @@
+// Principal: who a client has proved to be. A login yields one, and the session keeps it.
+#pragma once
+
+#include "protocol/base/bytes.h"
+#include "protocol/base/clock.h"
+
+#include <memory>
+#include <optional>
+
+namespace lvt::broker {
+
+struct Rights;
+
+struct Principal {
+    /// A backend may choose another name than the one that the client gave.
+    Bytes user;
+    /// These are the tags and permissions that a backend has granted. If it is null, those of the
+    /// user's record in the topology apply, and their changes affect open connections.
+    std::shared_ptr<const Rights> rights = nullptr;
+    /// The connection is closed at this wall time.
+    std::optional<Milliseconds> expires_at = std::nullopt;
+};
+
+/// Holds what a client presents to log in.
+struct LoginAttempt {
+    Bytes user;
+    Bytes password;
+    /// The client is on this machine.
+    bool loopback = false;
+    /// A certificate or a trusted socket has proved the name, and there is no password.
+    bool is_proved = false;
+};
+
+struct LoginResult {
+    /// It is empty if the login is refused.
+    std::optional<Principal> principal;
+    /// This reason is for the log and the operator. It must not contain a secret.
+    Bytes refusal = {};
+};
+
+}  // namespace lvt::broker
