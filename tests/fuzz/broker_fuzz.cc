@@ -74,7 +74,8 @@ private:
         }
     }
 
-    void add_value(amqp::Table& table, ByteView name, int depth) {
+    void add_value(amqp::Table& table, ByteView key, int depth) {
+        const ShortView name = ShortView::cut(key);
         switch (choices_.below(8)) {
             case 0:
                 table.add_string(
@@ -234,8 +235,10 @@ private:
                 amqp::PropertiesBuilder out;
                 out.set_headers(table()).set_priority(choices_.octet());
                 if (choices_.coin())
-                    out.set_text(amqp::property::kExpiration, choices_.of({"0", "20", "x"}));
-                if (choices_.coin()) out.set_text(amqp::property::kReplyTo, queue());
+                    out.set_text(
+                        amqp::property::kExpiration, ShortView::cut(choices_.of({"0", "20", "x"})));
+                if (choices_.coin())
+                    out.set_text(amqp::property::kReplyTo, ShortView::cut(queue()));
                 return out.build();
             }
             default:

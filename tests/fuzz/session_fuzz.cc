@@ -17,7 +17,7 @@ public:
     explicit FuzzedConnection(bool core_answers) : core_answers_(core_answers) {
         options_.max_message_size = 20'000;
         connection_.emplace(
-            kId, options_, pool_, random_, log_, commands_, PeerInfo{"peer", true}, now_);
+            SessionParts{kId, options_, pool_, random_, log_, commands_, {"peer", true}, now_});
         log_in();
     }
 

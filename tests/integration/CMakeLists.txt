@@ -16,6 +16,7 @@ set(quick
     test_kit_record.Clock.test_one_call_plays_five_retries
     test_kombu.Kombu.test_producer_and_consumer
     test_kombu.PyAmqp.test_confirmed_publish
+    test_long_names.Refused.test_in_arguments_over_amqp
     test_management.Access.test_permissions_hold
     test_management.Queues.test_life_of_a_queue
     test_manual.ManualTest.test_every_key_is_there
@@ -47,22 +48,31 @@ set(areas amqp cluster config ctl docs kit management metrics net sqs storage we
 set(amqp_files "amqp|celery|federation|kombu|overrun|pika|scale|streams")
 set(cluster_files
     "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
-set(config_files "clock|deployment|doctor|image|process_limits|start|stop")
+set(config_files "clock|deployment|doctor|image|memory|process_limits|standalone|start|stop")
 set(ctl_files "backup|ctl|drain|operate|queue_tools")
 set(docs_files "docs|manual")
 set(kit_files "kit|test_broker")
-set(management_files "definitions|http|link_api|management|queue_messages")
+set(management_files "definitions|http|link_api|long_names|management|queue_messages")
 set(metrics_files "prometheus")
 set(net_files "access|connection|doors|tls")
 set(sqs_files "sqs")
 set(storage_files "backup|crash|damage|disk|released|restore")
 set(web_files "web_page")
 
+# Starting an interpreter costs as much as a short case. So `./dev test-rest` runs the cases of these
+# files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
+# label `batched`. The other files have cases that take long, or that may be skipped.
+set(short_files access ctl ctl_admin definitions doctor federation kit_faults kit_record kombu
+    management management_keys pika prometheus queue_messages queue_tools rabbitmq_4 sqs test_broker
+    tls tls_offers)
+set(batch_size 10)
+
 set(environment LEVERET=$<TARGET_FILE:leveret>)
 set(unknown ${quick})
 
-# integration_case(NAME CASE [VARIABLE=VALUE...])
-function(integration_case name case)
+# integration_case(PREFIX CASE [VARIABLE=VALUE...])
+function(integration_case prefix case)
+    set(name ${prefix}${case})
     set(labels integration)
     string(REGEX MATCH "^[^.]+" file ${case})
     foreach(area IN LISTS areas)
@@ -77,6 +87,9 @@ function(integration_case name case)
         list(APPEND labels quick)
         list(REMOVE_ITEM unknown ${name})
         set(unknown ${unknown} PARENT_SCOPE)
+    elseif(file MATCHES "^test_(.+)$" AND CMAKE_MATCH_1 IN_LIST short_files)
+        list(APPEND labels batched)
+        set(batched ${batched} ${case} PARENT_SCOPE)
     endif()
     leveret_python_test(integration.${name} ${case}
         LABELS ${labels}
@@ -84,12 +97,33 @@ function(integration_case name case)
         ENVIRONMENT ${environment} ${ARGN})
 endfunction()
 
-foreach(case IN LISTS cases)
-    integration_case(${case} ${case})
-    if(case MATCHES "${with_lanes}")
-        integration_case(lanes.${case} ${case} LEVERET_SET=io_threads=3)
-    endif()
-endforeach()
+# integration_cases(PREFIX PATTERN [VARIABLE=VALUE...]): registers the matching cases and their
+# batches.
+function(integration_cases prefix pattern)
+    list(FILTER cases INCLUDE REGEX "${pattern}")
+    foreach(case IN LISTS cases)
+        integration_case("${prefix}" ${case} ${ARGN})
+    endforeach()
+    set(unknown ${unknown} PARENT_SCOPE)
+    list(TRANSFORM batched REPLACE "[.][^.]+$" "" OUTPUT_VARIABLE classes)
+    list(REMOVE_DUPLICATES classes)
+    foreach(class IN LISTS classes)
+        set(members ${batched})
+        list(FILTER members INCLUDE REGEX "^${class}[.]")
+        list(LENGTH members count)
+        math(EXPR last "${count} - 1")
+        foreach(first RANGE 0 ${last} ${batch_size})
+            list(SUBLIST members ${first} ${batch_size} batch)
+            leveret_python_test(batch.${prefix}${class}.${first} "${batch}"
+                LABELS batch
+                TARGETS leveret
+                ENVIRONMENT ${environment} ${ARGN})
+        endforeach()
+    endforeach()
+endfunction()
+
+integration_cases("" ".")
+integration_cases(lanes. "${with_lanes}" LEVERET_SET=io_threads=3)
 if(unknown)
     message(FATAL_ERROR "the quick set names cases that do not exist: ${unknown}")
 endif()

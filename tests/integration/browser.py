@@ -96,9 +96,9 @@ class Browser:
             return False
         self.until(clicked, f"nothing to click: {name!r}")
 
-    def fill(self, name, text):
+    def fill(self, name, text, within="body"):
         """The field of that name."""
-        field = self.first(f"[name={name}]")
+        field = self.first(f"{within} [name={name}]")
         field.clear()
         field.send_keys(text)
 
@@ -111,6 +111,16 @@ class Browser:
                     return True
             return False
         self.until(chosen, f"no {option!r} in {label!r}")
+
+    def select(self, name, value):
+        """Chooses an option in the form's field of that name."""
+        def selected():
+            for one in self.all(f"select[name={name}] option"):
+                if one.get_property("value") == value:
+                    one.click()
+                    return True
+            return False
+        self.until(selected, f"no {value!r} in {name!r}")
 
     def errors(self):
         """What the console has had to say since it was asked last."""

@@ -3,7 +3,10 @@
 In a cluster of three, the member must heal itself and no message may be lost. A single broker must
 never deliver a changed message, and must report every loss.
 
-    file_faults.py cluster|single [--seeds COUNT] [--seed FIRST]
+The mode `repairs` adds one or two more faults at random steps of a repair, in a cluster of three to
+five. The intact nodes must serve clients all the time, and the repair must end.
+
+    file_faults.py cluster|single|repairs [--seeds COUNT] [--seed FIRST]
 """
 
 import argparse
@@ -24,6 +27,8 @@ from leveret_broker import LEVERET, Broker
 
 SETTINGS = ["journal.size=4MB", "store.ballast_size=4MB", "store.verify_interval=1000"]
 FAULTS = ("flip", "truncate", "delete", "roll back")
+REPAIR_STEPS = ("moves its data", "is joined", "asked to remove", "has left the cluster",
+                "copies the queues", "are complete again")
 BODY_BYTES = 100_000
 # Two batches exceed the journal's budget, so that tables exist.
 BATCH = 40
@@ -66,6 +71,11 @@ def flip_bit(path, offset, bit=0):
         file.write(bytes([byte ^ 1 << bit]))
 
 
+def force_repair(data):
+    """Makes a stopped member set its intact data aside: it must not start with a permitted hole."""
+    (data / "journal" / "without-1-1").touch()
+
+
 def snapshot(data, target):
     shutil.rmtree(target, ignore_errors=True)
     shutil.copytree(data, target, ignore=shutil.ignore_patterns("*.sock", "spare-inodes"))
@@ -106,7 +116,8 @@ def end(broker, rng):
 
 def has_three_replicas(cluster, victim):
     status = victim.status()
-    return (status and len(status["disk_nodes"]) == len(status["running_nodes"]) == 3
+    return (status
+            and len(status["disk_nodes"]) == len(status["running_nodes"]) == len(cluster.nodes)
             and not list(victim.data.glob("set-aside-*"))
             and all(ctl(node.data, check).returncode == 0 for node in cluster.nodes
                     for check in ("node_health_check", "check_if_node_is_quorum_critical")))
@@ -141,6 +152,67 @@ def play_cluster(directory, rng):
                 assert take_all(broker, []) == list(range(3 * BATCH + 5)), victim.log()
         finally:
             alone.kill()
+    finally:
+        cluster.close()
+
+
+def fault_during_repair(cluster, victim, rng):
+    """Waits for a step of the repair, and hits the same node again. Returns what it has done."""
+    known = len(victim.log())
+    step = rng.choice(REPAIR_STEPS)
+    give_up = time.monotonic() + 15
+    await_true(lambda: step in victim.log()[known:] or time.monotonic() > give_up, victim.log, 0.01)
+    time.sleep(rng.choice((0, rng.random())))
+    victim.broker.kill()
+    fault = rng.choice(("crash", "damage", "restore"))
+    if fault == "damage":
+        for path in victim.data.glob("journal/segment-*"):
+            path.unlink()
+    elif fault == "restore":
+        victim.wipe()
+        shutil.copytree(victim.directory / "earlier", victim.data)
+    return f"{fault} after '{step}'"
+
+
+def check_intact_nodes(cluster, victim, numbers):
+    """While the victim is down, the others must confirm messages and change definitions."""
+    survivor = next(node for node in cluster.nodes if node is not victim)
+    await_true(lambda: ctl(survivor.data, "add_vhost", f"after-{numbers[0]}").returncode == 0,
+               survivor.log)
+    publish(survivor.broker, numbers)
+    for node in cluster.nodes:
+        if node is not victim:
+            voters = [one["name"] for one in node.status()["leveret"]["members"] if one["voter"]]
+            assert len(voters) == len(set(voters)), f"a node has two votes: {voters}"
+
+
+def play_repairs(directory, rng):
+    size = rng.choice((3, 3, 4, 5))
+    cluster = Cluster(directory, size, size, replicate="durable")
+    cluster.discovery += SETTINGS
+    try:
+        cluster.start()
+        cluster.await_ready()
+        victim, survivor = rng.sample(cluster.nodes, 2)
+        publish(victim.broker, range(BATCH))
+        await_true(lambda: has_three_replicas(cluster, victim), victim.log, 0.5)
+        victim.stop()
+        snapshot(victim.data, victim.directory / "earlier")
+        force_repair(victim.data)
+        cluster.start([victim])
+        count = BATCH
+        for _ in range(rng.choice((1, 2))):
+            print(f"  {size} nodes: {fault_during_repair(cluster, victim, rng)}", flush=True)
+            check_intact_nodes(cluster, victim, range(count, count + 5))
+            count += 5
+            cluster.start([victim])
+        victim.await_ready()
+        await_true(lambda: has_three_replicas(cluster, victim) and
+                   all(one["voter"] for one in victim.status()["leveret"]["members"]),
+                   victim.log, 0.5)
+        # The repaired cluster survives the loss of another node.
+        survivor.broker.kill()
+        assert take_all(victim.broker, []) == list(range(count)), victim.log()
     finally:
         cluster.close()
 
@@ -191,15 +263,18 @@ def play_single(directory, rng):
         broker.kill()
 
 
+MODES = {"cluster": play_cluster, "single": play_single, "repairs": play_repairs}
+
+
 def play(mode, seed):
     print(f"{mode}, seed {seed}", flush=True)
     with tempfile.TemporaryDirectory(prefix="leveret-faults-") as directory:
-        (play_cluster if mode == "cluster" else play_single)(Path(directory), random.Random(seed))
+        MODES[mode](Path(directory), random.Random(seed))
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("mode", choices=("cluster", "single"))
+    parser.add_argument("mode", choices=MODES)
     parser.add_argument("--seeds", type=int, default=50)
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()

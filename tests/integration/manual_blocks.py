@@ -155,6 +155,8 @@ class Reader:
 
 def fault_of(block):
     """What is wrong with commands that are not run; None: nothing."""
+    if block.needs == "tutorial":
+        return None  # test_manual_tutorial.py runs these.
     if block.needs not in NEEDS:
         return f"nobody knows what '{block.needs}' is"
     done = subprocess.run(["bash", "-n"], input=block.text, text=True,

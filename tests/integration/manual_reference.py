@@ -2,13 +2,14 @@
 """The tables of docs/ that follow from the code.
 
 A page holds such a table between `<!-- generated: NAME -->`, `<!-- end -->`.
-`manual_reference.py --write` makes all of them anew; of the table of routes it
-keeps the last column, which people write.
+`manual_reference.py --write` makes all of them anew; of the tables of routes and
+of keys without effect it keeps the last column, which people write.
 """
 
 import re
 import subprocess
 import sys
+import tempfile
 import urllib.request
 from pathlib import Path
 
@@ -25,6 +26,18 @@ WHO = {
     "policymaker": "`policymaker`",
     "monitor": "`monitoring`",
     "administrator": "`administrator`",
+}
+# A metric belongs to the first subject whose pattern matches its name.
+SUBJECTS = {
+    "messages": "_global_messages_|_message_size_",
+    "queues": "^rabbitmq_queue",
+    "streams": "_stream_",
+    "exchanges": "_exchange",
+    "channels": "_channel",
+    "clients": "_connection|_auth_|_consumer|_publishers",
+    "links": "_shovel_|_federation_|_link_",
+    "cluster": "_raft_|_cluster_",
+    "node": "",
 }
 
 
@@ -52,11 +65,16 @@ def routes():
     return found
 
 
+def notes_of(table):
+    """Maps each name in a table's first column to the text of the row's last column."""
+    return {name: note for cell, note in re.findall(
+        r"^\| (`[^|]+`) (?:\|.*)?\| ([^|]*?) ?\|$", table, re.M)
+        for name in re.findall(r"`([^`]+)`", cell)}
+
+
 def route_rows(old):
     """Paths with the same methods, tags and note share a row."""
-    notes = {path: note for cell, note in re.findall(
-        r"^\| (`[^|]+`) \|.*\| ([^|]*?) ?\|$", old, re.M)
-        for path in re.findall(r"`([^`]+)`", cell)}
+    notes = notes_of(old)
     paths, rows = {}, {}
     for (path, who), verbs in sorted(routes().items()):
         paths.setdefault(path, {})[who] = " ".join(verbs)
@@ -90,12 +108,17 @@ def idle_keys():
     return reasons
 
 
-def idle_rows(_):
+def idle_rows(old):
+    """Keys with the same note share a row. A new key starts with the reason from its warning."""
+    notes = notes_of(old)
+    rows = {}
+    for reason, keys in idle_keys().items():
+        for key in (one.replace("$", "N") for one in keys):
+            rows.setdefault(notes.get(key, reason), set()).add(key)
     yield "| keys | because |"
     yield "|---|---|"
-    for reason, keys in sorted(idle_keys().items(), key=lambda one: one[1]):
-        names = " ".join(f"`{key.replace('$', 'N')}`" for key in keys)
-        yield f"| {names} | {reason} |"
+    for keys, note in sorted((sorted(keys), note) for note, keys in rows.items()):
+        yield f"| {' '.join(f'`{key}`' for key in keys)} | {note} |"
 
 
 def keys():
@@ -128,8 +151,9 @@ def discovery_keys():
 
 def variables():
     """Page -> the environment's variables that it must have."""
+    # The names in optional_parts.cc are CMake's options.
     texts = [file.read_text() for file in
-             (ROOT / "broker/config").rglob("*.cc")]
+             (ROOT / "broker/config").rglob("*.cc") if file.name != "optional_parts.cc"]
     found = {DOCS / "configuration.md": set(re.findall(
         r'"((?:RABBITMQ|LEVERET)_[A-Z0-9_]*[A-Z0-9])"', "".join(texts)))}
     for page in discovery_keys():
@@ -141,12 +165,16 @@ def variables():
 
 
 class Metrics:
-    """What a broker tells Prometheus: path -> [(name, type, help)]."""
+    """What a broker tells Prometheus: path -> [(name, type)]."""
 
     def __init__(self):
+        # The node is a cluster of one, because a member has more metrics.
+        data = tempfile.TemporaryDirectory()
         process = spawn(
-            [LEVERET, "serve", "--ephemeral",
-             "--set", "prometheus.tcp.listener=127.0.0.1:0"],
+            [LEVERET, "serve", "--isolated", "--data-dir", data.name,
+             "--set", "listeners.tcp.default=127.0.0.1:0",
+             "--set", "prometheus.tcp.listener=127.0.0.1:0",
+             "--set", "cluster.listener=127.0.0.1:0", "--set", "cluster.secret=secret"],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         try:
             for line in process.stdout:
@@ -157,12 +185,11 @@ class Metrics:
             self.totals = self.families("/metrics")
             self.objects = [one for one in self.families("/metrics/per-object")
                             if one not in self.totals]
-            self.groups = {name: self.families(
-                "/metrics/detailed?family=" + name) for name in self.names()}
         finally:
             process.terminate()
             process.stdout.close()
             process.wait()
+            data.cleanup()
 
     @staticmethod
     def names():
@@ -175,31 +202,21 @@ class Metrics:
     def families(self, path):
         with urllib.request.urlopen(self.address + path) as answer:
             text = answer.read().decode()
-        kinds = dict(re.findall(r"^# TYPE (\S+) (\S+)", text, re.M))
-        return [(name, kinds[name], words) for name, words in re.findall(
-            r"^# HELP (\S+) (.*)", text, re.M)]
+        return re.findall(r"^# TYPE (\S+) (\S+)", text, re.M)
 
 
 def metric_rows(families):
-    """A row names the type only where the metric's name does not imply it."""
-    yield "| metric | meaning |"
-    yield "|---|---|"
-    for name, kind, words in families:
+    """Lists the metrics by subject, with the type where the name does not imply it."""
+    rows = {subject: [] for subject in SUBJECTS}
+    for name, kind in families:
         implied = "counter" if name.endswith("_total") else "gauge"
-        words = words.removeprefix("Total number of ")
-        mark = "" if kind == implied else f" ({kind})"
-        yield f"| `{name}`{mark} | {words[0].upper()}{words[1:]} |"
-
-
-def group_rows(groups):
-    prefix = "rabbitmq_detailed_"
-    yield f"| `family=` | metrics, each with the prefix `{prefix}` |"
+        subject = next(one for one, pattern in SUBJECTS.items() if re.search(pattern, name))
+        rows[subject].append(f"`{name}`" + ("" if kind == implied else f" ({kind})"))
+    yield "| subject | metrics |"
     yield "|---|---|"
-    for group, families in groups.items():
-        names = " ".join(
-            f"`{name.removeprefix(prefix)}`" for name, _, _ in families
-            if name.startswith(prefix))
-        yield f"| `{group}` | {names} |"
+    for subject, names in rows.items():
+        if names:
+            yield f"| {subject} | {' '.join(names)} |"
 
 
 def made_anew(text):
@@ -210,7 +227,7 @@ def made_anew(text):
         "keys without effect": idle_rows,
         "metrics": lambda _: metric_rows(metrics.totals),
         "metrics of objects": lambda _: metric_rows(metrics.objects),
-        "metrics by group": lambda _: group_rows(metrics.groups),
+        "metrics by group": lambda _: [" ".join(f"`{name}`" for name in Metrics.names())],
     }
     return MARK.sub(
         lambda found: found[1] + "".join(

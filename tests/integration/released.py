@@ -16,10 +16,13 @@ import tempfile
 from pathlib import Path
 
 import released_contents
+import released_links
 from cluster_nodes import Cluster, await_true
 from leveret_broker import LEVERET, ROOT, Broker
 
 FOLDER = ROOT / "tests" / "released"
+# The folders, from the oldest version to the newest.
+NAMES = ("90864e0", "e45d485", "ca987cf")
 HERE = Path(__file__).resolve().parent
 HTTP = ("management.tcp.ip=127.0.0.1", "management.tcp.port=0")
 # Segments of 4 MB, so that most of the backlog leaves the journal.
@@ -66,8 +69,28 @@ class Release:
 
 
 def all_releases():
-    return [Release(path.parent.name)
-            for path in sorted(FOLDER.glob("*/expected.json"))]
+    return [Release(name) for name in NAMES]
+
+
+def previous_release():
+    """Returns the version whose nodes must form a cluster with this one's."""
+    return Release(NAMES[-1])
+
+
+def fill(broker):
+    """Fills a blank broker, and returns what `expected.json` says about it."""
+    released_contents.fill(broker)
+    released_links.fill(broker)
+    return {**released_contents.contents(broker, released_contents.PLACES),
+            "links": released_links.contents(broker)}
+
+
+def changes(expected, broker):
+    """Returns what the broker lacks of a release's contents."""
+    found = released_contents.changes(expected, broker)
+    if "links" in expected and (links := released_links.contents(broker)) != expected["links"]:
+        found.append(f"{links} instead of {expected['links']}")
+    return found
 
 
 def clock_at(moment_s, directory):
@@ -115,9 +138,8 @@ def record_cluster(folder, scratch):
         cluster.await_members(3)
         cluster.await_ready()
         first = cluster.nodes[0]
-        released_contents.fill(first.broker)
+        expected = fill(first.broker)
         await_replicas(first, 3)
-        expected = released_contents.contents(first.broker, released_contents.PLACES)
     finally:
         cluster.close()
     for node in cluster.nodes:
@@ -132,9 +154,7 @@ def record(name):
     with tempfile.TemporaryDirectory(prefix="leveret-released-") as scratch:
         data_dir = Path(scratch) / "data"
         broker = Broker(data_dir, (*HTTP, SMALL_JOURNAL)).start()
-        released_contents.fill(broker)
-        expected = released_contents.contents(
-            broker, released_contents.PLACES)
+        expected = fill(broker)
         broker.kill()
         pack(data_dir, folder / "killed.tar.xz")
         broker = Broker(data_dir).start()

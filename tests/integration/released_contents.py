@@ -4,11 +4,14 @@ The digests cover what clients see, so they do not depend on how it is stored.
 """
 
 import base64
+import functools
 import hashlib
 import json
 import urllib.request
 
 import pika
+
+from raw_amqp import RawConnection
 
 WORKER = ("second", "worker", "secret ü")
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
@@ -164,29 +167,31 @@ def contents(broker, places):
 
 def _held(broker, vhost, queue):
     """Number and digest of a queue's messages, which return to it."""
-    login = WORKER if vhost == WORKER[0] else (vhost,)
+    login = WORKER[1:] if vhost == WORKER[0] else ("guest", "guest")
+    # pika takes ten times as long to read the backlog.
+    connection = RawConnection(f"127.0.0.1:{broker.port}", *login, vhost)
+    connection.socket.settimeout(GIVE_UP_S)
+    # Without it deliveries start slowly.
+    connection.qos(65_535)
+    count = connection.message_count(queue)
     digest = hashlib.sha256()
-    count = 0
-    with connect(broker, *login) as connection:
-        channel = connection.channel()
-        # Without it deliveries start slowly.
-        channel.basic_qos(prefetch_count=65_535)
+    if count:
+        connection.consume(queue)
+    for _ in range(count):
+        connection.expect(60, 60)
+        header = connection.read_frame().payload
+        body = b""
+        while len(body) < int.from_bytes(header[4:12], "big"):
+            body += connection.read_frame().payload
+        digest.update(_shown(queue, _properties(header[12:]), body))
+    count += connection.message_count(queue)
+    connection.close()
+    return [count, digest.hexdigest()]
 
-        def waiting():
-            return channel.queue_declare(
-                queue, passive=True).method.message_count
 
-        expected = waiting()
-        if expected:
-            for method, properties, body in channel.consume(
-                    queue, inactivity_timeout=GIVE_UP_S):
-                if method is None:
-                    break
-                digest.update(_shown(queue, properties, body))
-                count += 1
-                if count == expected:
-                    break
-        return [count + waiting(), digest.hexdigest()]
+@functools.lru_cache(maxsize=16)
+def _properties(encoded):
+    return pika.BasicProperties().decode(encoded)
 
 
 def _shown(queue, properties, body):
@@ -200,6 +205,11 @@ def _shown(queue, properties, body):
         repr(sorted(headers.items(), key=str))]).encode()
 
 
+def _after_link_restart(entry):
+    """A federation link alternates between the internal exchanges A and B at every start."""
+    return json.loads(json.dumps(entry).replace(':federated A"', ':federated B"'))
+
+
 def changes(expected, broker):
     """What is missing or different; definitions may have gained fields."""
     found = contents(broker, expected["held"])
@@ -210,7 +220,8 @@ def changes(expected, broker):
             was, have = [was], [have]
         out += [f"{key}: {json.dumps(entry, ensure_ascii=False)}"
                 for entry in was
-                if not any(_covers(one, entry) for one in have or [])]
+                if not any(_covers(one, entry) or _covers(one, _after_link_restart(entry))
+                           for one in have or [])]
     return out + [
         f"{queue}: {found['held'].get(queue)} instead of {was}"
         for queue, was in expected["held"].items()

@@ -76,6 +76,25 @@ class BackupTest(unittest.TestCase):
         self.addCleanup(self.broker.kill)
         self.broker.start()
 
+    def test_a_stop_during_the_copy_is_clean(self):
+        self.broker.stop()
+        # The C library then overwrites freed memory.
+        self.broker.prefix = ["env", "MALLOC_PERTURB_=165"]
+        self.broker.start()
+        channel = open_channel(self.broker)
+        channel.queue_declare("large", durable=True)
+        channel.confirm_delivery()
+        for _ in range(40):
+            channel.basic_publish("", "large", b"x" * (1 << 20), PERSISTENT)
+        channel.connection.close()
+        backup = threading.Thread(
+            target=back_up, args=(self.broker.data_dir, self.directory / "copy"))
+        backup.start()
+        self.addCleanup(backup.join)
+        while backup.is_alive() and not any(self.directory.glob("*copy*")):
+            backup.join(0.001)
+        self.assertEqual(0, self.broker.stop())
+
     def test_a_copy_holds_what_was_confirmed(self):
         channel = open_channel(self.broker)
         channel.queue_declare("numbers", durable=True)

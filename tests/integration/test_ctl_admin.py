@@ -52,6 +52,16 @@ class AdminCase(BrokerCase):
 
 @needs_own_broker
 class Users(AdminCase):
+    def test_a_pre_hashed_password_that_is_no_hash_gets_a_warning(self):
+        added = self.run_ctl("add_user", "u", "--pre-hashed-password", "plain")
+        self.assertEqual(0, added.returncode)
+        self.assertIn("not a password hash", added.stderr)
+        self.refused(65, "authenticate_user", "u", "plain")
+        hashed = self.ctl("-q", "hash_password", "secret").strip()
+        changed = self.run_ctl("change_password", "u", "--pre-hashed-password", hashed)
+        self.assertEqual((0, ""), (changed.returncode, changed.stderr))
+        self.ctl("authenticate_user", "u", "secret")
+
     def test_life_of_a_user(self):
         self.assertEqual(
             'Adding user "u" ...\nDone. Don\'t forget to grant the user permissions to some '

@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import re
 import shutil
 import signal
 import types
@@ -99,6 +100,11 @@ class ReplicaCase(OperateCase):
         self.group.start([node])
         node.await_ready()
 
+    def snapshot(self, node, target):
+        node.broker.process.send_signal(signal.SIGSTOP)
+        shutil.copytree(node.data, target, ignore=shutil.ignore_patterns("ballast", "*.sock"))
+        node.broker.process.send_signal(signal.SIGCONT)
+
     def restore(self, source, target, *options):
         """Follows docs/backup-and-restore.md."""
         old = self.open_alone(source)
@@ -116,12 +122,17 @@ class BackupOfReplicasTest(ReplicaCase):
             self.assertEqual(bodies(0, turn * 20 + 20), self.replica_of(node))
 
     def test_a_member_without_a_majority_says_so(self):
-        self.nodes[1].broker.kill()
+        # Every confirm needs the survivor, which does not learn that the last is committed.
         self.nodes[2].broker.kill()
+        self.publish(self.nodes[0], bodies(0, 20))
+        self.group.kill()
+        self.group.start(self.nodes[:1])
+        await_true(self.nodes[0].status, self.logs)
         target = self.directory / "refused"
         self.assertIn("majority", self.ctl(self.nodes[0], "backup", str(target), code=69))
         self.assertFalse(target.exists())
-        _, report = self.back_up(self.nodes[0], "--allow-incomplete")
+        backup, report = self.back_up(self.nodes[0], "--allow-incomplete")
+        self.assertEqual(bodies(0, 20), self.take_all(self.open_alone(backup)))
         self.assertEqual([{"vhost": "/", "name": "q"}], report["incomplete_queues"])
         self.assertFalse(report["definitions_complete"])
 
@@ -160,6 +171,7 @@ class DamagedMemberTest(ReplicaCase):
         self.restart(node)
         node.await_log("the replicas are complete again")
         self.assertEqual([], set_aside(node))
+        self.assertNotIn("has forgotten the stream", node.log())
         self.group.await_members(3)
         self.assertEqual(bodies(0, 50), self.replica_of(node))
 
@@ -250,29 +262,43 @@ class DelayedMessagesTest(ReplicaCase):
                                  arguments={"x-delayed-type": "fanout"})
         channel.basic_publish("later", "", b"m", pika.BasicProperties(headers={"x-delay": 10**7}))
 
-    def damage_identity(self, node):
-        node.stop()
-        file_faults.flip_bit(node.data / "cluster" / "node", 20)
-
-    def test_old_data_is_deleted_only_if_no_delayed_message_is_only_there(self):
+    def test_delayed_messages_that_are_in_no_shard_stay_with_the_node(self):
         first, second, node = self.nodes
         self.publish_delayed(node)
-        self.damage_identity(node)
-        self.ctl(first, "set_global_parameter", "cluster_replicate", '"durable"')
+        node.stop()
+        file_faults.force_repair(node.data)
         self.restart(node)
-        node.await_log("delayed messages of exchange 'later' in vhost '/' may be only in")
-        node.await_log("is kept")
-        self.assertEqual(1, self.delayed(self.open_alone(set_aside(node)[0])))
+        node.await_log("the replicas are complete again")
+        self.assertEqual(1, self.delayed(node))
+        self.assertIn("1 in exchange 'later'", self.ctl(node, "leave_cluster", code=69))
 
+        self.ctl(first, "set_global_parameter", "cluster_replicate", '"durable"')
+        first.await_log("leads the queues of shard")
         self.channel(first).queue_declare("q", durable=True)
         await_true(lambda: self.states() == ["follower", "follower", "leader"], self.logs)
         self.ctl(second, "await_online_quorum_plus_one")
         self.publish_delayed(second)  # A new exchange is replicated from the start.
-        self.damage_identity(second)
+        second.stop()
+        file_faults.force_repair(second.data)
         self.restart(second)
         second.await_log("the replicas are complete again")
         self.assertEqual([], set_aside(second))
-        await_true(lambda: any(self.delayed(one) for one in self.nodes), self.logs)
+        await_true(lambda: max(self.delayed(one) for one in self.nodes) == 1, self.logs)
+
+    def test_a_restored_delayed_message_is_routed_when_it_is_due(self):
+        node = self.nodes[2]
+        self.publish_delayed(node)
+        channel = self.channel(self.nodes[0])
+        channel.queue_declare("due", durable=True)
+        channel.queue_bind("due", "later")
+        self.channel(node).basic_publish(
+            "later", "", b"soon", pika.BasicProperties(headers={"x-delay": 2000}))
+        node.stop()
+        file_faults.force_repair(node.data)
+        self.restart(node)
+        node.await_log("the replicas are complete again")
+        await_true(lambda: self.delayed(node) == 1, self.logs)
+        await_true(lambda: self.take_all(node, "due") == [b"soon"], self.logs)
 
 
 @needs_own_broker
@@ -299,8 +325,10 @@ class DamageWhileRunningTest(ReplicaCase):
         node.await_log("the replicas are complete again")
         node.stop()
         file_faults.flip_bit(node.data / "cluster" / "node", 20)
+        file_faults.flip_bit(node.data / "FORMAT", 0)
         self.restart(node)
-        await_true(lambda: node.log().count("the replicas are complete again") == 2, node.log)
+        self.assertIn("its backup is used", node.log())
+        self.assertEqual(1, node.log().count("moves its data"))
         self.group.await_members(3)
         self.assertEqual(list(range(3)), file_faults.take_all(node.broker, [], "local"))
         replica = self.open_alone(self.back_up(node)[0]).broker
@@ -322,11 +350,6 @@ class CopiedMemberTest(ReplicaCase):
         now = uptime(sender)
         await_true(lambda: uptime(receiver) > now, self.logs, pause_s=0.2)
 
-    def snapshot(self, node, target):
-        node.broker.process.send_signal(signal.SIGSTOP)
-        shutil.copytree(node.data, target, ignore=shutil.ignore_patterns("ballast", "*.sock"))
-        node.broker.process.send_signal(signal.SIGCONT)
-
     def test_a_restored_member_rejoins_as_a_new_one_and_its_publishes_count(self):
         node = self.nodes[2]
         node.stop()
@@ -346,6 +369,70 @@ class CopiedMemberTest(ReplicaCase):
         node.await_log("the replicas are complete again")
         self.publish(node, bodies(30, 50))
         self.assertEqual(bodies(0, 50), self.replica_of(node))
+
+    def restore_all(self, change_before_last):
+        """Restores all members from snapshots, and starts those two that lack the change."""
+        self.publish(self.nodes[0], bodies(0, 10))
+        for node in self.nodes:
+            if node is self.nodes[2]:
+                change_before_last()
+            self.back_up(node)  # Afterwards the node has applied all entries.
+            self.snapshot(node, node.directory / "snapshot")
+        self.group.kill()
+        for node in self.nodes:
+            node.wipe()
+            (node.directory / "snapshot").rename(node.data)
+        self.group.start(self.nodes[:2])
+        for node in self.nodes[:2]:
+            node.await_ready()
+
+    def test_a_replica_that_the_restored_majority_contradicts_is_replaced(self):
+        late = self.nodes[2]
+        self.restore_all(lambda: self.publish(self.nodes[0], bodies(100, 130)))
+        self.publish(self.nodes[0], bodies(10, 50))
+        # These push the entries that differ out of the leader's log.
+        self.publish(self.nodes[0], [bytes(500_000)] * 60)
+        self.group.start([late])
+        late.await_log("contradicts this node's at entry")
+        late.await_log("the replicas are complete again")
+        self.assertEqual(bodies(0, 50), self.replica_of(late.await_ready())[:50])
+
+    def test_definitions_that_the_restored_majority_contradicts_are_never_served(self):
+        def add_users():
+            for number in range(10):
+                self.ctl(self.nodes[0], "add_user", f"forgotten{number}", "secret")
+
+        late = self.nodes[2]
+        self.restore_all(add_users)
+        self.ctl(self.nodes[0], "add_user", "recent", "secret")
+        self.restart(late)
+        users = self.ctl(late, "list_users")
+        self.assertIn("recent", users)
+        self.assertNotIn("forgotten", users)
+        late.await_log("the replicas are complete again")
+        self.assertEqual(bodies(0, 10), self.replica_of(late))
+
+    def test_a_copy_from_before_a_repair_rejoins_by_itself(self):
+        node = self.nodes[2]
+        self.channel(node).queue_declare("local", durable=True)
+        self.publish(node, bodies(0, 3), "local")
+        node.stop()
+        copy = shutil.copytree(
+            node.data, self.directory / "copy", ignore=shutil.ignore_patterns("ballast", "*.sock"))
+        file_faults.force_repair(node.data)
+        self.restart(node)
+        node.await_log("the replicas are complete again")
+        self.publish(node, bodies(0, 30))
+        node.broker.kill()
+        node.wipe()
+        copy.rename(node.data)
+        self.restart(node)
+        await_true(lambda: node.log().count("the replicas are complete again") == 2, self.logs)
+        self.group.await_members(3)
+        self.assertEqual(bodies(0, 30), self.replica_of(node))
+        self.assertEqual(bodies(0, 3), self.take_all(node, "local"))
+        shards = {found for one in self.nodes for found in re.findall(r"shard (\w{16})", one.log())}
+        self.assertLessEqual(len(shards), 3)
 
     def test_a_clone_of_a_running_member_is_refused(self):
         node = self.nodes[2]

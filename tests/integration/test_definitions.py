@@ -12,6 +12,8 @@ import pika
 from leveret_broker import LEVERET, Broker, needs_own_broker
 from management_api import ManagementCase
 
+WITH_WARNINGS = {"Prefer": "return=representation"}
+
 
 def queue(name, vhost="/", **arguments):
     return {"name": name, "vhost": vhost, "durable": True,
@@ -35,7 +37,7 @@ class ImportOverHttp(ManagementCase):
         self.done(204, "DELETE", "/queues/shop/orders")
         self.done(204, "PUT", "/users/bob",
                   {"password": "new", "tags": "management"})
-        answer = self.done(200, "POST", "/definitions/shop", backup)
+        answer = self.done(200, "POST", "/definitions/shop", backup, headers=WITH_WARNINGS)
         self.assertIn("ignored vhosts, users", answer.json["warnings"][0])
         self.get("/queues/shop/orders")
         self.get("/whoami", user="bob", password="new")
@@ -70,7 +72,9 @@ class ImportOverHttp(ManagementCase):
                           {**exchange, "name": "amq.direct"}],
             "queues": [queue("q", **{"x-max-length": 5})],
             "bindings": [binding("nowhere", "q")]}
-        lines = self.done(200, "POST", "/definitions", file).json["warnings"]
+        plain = self.done(204, "POST", "/definitions", file)
+        self.assertEqual("5", plain.headers["X-Import-Warnings"])
+        lines = self.done(200, "POST", "/definitions", file, headers=WITH_WARNINGS).json["warnings"]
         expected = ["'unheard_of' of virtual host '/'", "exchange 'amq.mine'",
                     "'type' for exchange 'x'", "'x-max-length' for queue 'q'",
                     "no exchange 'nowhere'"]
@@ -87,9 +91,17 @@ class ImportOverHttp(ManagementCase):
 
     def test_a_long_list_of_warnings_is_cut(self):
         file = {"bindings": [binding("nowhere", f"q{i}") for i in range(1005)]}
-        lines = self.done(200, "POST", "/definitions", file).json["warnings"]
+        plain = self.done(204, "POST", "/definitions", file)
+        self.assertEqual("1005", plain.headers["X-Import-Warnings"])
+        lines = self.done(200, "POST", "/definitions", file, headers=WITH_WARNINGS).json["warnings"]
         self.assertEqual(["definitions: 5 more warnings are in the log"],
                          lines[1000:])
+
+    def test_a_priority_may_be_written_with_a_decimal_point(self):
+        policy = {"vhost": "/", "name": "p", "pattern": "x", "definition": {"max-length": 1}}
+        self.done(204, "POST", "/definitions", {"policies": [{**policy, "priority": 2.0}]})
+        self.assertEqual(2, self.get("/policies/%2F/p")["priority"])
+        self.done(400, "POST", "/definitions", {"policies": [{**policy, "priority": 2.5}]})
 
     def test_a_refused_import_changes_nothing(self):
         answer = self.done(400, "POST", "/definitions", {

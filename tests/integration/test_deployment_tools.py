@@ -163,6 +163,21 @@ class SharedCookie(BrokerCase):
             self.ctl(node, "start_app")
             self.assertIn("kept", self.ctl(node, listing))
 
+    def test_a_join_that_would_lose_delayed_messages_is_refused(self):
+        self.node(1)
+        node = self.node(2)
+        with pika.BlockingConnection(pika.URLParameters(node.url)) as connection:
+            channel = connection.channel()
+            channel.exchange_declare("later", "x-delayed-message", durable=True,
+                                     arguments={"x-delayed-type": "fanout"})
+            channel.basic_publish("later", "", b"m",
+                                  pika.BasicProperties(headers={"x-delay": 10**7}))
+        self.ctl(node, "stop_app")
+        refusal = self.ctl(node, "join_cluster", self.name_of(1), code=69)
+        self.assertIn("1 in exchange 'later'", refusal)
+        self.ctl(node, "reset")
+        self.ctl(node, "join_cluster", self.name_of(1))
+
     def test_a_second_broker_on_the_address_stays_standalone(self):
         self.assertIn("cluster", self.node(1).ports)
         second = self.node(1, folder="second")

@@ -1,8 +1,6 @@
 """`./dev run` serves AMQP and the web page, and prints how to reach both."""
 
-import os
 import re
-import shutil
 import subprocess
 import tempfile
 import unittest
@@ -10,10 +8,8 @@ import urllib.request
 from pathlib import Path
 
 import leveret_broker
-from leveret_broker import LEVERET, ROOT, needs_own_broker, spawn
-
-# These replace the tools that would install packages and compile the broker.
-TOOLS = {"dpkg-query": "echo installed 0.22.1-1", "cmake": "true"}
+from dev_tree import dev_tree
+from leveret_broker import needs_own_broker, spawn
 
 
 @needs_own_broker
@@ -22,15 +18,7 @@ class DevRun(unittest.TestCase):
         scratch = tempfile.TemporaryDirectory(prefix="lvt-")
         self.addCleanup(scratch.cleanup)
         self.tree = Path(scratch.name)
-        programs = self.tree / "build/release/bin"
-        programs.mkdir(parents=True)
-        (programs / "leveret").symlink_to(Path(LEVERET).resolve())
-        for name, command in TOOLS.items():
-            (programs / name).write_text(f"#!/bin/sh\n{command}\n")
-            (programs / name).chmod(0o755)
-        shutil.copy(ROOT / "dev", self.tree)
-        (self.tree / "tests").symlink_to(ROOT / "tests")
-        self.environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
+        self.environment = dev_tree(self.tree)
 
     def start(self, setting):
         """Returns the script's output up to the end of its instructions."""

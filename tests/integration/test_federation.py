@@ -44,6 +44,15 @@ class Between(TwoLeverets):
         self.down.do("DELETE", f"/policies/{self.down.path}/federate")
         eventually(self.up.link_objects, lambda names: not names)
 
+    def test_headers_that_fill_a_frame_still_gain_their_entry(self):
+        channel = self.down.subscribe("#")
+        self.down.federate(self.up, "exchanges")
+        self.up.await_federated_keys("#")
+        self.up.channel().basic_publish(
+            "x", "k", b"", pika.BasicProperties(headers={"large": "x" * 131_000}))
+        (_, properties, _), = receive(channel, 1)
+        self.assertEqual({"large", "x-received-from"}, set(properties.headers))
+
     def test_a_loop_is_cut_although_hops_are_left(self):
         peers = self.up, self.down
         channels = [peer.subscribe("#") for peer in peers]
@@ -172,7 +181,38 @@ class Failures(TwoLeverets):
         self.down.await_link(
             upstream="renamed", blocked_status="blocked",
             local_connection="Federation link (upstream: renamed, policy: federate)")
-        self.assertEqual(numbers(20), bodies(receive(channel, 20)))
+        # Until the policy changed, both upstreams had a link, and the two shared the queue.
+        self.assertCountEqual(numbers(20), bodies(receive(channel, 20)))
+
+    def test_a_message_that_is_too_large_is_parked_until_the_limit_rises(self):
+        down = Leveret(self, "small", "max_message_size=1000")
+        channel = down.subscribe("k")
+        down.federate(self.up, "exchanges")
+        self.up.await_federated_keys("k")
+        sender = self.up.channel()
+        for body in (b"x" * 2000, b"small"):
+            sender.basic_publish("x", "k", body, PERSISTENT)
+        self.assertEqual([b"small"], bodies(receive(channel, 1)))
+        eventually(down.links, lambda links: f"federation-parked.{links[0]['id']}"
+                   in links[0].get("warning", ""))
+        down.broker.stop()
+        down.broker.settings.remove("max_message_size=1000")
+        down.start()
+        receive(down.channel(), until=b"x" * 2000)
+
+    def test_several_batches_of_bindings_arrive_before_the_link_runs(self):
+        channel = self.down.subscribe("k")
+        keys = [f"key.{number}" for number in range(1200)]
+        self.down.do("POST", "/definitions/%2F", {"bindings": [
+            {"source": "x", "destination": "q", "destination_type": "queue", "routing_key": key}
+            for key in keys]})
+        self.down.federate(self.up, "exchanges")
+        self.assertNotIn("last_error", self.down.await_link(status="running"))
+        sender = self.up.channel()
+        for key in ("key.0", "key.999", "unbound", "k"):
+            sender.basic_publish("x", key, key.encode())
+        self.assertEqual([b"key.0", b"key.999", b"k"], bodies(receive(channel, until=b"k")))
+        self.up.await_federated_keys("k", *keys)
 
     def test_equal_cluster_names_cause_a_warning(self):
         self.up.ctl("set_cluster_name", "down")

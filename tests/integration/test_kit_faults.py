@@ -226,7 +226,7 @@ class Faults(PrimitivesCase):
         self.assert_has(self.expect("cancel"), by="broker", consumer_tag="w")
         self.publish("q", "2")
         client.ack(tag)
-        self.settle()
+        self.settle(ignore_lost_consumers=True)
         self.assertEqual({"q": 1}, self.ready())
 
         self.fault("cancel", on="basic.deliver")

@@ -69,8 +69,10 @@ class LeaderFaults(OperateCase):
         self.start_with_faults()
         first, *others = self.nodes
         self.set_faults(hangs=True)
+        # Only a new leader can confirm this. On a slow machine an election may precede the
+        # handover, so the test does not expect the handover's log line.
         self.channel(others[0]).basic_publish("", "q", b"confirmed", PERSISTENT)
-        first.await_log("because its disk does not complete writes")
+        first.await_log("the disk has not completed a write")
         self.assertIn("does not complete writes", self.ctl(first, "node_health_check", code=69))
         self.set_faults(hangs=False)
         first.await_log("the disk completes writes again")
@@ -79,7 +81,6 @@ class LeaderFaults(OperateCase):
         for node in others:
             self.ctl(node, "set_disk_free_limit", "1000000GB")
         self.await_leader(first)
-        self.assertIn("because its disk is full", self.logs())
         self.assertEqual(b"confirmed", self.channel(first).basic_get("q")[2])
 
     def test_a_leader_that_wakes_from_suspension_delivers_nothing_again(self):

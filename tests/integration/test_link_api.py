@@ -90,8 +90,9 @@ class Links(unittest.TestCase):
         self.assertEqual([], self.peer.ask("GET", "/shovels", user="outsider").json)
         self.assertEqual(204, self.peer.ask("DELETE", one, user="maker").status)
 
-    def test_passwords_are_only_in_the_export(self):
+    def test_only_administrators_and_ctl_see_passwords(self):
         peer = self.peer
+        self.add_user("maker", "policymaker,monitoring")
         self.add_user("link", "", SECRET)
         channel = peer.subscribe("k")
         events = channel.queue_declare("", exclusive=True).method.queue
@@ -102,12 +103,19 @@ class Links(unittest.TestCase):
         said += peer.ctl("set_parameter", json.dumps(self.shovel(uri)), code=64)
         peer.federate(peer, "exchanges", uri=wrong)
         peer.await_link(status="error")
-        shown = peer.do("GET", SHOVEL)
+        self.assertEqual(uri, peer.do("GET", SHOVEL)["value"]["src-uri"])
+        self.assertIn(uri, peer.ctl("list_parameters"))
+        shown = peer.ask("GET", SHOVEL, user="maker").json
+        for key in ("dest-queue", "dest-uri", "src-consumer-name"):
+            copied = {**shown["value"], key: shown["value"]["src-uri"]}
+            self.refused("placeholder", "PUT", SHOVEL, {"value": copied}, "maker")
         self.assertEqual(uri.replace(SECRET, "******"), shown["value"]["src-uri"])
         shown["value"]["src-prefetch-count"] = 5
-        peer.do("PUT", SHOVEL, shown)
+        listed = {**shown["value"], "src-uri": [shown["value"]["src-uri"], "amqp://"]}
+        for value in (listed, shown["value"]):
+            self.assertEqual(204, peer.ask("PUT", SHOVEL, {"value": value}, "maker").status)
         peer.ctl("set_parameter", "federation-upstream", "up",
-                 json.dumps(peer.do("GET", UPSTREAM)["value"]))
+                 json.dumps(peer.ask("GET", UPSTREAM, user="maker").json["value"]))
         shown["value"]["src-uri"] += "/elsewhere"
         self.refused("placeholder", "PUT", SHOVEL, shown)
         exported = json.dumps(peer.do("GET", "/definitions"))
@@ -120,10 +128,132 @@ class Links(unittest.TestCase):
             said += repr(event[1].headers)
         for path in ("/parameters", "/shovels", "/shovels/vhost/%2F/s", "/federation-links",
                      "/connections"):
-            said += peer.ask("GET", path).text
+            said += peer.ask("GET", path, user="maker").text
+        said += peer.ask("GET", "/shovels").text + peer.ask("GET", "/federation-links").text
         for verb in ("report", "shovel_status", "federation_status"):
             said += peer.ctl(verb)
         self.assertNotIn(SECRET, said + peer.broker.log_text())
+
+    def put_as_maker(self, path, value):
+        answer = self.peer.ask("PUT", path, {"value": value}, "maker")
+        self.assertLess(answer.status, 300, answer.text)
+
+    def await_reason(self, text):
+        eventually(lambda: self.peer.do("GET", "/shovels"),
+                   lambda rows: text in rows[0].get("last_error", ""))
+
+    def test_a_local_link_reads_events_only_while_its_author_may(self):
+        events = {"src-exchange": "amq.rabbitmq.event", "src-exchange-key": "queue.created",
+                  "dest-uri": "amqp://", "dest-queue": "q", "reconnect-delay": 0.1}
+        self.add_user("maker", "policymaker")
+        for uri in ("amqp://", "amqp://guest@"):
+            for path, value in (
+                    (SHOVEL, {"src-uri": uri, **events}),
+                    (UPSTREAM, {"uri": uri, "exchange": "amq.rabbitmq.event"}),
+                    ("/parameters/federation-upstream-set/%2F/s",
+                     [{"upstream": "up", "exchange": "amq.rabbitmq.event"}])):
+                self.refused("needs the tag monitoring", "PUT", path, {"value": value}, "maker")
+        self.add_user("maker", "policymaker,monitoring")
+        self.put_as_maker(SHOVEL, {"src-uri": "amqp://guest@", **events})
+        self.await_shovel(state="running")
+        self.add_user("maker", "policymaker")
+        self.await_reason("needs the tag monitoring")
+        # An unchanged import keeps the author, and a restart remembers the author.
+        self.peer.do("POST", "/definitions", self.peer.do("GET", "/definitions"))
+        self.peer.broker.stop()
+        self.peer.start()
+        self.await_reason("needs the tag monitoring")
+        self.peer.do("POST", "/definitions", {"parameters": [{
+            "vhost": "/", "component": "shovel", "name": "s",
+            "value": {"src-uri": "amqp://", **events}}]})
+        self.await_shovel(state="running")
+
+    def test_the_events_in_a_shovels_queue_need_the_tag_too(self):
+        peer = self.peer
+        self.add_user("maker", "policymaker")
+        channel = peer.channel()
+        channel.queue_declare("q", durable=True)
+        value = {"src-uri": "amqp://", "src-exchange-key": "#", "dest-uri": "amqp://",
+                 "dest-queue": "q", "reconnect-delay": 0.1}
+        peer.set("shovel", "s", {**value, "src-exchange": "amq.topic"})
+        self.await_shovel(state="running")
+        plain = peer.do("GET", "/shovels")[0]["own_queue"]
+        peer.set("shovel", "s", {
+            **value, "src-exchange": "amq.rabbitmq.event", "dest-uri": "amqp://127.0.0.1:1"})
+        own = eventually(lambda: peer.do("GET", "/exchanges/%2F/amq.rabbitmq.event/bindings/source")
+                         )[0]["destination"]
+        self.assertNotEqual(plain, own)
+        eventually(lambda: peer.do("GET", "/shovels")[0].get("own_queue") == own)
+        peer.new_vhost("secret")
+        eventually(lambda: peer.do("GET", f"/queues/%2F/{own}")["messages"])
+        for verb, path, body in (("POST", "peek", {}), (
+                "POST", "get", {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"})):
+            answer = peer.ask(verb, f"/queues/%2F/{own}/{path}", body, "maker")
+            self.assertIn("refused for user 'maker'", answer.text)
+        del value["src-exchange-key"]
+        for source in ({"src-exchange": "amq.topic"}, {"src-queue": own}):
+            self.put_as_maker(SHOVEL, {**value, **source})
+            self.await_reason("needs the tag monitoring")
+        self.assertIsNone(channel.basic_get("q")[0])
+
+    def test_a_local_link_impersonates_only_if_its_author_may(self):
+        self.add_user("maker", "policymaker")
+        channel = self.peer.subscribe("k")
+        channel.queue_declare("in", durable=True)
+        forging = {**self.shovel(), "dest-publish-properties": {"user_id": "guest"}}
+        self.put_as_maker(SHOVEL, forging)
+        channel.basic_publish("", "in", b"first")
+        eventually(lambda: self.peer.broker.log_text(), lambda log: "user_id" in log)
+        self.assertIsNone(channel.basic_get("q")[0])
+        self.peer.do("PUT", SHOVEL, {"value": forging})
+        channel.basic_publish("", "in", b"second")
+        self.assertEqual("guest", receive(channel, until=b"second")[-1][1].user_id)
+
+    def test_a_key_limits_links_to_their_authors(self):
+        self.peer = peer = Leveret(self, "limited", "links.limit_to_author=true")
+        self.add_user("maker", "policymaker")
+        self.add_user("link", "", SECRET)
+        here = f"127.0.0.1:{peer.port}"
+        for uri in ("amqp://guest@", f"amqp://{here}", f"amqp://guest:guest@{here}",
+                    f"amqps://a:b@{here}?auth_mechanism=external"):
+            self.refused("limit_to_author", "PUT", SHOVEL, {"value": self.shovel(uri)}, "maker")
+        peer.set("shovel", "s", self.shovel(f"amqp://link:{SECRET}@{here}"))
+        self.refused("placeholder", "PUT", SHOVEL, peer.ask("GET", SHOVEL, user="maker").json,
+                     "maker")
+        self.put_as_maker(SHOVEL, {**self.shovel(), "reconnect-delay": 0.1})
+        self.await_shovel(state="running")
+        peer.do("PUT", "/permissions/%2F/maker", {"configure": ".*", "write": ".*", "read": "^q$"})
+        peer.ctl("restart_shovel", "s")
+        self.await_reason("refused for user 'maker'")
+        peer.subscribe("k")
+        peer.set("federation-upstream", "up", {"uri": "amqp://"})
+        self.put_as_maker("/parameters/federation-upstream-set/%2F/mine", [{"upstream": "up"}])
+        peer.do("PUT", "/policies/%2F/p",
+                {"pattern": "^x$", "definition": {"federation-upstream-set": "mine"}})
+        self.assertIn("only that user's upstreams", peer.await_link(status="error")["error"])
+
+    def test_parked_messages_are_read_with_the_rights_of_the_author(self):
+        self.peer = peer = Leveret(self, "limited", "links.limit_to_author=true")
+        self.add_user("maker", "policymaker")
+        peer.do("PUT", "/permissions/%2F/maker", {"configure": ".*", "write": ".*", "read": "^q$"})
+        channel = peer.channel()
+        channel.queue_declare("shovel-parked.s", durable=True)
+        channel.basic_publish("", "shovel-parked.s", b"secret")
+        self.put_as_maker(SHOVEL, self.shovel())
+        eventually(lambda: peer.do("GET", "/shovels")[0].get("warning", ""),
+                   lambda text: "refused for user 'maker'" in text)
+
+    def test_unknown_keys_of_a_uri_cause_a_warning(self):
+        peer = self.peer
+        value = self.shovel(f"amqp://127.0.0.1:{peer.port}?retry_delay=1&heartbeat=5&versions=x")
+        warning = "unknown keys of a URI are ignored: retry_delay, versions"
+        peer.do("POST", "/definitions", {"parameters": [
+            {"vhost": "/", "component": "shovel", "name": "s", "value": value}]})
+        self.await_shovel(state="running", warning=warning)
+        self.assertIn(warning, peer.ctl("set_parameter", "shovel", "s", json.dumps(value)))
+        self.assertIn(warning, peer.broker.log_text())
+        self.refused("not a valid URI", "PUT", SHOVEL, {"value": self.shovel(
+            f"amqps://127.0.0.1?password=a&{SECRET}")})
 
     def test_status_verbs_and_metrics(self):
         peer = self.peer

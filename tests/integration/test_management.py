@@ -649,6 +649,18 @@ class Administration(ManagementCase):
         self.refused(404, *NOT_FOUND, "DELETE", "/global-parameters/g")
         self.refused(404, *NOT_FOUND, "GET", "/global-parameters/g")
 
+    def test_parameters_that_steer_the_cluster_need_an_administrator(self):
+        self.add_user("planner", "policymaker")
+        planner = {"user": "planner", "password": "pw"}
+        for name, value in (("cluster_replicate", "none"), ("cluster_name", "mine"),
+                            ("cluster_tags", {"region": "north"})):
+            path = f"/global-parameters/{name}"
+            self.done(401, "PUT", path, {"value": value}, **planner)
+            self.done(201, "PUT", path, {"value": value})
+            self.done(401, "DELETE", path, **planner)
+            self.assertEqual(value, self.get(path, **planner)["value"])
+        self.done(201, "PUT", "/global-parameters/other", {"value": 1}, **planner)
+
     def test_the_cluster_has_a_name(self):
         self.assertTrue(self.get("/cluster-name")["name"])
         self.done(204, "PUT", "/cluster-name", {"name": "a cluster"})

@@ -82,6 +82,8 @@ class ControlSocket(ManagementCase):
 
 @needs_own_broker
 class Https(ManagementCase):
+    durable = True
+
     def setUp(self):
         directory = tempfile.TemporaryDirectory(prefix="leveret-https-")
         self.addCleanup(directory.cleanup)
@@ -121,6 +123,12 @@ class Https(ManagementCase):
             ["curl", "-s", "--cacert", self.authority.file, "-u", "guest:guest",
              f"https://localhost:{self.port}/api/health/checks/protocol-listener/https"],
             capture_output=True, text=True).stdout)
+
+    def test_ctl_lists_its_certificate(self):
+        listed = subprocess.run(
+            [LEVERET, "ctl", "--data-dir", str(self.broker.data_dir), "certificates"],
+            capture_output=True, text=True, check=True)
+        self.assertIn(str(Path(self.authority.file).with_name("server")), listed.stdout)
 
     def test_a_renewed_certificate_is_shown(self):
         def shown():

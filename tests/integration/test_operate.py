@@ -113,8 +113,9 @@ class OperateTest(OperateCase):
         lost.broker.kill()
         await_true(lambda: self.name(lost) not in one.status()["running_nodes"], one.log)
         self.assertIn("there", self.ctl(one, "list_queues", "name"))
-        self.assertEqual(f"Removing node {self.name(lost)} from the cluster\n",
-                         self.ctl(one, "forget_cluster_node", self.name(lost)))
+        without_port = self.name(lost).rpartition(":")[0]
+        self.assertEqual(f"Removing node {without_port} from the cluster\n",
+                         self.ctl(one, "forget_cluster_node", without_port))
         cluster.await_members(2, [one, two])
         # Its queues go with it.
         for node in (one, two):

@@ -173,6 +173,22 @@ class QueueMessagesTest(ManagementCase):
         self.done(400, "GET", QUEUE + "/tail?after=x")
         self.done(404, "POST", "/queues/%2F/none/peek", {})
 
+    def test_an_exclusive_queue_is_locked(self):
+        channel = self.connect().channel()
+        channel.confirm_delivery()
+        channel.queue_declare("replies", exclusive=True)
+        channel.basic_publish("", "replies", b"private")
+        for verb, what, body in (
+            ("POST", "peek", {}),
+            ("POST", "move", {"all": True, "drop": True}),
+            ("PUT", "pause", {}),
+            ("DELETE", "pause", None),
+            ("GET", "tail", None),
+        ):
+            answer = self.done(400, verb, f"/queues/%2F/replies/{what}", body)
+            self.assertIn("405 RESOURCE_LOCKED", answer.json["reason"])
+        self.assertEqual(b"private", next(channel.consume("replies"))[2])
+
     def test_permissions_hold(self):
         self.publish("one")
         self.done(

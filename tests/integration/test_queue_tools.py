@@ -146,7 +146,7 @@ class Messages(PageCase):
         page.click("Queues")
         page.until(lambda: [one.text for one in page.all(".tag")] ==
                    ["paused"], "tag")
-        page.click("Now")
+        page.click("Overview")
         page.reads("held: its deliveries are paused. 1 message waits.")
         self.assertEqual([], got)
         page.click("held")

@@ -17,7 +17,8 @@ from leveret_broker import LEVERET, Broker, needs_own_broker
 class ReleasedCase(unittest.TestCase):
     def setUp(self):
         self.releases = released.all_releases()
-        self.assertTrue(self.releases)
+        self.assertEqual({path.parent.name for path in released.FOLDER.glob("*/expected.json")},
+                         set(released.NAMES))
 
     def scratch(self):
         scratch = tempfile.TemporaryDirectory(prefix="leveret-released-")
@@ -39,7 +40,7 @@ class ReleasedDataTest(ReleasedCase):
                 # The second start reads what this version has written.
                 for _ in range(2):
                     broker.start()
-                    self.assertEqual([], released_contents.changes(
+                    self.assertEqual([], released.changes(
                         release.expected, broker))
                     self.assertEqual(0, broker.stop(), broker.log_text())
 
@@ -71,23 +72,23 @@ class ReleasedClusterTest(ReleasedCase):
         cluster.await_ready()
         first = cluster.nodes[0]
         released.await_replicas(first, 3)
-        self.assertEqual([], released_contents.changes(release.cluster_expected, first.broker))
+        self.assertEqual([], released.changes(release.cluster_expected, first.broker))
 
         name = released_contents.ask(first.broker, "GET", "queues/%2F/backlog")["leader"]
         leader, = (node for node in cluster.nodes if name.startswith(f"{node.name}@"))
         leader.broker.kill()
         survivor = next(node for node in cluster.nodes if node is not leader)
         released.await_replicas(survivor, 2)
-        self.assertEqual([], released_contents.changes(release.cluster_expected, survivor.broker))
+        self.assertEqual([], released.changes(release.cluster_expected, survivor.broker))
 
 
 @needs_own_broker
 class EarlierVersionTest(ReleasedCase):
     def test_it_cannot_return_once_all_members_are_upgraded(self):
         scratch = self.scratch()
-        binary = released.Release("e45d485").binary(scratch)
+        binary = released.previous_release().binary(scratch)
         if not binary:
-            self.skipTest("version 0.2.0 does not run here")
+            self.skipTest("the previous version does not run here")
         cluster = Cluster(scratch, 4, hint=3, replicate=None)
         self.addCleanup(cluster.close)
         *members, newcomer = cluster.nodes
@@ -109,8 +110,8 @@ class EarlierVersionTest(ReleasedCase):
         self.assertEqual(0, members[0].stop())
         members[0].binary = binary
         cluster.start([members[0]])
-        self.assertNotEqual(0, members[0].broker.process.wait())
-        self.assertIn("metadata command type", members[0].log())
+        self.assertNotEqual(0, members[0].broker.process.wait(120))
+        self.assertIn("metadata command", members[0].log())
 
         newcomer.stop()
         newcomer.binary = members[0].binary = LEVERET
@@ -151,29 +152,23 @@ class RollingUpgradeTest(ReleasedCase):
     network = None
 
     def check(self, count):
-        """A cluster of three, `count` of them of the released version."""
+        """A cluster of three, `count` of them of the previous version."""
         # One for the process: it cannot be left.
         cls = RollingUpgradeTest
         cls.network = cls.network or node_network.make(NODES)
-        for release in self.releases:
-            with self.subTest(release.name):
-                scratch = self.scratch()
-                binary = release.binary(scratch)
-                if not binary:
-                    self.skipTest(f"{release.name} does not run here")
-                one = Upgrade(cls.network, 1, scratch,
-                              "durable" if release.replicates else None)
-                try:
-                    one.play_upgrade(binary, count)
-                except AssertionError as failure:
-                    history = "\n".join(one.ledger.history[-200:])
-                    raise AssertionError(
-                        f"{failure}\n{one.ledger.missing()}\n{history}"
-                    ) from failure
-                finally:
-                    # The nodes of the next release use the same addresses.
-                    one.close()
-                self.assertGreater(one.ledger.counts["confirmed"], 0)
+        scratch = self.scratch()
+        binary = released.previous_release().binary(scratch)
+        if not binary:
+            self.skipTest("the previous version does not run here")
+        one = Upgrade(cls.network, 1, scratch, "durable")
+        try:
+            one.play_upgrade(binary, count)
+        except AssertionError as failure:
+            history = "\n".join(one.ledger.history[-200:])
+            raise AssertionError(f"{failure}\n{one.ledger.missing()}\n{history}") from failure
+        finally:
+            one.close()
+        self.assertGreater(one.ledger.counts["confirmed"], 0)
 
     def test_node_by_node(self):
         self.check(NODES)

@@ -168,6 +168,15 @@ class ReplicatePolicyTest(OperateCase):
         )
         self.assertEqual("", listed["plain"]["slave_pids"])
 
+    def test_clearing_the_parameter_returns_to_the_default(self):
+        home, other, _ = self.cluster(replicate=None).nodes
+        self.ctl(home, "set_global_parameter", "cluster_replicate", '"none"')
+        self.ctl(other, "clear_global_parameter", "cluster_replicate")
+        stored = self.call(other, "GET", "global-parameters/cluster_replicate")
+        self.assertEqual("durable", stored["value"])
+        self.channel(other).queue_declare("later", durable=True)
+        self.await_copies(other, "later")
+
     def test_a_policy_that_comes_later_moves_its_queues_in(self):
         cluster = self.cluster(replicate="quorum")
         home, other, third = cluster.nodes

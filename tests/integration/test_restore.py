@@ -46,7 +46,7 @@ class RestoreTest(OperateCase):
                  for _ in range(5)]
         self.assertEqual([b"%d" % number for number in range(5)], found)
 
-    def test_the_manuals_commands_restore_a_whole_cluster(self):
+    def test_the_manuals_commands_drain_a_backup_into_a_cluster(self):
         reader = Reader(self.directory / "machine")
         self.addCleanup(reader.stop_all)
         bodies = [b"%d" % number for number in range(5)]
@@ -60,6 +60,9 @@ class RestoreTest(OperateCase):
                                   arguments={"x-queue-leader-locator": "balanced"})
             for body in bodies:
                 channel.basic_publish("", queue, body, PERSISTENT)
+        channel.queue_declare("events", durable=True, arguments={"x-queue-type": "stream"})
+        for body in bodies:
+            channel.basic_publish("", "events", body, PERSISTENT)
         self.ctl(old.nodes[1], "backup", reader.place("/var/lib/leveret-backups/monday"))
         old.kill()
 
@@ -77,6 +80,7 @@ class RestoreTest(OperateCase):
         commands, = [block.text for block in blocks("sh", of=ROOT / "docs/backup-and-restore.md")
                      if block.needs == "cluster" and "import_definitions" in block.text]
         reader.type(commands)
+        await_true(lambda: "events" not in self.ctl(first, "shovel_status"), first.log)
 
         self.ctl(first, "await_online_quorum_plus_one")
         first.broker.kill()
@@ -84,6 +88,7 @@ class RestoreTest(OperateCase):
         for queue in queues:
             found = [channel.basic_get(queue, auto_ack=True)[2] for _ in range(6)]
             self.assertEqual([*bodies, None], found, queue)
+        self.assertEqual(5, channel.queue_declare("events", passive=True).method.message_count)
 
 
 if __name__ == "__main__":

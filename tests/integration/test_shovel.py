@@ -11,6 +11,7 @@ import pika
 
 import certificates
 import leveret_broker
+import link_histories
 import released
 import shovel_rounds
 from peer_relay import PeerRelay
@@ -164,7 +165,7 @@ class NoSilentLoss(ShovelCase):
         publish(self.channel, "in", large)
         self.shovel()
         self.await_error("queue is full")
-        self.wait(lambda: self.status()["pending"] >= 16)
+        self.wait(lambda: self.ready("in") >= 9)
         status = self.status()
         self.assertEqual(2, status["forwarded"])
         self.assertLessEqual(status["pending"], 18)
@@ -191,7 +192,7 @@ class NoSilentLoss(ShovelCase):
         relay.cut()
         self.wait(lambda: self.status()["pending"] == 1 and self.ready("classic") == 5)
         self.channel.queue_bind("out", "amq.fanout")
-        self.assertEqual(["0", *numbered(0, 5)], bodies(self.channel, "out", 6))
+        self.assertEqual(numbered(0, 5), bodies(self.channel, "out", 5))
 
     def test_the_status_names_the_cause(self):
         here = self.broker.host_port
@@ -383,6 +384,10 @@ class Faults(unittest.TestCase):
 
     def test_a_shovel_at_the_destination(self):
         self.play(3)
+
+    def test_a_history_of_outages_limits_and_changes(self):
+        history = link_histories.History(self, seed=1, links=5)
+        history.play(len(history.STEPS), say=lambda _: None)
 
 
 if __name__ == "__main__":

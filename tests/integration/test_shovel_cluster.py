@@ -1,12 +1,14 @@
 """A shovel in a cluster has one owner, which moves at a failure and stops when it is cut off."""
 
 import json
+from types import SimpleNamespace
 
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
-from shovel_case import numbered, publish
+import released
+from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from shovel_case import PERSISTENT, bodies, numbered, publish
 
 NAMES = ("a", "b", "c")
 
@@ -99,6 +101,98 @@ class Owners(OperateCase):
         self.members.part()
         self.wait(lambda: self.consumers() == [0, 0, 0])
         self.wait(lambda: "majority" in str(self.statuses(survivors[0])))
+
+
+class OwnQueues(OperateCase):
+    def test_collected_and_parked_messages_move_with_their_shovel(self):
+        members = self.cluster(replicate="durable")
+        first = members.nodes[0]
+
+        def wait(true):
+            await_true(true, lambda: "".join(node.log() for node in members.nodes), 0.3)
+
+        def status(node):
+            return json.loads(self.ctl(
+                node, "shovel_status", "state", "node", "warning", "--formatter", "json"))[0]
+
+        def channel_at(node):
+            connection = connect(node)
+            self.addCleanup(hang_up, connection)
+            channel = connection.channel()
+            channel.confirm_delivery()
+            return channel
+
+        channel = channel_at(first)
+        channel.queue_declare("out", durable=True)
+        channel.queue_bind("out", "amq.direct", "known")
+        self.ctl(first, "set_parameter", "shovel", "s", json.dumps({
+            "src-uri": "amqp://", "src-exchange": "amq.topic", "src-exchange-key": "#",
+            "dest-uri": "amqp://", "dest-exchange": "amq.direct", "reconnect-delay": 0.2}))
+        wait(lambda: status(first)["state"] == "running")
+        for key in ("odd", "known"):
+            channel.basic_publish("amq.topic", key, key, PERSISTENT)
+        wait(lambda: "shovel-parked.s" in status(first)["warning"])
+        name = status(first)["node"]
+        owner = next(node for node in members.nodes if name.startswith(node.name + "@"))
+        self.assertEqual(0, owner.stop())
+        channel = channel_at(self.others(members, owner)[0])
+        channel.basic_publish("amq.topic", "known", "later", PERSISTENT)
+        channel.queue_bind("out", "amq.direct", "odd")
+        arrived = set()
+        while arrived != {"odd", "known", "later"}:
+            arrived.update(bodies(channel, "out", 1))
+
+
+class Upgrade(OperateCase):
+    def test_an_exclusive_queue_hands_over_when_the_last_member_is_upgraded(self):
+        old = released.Release("ca987cf").binary(self.directory)
+        if not old:
+            self.skipTest("version 0.3.0 does not run here")
+        members = Cluster(self.directory, 3, 3)
+        self.addCleanup(members.close)
+        first, _, last = members.nodes
+        last.binary = old
+        members.start()
+        members.await_ready()
+        far = leveret_broker.Broker(self.directory / "far").start()
+        self.addCleanup(far.stop)
+        connection = pika.BlockingConnection(pika.URLParameters(far.url + "?heartbeat=0"))
+        self.addCleanup(hang_up, connection)
+        there = connection.channel()
+        there.confirm_delivery()
+        there.queue_declare("out", durable=True, arguments={
+            "x-max-length": 1, "x-overflow": "reject-publish"})
+
+        def await_status(holds):
+            def read():
+                return json.loads(self.ctl(first, "shovel_status", "state", "node",
+                                           "--formatter", "json"))[0]
+            await_true(lambda: holds(read()), lambda: f"{read()}\n{first.log()}", 0.3)
+
+        def durable_flags():
+            return sorted(row["durable"] for row in json.loads(self.ctl(
+                SimpleNamespace(data=far.data_dir), "list_queues", "durable", "--formatter=json")))
+
+        self.ctl(first, "set_parameter", "shovel", "s", json.dumps({
+            "src-uri": far.url, "src-exchange": "amq.fanout", "src-prefetch-count": 2,
+            "dest-uri": far.url, "dest-queue": "out"}))
+        last.stop()
+        await_status(lambda row: row["state"] == "running" and
+                     not row["node"].startswith(last.name + "@"))
+        for body in numbered(0, 8):
+            there.basic_publish("amq.fanout", "", body, PERSISTENT)
+        last.binary = leveret_broker.LEVERET
+        members.start([last])
+        await_true(lambda: durable_flags() == [False, True, True], first.log, 0.3)
+        for body in numbered(8, 12):
+            there.basic_publish("amq.fanout", "", body, PERSISTENT)
+        arrived = set()
+        for method, _, body in there.consume("out", auto_ack=True, inactivity_timeout=240):
+            self.assertIsNotNone(method, arrived)
+            arrived.add(body.decode())
+            if arrived == set(numbered(0, 12)):
+                break
+        await_true(lambda: durable_flags() == [True, True], first.log, 0.3)
 
 
 if __name__ == "__main__":

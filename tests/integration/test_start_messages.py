@@ -13,6 +13,8 @@ from leveret_broker import LEVERET, Broker, needs_own_broker
 
 CONFIGURATION_IS_WRONG = 78
 NOBODY = 65534
+# The broker asserts that the kernel supplies random bytes.
+NO_RANDOM = "long getrandom(void* to, unsigned long size, unsigned flags) { return -1; }"
 
 
 @needs_own_broker
@@ -31,6 +33,13 @@ class StartMessagesTest(unittest.TestCase):
             capture_output=True, text=True, check=False)
         self.assertEqual(CONFIGURATION_IS_WRONG, done.returncode, done.stderr)
         return done.stderr
+
+    def test_a_failed_assertion_allows_a_restart(self):
+        source, library = self.directory / "no_random.c", self.directory / "no_random.so"
+        source.write_text(NO_RANDOM)
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, source], check=True)
+        broker = Broker(self.data, env={"LD_PRELOAD": str(library)})
+        self.assertRaisesRegex(RuntimeError, "(?s)exit 70.*assertion failed", broker.start)
 
     def refused_as_nobody(self):
         if os.geteuid() != 0:

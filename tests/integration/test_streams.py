@@ -256,7 +256,8 @@ class EarlierVersion(StreamCase):
         for body in (b"0", b"1"):
             self.broker.start()
             self.assertEqual("classic", self.get(QUEUE)["type"])
-            (warning,) = self.done(200, "POST", "/definitions", definitions).json["warnings"]
+            (warning,) = self.done(200, "POST", "/definitions", definitions,
+                                   headers={"Prefer": "return=representation"}).json["warnings"]
             self.assertRegex(warning, "'s'.*classic")
             with self.connect() as connection:
                 self.assertEqual(body, connection.channel().basic_get("s", auto_ack=True)[2])

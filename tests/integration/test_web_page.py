@@ -5,48 +5,9 @@ import json
 from pika.exceptions import ConnectionClosedByBroker
 
 import leveret_broker
-from browser import Browser
-from cluster_nodes import OperateCase, connect
-from management_api import ManagementCase, quoted
+from management_api import quoted
+from page_case import HOSTILE, PageCase
 from stream_clients import TRACKED, Reader, append
-
-# What a page must never take for its own.
-HOSTILE = "<img src=x onerror=alert(1)> é/?#%"
-
-
-class PageCase(ManagementCase):
-    """A browser at the page's door; its console stays empty."""
-
-    # Wherever the page stands, it finds its files and its broker.
-    settings = ("management.tcp.port=0",
-                "management.path_prefix=/some/where")
-    api = "/some/where/api"
-
-    def setUp(self):
-        super().setUp()
-        self.browser = Browser(self)
-        self.connection = self.connect("shop")
-        self.channel = self.connection.channel()
-        self.home = f"http://127.0.0.1:{self.broker.http_port}/some/where"
-
-    def open(self, address="#/", user="guest", password="guest"):
-        """Logs in at an address."""
-        self.browser.driver.get(f"{self.home}/{address}")
-        self.browser.fill("name", user)
-        self.browser.fill("password", password)
-        self.browser.click("Log in")
-        self.browser.reads("Log out")
-
-    def queue(self, name, *messages):
-        """Declares it and fills it."""
-        self.channel.queue_declare(name, durable=True)
-        for body in messages:
-            self.channel.basic_publish("", name, body)
-        return name
-
-    def has_no_errors(self):
-        """Nothing went wrong behind the user's back."""
-        self.assertEqual([], self.browser.errors())
 
 
 class Frame(PageCase):
@@ -89,7 +50,7 @@ class Frame(PageCase):
         self.has_no_errors()
 
 
-class Now(PageCase):
+class Overview(PageCase):
     SENTENCES = """
         const done = arguments[2];
         import(document.querySelector('link[href$="attention.js"]').href)
@@ -148,6 +109,16 @@ class Now(PageCase):
         self.browser.reads("This queue has no consumers.")
         self.has_no_errors()
 
+    @leveret_broker.needs_own_broker
+    def test_does_not_say_that_all_is_well_when_the_broker_is_gone(self):
+        self.open()
+        self.browser.reads("Nothing. Where messages wait")
+        self.connection.close()
+        self.broker.stop()
+        self.browser.reads("The broker does not respond. What follows is from")
+        self.browser.reads("This is unknown at present.")
+        self.assertNotIn("Nothing.", self.browser.text)
+
 
 class Charts(PageCase):
     def test_have_no_line_before_the_broker_started(self):
@@ -164,38 +135,6 @@ class Charts(PageCase):
         self.assertEqual([time * 1000 < overview["started_at"] for time in times[:-1]],
                          [value is None for value in values[:-1]])
         self.has_no_errors()
-
-
-@leveret_broker.needs_own_broker
-class Replicas(OperateCase):
-    settings = ("management.tcp.ip=127.0.0.1", "management.tcp.port=0")
-
-    def test_are_shown_and_counted_when_nodes_are_down(self):
-        home, second, third = self.cluster(replicate="durable").nodes
-        with connect(home) as connection:
-            channel = connection.channel()
-            for number in range(12):
-                channel.queue_declare(f"q{number}", durable=True)
-        page = Browser(self)
-        address = f"http://127.0.0.1:{home.broker.http_port}/"
-        page.driver.get(address)
-        page.fill("name", "guest")
-        page.fill("password", "guest")
-        page.click("Log in")
-        page.reads("3 of 3")
-        page.reads(self.name(home))
-
-        third.broker.kill()
-        page.reads("12 queues have 2 of 3 replicas and are available.")
-        page.reads(f"{self.name(third)} is down.")
-        page.click("q0")
-        page.reads("Leader")
-        page.reads(f"{self.name(third)} (down)")
-        self.assertEqual([], page.errors())
-
-        page.driver.get(f"{address}#/")
-        second.broker.kill()
-        page.reads("12 queues have 1 of 3 replicas and no leader.")
 
 
 class Queues(PageCase):
@@ -347,34 +286,10 @@ class Stream(PageCase):
         page.reads("No message from here on.")
         page.driver.get(address + "2001-01-01T00:00")
         page.reads("Offsets 0 to 19.")
+        self.queue("empty")
         page.driver.get(f"{self.home}/#/")
         page.reads("Nothing. Where messages wait")
-        self.has_no_errors()
-
-
-class Routes(PageCase):
-    def test_show_where_a_message_would_go(self):
-        self.queue("orders")
-        self.queue("audit")
-        self.channel.exchange_declare("events", "topic")
-        self.channel.queue_bind("audit", "events", "#")
-        self.open("#/exchanges")
-        page = self.browser
-        page.click("events")
-        page.fill("queue", "orders")
-        for field in page.all("[name=key]"):
-            field.send_keys("order.*")
-        page.click("Bind")
-        page.reads("orders is bound.")
-        page.fill("key", "order.new")
-        page.click("Check")
-        page.reads("To 2 queues:")
-        page.click("Unbind")
-        page.click("Unbind", "dialog")
-        page.reads("audit is unbound.")
-        page.click("Check")
-        page.reads("To 1 queue:")
-        self.assertEqual(0, self.get("/queues/%2F/orders")["messages"])
+        self.assertEqual(["empty", "s"], [one.text for one in page.all("tbody th a")])
         self.has_no_errors()
 
 
@@ -400,7 +315,7 @@ class Policies(PageCase):
         self.has_no_errors()
 
 
-class Clients(PageCase):
+class Connections(PageCase):
     def test_are_known_by_their_names_and_can_be_closed(self):
         other = self.connect("worker <b>7</b>")
         self.queue("jobs")
@@ -440,12 +355,15 @@ class Links(PageCase):
         page = self.browser
         page.reads("this federated exchange fails: upstream 'central' is not defined")
         page.click("amq.topic from central")
+        page.reads("There is no such upstream in /.")
+        page.click("Restart")
+        page.reads("The link amq.topic from central is starting.")
+        self.go("#/links")
         page.reads(HOSTILE)
         page.reads("in → out")
         page.reads("running")
-        page.click("Restart")
-        page.reads("The link amq.topic from central is starting.")
-        self.has_no_errors()
+        page.reads("amq.topic from central")
+        self.had_refusal(404)
 
 
 class Settings(PageCase):
@@ -573,7 +491,7 @@ class Settings(PageCase):
         page = self.browser
         page.reads("Default virtual host")
         page.until(lambda: [one.text for one in page.all("nav.below a")] ==
-                   ["Virtual hosts", "Policies"], "screens")
+                   ["Virtual hosts", "Policies", "Deprecated features"], "screens")
         self.assertEqual([], page.all("details"))
         self.assertNotIn("Log\n", page.text)
         self.has_no_errors()

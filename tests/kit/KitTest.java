@@ -44,7 +44,9 @@ class KitTest {
     Stream<DynamicTest> scenarios() throws IOException {
         return Json.objects(Json.parse(scenarioText())).stream().map(scenario ->
             DynamicTest.dynamicTest((String) scenario.get("name"), () -> {
-                try (TestBroker mq = new TestBroker()) {
+                Options options = new Options();
+                try (TestBroker mq = new TestBroker(
+                        scenario.containsKey("strict") ? options.strict() : options)) {
                     Json.objects(scenario.get("steps")).forEach(step -> check(mq, step));
                 }
             }));
@@ -69,6 +71,16 @@ class KitTest {
     }
 
     @Test
+    void tlsAndCtl() throws IOException {
+        try (TestBroker mq = new TestBroker(new Options().tls())) {
+            assertTrue(mq.url().startsWith("amqps:"));
+            assertTrue(Files.readString(mq.caFile()).contains("BEGIN CERTIFICATE"));
+            assertTrue(mq.ctl("list_users").contains("guest"));
+            assertThrows(KitError.class, () -> mq.ctl("list_uesrs"));
+        }
+    }
+
+    @Test
     void aWrongSettingIsNamed() {
         TestBroker mq = new TestBroker(new Options().set("heartbaet", 1));
         assertTrue(assertThrows(IllegalStateException.class, mq::url).getMessage()
@@ -80,8 +92,22 @@ class KitTest {
         KitError error = assertThrows(KitError.class, () -> shared.messages("jbos"));
         assertEquals("not_found", error.code());
         assertTrue(error.getMessage().contains("jbos"));
-        assertThrows(IllegalArgumentException.class,
+        Exception mistyped = assertThrows(IllegalArgumentException.class,
             () -> shared.publish("", "jobs", new byte[0], Map.of("messageId", "1")));
+        assertTrue(mistyped.getMessage().contains("did you mean 'message_id'"));
+    }
+
+    @Test
+    void filtersLookIntoMessages() {
+        shared.publish("", "jobs", "{\"id\": 1}".getBytes(UTF_8),
+            Map.of("headers", Map.of("tenant", "a")));
+        shared.publish("", "jobs", "{\"id\": 2}");
+        Filter publishes = Filter.kind("publish").timeout(Duration.ofMillis(10));
+        assertEquals(1, shared.expect(publishes.header("tenant", "a").json("id", 1)).size());
+        Filter second = publishes.predicate(event -> event.message().text().contains("2"));
+        assertEquals(1, shared.expect(second).size());
+        assertThrows(KitError.class, () -> shared.expect(second.count(2)));
+        assertThrows(KitError.class, () -> shared.expect(second.count(0)));
     }
 
     @Test
@@ -97,7 +123,7 @@ class KitTest {
                 tag -> {});
             shared.fault(Rule.of("lose_ack").queue("work"));
             shared.publish("", "work", "1");
-            shared.settle(PATIENT.empty("work"));
+            shared.settle(PATIENT);
             assertEquals(List.of(false, true),
                 shared.events(Filter.kind("deliver")).stream().map(Event::redelivered).toList());
         }
@@ -231,8 +257,9 @@ class KitTest {
                 return Map.of("routed", mq.publish(name.replace("amq.default", ""),
                     (String) body.get("routing_key"), data, Json.object(body.get("properties"))));
             }
-            case "POST queues" -> {
-                return mq.messages(name);
+            case "POST messages" -> {
+                int count = ((Long) body.getOrDefault("count", 1000L)).intValue();
+                return Map.of("messages", mq.messages((String) body.get("queue"), count));
             }
             case "POST events" -> {
                 Filter filter = withAll(Filter.any(), body);
@@ -248,8 +275,17 @@ class KitTest {
                 return Map.of("node", (long) mq.leaderOf((String) body.get("queue")).index());
             }
             case "POST definitions" -> mq.define(Json.write(body));
-            case "POST settle" -> mq.settle(Duration.ofMillis((Long) body.get("timeout_ms")),
-                ((List<?>) body.getOrDefault("empty", List.of())).toArray(new String[0]));
+            case "POST settle" -> {
+                List<?> empty = (List<?>) body.getOrDefault("empty", List.of());
+                Settling options = new Settling()
+                    .timeout(Duration.ofMillis((Long) body.get("timeout_ms")))
+                    .empty(empty.toArray(new String[0]));
+                mq.settle(body.containsKey("ignore_lost_consumers")
+                    ? options.ignoreLostConsumers() : options);
+            }
+            case "POST consumers" -> mq.waitForConsumer(
+                (String) body.get("queue"), 1, Duration.ofMillis((Long) body.get("timeout_ms")));
+            case "POST verify" -> mq.verify();
             case "POST clock" -> moveClock(mq, body);
             case "DELETE faults" -> faults.get(path[3]).close();
             case "POST nodes" -> Map.<Object, Runnable>of(

@@ -48,8 +48,12 @@ async function callMethod(mq, faults, step) {
         const properties = toCamel(body.properties);
         return { routed: await mq.publish(exchange, body.routingKey, data, properties) };
     }
-    case 'queues':
-        return (await mq.messages(name)).map(message => ({ payload: bodyText(message) }));
+    case 'messages': {
+        const messages = await mq.messages(body.queue, body.count);
+        return { messages: messages.map(message => ({ body: bodyText(message) })) };
+    }
+    case 'consumers':
+        return mq.waitForConsumer(body.queue, { timeout: body.timeout });
     case 'events':
         return { events: (await mq[body.count ? 'expect' : 'events'](body)).map(eventFields) };
     case 'clock':
@@ -69,8 +73,8 @@ async function callMethod(mq, faults, step) {
     }
 }
 
-for (const { name, steps } of JSON.parse(readFileSync(process.env.SCENARIOS))) {
-    test(name, () => leveret.test({}, async mq => {
+for (const { name, strict, steps } of JSON.parse(readFileSync(process.env.SCENARIOS))) {
+    test(name, () => leveret.test({ strict }, async mq => {
         const faults = {};
         for (const step of steps) {
             const call = callMethod(mq, faults, step);
@@ -85,9 +89,54 @@ for (const { name, steps } of JSON.parse(readFileSync(process.env.SCENARIOS))) {
     }));
 }
 
+test('a body runs without options, and wrong arguments fail', async () => {
+    await assert.rejects(leveret.test(async () => { throw new Error('it ran'); }), /it ran/);
+    await assert.rejects(leveret.test('name', () => {}), TypeError);
+    await assert.rejects(leveret.test({ strikt: true }), /did you mean 'strict'/);
+    await leveret.test(async mq => {
+        await mq.publish('', 'jobs', '1');
+        for (const call of [
+            () => mq.expect('publish', 2), () => mq.events('publish', 'jobs'),
+            () => mq.settle(1000), () => mq.published({ exchange: 'orders' }),
+            () => mq.advance(5, 'minutes'), () => mq.advance({}), () => mq.crash(1),
+            () => mq.fault('nack', { times: 2 }), () => mq.block('worker'),
+            () => mq.expect('publish', { predicate: true }),
+        ]) await assert.rejects(call, TypeError, `${call}`);
+        await assert.rejects(mq.expect('publish', { count: 0 }), /expected no event/);
+    });
+});
+
+test('a value that JSON would lose is rejected', () => leveret.test(async mq => {
+    await mq.publish('', 'jobs', { at: new Date(0) }, { headers: { unset: undefined } });
+    for (const filter of [
+        { json: { id: undefined } }, { json: { ids: [NaN] } }, { body: () => false },
+        { json: Promise.resolve({}) }, { headers: new Map([['a', 1]]) }, { queue: Symbol('jobs') },
+        { json: { id: /1/ } }, { *predicate() { yield false; } }, /jobs/,
+    ]) await assert.rejects(mq.expect('publish', filter), TypeError);
+    await assert.rejects(mq.fault({ do: 'nack', times: Infinity }), /'times' cannot be Infinity/);
+    await assert.rejects(mq.settle({ empty: new Set(['jobs']) }), TypeError);
+    await assert.rejects(mq.publish('', 'jobs', new ArrayBuffer(1)), TypeError);
+    await assert.rejects(leveret.test(function* body() { yield; }), TypeError);
+    await mq.expect('publish', { queue: undefined, json: { at: new Date(0) }, timeout: Infinity });
+}));
+
+test('a predicate filters events, and is waited for', () => leveret.test(async mq => {
+    const predicate = event => event.message.json.id > 1;
+    await mq.publish('', 'jobs', { id: 1 });
+    await assert.rejects(mq.expect('publish', { predicate, timeout: 10 }), { code: 'timeout' });
+    const waiting = mq.expect('publish', { predicate, timeout: 60_000 });
+    await mq.publish('', 'jobs', { id: 2 });
+    assert.deepEqual((await waiting).map(event => event.message.json), [{ id: 2 }]);
+    assert.equal((await mq.published('jobs', { predicate: one => one.json.id < 2 })).length, 1);
+}));
+
+test('the default timeout is below the 5000 ms of Jest', () => leveret.test(async mq => {
+    await assert.rejects(mq.expect('ack'), /within 4000 ms/);
+}));
+
 test('options reach the broker, and objects are sent as JSON', async context => {
     const mq = await leveret.test({
-        context, like: '4.2', recordBytes: 1 << 20, settings: { default_vhost: 'a/b' },
+        context, like: '4.2', tls: true, recordBytes: 1 << 20, settings: { default_vhost: 'a/b' },
         definitions: { queues: [{ vhost: 'a/b', name: 'jobs', durable: true }] },
     });
     assert.ok(await mq.publish('', 'jobs', { id: 1 }));
@@ -95,7 +144,10 @@ test('options reach the broker, and objects are sent as JSON', async context => 
     assert.deepEqual(message.json, { id: 1 });
     assert.equal(message.properties.contentType, 'application/json');
     assert.deepEqual(await mq.published('other'), []);
-    await assert.rejects(mq.advance({ minute: 5 }), /not a duration: 5 minute/);
+    assert.match(`${mq.url} ${readFileSync(mq.caFile)}`, /^amqps:.*BEGIN CERTIFICATE/);
+    assert.match(await mq.ctl('list_queues', '-p', 'a/b'), /jobs\t1/);
+    await assert.rejects(mq.ctl('list_quues'), { code: 'ctl' });
+    await assert.rejects(mq.advance({ minute: 5 }), /did you mean 'minutes'/);
     await assert.rejects(leveret.test({ settings: { heartbaet: 1 } }), /heartbaet/);
     await assert.rejects(mq.publish('', 'jobs', '1', { persistent: true }), /persistent/);
     await assert.rejects(mq.messages('jbos'), { code: 'not_found', message: /jbos/ });

@@ -7,6 +7,7 @@ import os
 import re
 import select
 import shutil
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -23,8 +24,8 @@ from staged_package import EXAMPLE, ROOT, stage
 stage()
 import leveret  # noqa: E402
 
-# Debian's kombu uses a deprecated interface when it is imported.
-STRICT = ["-W", "error", "-W", "ignore::DeprecationWarning:kombu.utils.compat"]
+# Debian's kombu and Celery use a deprecated interface to find their extensions.
+STRICT = ["-W", "error", "-W", "ignore:SelectableGroups:DeprecationWarning"]
 FAILING = """
 import pytest
 
@@ -41,6 +42,10 @@ def test_skipped(mq):
 
 def test_timeout(mq):
     mq.expect("ack", timeout=0.01)
+
+def test_warned(mq):
+    arguments = {"x-delayed-retry-type": "all"}
+    mq.define({"queues": [{"vhost": "/", "name": name, "arguments": arguments} for name in "ab"]})
 """
 MARKED = """
 import multiprocessing, pytest
@@ -89,11 +94,12 @@ class Plugin(unittest.TestCase):
     def test_the_manual(self):
         shutil.copy(EXAMPLE / "shop.py", self.directory)
         (self.directory / "tests/topology.json").write_text(*shown("json"))
-        self.assertRegex(self.pytest("\n".join(shown("python"))), r"\n4 passed")
+        self.assertRegex(self.pytest("\n".join(shown("python"))), r"\n5 passed")
 
     def test_failures_explain_themselves(self):
         output = self.pytest(FAILING)
-        self.assertRegex(output, r"\n3 failed, 1 skipped in")
+        self.assertRegex(output, r"\n3 failed, 1 passed, 1 skipped, 1 warning in")
+        self.assertRegex(output, r"test_warned\n.*does not have delayed retry")
         mistyped, unfired, timeout = re.split(r"_+ test_\w+ _+", output)[1:]
         self.assertRegex(mistyped, r"(?s)- Leveret -.*publish .*craeted.*backlog")
         self.assertRegex(unfired, "a fault rule never fired: .*lose_confirm")
@@ -144,12 +150,71 @@ class WithoutPytest(unittest.TestCase):
 
     def test_a_mistake_is_named(self):
         with leveret.test() as mq:
-            with self.assertRaisesRegex(leveret.KitError, "/api/queues/%2F/jbos/") as caught:
+            with self.assertRaisesRegex(leveret.KitError, "no queue 'jbos'") as caught:
                 mq.messages("jbos")
             self.assertEqual("not_found", caught.exception.code)
             self.assertRaisesRegex(TypeError, "contenttype", mq.publish, "", "k", contenttype="a")
             self.assertRaisesRegex(TypeError, "json=", mq.publish, "", "k", {"id": 1})
             self.assertRaisesRegex(TypeError, "expect", mq.published, "orders", count=1)
+            self.assertRaisesRegex(leveret.KitError, "headers", mq.publish, "", "k", headers=[1])
+            self.assertRaisesRegex(TypeError, "name", mq.published, ["orders"])
+            self.assertRaisesRegex(TypeError, "did you mean 'minutes'", mq.advance, minute=5)
+            self.assertRaisesRegex(TypeError, "count", mq.expect, "publish", None)
+        self.assertRaisesRegex(TypeError, "definitions", leveret.test, definitions=[{}])
+        with self.assertRaisesRegex(RuntimeError, "did you mean 'rabbitmq_shovel'"):
+            leveret.test(plugins=["shovel"])
+
+    def test_a_predicate_filters_events_and_is_waited_for(self):
+        def is_large(event):
+            return event.message.json > 1
+
+        with leveret.test() as mq, ThreadPoolExecutor() as pool:
+            mq.publish("", "jobs", json=1)
+            self.assertRaises(leveret.KitError, mq.expect, predicate=is_large, timeout=0.01)
+            self.assertRaises(leveret.KitError, mq.expect, "publish", 0)
+            waiting = pool.submit(mq.expect, "publish", predicate=is_large, timeout=60)
+            mq.publish("", "jobs", json=2)
+            self.assertEqual([2], [event.message.json for event in waiting.result()])
+            self.assertEqual(1, len(mq.published("jobs", predicate=lambda one: one.json < 2)))
+
+    def test_a_predicate_that_is_always_true_is_rejected(self):
+        async def never(_):
+            return False
+
+        with leveret.test() as mq:
+            self.assertRaisesRegex(TypeError, "async", mq.events, predicate=never)
+            self.assertRaisesRegex(TypeError, "async", mq.published, predicate=never)
+            mq.publish("", "jobs")
+            with contextlib.closing(never(None)) as coroutine:
+                for predicate in lambda _: coroutine, lambda _: (one for one in ()):
+                    for call in mq.expect, mq.published:
+                        self.assertRaisesRegex(TypeError, "always true", call, predicate=predicate)
+
+    def test_tls(self):
+        with leveret.test(tls=True) as mq:
+            self.assertRegex(mq.url, "^amqps://")
+            context = ssl.create_default_context(cafile=mq.ca_file)
+            context.verify_flags |= ssl.VERIFY_X509_STRICT
+            parameters = pika.URLParameters(mq.url)
+            parameters.ssl_options = pika.SSLOptions(context, parameters.host)
+            with pika.BlockingConnection(parameters) as connection:
+                connection.channel().basic_publish("", "jobs", "1")
+                self.assertEqual(1, len(mq.published("jobs")))
+        self.assertFalse(Path(mq.ca_file).parent.exists())
+
+    def test_ctl_reaches_each_node(self):
+        with leveret.test(nodes=3) as mq:
+            mq.define({"queues": [{"vhost": "/", "name": "jobs", "durable": True}]})
+            mq.publish("", "jobs")
+            mq.node(2).crash()
+            self.assertRaises(leveret.KitError, mq.node(2).ctl, "status")
+            mq.node(2).start()
+            mq.leader_of("jobs", timeout=60)
+            self.assertIn("jobs\t1", mq.node(2).ctl("list_queues"))
+            self.assertRaisesRegex(leveret.KitError, "test broker", mq.ctl, "stop")
+        done = subprocess.run([leveret.binary(), "test", "--", leveret.binary(), "ctl",
+                               "list_users"], capture_output=True, text=True, check=True)
+        self.assertIn("guest", done.stdout)
 
     def test_a_duration_is_seconds_or_a_timedelta(self):
         with leveret.test() as mq:

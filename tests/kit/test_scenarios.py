@@ -27,7 +27,7 @@ def project(value, pattern):
 
 
 @contextmanager
-def over_http():
+def over_http(strict):
     def call(method, path, body):
         with closing(http.client.HTTPConnection(urlsplit(kit["http_url"]).netloc)) as connection:
             connection.request(method, path, json.dumps(body) if body else None,
@@ -38,7 +38,8 @@ def over_http():
             raise leveret.KitError(reply["reason"], reply["error"])
         return reply
 
-    with subprocess.Popen([leveret.binary(), "test"], stdout=subprocess.PIPE) as process:
+    command = [leveret.binary(), "test", *["--strict"] * strict]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         try:
             kit = json.loads(process.stdout.readline())
             yield call
@@ -71,8 +72,10 @@ def call_method(mq, faults, words, body):
             data = base64.b64decode(body["payload"]) if binary else body["payload"]
             return {"routed": mq.publish(name.removeprefix("amq.default"), body["routing_key"],
                                          data, **body["properties"])}
-        case ["POST", "api", "queues", _, name, "get"]:
-            return [{"payload": body_text(message)} for message in mq.messages(name)]
+        case ["POST", "test", "messages"]:
+            return {"messages": [{"body": body_text(one)} for one in mq.messages(**body)]}
+        case ["POST", "test", "consumers"]:
+            return mq.wait_for_consumer(**body)
         case ["POST", "test", "events"]:
             found = mq.expect(**body) if "count" in body else mq.events(**body)
             return {"events": [event_fields(event) for event in found]}
@@ -96,9 +99,9 @@ def call_method(mq, faults, words, body):
 
 
 @contextmanager
-def through_python():
+def through_python(strict):
     faults = {}
-    with leveret.test() as mq:
+    with leveret.test(strict=strict) as mq:
         yield lambda method, path, body: call_method(
             mq, faults, [method, *map(unquote, path.split("/")[1:])], dict(body))
 
@@ -108,7 +111,7 @@ class Scenarios(unittest.TestCase):
 
     def play(self, player):
         for scenario in SCENARIOS:
-            with self.subTest(scenario["name"]), player() as call:
+            with self.subTest(scenario["name"]), player(scenario.get("strict", False)) as call:
                 for step in scenario["steps"]:
                     self.check(step, lambda: call(*step["call"].split(), step.get("body", {})))
 

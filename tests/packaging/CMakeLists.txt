@@ -15,6 +15,7 @@ function(packaging_test name maker)
 endfunction()
 
 packaging_test(debian debian_package)
+leveret_python_test(packaging.debian_documents test_debian_documents LABELS integration packaging)
 if(LEVERET_SHARED)
     leveret_python_test(packaging.c_library test_c_library ${common})
     set_tests_properties(packaging.c_library PROPERTIES FIXTURES_REQUIRED debian_package)

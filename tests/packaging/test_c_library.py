@@ -43,15 +43,16 @@ PLAYER = """
 
 static leveret_broker* broker;
 
-static void restart(void) {
+static void restart(const char* settings) {
     leveret_stop(broker);
-    broker = leveret_test_start("like = rabbitmq", NULL, 0);
+    broker = leveret_test_start(settings, NULL, 0);
 }
 
 static void call(const char* method, const char* path, const char* body) {
     char* answer;
     const int status = leveret_call(broker, method, path, body, &answer);
     printf("%d %s\\n", status, answer);
+    fflush(stdout);
     leveret_free(answer);
 }
 
@@ -122,12 +123,13 @@ class CLibraryTest(unittest.TestCase):
     def test_the_shared_scenarios(self) -> None:
         steps, lines = [], []
         for scenario in json.loads((ROOT / "tests/kit/scenarios.json").read_bytes()):
-            lines.append("restart();")
+            lines.append(f'restart("strict = {json.dumps("strict" in scenario)}");')
             for step in scenario["steps"]:
                 words = *step["call"].split(), json.dumps(step.get("body", {}))
                 lines.append(f"call({', '.join(map(json.dumps, words))});")
                 steps.append(step)
-        replies = self.run_c(PLAYER.replace("STEPS", "\n".join(lines))).split("\n")[:-1]
+        output = self.run_c(PLAYER.replace("STEPS", "\n".join(lines))).split("\n")[:-1]
+        replies = [line for line in output if not line.startswith("leveret: warning: ")]
         for step, reply in zip(steps, replies, strict=True):
             status, _, text = reply.partition(" ")
             self.assertEqual("error" in step, int(status) >= 400, (step, reply))

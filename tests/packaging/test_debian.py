@@ -46,6 +46,16 @@ class MaintainerTest(unittest.TestCase):
                 self.assertEqual(right, debian_package.maintainer())
 
 
+class ContentsTest(unittest.TestCase):
+    def test_the_broker_comes_with_its_manual_and_alerts(self) -> None:
+        package, = PACKAGES.glob("leveret_*.deb")
+        listed = subprocess.run(["dpkg-deb", "--contents", package], check=True,
+                                text=True, stdout=subprocess.PIPE).stdout
+        for document in ("docs/tutorial.md", "CHANGELOG.md"):
+            self.assertIn(f" ./usr/share/doc/leveret/{document}\n", listed)
+        self.assertIn(" ./usr/share/leveret/alerts.yml\n", listed)
+
+
 @unittest.skipIf(os.geteuid() != 0, "a root of its own needs root")
 class DebianPackageTest(unittest.TestCase):
     root: DebianRoot

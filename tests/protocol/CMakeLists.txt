@@ -15,6 +15,7 @@ leveret_test(protocol_test
         protocol_header_test.cc
         random_amqp.cc
         ring_test.cc
+        short_view_test.cc
         table_test.cc
         text_encoding_test.cc
         text_test.cc

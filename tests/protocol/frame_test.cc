@@ -79,7 +79,8 @@ TEST(DeliverPrefix, EqualsTheEncoder) {
             const DeliverPrefix prefix(65535, tag);
             Bytes out(prefix.frame_bytes(2, 255), '\0');
             char* end = prefix.put(
-                out.data(), deliver.delivery_tag, redelivered, "ex", deliver.routing_key);
+                out.data(), deliver.delivery_tag, redelivered, "ex",
+                ShortView::asserted(deliver.routing_key));
             EXPECT_EQ(end, out.data() + out.size());
             EXPECT_EQ(out, expected);
         }

@@ -85,7 +85,7 @@ Bytes RandomAmqp::properties() {
         else if (flag == property::kDeliveryMode) builder.set_delivery_mode(1 + coin());
         else if (flag == property::kPriority) builder.set_priority(below(256));
         else if (flag == property::kTimestamp) builder.set_timestamp(integer());
-        else builder.set_text(flag, octets(30));
+        else builder.set_text(flag, ShortView::asserted(octets(30)));
     }
     return builder.build();
 }

@@ -163,7 +163,6 @@ TEST(Table, AccessorsAnswerTheirTagsOnly) {
 TEST(Table, BuildingAWrongValueIsOurMistake) {
     Table table;
     EXPECT_THROW(table.add_value("k", {'I', "xx"}), AssertionFailure);
-    EXPECT_THROW(table.add_string(Bytes(256, 'n'), ""), AssertionFailure);
 }
 
 TEST(Table, RandomOnesSurviveTakingApartAndCutting) {

@@ -31,19 +31,15 @@ target_link_libraries(leveret_rocks_testing PRIVATE ${ROCKSDB_LIBRARY})
 
 leveret_test(rocks_store_test
     SOURCES
+        chunk_db_test.cc
+        rocks_crash_test.cc
         rocks_store_test.cc
         store_damage_test.cc
     LIBRARIES leveret_rocks_testing
     LABELS rocksdb
-    SEEDED StoreDamage.NoFaultChangesOrSilentlyLosesAMessage)
-
-leveret_test(rocks_crash_test
-    SOURCES
-        chunk_db_test.cc
-        rocks_crash_test.cc
-    LIBRARIES leveret_rocks_testing
-    LABELS rocksdb
-    SEEDED RocksCrash.NothingDurableIsLostHoweverALifeEnds)
+    SEEDED
+        RocksCrash.NothingDurableIsLostHoweverALifeEnds
+        StoreDamage.NoFaultChangesOrSilentlyLosesAMessage)
 
 leveret_test(journal_test
     SOURCES

@@ -8,6 +8,7 @@ leveret_test(leveret_app_test
         cluster/discovery_thread_test.cc
         node/node_reset_test.cc
         node/resource_watch_test.cc
+        services/service_test.cc
         test_broker_test.cc
     LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery
     LABELS concurrent)
@@ -17,26 +18,36 @@ target_compile_definitions(leveret_app_test PRIVATE
 leveret_test(replica_guard_test
     SOURCES
         cluster/cluster_clock_test.cc
+        cluster/repair_rules_test.cc
         cluster/replica_guard_test.cc
     LIBRARIES leveret_app leveret_management leveret_sim_broker
     SEEDED DamageSimulation.TheClusterLosesNothingAndReturnsToThreeReplicas)
 
+leveret_test(repair_simulation_test
+    SOURCES
+        cluster/repair_node.cc
+        cluster/repair_node_host.cc
+        cluster/repair_node_shards.cc
+        cluster/repair_simulation_test.cc
+        cluster/repair_world.cc
+    LIBRARIES leveret_app leveret_management leveret_cluster_node
+    SEEDED RepairSimulation.NoRepairMakesThingsWorseAndEveryRepairEnds)
+
 # A program of its own: it replaces operator new.
 leveret_test(leveret_allocation_test
     SOURCES allocation_test.cc
-    LIBRARIES leveret_app leveret_load)
+    LIBRARIES leveret_app leveret_load
+    LABELS unsanitized)
 
-leveret_test(log_sink_test
-    SOURCES process/log_file_test.cc process/spdlog_sink_test.cc
+leveret_test(process_test
+    SOURCES
+        process/hidden_arguments_test.cc
+        process/log_file_test.cc
+        process/rabbitmq_server_test.cc
+        process/spdlog_sink_test.cc
+        ${PROJECT_SOURCE_DIR}/broker/app/process/hidden_arguments.cc
+        ${PROJECT_SOURCE_DIR}/broker/app/process/rabbitmq_server.cc
     LIBRARIES leveret_spdlog)
-
-leveret_test(hidden_arguments_test
-    SOURCES process/hidden_arguments_test.cc ${PROJECT_SOURCE_DIR}/broker/app/process/hidden_arguments.cc
-    LIBRARIES leveret_protocol)
-
-leveret_test(rabbitmq_server_test
-    SOURCES process/rabbitmq_server_test.cc ${PROJECT_SOURCE_DIR}/broker/app/process/rabbitmq_server.cc
-    LIBRARIES leveret_protocol)
 
 leveret_test(leveret_serve_test
     SOURCES process/serve_test.cc
@@ -68,6 +79,11 @@ leveret_command_test(embedding.install
     TARGETS ${leveret_products})
 set_tests_properties(embedding.install PROPERTIES FIXTURES_SETUP prefix)
 set_tests_properties(embedding.from_install_prefix PROPERTIES FIXTURES_REQUIRED prefix)
+
+leveret_python_test(embedding.symbols symbols_test
+    LABELS embedding integration
+    TARGETS ${leveret_products}
+    ENVIRONMENT LEVERET_BUILD=${PROJECT_BINARY_DIR})
 
 # The same from source; configured, not built.
 leveret_command_test(embedding.from_source

@@ -64,7 +64,8 @@ TEST(TestBroker, PlaysTheSharedScenarios) {
     ASSERT_FALSE(scenarios.as_array().empty());
     for (const json::value& scenario : scenarios.as_array()) {
         SCOPED_TRACE(scenario.at("name").as_string().c_str());
-        auto mq = leveret::TestBroker::start({}).value();
+        const bool strict = scenario.as_object().contains("strict");
+        auto mq = leveret::TestBroker::start({.strict = strict}).value();
         for (const json::value& step : scenario.at("steps").as_array())
             play_step(mq, step.as_object());
     }
@@ -108,7 +109,23 @@ TEST(TestBroker, SettleAndRulesSayWhatIsMissing) {
     ASSERT_TRUE(client->send(1, ack).has_value());
     mq.expect({.kind = "close", .connection = "worker"}, 1, kSlowMachine);
     EXPECT_TRUE(mq.all_faults_fired());
-    EXPECT_TRUE(mq.settle(kSlowMachine));
+    EXPECT_TRUE(mq.settle_with({.timeout = kSlowMachine, .ignore_lost_consumers = true}));
+    EXPECT_FALSE(mq.settle_with({.timeout = std::chrono::milliseconds(20), .empty = {"jobs"}}));
+    EXPECT_EQ(mq.messages("jobs").at(0).body, "1");
+}
+
+TEST(TestBroker, FiltersLookIntoMessages) {
+    constexpr std::chrono::milliseconds kBrief{10};
+    auto mq = start_with_retry_queue();
+    mq.publish("", "jobs", R"({"id": 1})", R"({"headers": {"tenant": "a"}})");
+    mq.publish("", "jobs", R"({"id": 2})");
+    const auto is_second = [](const leveret::Event& one) { return one.body == R"({"id": 2})"; };
+
+    EXPECT_EQ(mq.events({.headers = R"({"tenant": "a"})", .json = R"({"id": 1})"}).size(), 1U);
+    EXPECT_EQ(mq.expect({.predicate = is_second}).size(), 1U);
+    EXPECT_THROW(mq.expect({.predicate = is_second}, 2, kBrief), std::runtime_error);
+    EXPECT_THROW(mq.wait_for_consumer("jobs", 1, kBrief), std::runtime_error);
+    EXPECT_THROW(mq.publish("", "jobs", "3", R"({"messageId": "3"})"), std::runtime_error);
 }
 
 TEST(TestBroker, RefusesADataDirectory) {

@@ -1,3 +1,5 @@
 leveret_test(auth_test
-    SOURCES linear_regex_test.cc password_hash_test.cc password_rule_test.cc regex_test.cc
+    SOURCES
+        authenticator_test.cc linear_regex_test.cc password_hash_test.cc password_rule_test.cc
+        regex_test.cc
     LIBRARIES leveret_auth)

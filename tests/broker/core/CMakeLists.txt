@@ -4,6 +4,7 @@ add_library(leveret_sim_broker STATIC
     support/random_work.cc
     support/sim_broker.cc
     support/sim_cluster.cc
+    support/sim_login.cc
     support/stream_work.cc)
 target_link_libraries(leveret_sim_broker PUBLIC leveret_transport leveret_core leveret_session leveret_storage_testing GTest::gtest leveret_warnings)
 target_precompile_headers(leveret_sim_broker REUSE_FROM leveret_common_headers)
@@ -33,20 +34,25 @@ leveret_test(core_behaviour_test
         topology/behaviour_routing_test.cc
         turns_test.cc
     LIBRARIES leveret_sim_broker leveret_cluster_node)
-leveret_test(core_remote_queue_test
+# These tests read the statistics of glibc's allocator, which a sanitizer replaces.
+leveret_test(core_memory_test
+    SOURCES
+        context/pinned_memory_test.cc
+        topology/definition_size_test.cc
+    LIBRARIES leveret_sim_broker
+    LABELS unsanitized)
+leveret_test(core_cluster_test
     SOURCES
         definitions/cluster_changes_test.cc
         remote/cluster_limits_test.cc
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
         remote/remote_queue_test.cc
-    LIBRARIES leveret_sim_broker)
-leveret_test(core_shard_test
-    SOURCES
         failover/lost_leadership_test.cc
         failover/node_loss_test.cc
         failover/shard_failover_test.cc
         methods/large_transaction_test.cc
+        methods/logins_test.cc
         replication/replicate_policy_test.cc
         replication/shard_delay_test.cc
         replication/shard_large_message_test.cc
@@ -55,13 +61,24 @@ leveret_test(core_shard_test
         replication/shard_test.cc
         stream/replicated_stream_test.cc
     LIBRARIES leveret_sim_broker)
-leveret_test(core_shard_simulation_test
+leveret_test(core_simulation_test
     SOURCES
+        commit/commit_messages_test.cc
+        commit/crash_simulation_test.cc
+        commit/restart_simulation_test.cc
+        commit/restart_test.cc
+        commit/rocks_restart_test.cc
         failover/differential_test.cc
         failover/shard_simulation_test.cc
+        methods/random_methods_test.cc
         support/shard_clients.cc
-    LIBRARIES leveret_sim_broker
-    SEEDED ShardSimulation.KeepsItsPromises Differential.AClusterWithFailoversAnswersLikeASingleNode)
+    LIBRARIES leveret_sim_broker leveret_rocks_testing
+    SEEDED
+        CrashSimulation.LosesNothingConfirmed
+        Differential.AClusterWithFailoversAnswersLikeASingleNode
+        RestartSimulation.AQueueHoldsWhatItHeld
+        RocksRestart.TheStoreAndTheJournalHaveAllThatLives
+        ShardSimulation.KeepsItsPromises)
 leveret_test(core_unit_test
     SOURCES
         api/stats_history_test.cc
@@ -88,18 +105,3 @@ leveret_test(core_unit_test
         topology/route_cache_test.cc
         topology/topic_trie_test.cc
     LIBRARIES leveret_core)
-leveret_test(core_crash_simulation_test
-    SOURCES
-        commit/commit_messages_test.cc
-        commit/crash_simulation_test.cc
-        commit/restart_simulation_test.cc
-        commit/restart_test.cc
-        methods/random_methods_test.cc
-    LIBRARIES leveret_sim_broker
-    SEEDED CrashSimulation.LosesNothingConfirmed RestartSimulation.AQueueHoldsWhatItHeld)
-leveret_test(core_rocks_restart_test
-    SOURCES
-        commit/rocks_restart_test.cc
-    LIBRARIES leveret_sim_broker leveret_rocks_testing
-    LABELS rocksdb
-    SEEDED RocksRestart.TheStoreAndTheJournalHaveAllThatLives)

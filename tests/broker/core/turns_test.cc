@@ -268,7 +268,7 @@ constexpr std::uint64_t kLimit = 1'000'000;
 
 TEST(MemoryLimits, TheLargestTransactionGoesAndTheOthersStay) {
     SimOptions options;
-    options.core.transaction_bytes_max = kLimit;
+    options.core.pinned_bytes_max = kLimit;
     SimBroker broker(options);
     SimClient& small = broker.connect();
     SimClient& large = broker.connect();
@@ -289,7 +289,7 @@ TEST(MemoryLimits, TheLargestTransactionGoesAndTheOthersStay) {
 
 TEST(MemoryLimits, AFinishedTransactionFreesItsMemory) {
     SimOptions options;
-    options.core.transaction_bytes_max = kLimit;
+    options.core.pinned_bytes_max = kLimit;
     SimBroker broker(options);
     SimClient& client = broker.connect();
     client.open_channel(1);
@@ -307,7 +307,7 @@ TEST(MemoryLimits, AFinishedTransactionFreesItsMemory) {
 
 TEST(MemoryLimits, DeclaresFailAtTheLimitAndSucceedAfterADelete) {
     SimOptions options;
-    options.core.definition_bytes_max = kLimit;
+    options.core.pinned_bytes_max = kLimit;
     SimBroker broker(options);
     SimClient& client = broker.connect();
     client.open_channel(1);
@@ -322,15 +322,15 @@ TEST(MemoryLimits, DeclaresFailAtTheLimitAndSucceedAfterADelete) {
         ASSERT_EQ(got.size(), 1u);
         if (std::holds_alternative<amqp::ChannelClose>(got[0].method)) break;
     }
-    EXPECT_EQ(declared, 10);
+    EXPECT_EQ(declared, 3);
     const auto& closed = std::get<amqp::ChannelClose>(got[0].method);
     EXPECT_EQ(closed.reply_code, 406);
     EXPECT_NE(closed.reply_text.find("vm_memory_high_watermark"), Bytes::npos);
     client.send(1, amqp::ChannelCloseOk{});
     client.open_channel(1);
-    client.declare_queue(1, "q3", false);  // The queue exists, so this needs no memory.
+    client.declare_queue(1, "q1", false);  // The queue exists, so this needs no memory.
     amqp::QueueDelete remove;
-    remove.queue = "q3";
+    remove.queue = "q1";
     client.call<amqp::QueueDeleteOk>(1, remove);
     client.call<amqp::QueueDeclareOk>(1, declare);
 }

@@ -249,8 +249,8 @@ TEST_F(OperateVerbs, TablesInErlangsNotation) {
             json::array{
                 json::array{"signedint", 1},
                 json::array{"longstr", "two"},
-                json::array{"table", json::array{json::array{"k", "binary", "v"}}}}},
-        json::array{"x-tab", "table", json::array{json::array{"z", "signedint", -3}}},
+                json::array{"table", json::array(1, {"k", "binary", "v"})}}},
+        json::array{"x-tab", "table", json::array(1, {"z", "signedint", -3})},
         json::array{"x-bytes", "binary", json::array{97, 98, 0, 255}},
         json::array{"x-u", "longstr", "ü\"q\\"}};
     answer("list_queues", json::array{{{"name", "q"}, {"arguments", table}}});
@@ -282,6 +282,9 @@ TEST_F(OperateVerbs, MoreHealthChecks) {
         out(),
         "Checking certificate expiration on node rabbit@h ...\n"
         "No certificates are expiring within 1 week.\n");
+    EXPECT_EQ(run({"check_certificate_expiration", "--within", "0.5", "--unit", "W"}), 0);
+    EXPECT_NE(run({"check_certificate_expiration", "--unit", "eons"}), 0);
+    EXPECT_NE(err().find("--unit must be"), std::string::npos);
     EXPECT_EQ(run({"--formatter", "json", "alarms"}), 0);
     EXPECT_EQ(out(), "{\"alarms\":[],\"node\":\"rabbit@h\",\"result\":\"ok\"}\n");
 }

@@ -53,10 +53,12 @@ TEST_F(QuorumVerbs, QuorumStatus) {
 TEST_F(QuorumVerbs, TablesHaveBoxes) {
     answer(
         "rebalance",
-        json::array{json::array{
-            json::array{"Node name", "rq3@h"},
-            json::array{"Number of quorum queues", 6},
-            json::array{"Number of replicated classic queues", 0}}});
+        json::array(
+            1,
+            json::array{
+                json::array{"Node name", "rq3@h"},
+                json::array{"Number of quorum queues", 6},
+                json::array{"Number of replicated classic queues", 0}}));
     start();
     EXPECT_EQ(ask({"rebalance", "quorum", "--queue-pattern", "^q"}), 0);
     EXPECT_EQ(asked(), R"({"type":"quorum","queue_pattern":"^q"})");

@@ -2,7 +2,11 @@
 #include "broker/ctl/verb.h"
 #include "tests/broker/ctl/ctl_fixture.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <fstream>
+#include <sstream>
 
 namespace lvt::broker {
 namespace {
@@ -22,6 +26,17 @@ TEST_F(ToolVerbs, BuiltInPluginsAreEnabledAtFirst) {
     EXPECT_EQ(out(), "rabbitmq_consistent_hash_exchange\n");
     EXPECT_EQ(plugins({"enable", "--offline", "rabbitmq_management"}), 0);
     EXPECT_TRUE(std::filesystem::is_empty(directory_));
+}
+
+TEST_F(ToolVerbs, DisablingTheOtherNamedPluginsKeepsTheWantedOne) {
+    ASSERT_EQ(plugins({"-q", "list", "-E", "-m"}), 0);
+    std::istringstream named(out());
+    for (std::string name; named >> name;) {
+        if (name == "rabbitmq_management") continue;
+        EXPECT_EQ(plugins({"disable", name}), 0);
+    }
+    ASSERT_EQ(plugins({"-q", "list", "-E", "-m"}), 0);
+    EXPECT_EQ(out(), "rabbitmq_management\n");
 }
 
 TEST_F(ToolVerbs, TheListOfPluginsFollowsWhatToolsAskFor) {
@@ -81,6 +96,29 @@ TEST_F(ToolVerbs, AbsentVerbsSayWhy) {
         err(), "Error:\nobserver does not exist in this broker: there is no Erlang runtime\n");
     for (const Verb& verb : verbs()) EXPECT_EQ(why_absent(verb.name), "") << verb.name;
     EXPECT_EQ(run({"force_boot"}), 0);
+}
+
+TEST(VerbRows, PatternsExpandAndRequestsTakeOnlyRequiredOperands) {
+    const auto expand = [](std::string_view pattern) {
+        const auto node = fmt::arg("node", "n");
+        const auto vhost = fmt::arg("vhost", "v");
+        return fmt::format(fmt::runtime(pattern), 0, 1, 2, node, vhost, fmt::arg("reply", "r"));
+    };
+    for (const Verb& verb : verbs()) {
+        SCOPED_TRACE(verb.name);
+        EXPECT_EQ(find_verb(verb.name), &verb);
+        EXPECT_NO_THROW((void)expand(verb.banner));
+        EXPECT_NO_THROW((void)expand(verb.action.outcome));
+        std::size_t operands = 0;
+        for (const std::string& name : names_in(verb.action.sends)) {
+            if (name.starts_with("--")) {
+                EXPECT_EQ(std::ranges::count(names_in(verb.options), name.substr(2)), 1) << name;
+            } else if (name != "vhost" && name != "args" && name != "given" && name != "columns") {
+                ++operands;
+            }
+        }
+        EXPECT_LE(operands, verb.args_min);
+    }
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ protected:
     AmqpCallerTest() { EXPECT_TRUE(core_.finish_recovery({}, {}).has_value()); }
 
     AmqpOutcome run(AmqpJob job, const char* user = "guest") {
-        job.user = user;
+        job.principal.user = user;
         job.vhost = "/";
         std::optional<AmqpOutcome> outcome;
         caller_.run(std::move(job), [&](AmqpOutcome one) { outcome = std::move(one); });
@@ -48,7 +48,7 @@ protected:
         AmqpJob job;
         const ByteView text(body);
         job.publish = MessageBuilder::build(
-            caller_.pool(), {"", key, ByteView("\0\0", 2), text.size()}, text);
+            caller_.pool(), {"", ShortView::asserted(key), ByteView("\0\0", 2), text.size()}, text);
         return run(std::move(job));
     }
 

@@ -21,7 +21,7 @@ protected:
         EXPECT_EQ(refused.routing_key, "key");
     }
 
-    Bytes with_user_id(ByteView user) {
+    Bytes with_user_id(ShortView user) {
         return amqp::PropertiesBuilder().set_text(amqp::property::kUserId, user).build();
     }
     void confirm_select() {
@@ -118,6 +118,8 @@ TEST_F(ChannelPublish, ImmediateIsNotImplemented) {
 
 TEST_F(ChannelPublish, TooLargeAMessageCostsTheChannelAfterItsBody) {
     options.max_message_size = 10;
+    log_in();
+    open_channel(1);
     const Bytes frames = publish_frames(1, "x", "key", Bytes(11, 'b'), kNoProperties, 4'096);
     receive(ByteView(frames).substr(0, frames.size() - 1));
     expect_silence();

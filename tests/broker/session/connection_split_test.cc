@@ -73,7 +73,7 @@ protected:
                 receive({body.octets.data(), front.size()});
             }
             const ByteView behind =
-                octets.substr(0, body.more_follows ? amqp::kFrameOverheadBytes : octets.size());
+                octets.substr(0, body.framing_bytes > 0 ? body.framing_bytes : octets.size());
             octets.remove_prefix(behind.size());
             if (!behind.empty()) receive(behind);
         }

@@ -111,6 +111,7 @@ private:
         all.list |= out.list;
         all.settled |= out.settled;
         all.removed |= out.removed;
+        all.replaced |= out.replaced;
         if (out.give_up) all.give_up = out.give_up;
         if (out.mark) all.mark = out.mark;
     }

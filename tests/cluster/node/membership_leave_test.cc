@@ -110,6 +110,31 @@ TEST_F(Leaving, WhoWasRemovedIsNotLetInAgainNorListenedTo) {
     EXPECT_EQ(nodes[leader].members().size(), 2u);
 }
 
+TEST_F(Leaving, ANodeThatDiesWhileItCatchesUpBlocksNeitherAJoinNorItsRemoval) {
+    Membership& leader = nodes[nodes.leader()];
+    leader.admit(nodes.now(), 7, peer(4));
+    ASSERT_TRUE(nodes.until([&] { return nodes.answers.size() == 1; }));
+    // It replies to one heartbeat, so the leader starts to bring it up to date.
+    leader.receive(
+        nodes.now(), {kMetadataGroup, NodeId{4}, leader.leader(), {}, {}, AppendEntriesResult{}});
+    const std::uint64_t later = nodes.now() + 500;
+    ASSERT_TRUE(nodes.until([&] { return nodes.now() > later; }));
+    leader.admit(nodes.now(), 8, peer(5));
+    ASSERT_TRUE(nodes.until([&] { return nodes.answers.size() == 2; }));
+    nodes.start(5, LogStore());
+    there.insert(5);
+    ASSERT_TRUE(nodes.until([&] { return leader.configuration().voters() == 4; }));
+    EXPECT_EQ(remove_for_good(4, false), RemoveStatus::done);
+}
+
+TEST_F(Leaving, ANodeThatHasMissedItsWelcomeGetsAnother) {
+    for (const std::size_t count : {1U, 2U}) {
+        nodes[nodes.leader()].admit(nodes.now(), 7, peer(4));
+        ASSERT_TRUE(nodes.until([&] { return nodes.answers.size() == count; }));
+        EXPECT_EQ(nodes.answers.back().status, JoinStatus::welcome);
+    }
+}
+
 TEST_F(Leaving, AWipedNodeComesBackAsANewMemberAndVotes) {
     const std::uint64_t lost = follower();
     stop(lost);

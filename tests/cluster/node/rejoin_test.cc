@@ -51,6 +51,57 @@ TEST(Rejoin, ANodeJoinsOnlyItsOldCluster) {
     EXPECT_EQ(node.said<Join>(), std::vector{Join{ClusterId{77}}});
 }
 
+NodeState state_of_member() {
+    NodeState state;
+    state.cluster = answer_of_member(77).cluster;
+    return state;
+}
+
+/// Node 2 reports the status of node 9 for some seconds.
+void report_for(Hand& node, RemoveStatus status, int seconds) {
+    for (; seconds > 0; --seconds) {
+        node.hears(2, RemoveAnswer{ClusterId{77}, NodeId{9}, status});
+        node.waits(1000);
+    }
+}
+
+TEST(Rejoin, OnlyARemovalWithoutASuccessorIsFinal) {
+    const std::uint64_t successor = std::uint64_t{1} << 50 | 9;
+    Hand member(2, {}, state_of_member());
+    member.synced();
+    member->set_former({NodeId{9}});
+    const auto fate = [&] {
+        member.hears(9, answer_of_member(77));
+        return member.said<RemoveAnswer>().at(0).status;
+    };
+    member->set_cluster(NodeId{2}, {NodeId{2}, NodeId{3}});
+    EXPECT_EQ(fate(), RemoveStatus::done);
+    member->set_cluster(NodeId{2}, {NodeId{2}, NodeId{3}, NodeId{successor}});
+    EXPECT_EQ(fate(), RemoveStatus::replaced);
+    member.hears(successor, answer_of_member(77));
+    EXPECT_EQ(fate(), RemoveStatus::running);
+}
+
+TEST(Rejoin, AnEarlierIdRejoinsOnceItsSuccessorIsSilent) {
+    Hand node(9, {}, state_of_member());
+    report_for(node, RemoveStatus::running, 5);
+    report_for(node, RemoveStatus::replaced, 2);
+    EXPECT_FALSE(node.all.replaced);
+    report_for(node, RemoveStatus::replaced, 4);
+    EXPECT_TRUE(node.all.replaced);
+    EXPECT_FALSE(node.state().removed);
+}
+
+TEST(Rejoin, AnOldCopyOfARunningMemberStaysOut) {
+    Hand node(9, {}, state_of_member());
+    for (int i = 0; i < 10; ++i) {
+        report_for(node, RemoveStatus::running, 1);
+        report_for(node, RemoveStatus::replaced, 1);
+    }
+    EXPECT_FALSE(node.all.replaced);
+    EXPECT_TRUE(node.state().removed);
+}
+
 TEST(StartNumber, ARestoredNodeGetsANumberAboveThoseThatItHasForgotten) {
     SeededRandom random(1);
     const Milliseconds now{1'700'000'000'000};

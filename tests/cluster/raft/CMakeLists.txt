@@ -8,6 +8,7 @@ leveret_library(leveret_raft_testing
 leveret_test(cluster_raft_test
     SOURCES
         configuration_test.cc
+        divergence_test.cc
         leader_lease_test.cc
         engine_traps_test.cc
         log_store_test.cc
@@ -15,8 +16,10 @@ leveret_test(cluster_raft_test
         raft_group_test.cc
         rollback_test.cc
         simulation_test.cc
+        slow_peers_test.cc
     LIBRARIES leveret_raft_testing
     SEEDED
+        RaftSimulation.AllNodesRestoredFromDifferentMoments
         RaftSimulation.FiveNodes
         RaftSimulation.OneNodeThatGrows
         RaftSimulation.ThreeNodes

@@ -27,7 +27,7 @@ protected:
         EngineWords words;
         LeaderLease::stamp(words, sent);
         LeaderLease follower(500);
-        follower.hear(words);
+        follower.on_leader_words(words);
         EngineWords reply{2, 1, 0};
         follower.repeat(reply, false);
         leader.take_answer(NodeId{from}, reply, sent + 7);
@@ -74,7 +74,7 @@ TEST_F(LeaderLeaseTest, AHandoverThatComesLateIsKnown) {
     LeaderLease::stamp(early, kBegin);
     LeaderLease::stamp(later, kBegin + 400);
     EXPECT_FALSE(leader.is_late(early));
-    leader.hear(later);
+    leader.on_leader_words(later);
     EXPECT_TRUE(leader.is_late(early));
     EXPECT_FALSE(leader.is_late(later));
 }

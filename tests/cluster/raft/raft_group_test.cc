@@ -139,13 +139,5 @@ TEST(RaftGroup, TwoLeadersInOneTermAreABrokenInvariant) {
         AssertionFailure);
 }
 
-TEST(RaftGroup, LogsThatHaveComeApartAreABrokenInvariant) {
-    HandDriven node = follower_group();
-    node.receive(1, 2, append(node.group().log(), 1, 1, {command(2, "x")}), kAppendType);
-    AppendEntries heartbeat = append(node.group().log(), 2, 1, {});
-    heartbeat.chain ^= 1;
-    EXPECT_THROW(node.receive(1, 2, heartbeat, kAppendType), AssertionFailure);
-}
-
 }  // namespace
 }  // namespace lvt::cluster

@@ -30,7 +30,8 @@ public:
                     seed,
                     1 + 2 * static_cast<unsigned>(seed % 3),
                     1000 + seed % 5000,
-                    seed % 4 != 0};
+                    seed % 4 != 0,
+                    seed % 8 == 0};
                 alive.emplace_back(options, std::make_unique<Simulation>(options));
             }
             for (auto& [options, simulation] : alive) {
@@ -56,8 +57,8 @@ private:
         } catch (const std::exception& failure) {
             const std::lock_guard lock(mutex_);
             std::cout << "FAILED seed " << options.seed << ", nodes " << options.nodes << ", chaos "
-                      << options.chaos_ms << " ms, membership " << options.membership << ": "
-                      << failure.what() << "\n";
+                      << options.chaos_ms << " ms, membership " << options.membership
+                      << ", restore " << options.restore << ": " << failure.what() << "\n";
             failed_ = true;
             return false;
         }

@@ -25,11 +25,13 @@ void ReplicaState::apply(const Committed& entry) {
     sum = storage::crc32c(storage::crc32c(1, {head, sizeof head}), entry.data);
 }
 
-Bytes ReplicaState::encode() const {
+Bytes ReplicaState::encode(const TermBounds& bounds) const {
     Bytes bytes;
     ByteWriter out(bytes);
     out.u64(index.value());
     out.u32(sum);
+    for (const LogPosition& bound : bounds)
+        out.u64(bound.index.value()), out.u64(bound.term.value());
     return bytes;
 }
 
@@ -39,6 +41,28 @@ ReplicaState ReplicaState::decode(ByteView bytes) {
     return {index, in.u32()};
 }
 
+TermBounds ReplicaState::decode_bounds(ByteView bytes) {
+    TermBounds bounds;
+    for (ByteReader in(bytes.substr(12)); !in.done();)
+        bounds.push_back({LogIndex{in.u64()}, Term{in.u64()}});
+    return bounds;
+}
+
+NodeImage SimulatedNode::image() const {
+    LogStore log = group_->log();
+    (void)log.take_record();
+    log.checkpoint();
+    return {log.take_record().join(), state_};
+}
+
+std::unique_ptr<SimulatedNode> SimulatedNode::restored(const NodeImage& image) const {
+    auto node = std::make_unique<SimulatedNode>(options_);
+    node->write_first_record(image.log);
+    node->state_ = image.state;
+    node->incarnation_ = incarnation_;
+    return node;
+}
+
 void SimulatedNode::open_journal() {
     ASSERT(fs_.make_directory(kDir).has_value());
     journal_ = std::make_unique<storage::SegmentLog>(
@@ -46,10 +70,13 @@ void SimulatedNode::open_journal() {
 }
 
 void SimulatedNode::bootstrap(const Configuration& configuration) {
+    write_first_record(LogStore::bootstrapped(configuration).take_record().join());
+}
+
+void SimulatedNode::write_first_record(Bytes first) {
     open_journal();
     ASSERT(journal_->open({}, [](auto, auto) -> Result<void> { return {}; }).has_value());
-    LogStore log = LogStore::bootstrapped(configuration);
-    record(log.take_record().join(), 0);
+    record(std::move(first), 0);
     (void)write();
     (void)sync();
     queued_.clear();
@@ -75,6 +102,7 @@ void SimulatedNode::boot(std::uint64_t now_ms, bool keep_state) {
     ++incarnation_;
     group_ = std::make_unique<RaftGroup>(options_, std::move(log));
     group_->start(now_ms, state_.index);
+    group_->settle(state_.index);
 }
 
 void SimulatedNode::crash(storage::FaultyFs::Survival survival, std::uint64_t seed) {

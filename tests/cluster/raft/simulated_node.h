@@ -13,14 +13,21 @@ struct ReplicaState {
     std::uint32_t sum = 0;
 
     void apply(const Committed& entry);
-    Bytes encode() const;
+    Bytes encode(const TermBounds& bounds) const;
     static ReplicaState decode(ByteView bytes);
-    bool operator==(const ReplicaState&) const = default;
+    static TermBounds decode_bounds(ByteView bytes);
+    auto operator<=>(const ReplicaState&) const = default;
+};
+
+/// What a volume snapshot holds of a node.
+struct NodeImage {
+    Bytes log;
+    ReplicaState state;
 };
 
 class SimulatedNode {
 public:
-    explicit SimulatedNode(RaftGroup::Options options) : options_(options) {}
+    explicit SimulatedNode(RaftGroup::Options options) : options_(std::move(options)) {}
 
     /// Before the first boot: the bootstrap's record is on the disk.
     void bootstrap(const Configuration& configuration);
@@ -28,6 +35,11 @@ public:
     void boot(std::uint64_t now_ms, bool keep_state);
     /// What was not synced survives as `survival` says.
     void crash(storage::FaultyFs::Survival survival, std::uint64_t seed);
+
+    /// Requires that the node is up.
+    NodeImage image() const;
+    /// Returns a node that is down, and has the image on its disk.
+    std::unique_ptr<SimulatedNode> restored(const NodeImage& image) const;
 
     bool up() const { return group_ != nullptr; }
     NodeId id() const { return options_.self; }
@@ -49,6 +61,7 @@ public:
     /// When its next tick comes.
     std::uint64_t tick_at_ms = 0;
     void change_seed(std::uint32_t seed) { options_.seed = seed; }
+    void set_first_term(Term term) { options_.first_term = term; }
 
 private:
     struct Ticketed {
@@ -58,6 +71,7 @@ private:
     };
 
     void open_journal();
+    void write_first_record(Bytes first);
 
     RaftGroup::Options options_;
     storage::FaultyFs fs_;

@@ -27,6 +27,7 @@ void SimulationCounts::add(const SimulationCounts& other) {
     checkpoints += other.checkpoints;
     changes += other.changes;
     transfers += other.transfers;
+    divergences += other.divergences;
     guarded.splits += other.guarded.splits;
     guarded.trims += other.guarded.trims;
     guarded.early_commits += other.guarded.early_commits;
@@ -42,7 +43,8 @@ std::string SimulationCounts::text() const {
         "{} messages, {} applied, {} confirmed, {} elections, {} times a sure leader, {} crashes, "
         "{} installs, {} "
         "snapshots, {} checkpoints, {} changes, "
-        "{} transfers; guarded: {} splits, {} trims, {} early commits, {} commit regressions, {} "
+        "{} transfers, {} divergences; guarded: {} splits, {} trims, {} early commits, {} commit "
+        "regressions, {} "
         "stale rejections, {} barriers, {} stale leaders, {} terms told",
         messages,
         applied,
@@ -55,6 +57,7 @@ std::string SimulationCounts::text() const {
         checkpoints,
         changes,
         transfers,
+        divergences,
         guarded.splits,
         guarded.trims,
         guarded.early_commits,
@@ -96,9 +99,12 @@ SimulatedNode& Simulation::add_node() {
     options.heartbeat_ms = kHeartbeatMs;
     options.install_snapshot_timeout_ms = 2 * kElectionMs;
     options.inflight_bytes_max = 2000 + random(20'000);
+    options.message_bytes_max = 500 + random(10'000);
+    options.repeat_bytes_max = random(5000);
     options.trailing_bytes = chance(50) ? 0 : random(log_bytes_);
     options.log_bytes_max = log_bytes_;
     options.lease = true;
+    options.read_term_bounds = ReplicaState::decode_bounds;
     return *(nodes_[id] = std::make_unique<SimulatedNode>(options));
 }
 
@@ -112,6 +118,7 @@ void Simulation::run() {
     at(submit_ms_, Event::Kind::client);
     at(fault_ms_, Event::Kind::fault);
     if (options_.membership) at(20 + random(200), Event::Kind::member);
+    if (options_.restore) run_and_restore();
     step_until(now_ms_ + options_.chaos_ms, false);
     calm();
     step_until(now_ms_ + kRecoveryMs, true);
@@ -186,12 +193,21 @@ void Simulation::pump(SimulatedNode& node) {
 void Simulation::apply(SimulatedNode& node, GroupOutput& out) {
     if (out.installed) {
         ++counts_.installs;
+        // A replica of queues copies only what follows its own state.
+        ASSERT(leads_to(node.state(), ReplicaState::decode(out.installed->state)));
         node.state() = ReplicaState::decode(out.installed->state);
         ASSERT(node.state().index == out.installed->index);
-        ASSERT(agreed_.at(out.installed->index).sum == node.state().sum);
+        const auto known = agreed_.find(out.installed->index);
+        ASSERT(known == agreed_.end() ? is_restored_ : known->second.sum == node.state().sum);
+    }
+    if (out.diverged_at) {
+        ASSERT(is_restored_);
+        ++counts_.divergences;
     }
     for (const Committed& entry : out.committed) {
+        const ReplicaState before = node.state();
         node.state().apply(entry);
+        predecessors_[node.state()] = before;
         ++counts_.applied;
         const auto [known, first] =
             agreed_.try_emplace(entry.index, Agreed{node.state().sum, entry.term});
@@ -239,8 +255,10 @@ bool Simulation::agreed() {
     if (lead->group().applied() < lead->group().log().last()) return false;
     for (const Member& member : lead->group().configuration().members()) {
         SimulatedNode& node = *nodes_.at(member.id);
-        if (!node.up() || node.state() != lead->state()) return false;
+        if (!node.up()) return false;
+        if (!node.group().has_diverged() && node.state() != lead->state()) return false;
     }
+    if (!agreed_.contains(lead->state().index)) return false;
     const Agreed& last = agreed_.at(lead->state().index);
     // Something was agreed upon after the faults had ended.
     return last.sum == lead->state().sum && last.term == lead->group().term();

@@ -18,6 +18,8 @@ struct SimulationOptions {
     std::uint64_t chaos_ms = 2000;
     /// Members come and go.
     bool membership = true;
+    /// Halfway, all nodes are restored from images of different moments. Requires fixed members.
+    bool restore = false;
 };
 
 struct SimulationCounts {
@@ -32,6 +34,7 @@ struct SimulationCounts {
     std::uint64_t checkpoints = 0;
     std::uint64_t changes = 0;
     std::uint64_t transfers = 0;
+    std::uint64_t divergences = 0;
     RaftGroup::Guarded guarded;
 
     void add(const SimulationCounts& other);
@@ -79,6 +82,10 @@ private:
     void check_leader(SimulatedNode& node);
     void calm();
     bool agreed();
+    /// Runs a phase of faults, and then takes each node back to some moment of it.
+    void run_and_restore();
+    /// Returns true if applying further entries has led from `earlier` to `later`.
+    bool leads_to(const ReplicaState& earlier, ReplicaState later) const;
 
     void crash(SimulatedNode& node);
     void boot(SimulatedNode& node);
@@ -115,6 +122,9 @@ private:
     std::set<std::pair<NodeId, NodeId>> cut_;
 
     std::map<LogIndex, Agreed> agreed_;
+    /// The state before each state that any node has had, before or after a restore.
+    std::map<ReplicaState, ReplicaState> predecessors_;
+    bool is_restored_ = false;
     std::map<Term, NodeId> leaders_;
     /// Of each index that a leader handed out, in its term: confirmed once it comes back.
     std::map<std::pair<LogIndex, Term>, NodeId> submitted_;

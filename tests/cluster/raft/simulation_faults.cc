@@ -8,6 +8,7 @@ namespace {
 using Survival = storage::FaultyFs::Survival;
 
 constexpr std::size_t kMembersAtMost = 5;
+constexpr std::uint64_t kImageMoments = 20;
 
 }  // namespace
 
@@ -30,7 +31,8 @@ void Simulation::crash(SimulatedNode& node) {
 
 void Simulation::boot(SimulatedNode& node) {
     node.change_seed(static_cast<std::uint32_t>(random_.next()));
-    node.boot(now_ms_, chance(50));
+    if (options_.restore && node.incarnation() > 0) node.set_first_term(Term{now_ms_});
+    node.boot(now_ms_, chance(50) || options_.restore);
     node.tick_at_ms = 0;
     pump(node);
 }
@@ -40,7 +42,8 @@ void Simulation::snapshot(SimulatedNode& node) {
     // Entries that were handed out and not yet taken are not in the state.
     if (index <= node.group().log().snapshot_index() || !node.group().log().has(index)) return;
     if (index > node.group().applied()) return;
-    node.group().take_snapshot(now_ms_, index, node.state().encode());
+    node.group().take_snapshot(
+        now_ms_, index, node.state().encode(node.group().term_bounds(index)));
     ++counts_.snapshots;
 }
 
@@ -136,6 +139,30 @@ void Simulation::on_member() {
         (void)group.remove(now_ms_, members[random(members.size())].id);
     }
     pump(*lead);
+}
+
+void Simulation::run_and_restore() {
+    std::map<NodeId, NodeImage> images;
+    for (std::uint64_t step = 0; step < kImageMoments; ++step) {
+        for (const auto& [id, node] : nodes_)
+            if (node->up() && random(step + 1) == 0) images[id] = node->image();
+        step_until(now_ms_ + options_.chaos_ms / kImageMoments, false);
+    }
+    for (auto& [id, node] : nodes_) node = node->restored(images.at(id));
+    for (auto old = std::exchange(events_, {}); !old.empty(); old.pop())
+        if (old.top().kind != Event::Kind::message) events_.push(old.top());
+    // What was confirmed before may be lost. No term may have a second leader even so.
+    is_restored_ = true;
+    agreed_.clear();
+    submitted_.clear();
+    confirmed_ = {};
+    for (const auto& [id, node] : nodes_)
+        if (chance(70)) boot(*node);
+}
+
+bool Simulation::leads_to(const ReplicaState& earlier, ReplicaState later) const {
+    while (later.index > earlier.index) later = predecessors_.at(later);
+    return later == earlier;
 }
 
 void Simulation::calm() {

@@ -11,11 +11,12 @@
 namespace lvt::cluster {
 namespace {
 
-SimulationCounts run_seeds(unsigned nodes, std::uint64_t count, bool membership) {
+SimulationCounts run_seeds(
+    unsigned nodes, std::uint64_t count, bool membership, bool restore = false) {
     SimulationCounts counts;
     for (const std::uint64_t seed : storage::seeds(count)) {
         try {
-            Simulation simulation({seed, nodes, 2000, membership});
+            Simulation simulation({seed, nodes, restore ? 1500u : 2000u, membership, restore});
             simulation.run();
             counts.add(simulation.counts());
         } catch (const std::exception& failure) {
@@ -51,6 +52,13 @@ TEST(RaftSimulation, ThreeNodesOfChangingMembership) {
 TEST(RaftSimulation, FiveNodes) {
     const SimulationCounts counts = run_seeds(5, 500, true);
     EXPECT_GT(counts.confirmed, 0u);
+}
+
+TEST(RaftSimulation, AllNodesRestoredFromDifferentMoments) {
+    SimulationCounts counts;
+    for (const unsigned nodes : {2u, 3u, 4u, 5u}) counts.add(run_seeds(nodes, 100, false, true));
+    EXPECT_GT(counts.confirmed, 0u);
+    EXPECT_GT(counts.divergences, 0u);
 }
 
 }  // namespace

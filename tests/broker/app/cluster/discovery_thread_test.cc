@@ -13,9 +13,9 @@ using discovery::DiscoveryResult;
 using discovery::Failure;
 
 /// A service that takes registrations, and may never let go of them.
-class Service final : public discovery::PeerDiscovery {
+class FakeRegistry final : public discovery::PeerDiscovery {
 public:
-    explicit Service(bool silent) : silent_(silent) {}
+    explicit FakeRegistry(bool silent) : silent_(silent) {}
 
     std::string_view name() const override { return "service"; }
     DiscoveryResult<discovery::PeerList> list() override { return discovery::PeerList{}; }
@@ -48,7 +48,7 @@ std::string register_and_stop(bool silent) {
     std::promise<void> listed;
     const SystemClock clock;
     DiscoveryThread thread(
-        std::make_unique<Service>(silent),
+        std::make_unique<FakeRegistry>(silent),
         true,
         [&](const auto&) { listed.set_value(); },
         clock,

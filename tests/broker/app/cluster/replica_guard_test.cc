@@ -25,6 +25,7 @@ PeerFacts sound_peer(std::uint64_t id) { return {NodeId{id}, true, true, ToldFac
 
 PeerFacts reporting(std::uint64_t id, const ReplicaGuard& guard, std::uint64_t stored) {
     ToldFacts facts;
+    facts.feature_level = static_cast<std::uint64_t>(kFeatureLevel);
     guard.report(facts, stored);
     return {NodeId{id}, true, true, decode_node_facts(encode_node_facts(facts))};
 }
@@ -61,8 +62,80 @@ TEST(ReplicaGuard, OfTwoDamagedMembersOnlyOneLeaves) {
     ReplicaGuard second(NodeId{2}, 1, 0);
     first.note_damage("a table is damaged", {});
     second.note_damage("a table is damaged", {});
-    EXPECT_TRUE(first.can_be_replaced({reporting(2, second, 0), sound_peer(3)}, {}));
-    EXPECT_FALSE(second.can_be_replaced({reporting(1, first, 0), sound_peer(3)}, {}));
+    const auto leaves = [](ReplicaGuard& guard, const PeerFacts& other, int second_of_run) {
+        const ReplicaGuard::Peers peers{other, sound_peer(3)};
+        const Milliseconds now = std::chrono::seconds(second_of_run);
+        return guard.take_turn(guard.can_be_replaced(peers, {}), peers, now);
+    };
+    EXPECT_FALSE(leaves(second, reporting(1, first, 0), 0));
+    EXPECT_FALSE(leaves(first, reporting(2, second, 0), 0));
+    EXPECT_FALSE(leaves(first, reporting(2, second, 0), 10));
+    EXPECT_FALSE(leaves(second, reporting(1, first, 0), 10));
+    EXPECT_TRUE(leaves(first, reporting(2, second, 0), 11));
+}
+
+TEST(ReplicaGuard, ADamagedMemberOfAnEarlierVersionWithALowerIdGoesFirst) {
+    ReplicaGuard guard(NodeId{2}, 1, 0);
+    guard.note_damage("a table is damaged", {});
+    PeerFacts earlier = sound_peer(1);
+    earlier.facts->is_damaged = true;
+    EXPECT_FALSE(guard.can_be_replaced({earlier, sound_peer(3)}, {}));
+}
+
+ShardPlace shard_of(std::initializer_list<std::uint64_t> members) {
+    ShardPlace place;
+    for (const std::uint64_t id : members)
+        place.members.push_back({.id = NodeId{id}, .founder = true, .online = true});
+    place.server = place.members.back().id;
+    return place;
+}
+
+TEST(ReplicaGuard, AMemberThatHasDivergedInAShardLeavesBeforeOneThatHasNot) {
+    const ReplicaGuard::Shards shards{{NodeId{9}, shard_of({1, 2, 3})}};
+    ReplicaGuard first(NodeId{1}, 1, 0);
+    ReplicaGuard second(NodeId{2}, 1, 0);
+    first.note_damage("a table is damaged", {});
+    second.note_damage("a shard has diverged", {});
+    second.note_diverged(NodeId{9});
+    EXPECT_FALSE(first.can_be_replaced({reporting(2, second, 0), sound_peer(3)}, shards));
+    EXPECT_TRUE(second.can_be_replaced({reporting(1, first, 0), sound_peer(3)}, shards));
+}
+
+TEST(ReplicaGuard, ARepairWithoutSpaceHoldsUpOnlyTheShardsThatItHasNotCopied) {
+    const ReplicaGuard::Shards shards{{NodeId{9}, shard_of({1, 2, 3})}};
+    ReplicaGuard guard(NodeId{2}, 1, 0);
+    guard.note_damage("a table is damaged", {});
+    PeerFacts copying = sound_peer(1);
+    copying.facts->is_copying = true;
+    EXPECT_FALSE(guard.can_be_replaced({copying, sound_peer(3)}, {}));
+    copying.facts->disk_alarm = true;
+    EXPECT_FALSE(guard.can_be_replaced({copying, sound_peer(3)}, shards));
+    copying.facts->complete_shards = {9};
+    copying.facts = decode_node_facts(encode_node_facts(*copying.facts));
+    EXPECT_TRUE(guard.can_be_replaced({copying, sound_peer(3)}, shards));
+}
+
+TEST(ReplicaGuard, AMemberWithOutdatedDefinitionsLeavesWhenItsPeersHaveReplacedALostReplica) {
+    const ReplicaGuard::Shards outdated{{NodeId{9}, shard_of({1, 2, 3})}};
+    ReplicaGuard damaged(NodeId{1}, 1, 0);
+    damaged.note_damage("the definitions have diverged", {});
+    const auto may_leave = [&](const ShardPlace& current) {
+        PeerFacts peer = sound_peer(3);
+        peer.facts->dispensable = ReplicaGuard(NodeId{3}, 1, 0)
+                                      .find_dispensable(
+                                          {reporting(1, damaged, 0), sound_peer(4), sound_peer(5)},
+                                          {{NodeId{9}, current}});
+        peer.facts = decode_node_facts(encode_node_facts(*peer.facts));
+        const auto renamed = [&](std::uint64_t id) {
+            return PeerFacts{NodeId{id}, true, true, peer.facts};
+        };
+        return damaged.can_be_replaced_unjoined(
+            {{NodeId{2}, false, true, {}}, peer, renamed(4), renamed(5)}, outdated);
+    };
+    ShardPlace with_lost_replica = shard_of({1, 2, 3});
+    with_lost_replica.members[1].online = false;
+    EXPECT_FALSE(may_leave(with_lost_replica));
+    EXPECT_TRUE(may_leave(shard_of({1, 3, 6})));
 }
 
 /// Nodes 0 to 2 are the members. Node 3 is the identity under which the damaged member rejoins.
@@ -183,8 +256,8 @@ private:
             if (const std::string& text = core.findings().damaged_replica; !text.empty())
                 guard.note_damage(text, now());
             EXPECT_TRUE(self == victim_ || guard.damage().empty()) << guard.damage();
-            rejoins |=
-                guard.can_be_replaced(peers, core.topology().shards()) && guard.is_announced(now());
+            const bool can_leave = guard.can_be_replaced(peers, core.topology().shards());
+            rejoins |= guard.take_turn(can_leave, peers, now());
         }
         return rejoins;
     }

@@ -297,6 +297,16 @@ TEST_F(AccessConfig, ALineThatIsNoneMayHoldAPassword) {
     EXPECT_EQ(error(), "DIR/r.conf:1: expected 'key = value', got 'default_pass...'");
 }
 
+TEST_F(AccessConfig, MetricsOverTlsStayClosedWithoutACertificate) {
+    set("prometheus.enabled", "true");
+    set("prometheus.ssl.port", "15691");
+    const Config config = load();
+    EXPECT_EQ(config.prometheus.tls_listener, std::nullopt);
+    EXPECT_EQ(config.prometheus.listener, (ListenAddress{"::", 15692}));
+    ASSERT_EQ(config.warnings.size(), 1u);
+    EXPECT_TRUE(config.warnings[0].starts_with("prometheus.ssl.certfile: ")) << config.warnings[0];
+}
+
 TEST_F(AccessConfig, MetricsOverTlsDoNotOpenAPortWithoutIt) {
     set("prometheus.enabled", "true");
     EXPECT_EQ(load().prometheus.listener, (ListenAddress{"::", 15692}));

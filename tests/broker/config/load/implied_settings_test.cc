@@ -60,8 +60,25 @@ TEST_F(ImpliedSettings, TheLowerConnectionLimitCounts) {
     EXPECT_EQ(load().rules.limits.connections, 10u);
     set("connection_max", "infinity");
     EXPECT_EQ(load().rules.limits.connections, 20u);
-    set("connection_max", "-1");
+    set("connection_max", "-2");
     EXPECT_NE(error().find("expected infinity or an integer"), std::string::npos);
+}
+
+TEST_F(ImpliedSettings, EveryLimitCanBeTurnedOffInTheSameWays) {
+    for (const char* const off : {"infinity", "undefined", "false", "-1"}) {
+        sources_.set = {
+            {"rabbitmq_compatibility", "4.2"},
+            {"consumer_timeout", off},
+            {"vhost_max", off},
+            {"default_limits.vhosts.n.max_connections", off},
+            {"default_limits.vhosts.n.max_queues", "3"},
+            {"default_policies.operator.p.message_ttl", off}};
+        Config config = load();
+        EXPECT_EQ(config.consumer_timeout, Milliseconds(0)) << off;
+        EXPECT_EQ(config.rules.limits.vhosts, std::nullopt);
+        EXPECT_EQ(config.rules.vhost_defaults.limits["n"].values.size(), 1u);
+        EXPECT_TRUE(config.rules.vhost_defaults.policies["p"].definition.empty());
+    }
 }
 
 TEST_F(ImpliedSettings, DurationsHaveUnits) {

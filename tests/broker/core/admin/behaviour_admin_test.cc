@@ -111,7 +111,7 @@ TEST_P(AdminBehaviour, TopicPermissionsHoldForCcAndBcc) {
             amqp::append_value(keys, {'S', "a.other"});
             amqp::append_value(keys, {'S', key});
             amqp::Table headers;
-            headers.add_value(header, {'A', keys});
+            headers.add_value(ShortView::asserted(header), {'A', keys});
             const Bytes properties = amqp::PropertiesBuilder().set_headers(headers).build();
             client.publish_with(1, exchange, "a.b", properties, key);
         };

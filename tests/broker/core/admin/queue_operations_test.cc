@@ -285,7 +285,7 @@ TEST_P(QueueOperations, StaysWhereTheTargetIsFullMissingOrForbidden) {
     request.vhost = "/";
     request.queue = "q";
     request.target = "small";
-    request.user = "nobody";
+    request.principal = Principal{"nobody"};
     EXPECT_EQ(broker_.administer(std::move(request)).outcome, AdminOutcome::invalid);
     EXPECT_EQ(drain("q"), numbers(2, 5));
 }

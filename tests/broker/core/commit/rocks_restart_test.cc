@@ -58,11 +58,11 @@ private:
 
     storage::StoreEvents events() {
         storage::StoreEvents events;
-        events.on_durable = [this](Lsn lsn) { tell([&] { durable_ = lsn; }); };
-        events.on_want_snapshot = [this](Lsn last) { tell([&] { wanted_ = last; }); };
+        events.on_durable = [this](Lsn lsn) { update([&] { durable_ = lsn; }); };
+        events.on_want_snapshot = [this](Lsn last) { update([&] { wanted_ = last; }); };
         events.on_retired = [](Lsn) {};
         events.on_read = [this](storage::ColdBatch batch) {
-            tell([&] { read_ = std::move(batch); });
+            update([&] { read_ = std::move(batch); });
         };
         events.on_page = [](const storage::Page&) {};
         events.on_pages_settled = [](std::uint64_t) {};
@@ -70,7 +70,7 @@ private:
         return events;
     }
     template <class Change>
-    void tell(Change&& change) {
+    void update(Change&& change) {
         const std::lock_guard lock(mutex_);
         change();
         wake_.notify_all();

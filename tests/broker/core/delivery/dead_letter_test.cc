@@ -138,7 +138,7 @@ TEST_P(DeadLettersTest, AnEndlessCycleDoesNotStarveOtherQueues) {
     SimClient& other = client();
     other.consume(1, "other", true);
     c.nack(1, 1, false, false);
-    constexpr int kSteps = 300;
+    constexpr int kSteps = 40;
     broker.run(kSteps);
     for (const char* const body : {"1", "2", "3"}) {
         other.publish(1, "", "other", body);

@@ -38,7 +38,7 @@ TEST(Dispatcher, ADurableQueueDeliversOnceTheJournalRecordsIt) {
     components.consume(queue);
     components.dispatcher.run_all();
     EXPECT_TRUE(components.core.output.effects[0].empty());
-    EXPECT_FALSE(components.dispatcher.may_hand_out(queue));
+    EXPECT_FALSE(components.dispatcher.may_deliver(queue));
     EXPECT_EQ(components.turn(), (Bodies{"m"}));
     EXPECT_TRUE(queue.record.delivering());
 }

@@ -30,7 +30,7 @@ protected:
     static void publish_expiring(
         SimClient& client, ByteView queue, ByteView body, ByteView expiration) {
         amqp::PropertiesBuilder properties;
-        properties.set_text(amqp::property::kExpiration, expiration);
+        properties.set_text(amqp::property::kExpiration, ShortView::asserted(expiration));
         client.publish_with(1, "", queue, properties.build(), body);
     }
     static amqp::Table dead_letters_to(ByteView queue) {

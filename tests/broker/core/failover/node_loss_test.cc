@@ -86,6 +86,52 @@ TEST_P(NodeLossTest, ADeclareFailsIfOnlyItsOwnNodeHasLostTheQueuesNode) {
     EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
 }
 
+TEST_P(NodeLossTest, AQueueThatHasDiedWithItsNodeCausesNoNack) {
+    client.declare_queue(1, "q");
+    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
+    bind(client, "q", "amq.fanout");
+    bind(home, "own", "amq.fanout");
+    confirm_mode(client);
+    nodes.stall(0, 1);
+    client.publish(1, "amq.fanout", "", "both");
+    client.publish(1, "", "own", "in flight");
+    pass(100);
+    nodes.cut(0, 1, true);
+    client.publish(1, "", "own", "afterwards");
+    pass(100);
+    EXPECT_EQ(confirms(client), std::pair(3ul, 0ul));
+    EXPECT_EQ(rest("q"), std::vector<Bytes>{"both"});
+}
+
+TEST_P(NodeLossTest, APublishToATransientQueueOfASilentNodeIsNackedUnlessTheQueueIsDeleted) {
+    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
+    confirm_mode(client);
+    nodes.cut(0, 1);
+    client.publish(1, "", "own", "missed");
+    pass(6000);
+    EXPECT_EQ(confirms(client), std::pair(0ul, 1ul));
+    nodes.join(0, 1);
+    nodes.cut(0, 1);
+    client.publish(1, "", "own", "not needed");
+    pass(1000);
+    nodes.node(2).begin(deletion());
+    pass(200);
+    client.expect<amqp::BasicAck>();
+}
+
+TEST_P(NodeLossTest, TheFullDiskOfANodeUnderRepairBlocksOnlyItsOwnPublishers) {
+    client.declare_queue(1, "q");
+    confirm_mode(client);
+    nodes.node(0).core().on_alarm(
+        {.disk = true, .disk_is_local = true}, nodes.node(0).clock().now());
+    nodes.node(0).end_turn();
+    pass(100);
+    client.publish(1, "", "q", "accepted");
+    client.expect<amqp::BasicAck>();
+    home.publish(1, "", "q", "blocked");
+    home.expect<amqp::ConnectionBlocked>();
+}
+
 TEST_P(NodeLossTest, ALateDeletionSparesNewerQueuesOfTheSameName) {
     home.call<amqp::QueueDeclareOk>(1, transient("shared"));
     ChangeDefinitions late = deletion();

@@ -27,7 +27,7 @@
 namespace lvt::broker {
 namespace {
 
-constexpr std::size_t kQueues = 3;
+constexpr std::size_t kQueueCount = 3;
 /// This exchange routes to all queues.
 constexpr const char* kAll = "all";
 
@@ -41,7 +41,7 @@ public:
           count_(options_.nodes),
           nodes_(options_),
           clients_(count_) {
-        for (std::size_t i = 0; i < kQueues; ++i) {
+        for (std::size_t i = 0; i < kQueueCount; ++i) {
             amqp::QueueDeclare declare;
             declare.queue = queue_name(i);
             declare.durable = true;
@@ -60,7 +60,7 @@ public:
         all.type = "fanout";
         all.durable = true;
         first.call<amqp::ExchangeDeclareOk>(1, all);
-        for (std::size_t i = 0; i < kQueues; ++i) {
+        for (std::size_t i = 0; i < kQueueCount; ++i) {
             amqp::QueueBind bind;
             bind.exchange = kAll;
             bind.queue = queue_name(i);
@@ -91,7 +91,7 @@ public:
         expect_same_records();
         heal();
         await_rest();
-        for (std::size_t i = 0; i < kQueues; ++i) expect_all_there(queue_name(i));
+        for (std::size_t i = 0; i < kQueueCount; ++i) expect_all_there(queue_name(i));
         if (options_.seed % 4 == 0) expect_short_logs();
     }
 
@@ -136,7 +136,7 @@ private:
             case 5:
             case 6:
                 return nodes_.node(node).begin(
-                    HandOverShard{entry(node, pick(kQueues)).home, cluster::NodeId(other + 1)});
+                    HandOverShard{entry(node, pick(kQueueCount)).home, cluster::NodeId(other + 1)});
             case 7:
             case 8:
                 return heal();
@@ -169,20 +169,20 @@ private:
         if (what == 0)
             client.close();
         else if (what < 3)
-            client.toggle_consumer(queue_name(pick(kQueues)));
+            client.toggle_consumer(queue_name(pick(kQueueCount)));
         else if (what < 6)
-            client.get(queue_name(pick(kQueues)));
+            client.get(queue_name(pick(kQueueCount)));
         else
-            publish(client, pick(kQueues + 1));
+            publish(client, pick(kQueueCount + 1));
         if (what > 0 && pick(2) == 0) client.commit();
         nodes_.run(pick(120));
         poll(node);
     }
 
-    /// The index kQueues publishes to all queues.
+    /// The index kQueueCount publishes to all queues.
     void publish(ShardClient& client, std::size_t queue) {
         for (std::size_t count = 1 + pick(5); count > 0; --count) {
-            if (queue == kQueues)
+            if (queue == kQueueCount)
                 client.publish(kAll, "", {queue_name(0), queue_name(1), queue_name(2)});
             else
                 client.publish("", queue_name(queue), {queue_name(queue)});
@@ -282,7 +282,7 @@ private:
     }
 
     void expect_one_leader() {
-        for (std::size_t queue = 0; queue < kQueues; ++queue) {
+        for (std::size_t queue = 0; queue < kQueueCount; ++queue) {
             std::size_t leaders = 0;
             for (std::size_t node = 0; node < count_; ++node) {
                 const QueueEntry& one = entry(node, queue);
@@ -333,7 +333,7 @@ private:
             ShardClient& client = *clients_[node];
             ASSERT_TRUE(client.has_all_answers()) << "node " << node;
             const std::uint64_t nacks = client.nacks();
-            publish(client, kQueues);
+            publish(client, kQueueCount);
             client.commit();
             nodes_.advance(Milliseconds{200});
             EXPECT_TRUE(client.poll() && client.has_all_answers()) << "node " << node;
@@ -383,7 +383,7 @@ private:
             for (const ShardStatus& shard : nodes_.node(node).core().shard_status()) {
                 // A record leaves out messages that later entries settle, and has parts of a copy.
                 if (shard.is_behind || shard.recorded != longest_[shard.shard]) continue;
-                for (std::size_t queue = 0; queue < kQueues; ++queue) {
+                for (std::size_t queue = 0; queue < kQueueCount; ++queue) {
                     const QueueEntry& one = entry(node, queue);
                     if (one.home != shard.shard || !one.record()) continue;
                     const storage::QueueState state = without_sizes(one.record()->state(one.uid));
@@ -397,7 +397,7 @@ private:
     }
 
     void expect_same_records() {
-        for (std::size_t i = 0; i < kQueues; ++i) {
+        for (std::size_t i = 0; i < kQueueCount; ++i) {
             SCOPED_TRACE(queue_name(i));
             std::optional<storage::QueueState> first;
             for (std::size_t node = 0; node < count_; ++node) {

@@ -107,8 +107,8 @@ TEST_F(QueueMigrationTest, TheQueuesAreScannedOnlyAfterAChange) {
         return topology.placement_epoch() != before;
     };
     EXPECT_TRUE(changes(queue("q")));
-    EXPECT_EQ(watch.look(topology, Replicate::durable).alone, std::set{NodeId{1}});
-    EXPECT_TRUE(watch.look(topology, Replicate::none).alone.empty());
+    EXPECT_EQ(watch.update(topology, Replicate::durable).alone, std::set{NodeId{1}});
+    EXPECT_TRUE(watch.update(topology, Replicate::none).alone.empty());
     EXPECT_FALSE(changes(PutGlobalParameter{"x", "1"}));
     EXPECT_FALSE(changes(PutBinding{"/", "amq.direct", true, "q", "k", {}}));
     PutQueue reply_queue = queue("reply");
@@ -119,9 +119,9 @@ TEST_F(QueueMigrationTest, TheQueuesAreScannedOnlyAfterAChange) {
     PutPolicy ha{"/", "ha", false, "^q", "all", 0, {}};
     ha.definition.add_string("ha-mode", "all");
     EXPECT_TRUE(changes(ha));
-    EXPECT_EQ(watch.look(topology, Replicate::policy).alone, std::set{NodeId{1}});
+    EXPECT_EQ(watch.update(topology, Replicate::policy).alone, std::set{NodeId{1}});
     EXPECT_TRUE(changes(DeleteQueue{"/", "q", {}}));
-    EXPECT_TRUE(watch.look(topology, Replicate::policy).alone.empty());
+    EXPECT_TRUE(watch.update(topology, Replicate::policy).alone.empty());
     EXPECT_TRUE(changes(FoundShards{{{NodeId{11}, {NodeId{1}}}}}));
     PutQueue of_shard = queue("r");
     of_shard.home = NodeId{11};

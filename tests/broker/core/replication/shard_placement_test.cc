@@ -1,8 +1,10 @@
 // Tests the placement of shards on nodes.
 #include "broker/core/replication/shard_placement.h"
 
+#include "broker/core/api/retired_shards.h"
 #include "broker/core/replication/shard_members.h"
 #include "broker/core/replication/shard_sharing.h"
+#include "broker/core/replication/unused_shards.h"
 #include "broker/core/topology/topology.h"
 #include "tests/cluster/raft/hand_driven.h"
 
@@ -72,6 +74,18 @@ TEST_F(ShardPlacement, EachNodeFoundsOneOnce) {
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 3, 4})).empty());
 }
 
+TEST_F(ShardPlacement, ARepairedNodeInheritsTheShardAndTheReplicasOfItsOldId) {
+    const std::uint64_t repaired = std::uint64_t{1} << 50 | 3;
+    found(nodes({1, 2, 3}));
+    found(nodes({1, 2, 3, repaired}));
+    place(nodes({1, 2, 4, repaired}));
+    ASSERT_EQ(topology.shards().size(), 3u);
+    for (const auto& [id, shard] : topology.shards()) {
+        EXPECT_TRUE(shard.has(cluster::NodeId{repaired}));
+        EXPECT_EQ(shard.is_default_of(cluster::NodeId{repaired}, id), &shard == &shard_of(3));
+    }
+}
+
 TEST_F(ShardPlacement, AFurtherShardIsFoundedAloneForLaterMigrations) {
     found(nodes({1, 2, 3}));
     const std::set<cluster::NodeId> alone = {cluster::NodeId{2}};
@@ -108,6 +122,14 @@ TEST_F(ShardPlacement, TheNodeWithTheFewestShardsReplacesOneThatLeaves) {
     EXPECT_EQ(staying_replicas(1), (Ids{1, 2, 4}));
     EXPECT_EQ(shard_of(1).find(cluster::NodeId{3})->part, ShardPart::leaves);
     EXPECT_TRUE(place_shards(topology.shards(), nodes({1, 2, 4, 5})).empty());
+}
+
+TEST_F(ShardPlacement, ANodeThatIsDownIsTheLastChoice) {
+    found(nodes({1, 2, 3}));
+    found(nodes({1, 2, 3, 4, 5}));
+    topology.note_member(cluster::NodeId{4}, "rabbit@four", false);
+    place(nodes({1, 2, 4, 5}));
+    EXPECT_EQ(staying_replicas(1), (Ids{1, 2, 5}));
 }
 
 TEST_F(ShardPlacement, TheLastOneThatHasTheMessagesStays) {
@@ -246,6 +268,70 @@ TEST_F(SharedShards, OneShardMovesAtATimeAndOnlyInACalmCluster) {
     EXPECT_FALSE(move());
     finish_moves();
     EXPECT_TRUE(move());
+}
+
+/// Node 4 has replaced node 3 as version 0.3.0 did, under an unrelated ID.
+class LeftoverShard : public SharedShards {
+protected:
+    LeftoverShard() {
+        // A topology without a node supports every feature level.
+        topology.set_node(cluster::NodeId{1});
+        join({1, 2, 4});
+        place(members);
+        finish_moves();
+        apply({PutVhost{"/"}});
+        for (const auto& [id, place] : topology.shards())
+            if (&place == &shard_of(3)) leftover = id;
+    }
+    std::vector<MetadataCommand> retirements() {
+        (void)unused.watch(topology, members, now);
+        return unused.watch(topology, members, now += UnusedShards::kUnusedFor);
+    }
+    const QueueEntry& declare() {
+        const storage::QueueUid uid(1);
+        apply({PutQueue{"/", "q", uid, true, false, false, {}, leftover}});
+        return *topology.find_entry(uid);
+    }
+
+    UnusedShards unused;
+    cluster::NodeId leftover;
+};
+
+TEST_F(LeftoverShard, IsRetiredForGoodOnceAllMembersSupportThat) {
+    EXPECT_TRUE(retirements().empty());
+    apply({RaiseFeatureLevel{}});
+    EXPECT_TRUE(unused.watch(topology, members, now).empty());
+    EXPECT_TRUE(apply(retirements()));
+    apply({ChangeShard{leftover, cluster::NodeId{1}, ShardPart::keeps}});
+    place_with_understaffed();
+    EXPECT_EQ(kept(), (Ids{3, 3, 3}));
+    EXPECT_TRUE(retirements().empty());
+
+    Topology restored;
+    for (const MetadataCommand& command : topology.cluster_commands())
+        ASSERT_TRUE(restored.apply(decode_metadata(encode_metadata(command)).value()).has_value());
+    EXPECT_TRUE(is_retired(restored.shards().at(leftover)));
+
+    join({1, 2, 4, 5});
+    share();
+    EXPECT_EQ(kept(), (Ids{3, 3, 3, 3}));
+}
+
+TEST_F(LeftoverShard, StaysIfAQueueOvertakesItsRetirement) {
+    apply({RaiseFeatureLevel{}});
+    const auto commands = retirements();
+    const QueueEntry& queue = declare();
+    EXPECT_TRUE(apply(commands));
+    EXPECT_EQ(queue.home, leftover);
+    EXPECT_EQ(queue.shard->staying_replicas(), 3U);
+    EXPECT_TRUE(retirements().empty());
+}
+
+TEST_F(LeftoverShard, PassesALateQueueToAnotherShard) {
+    apply({retirement_of(leftover)});
+    const QueueEntry& queue = declare();
+    EXPECT_NE(queue.home, leftover);
+    EXPECT_EQ(queue.shard->staying_replicas(), 3U);
 }
 
 TEST_F(SharedShards, ANodeThatAnOperatorEmptiesGetsNothing) {

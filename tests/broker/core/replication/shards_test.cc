@@ -11,7 +11,9 @@ constexpr cluster::NodeId kOnlyShard{1001};
 struct ShardMember final : ShardListener, WaiterListener {
     void on_shard_gained(cluster::NodeId, cluster::Term) override { leads = true; }
     void on_shard_lost(cluster::NodeId) override { leads = false; }
-    std::vector<storage::DeliveredAtStopEntry> handed_out(cluster::NodeId) override { return {}; }
+    std::vector<storage::DeliveredAtStopEntry> unacknowledged(cluster::NodeId) override {
+        return {};
+    }
     void on_handover() override {}
     void on_lease_regained(cluster::NodeId) override {}
     void on_member_left(cluster::NodeId, cluster::NodeId) override {}

@@ -46,9 +46,11 @@ Consumer& QueueComponents::consume(Queue& queue, std::uint64_t prefetch, bool no
 
 void QueueComponents::publish(Queue& queue, ByteView body, bool persistent, ByteView expiration) {
     amqp::PropertiesBuilder builder;
-    if (!expiration.empty()) builder.set_text(amqp::property::kExpiration, expiration);
+    if (!expiration.empty())
+        builder.set_text(amqp::property::kExpiration, ShortView::asserted(expiration));
     const Bytes properties = builder.build();
-    MessageParts parts{"", queue.entry.name, properties, body.size(), 0, persistent};
+    MessageParts parts{
+        "", ShortView::asserted(queue.entry.name), properties, body.size(), 0, persistent};
     if (!expiration.empty()) parts.expiration_ms = std::stoull(Bytes(expiration));
     MessagePtr message = MessageBuilder::build(core.pool, parts, body);
     message.mutable_get()->set_published_at_ms(core.wall_ms());

@@ -117,7 +117,7 @@ Bytes RandomWork::send_message(Client& client, std::uint16_t channel) {
     properties.set_delivery_mode(transient ? 1 : 2);
     if (chance(3)) properties.set_priority(static_cast<std::uint8_t>(random_() % 5));
     if (chance(5)) {
-        constexpr std::array kTimes = {"0", "60", "700", "4000"};
+        constexpr std::array<ShortView, 4> kTimes = {"0", "60", "700", "4000"};
         properties.set_text(amqp::property::kExpiration, kTimes[random_() % kTimes.size()]);
     }
     Bytes exchange;

@@ -25,7 +25,7 @@ SimClient::SimClient(
     SimBroker& broker, std::size_t lane, std::uint32_t slot, std::uint32_t epoch, bool owner)
     : broker_(broker), lane_(lane) {
     auto& home = *broker.lanes_[lane];
-    connection_ = std::make_unique<Connection>(
+    connection_ = std::make_unique<Connection>(SessionParts{
         SessionId{slot, epoch},
         broker.session_options_,
         home.pool,
@@ -33,32 +33,7 @@ SimClient::SimClient(
         broker.log_,
         home.commands,
         PeerInfo{"127.0.0.1:1", true, {}, nullptr, nullptr, owner},
-        broker.clock_.now());
-}
-
-void SimClient::handshake(ByteView user, ByteView password, ByteView vhost) {
-    to_broker_ += Bytes("AMQP\x00\x00\x09\x01", 8);
-    expect<amqp::ConnectionStart>();
-    amqp::ConnectionStartOk start_ok;
-    amqp::Table capabilities;
-    capabilities.add_bool("consumer_cancel_notify", true)
-        .add_bool("connection.blocked", true)
-        .add_bool("basic.nack", true)
-        .add_bool("authentication_failure_close", true);
-    start_ok.client_properties.add_table("capabilities", capabilities);
-    start_ok.mechanism = "PLAIN";
-    start_ok.response = Bytes(1, '\0') + Bytes(user) + Bytes(1, '\0') + Bytes(password);
-    start_ok.locale = "en_US";
-    send(0, start_ok);
-    expect<amqp::ConnectionTune>();
-    decoder_.set_frame_max(131'072);
-    send(0, amqp::ConnectionTuneOk{2047, 131'072, 0});
-    amqp::ConnectionOpen open;
-    open.virtual_host = vhost;
-    send(0, open);
-    broker_.run();
-    if (!inbox_.empty() && std::holds_alternative<amqp::ConnectionOpenOk>(inbox_.front().method))
-        inbox_.pop_front();
+        broker.clock_.now()});
 }
 
 void SimClient::send(std::uint16_t channel, const amqp::Method& method) {
@@ -222,6 +197,10 @@ void SimBroker::start() {
     on_inner_turn = nullptr;
     inner_work.clear();
     core_ = std::make_unique<Core>(options_.core, lanes + 1, random_, log_);
+    LoginBackends backends{
+        internal_backend([this](ByteView user) { return core_->find_password_hash(user); })};
+    if (options_.login_backend) backends.push_back(options_.login_backend);
+    authenticator_.emplace(std::move(backends), options_.core.loopback_users, clock_);
     proposals_.clear();
     checkpoint_wanted_ = false;
     if (options_.node.value() != 0) core_->set_node({options_.node, ++starts_});
@@ -254,19 +233,12 @@ void SimBroker::start() {
     run();
 }
 
-SimClient& SimBroker::connect(ByteView user, ByteView password, ByteView vhost) {
-    const std::size_t lane = clients_.size() % lanes_.size();
-    const auto slot = static_cast<std::uint32_t>(clients_.size());
-    clients_.push_back(std::make_unique<SimClient>(*this, lane, slot, ++last_epoch_));
-    clients_.back()->handshake(user, password, vhost);
-    return *clients_.back();
-}
-
 SimClient& SimBroker::connect_owner() {
     const std::size_t lane = clients_.size() % lanes_.size();
     const auto slot = static_cast<std::uint32_t>(clients_.size());
     clients_.push_back(std::make_unique<SimClient>(*this, lane, slot, ++last_epoch_, true));
-    clients_.back()->handshake("nobody", "", "/");
+    clients_.back()->send_login("nobody", "");
+    clients_.back()->open_vhost("/");
     return *clients_.back();
 }
 
@@ -373,6 +345,11 @@ void SimBroker::deliver(std::size_t lane, EffectBatch& batch) {
 
 void SimBroker::end_core_turn() {
     TurnOutput& output = core_->end_turn(clock_.now());
+    // The check walks over everything, which would slow the tests with thousands of objects.
+    constexpr std::uint64_t kCheckedObjectsMax = 500;
+    const ObjectTotals objects = core_->object_totals();
+    if (objects.queues + objects.channels + objects.consumers <= kCheckedObjectsMax)
+        core_->check_invariants();
     if (on_turn) on_turn(output);
     if (on_inner_turn) on_inner_turn(output);
     for (std::size_t lane = 0; lane < lanes_.size(); ++lane) {
@@ -407,7 +384,9 @@ void SimBroker::end_core_turn() {
     std::ranges::move(output.group_messages, std::back_inserter(group_messages_));
     if (output.group_stored) group_stored_ = *output.group_stored;
     checkpoint_wanted_ |= output.checkpoint_wanted;
+    std::vector<LoginCheck> logins = std::move(output.logins);
     output.clear();
+    for (LoginCheck& check : logins) check_login(std::move(check));
 }
 
 void SimBroker::run_inner_work() {

@@ -2,6 +2,7 @@
 // which mailbox delivers next, so a run is replayed by its seed.
 #pragma once
 
+#include "broker/auth/authenticator.h"
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
 #include "broker/session/connection.h"
@@ -41,6 +42,8 @@ struct SimOptions {
     std::function<void(const storage::StateSnapshot& snapshot)> on_snapshot;
     /// ... and of what a start found, before anything happens.
     std::function<void(const Core& core, storage::Lsn last)> on_recovered;
+    /// It is asked about the logins that the backend `internal` refuses.
+    std::shared_ptr<LoginBackend> login_backend;
 };
 
 class SimBroker;
@@ -53,6 +56,8 @@ public:
         SimBroker& broker, std::size_t lane, std::uint32_t slot, std::uint32_t epoch,
         bool owner = false);
 
+    /// Ends the handshake after SimBroker::begin_login().
+    void open_vhost(ByteView vhost);
     void send(std::uint16_t channel, const amqp::Method& method);
     void send_bytes(ByteView bytes) { to_broker_ += bytes; }
     void publish(
@@ -95,7 +100,7 @@ public:
 private:
     friend class SimBroker;
     void on_bytes(ByteView bytes);
-    void handshake(ByteView user, ByteView password, ByteView vhost);
+    void send_login(ByteView user, ByteView password);
 
     SimBroker& broker_;
     std::size_t lane_;
@@ -119,6 +124,8 @@ public:
     SimClient& connect() { return connect("guest", "guest", "/"); }
     /// With protocol errors instead of an opened virtual host, take them with next().
     SimClient& connect(ByteView user, ByteView password, ByteView vhost);
+    /// Returns a new connection that has sent connection.start-ok, without running the broker.
+    SimClient& begin_login(ByteView user, ByteView password);
     /// To "/", through the control socket.
     SimClient& connect_owner();
     /// Until nobody has anything to do. The store syncs by itself unless told otherwise.
@@ -189,6 +196,7 @@ private:
     void end_lane_turn(Lane& lane, SimClient& client);
     void deliver(std::size_t lane, EffectBatch& batch);
     void end_core_turn();
+    void check_login(LoginCheck check);
     std::size_t pick(std::size_t below) {
         return static_cast<std::size_t>(random_engine_() % below);
     }
@@ -203,6 +211,7 @@ private:
     MessagePool pages_pool_;
     std::vector<std::unique_ptr<Lane>> lanes_;
     std::unique_ptr<Core> core_;
+    std::optional<Authenticator> authenticator_;
     std::vector<std::unique_ptr<SimClient>> clients_;
     std::vector<std::unique_ptr<SimClient>> dead_clients_;
     std::uint32_t last_epoch_ = 0;

@@ -28,6 +28,7 @@ SimCluster::SimCluster(SimClusterOptions options)
         of_broker.core = options_.core;
         of_broker.journal_bytes_max = options_.journal_bytes_max;
         of_broker.node = node.id;
+        of_broker.login_backend = options_.login_backend;
         node.broker = std::make_unique<SimBroker>(of_broker);
         node.broker->others_ = [this] { return step(); };
     }

@@ -36,6 +36,8 @@ struct SimClusterOptions {
     /// A node has its timer only where its core has asked for it, not with each tick.
     bool exact_timers = false;
     CoreOptions core;
+    /// See SimOptions.
+    std::shared_ptr<LoginBackend> login_backend;
 };
 
 class SimCluster {

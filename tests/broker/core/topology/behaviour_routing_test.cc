@@ -64,7 +64,7 @@ protected:
         amqp::encode_body_frames(frames, 1, body, 131'072);
         c.send_bytes(frames);
     }
-    static Table keys(ByteView header, std::initializer_list<ByteView> values) {
+    static Table keys(ShortView header, std::initializer_list<ByteView> values) {
         Bytes array;
         for (const ByteView value : values) amqp::append_value(array, {'S', value});
         Table table;

@@ -140,7 +140,7 @@ TEST(PolicyFaults, SpeakAsRabbitMq) {
 }
 
 TEST(LimitFaults, SpeakAsRabbitMq) {
-    const auto with = [](const char* key, std::int64_t value) {
+    const auto with = [](ShortView key, std::int64_t value) {
         return amqp::Table().add_long(key, value);
     };
     EXPECT_EQ(fault_in_limits({false, "/", with("max-queues", -1)}), "");

@@ -14,7 +14,8 @@ using amqp::Table;
 
 /// Returns one table per sample value of `name`: a value of every type, and each word that the
 /// rules allow.
-std::vector<Table> samples(ByteView name, const QueueArgument& row) {
+std::vector<Table> samples(ByteView key, const QueueArgument& row) {
+    const ShortView name = ShortView::asserted(key);
     std::vector<Table> out = {
         Table().add_long(name, 7),
         Table().add_long(name, 2),
@@ -49,7 +50,8 @@ amqp::QueueDeclare declaration(QueueType type, const Table& arguments) {
 /// Returns the error text after "invalid arg 'NAME' for queue 'q' in vhost '/'", or an empty string
 /// if the argument is accepted.
 Bytes refusal(QueueType type, const QueueArgument& row, Table arguments) {
-    if (!row.argument.needs.empty()) arguments.add_string(row.argument.needs, "x");
+    if (!row.argument.needs.empty())
+        arguments.add_string(ShortView::asserted(row.argument.needs), "x");
     const auto checked = check_queue_arguments(declaration(type, arguments), "q", "/");
     if (checked.has_value()) return {};
     const Bytes before = "invalid arg '" + Bytes(row.name) + "' for queue 'q' in vhost '/'";
@@ -120,7 +122,8 @@ TEST(QueueArguments, AValueIsTakenWithinItsLimits) {
         for (const QueueType type : types_of(row.argument)) {
             if (rule.type == ValueType::integer) {
                 const auto refused = [&](std::int64_t value) {
-                    return refusal(type, row, Table().add_long(row.name, value));
+                    return refusal(
+                        type, row, Table().add_long(ShortView::asserted(row.name), value));
                 };
                 EXPECT_EQ(refused(rule.min), "") << row.name;
                 EXPECT_EQ(refused(rule.max), "") << row.name;
@@ -134,7 +137,10 @@ TEST(QueueArguments, AValueIsTakenWithinItsLimits) {
                     EXPECT_EQ(refusal(type, row, sample).empty(), rule.allows(value_of(sample)));
                 }
                 // A row with words has a refusal too.
-                EXPECT_GT(refusal(type, row, Table().add_string(row.name, "?")).size(), 2u);
+                EXPECT_GT(
+                    refusal(type, row, Table().add_string(ShortView::asserted(row.name), "?"))
+                        .size(),
+                    2u);
                 EXPECT_FALSE(row.argument.refusal.empty()) << row.name;
             }
         }
@@ -146,7 +152,7 @@ TEST(QueueArguments, OtherTypesOfQueueRefuseThem) {
         for (const QueueType type : {QueueType::classic, QueueType::quorum}) {
             if (!row.argument.value.exists() || contains(row.argument.types, type)) continue;
             EXPECT_EQ(
-                refusal(type, row, Table().add_long(row.name, 1)),
+                refusal(type, row, Table().add_long(ShortView::asserted(row.name), 1)),
                 type == QueueType::quorum ? " of queue type rabbit_quorum_queue"
                                           : " of queue type rabbit_classic_queue");
         }
@@ -167,7 +173,8 @@ TEST(QueueArguments, ARedeclareMustBeEquivalent) {
         EXPECT_TRUE(check_equivalent(queue, declaration(type, {}), "/").has_value());
         for (const QueueArgument& row : queue_arguments()) {
             if (row.name == "x-queue-type") continue;
-            const amqp::QueueDeclare other = declaration(type, Table().add_long(row.name, 1));
+            const amqp::QueueDeclare other =
+                declaration(type, Table().add_long(ShortView::asserted(row.name), 1));
             const auto same = check_equivalent(queue, other, "/");
             const bool compared = row.argument.value.exists() && row.argument.compared &&
                                   contains(row.argument.types, type);

@@ -9,8 +9,8 @@ class RouteCacheTest : public testing::Test {
 protected:
     MessagePtr message(ByteView exchange, ByteView key) {
         MessageParts parts;
-        parts.exchange = exchange;
-        parts.routing_key = key;
+        parts.exchange = ShortView::asserted(exchange);
+        parts.routing_key = ShortView::asserted(key);
         return MessageBuilder::build(pool, parts, "");
     }
     /// What stands for a queue; never looked into.

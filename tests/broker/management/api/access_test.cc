@@ -1,5 +1,7 @@
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/http_login.h"
 #include "broker/management/api/management_api.h"
+#include "tests/broker/auth/late_backend.h"
 
 #include <gtest/gtest.h>
 
@@ -14,10 +16,7 @@ http::Request change(http::Headers headers) {
 }
 
 Visitor visitor(std::vector<Bytes> tags) {
-    User user;
-    user.name = "u";
-    user.tags = std::move(tags);
-    return Visitor::of(user);
+    return Visitor::of(granted("u", "", std::move(tags)), Topology());
 }
 
 TEST(Visitor, TagsStandForThoseBelow) {
@@ -28,6 +27,37 @@ TEST(Visitor, TagsStandForThoseBelow) {
     EXPECT_FALSE(visitor({"policymaker"}).monitor);
     EXPECT_TRUE(visitor({"management"}).manager);
     EXPECT_FALSE(visitor({"impersonator"}).manager);
+}
+
+TEST(HttpLogin, WaitsForTheBackendAndUsesItsTags) {
+    const auto backend = std::make_shared<LateBackend>();
+    const ManualClock clock;
+    NullLogSink log;
+    const Topology topology;
+    Authenticator authenticator({backend}, {}, clock);
+    const auto outcome = [&](LoginResult result) {
+        std::string out;
+        admit_monitor(
+            authenticator,
+            topology,
+            change({{"authorization", "Basic YTpi"}}),
+            log,
+            "realm",
+            [&](const http::MakeResponse& make) { out = make().body; },
+            [&] { out = "admitted"; });
+        EXPECT_EQ(out, "");
+        EXPECT_EQ(backend->oldest().password, "b");
+        backend->answer(std::move(result));
+        return out;
+    };
+
+    EXPECT_EQ(outcome({granted("a", "", {"monitoring"})}), "admitted");
+    EXPECT_EQ(
+        outcome({granted("a", "", {"management"})}),
+        R"({"error":"not_authorised","reason":"Not monitor user"})");
+    EXPECT_EQ(
+        outcome({std::nullopt, "only for the log"}),
+        R"({"error":"not_authorized","reason":"Login failed"})");
 }
 
 TEST(CrossSite, ChangesFromOtherOriginsAreForged) {

@@ -1,5 +1,7 @@
 #include "broker/management/views/members.h"
 
+#include "broker/auth/permissions.h"
+
 #include <gtest/gtest.h>
 
 namespace lvt::broker {
@@ -19,6 +21,32 @@ TEST(Members, RequestsGoThereAndBack) {
     EXPECT_EQ(decode_member_request(encode(all)), all);
     const MemberRequest owner{"GET", "/api/queues?page=1", "", true, ""};
     EXPECT_EQ(decode_member_request(encode(owner)), owner);
+}
+
+TEST(Members, ARequestCarriesTheRightsOfAPrincipalWithoutARecord) {
+    const std::string text =
+        R"({"verb":"GET","target":"/api","principal":"ann","rights":{"tags":["monitoring"],)"
+        R"("permissions":[["/","^c","^w","^r"]],"topics":[["/","logs","^out","^in"]]}})";
+    const MemberRequest request = decode_member_request(text).value();
+
+    EXPECT_EQ(request.user, "ann");
+    ASSERT_TRUE(request.rights && request.rights->has_tag("monitoring"));
+    EXPECT_TRUE(request.rights->permissions.at("/").write.matches("w1"));
+    EXPECT_FALSE(request.rights->permissions.at("/").read.matches("w1"));
+    EXPECT_TRUE(request.rights->topic_permissions.at("/").at("logs").read.matches("in.a"));
+    EXPECT_EQ(encode(request), text);
+}
+
+TEST(Members, ARequestWithMalformedRightsIsRejected) {
+    for (const std::string rights :
+         {"1",
+          "{}",
+          R"({"tags":[1],"permissions":[],"topics":[]})",
+          R"({"tags":[],"permissions":[["/",""]],"topics":[]})",
+          R"({"tags":[],"permissions":[["/","(","",""]],"topics":[]})"})
+        EXPECT_FALSE(decode_member_request(
+            R"({"verb":"GET","target":"/api","principal":"a","rights":)" + rights + "}"))
+            << rights;
 }
 
 TEST(Members, RequestsThatMakeNoSenseAreNothing) {

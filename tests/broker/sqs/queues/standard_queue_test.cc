@@ -236,7 +236,8 @@ protected:
             kChannel,
             false,
             0,
-            broker::MessageBuilder::build(pool_, {"", queue, properties, body.size()}, body),
+            broker::MessageBuilder::build(
+                pool_, {"", ShortView::asserted(queue), properties, body.size()}, body),
             nullptr});
         amqp(std::move(batch));
     }
