@@ -162,6 +162,8 @@ public:
     bool is_linked(NodeId id) const;
     /// Returns whether the node has said that it stops, or its host refuses connections.
     bool has_ended(NodeId id) const;
+    /// Returns whether another ID of the same node has been heard at the address of `id` since.
+    bool is_replaced(NodeId id) const;
     /// Whom it said that it heard, where it said so lately.
     std::optional<std::vector<NodeId>> heard_by(NodeId id) const;
     /// What it said of itself last; empty: nothing.

@@ -149,6 +149,18 @@ Bytes Formation::facts_of(NodeId id) const {
     return seen == seen_.end() ? Bytes() : seen->second.facts;
 }
 
+bool Formation::is_replaced(NodeId id) const {
+    const std::optional<Peer> old = peer(id);
+    if (!old || id == state_.id) return false;
+    const auto seen = seen_.find(id);
+    const std::uint64_t heard_ms = seen == seen_.end() ? 0 : seen->second.heard_ms;
+    return std::ranges::any_of(seen_, [&](const auto& entry) {
+        const Seen& other = entry.second;
+        return is_other_identity(entry.first, id) && other.heard_ms > heard_ms &&
+               other.peer.host == old->host && other.peer.port == old->port;
+    });
+}
+
 std::optional<NodeId> Formation::member_at(const discovery::Candidate& candidate) const {
     if (is_self(candidate)) return state_.id;
     if (!candidate.id.empty()) {

@@ -46,10 +46,11 @@ void ClusterServer::Node::serve_streams() {
     std::vector<cluster::Peer> peers;
     for (const cluster::NodeId id : membership_->members()) {
         const auto peer = formation_->peer(id);
-        if (peer && !versions_.is_too_old(id)) peers.push_back(*peer);
+        if (peer && !versions_.is_too_old(id) && !formation_->is_replaced(id))
+            peers.push_back(*peer);
     }
-    // A link to a member whose address another one has taken over, as after a repair, would reach
-    // that other member and end its stream.
+    // A link to a member whose address another one has taken over would reach that other member and
+    // end its stream. The same holds for an ID that a repair has replaced.
     const std::vector<cluster::Peer> all = peers;
     std::erase_if(peers, [&](const cluster::Peer& peer) {
         return std::ranges::any_of(all, [&](const cluster::Peer& other) {

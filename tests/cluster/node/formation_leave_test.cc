@@ -136,6 +136,24 @@ TEST(FormationLeave, ACandidateIsAMemberByItsIdOrByWhoAnswersThereLately) {
     EXPECT_EQ(node->member_at({"", "", "h2", 0}), std::nullopt);
 }
 
+TEST(FormationLeave, ASuccessorThatGreetsReplacesTheIdThatLastAnsweredAtItsAddress) {
+    Hand node(1, {}, member());
+    node.synced();
+    Hello answer = greeting();
+    answer.answer = true;
+    node.hears_at("h2", Hand::peer(2), answer);
+    node.waits(10);
+    Peer other = Hand::peer(2);
+    other.id = NodeId{9};
+    node.hears(other, Hello());
+    EXPECT_FALSE(node->is_replaced(NodeId{2}));
+    other.id = NodeId{(std::uint64_t{1} << 40) | 2};
+    node.hears(other, Hello());
+    EXPECT_TRUE(node->is_replaced(NodeId{2}));
+    EXPECT_FALSE(node->is_replaced(other.id));
+    EXPECT_FALSE(node->is_replaced(NodeId{3}));
+}
+
 TEST(FormationLeave, WhoIsToldWhereToJoinFoundsNothingAndAsksNobodyElse) {
     Hand node(1);
     node->join(node.now, "h2", 0);
