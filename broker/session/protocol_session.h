@@ -43,6 +43,8 @@ struct SessionParts {
     CommandBatch& commands;
     PeerInfo peer;
     Time now;
+    /// With this index, a service can send effects to the session through Lane::give().
+    std::uint16_t lane = 0;
 };
 
 /// The memory into which the next bytes of a large body can be received without a copy.

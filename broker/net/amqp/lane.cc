@@ -107,7 +107,7 @@ void Lane::open_session(Arrival&& arrival) {
         std::move(arrival.admission),
         arrival.owner};
     auto session = arrival.make_session(
-        {id, options_.session, pool_, random_, log_, commands_, std::move(peer), now});
+        {id, options_.session, pool_, random_, log_, commands_, std::move(peer), now, index()});
     drivers_[slot] = std::make_shared<ConnectionDriver>(
         context_, id, arrival.socket.release(), std::move(arrival.tls), std::move(session));
     connections_.fetch_add(1, std::memory_order_relaxed);
