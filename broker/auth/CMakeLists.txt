@@ -1,3 +1,3 @@
 leveret_library(leveret_auth
-    SOURCES authenticator.cc linear_regex.cc password_hash.cc password_rule.cc permissions.cc regex.cc
+    SOURCES authenticator.cc grants.cc linear_regex.cc password_hash.cc password_rule.cc permissions.cc regex.cc
     LIBRARIES leveret_protocol OpenSSL::Crypto pcre2-8 re2)

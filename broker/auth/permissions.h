@@ -1,6 +1,7 @@
 // What a user may do in a virtual host: three regular expressions over resource names (RabbitMQ's configure, write, read).
 #pragma once
 
+#include "broker/auth/grants.h"
 #include "broker/auth/regex.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
@@ -55,7 +56,12 @@ struct Rights {
     /// The keys are the virtual host and the exchange. Without an entry, any routing key is
     /// allowed.
     std::map<Bytes, std::map<Bytes, TopicPermissions, std::less<>>, std::less<>> topic_permissions;
+    /// A token's scopes take the place of `permissions` and `topic_permissions`.
+    std::optional<Grants> grants;
 
+    bool opens(ByteView vhost) const {
+        return grants ? grants->opens(vhost) : permissions.contains(vhost);
+    }
     bool has_tag(ByteView tag) const { return std::count(tags.begin(), tags.end(), tag) > 0; }
 };
 

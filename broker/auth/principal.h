@@ -19,6 +19,8 @@ struct Principal {
     std::shared_ptr<const Rights> rights = nullptr;
     /// The connection is closed at this wall time.
     std::optional<Milliseconds> expires_at = std::nullopt;
+    /// connection.update-secret is checked like a login, and replaces this principal.
+    bool is_renewable = false;
 };
 
 /// Holds what a client presents to log in.
@@ -29,6 +31,8 @@ struct LoginAttempt {
     bool loopback = false;
     /// A certificate or a trusted socket has proved the name, and there is no password.
     bool is_proved = false;
+    /// The password is a bearer token or a renewal, which only backends for tokens may see.
+    bool is_token = false;
 };
 
 struct LoginResult {

@@ -55,6 +55,7 @@ leveret_library(leveret_core CORE_HEADERS
         methods/acks.cc
         methods/basic_methods.cc
         methods/logins.cc
+        methods/renewal.cc
         methods/session_methods.cc
         methods/transaction_buffer.cc
         methods/transactions.cc

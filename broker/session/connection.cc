@@ -254,8 +254,8 @@ void Connection::open_channel(std::uint16_t number) {
 
 void Connection::on_running_method(amqp::Method&& method) {
     if (std::holds_alternative<amqp::ConnectionClose>(method)) return close_by_client();
-    if (std::holds_alternative<amqp::ConnectionUpdateSecret>(method))
-        return send(amqp::ConnectionUpdateSecretOk{});
+    if (auto* const update = std::get_if<amqp::ConnectionUpdateSecret>(&method))
+        return on_update_secret(std::move(*update));
     std::visit(
         [&](const auto& unexpected) {
             fail(method_error(

@@ -112,7 +112,9 @@ private:
     void on_start_ok(amqp::ConnectionStartOk&& method);
     void on_tune_ok(const amqp::ConnectionTuneOk& method);
     void on_open(amqp::ConnectionOpen&& method);
+    void on_update_secret(amqp::ConnectionUpdateSecret&& method);
     void apply(const LoginDecided& decided);
+    void apply_renewal(const LoginDecided& decided);
     void apply(const VhostOpened& opened);
     void refuse_handshake(const amqp::AmqpError& error);
     void refuse_login(ByteView reason);
@@ -154,6 +156,10 @@ private:
     bool socket_gone_ = false;
     bool throttled_ = false;
     bool told_blocked_ = false;
+    /// See Principal::is_renewable.
+    bool is_renewable_ = false;
+    /// A connection.update-secret awaits LoginDecided.
+    bool is_renewing_ = false;
 
     amqp::ProtocolHeaderDecoder header_decoder_;
     amqp::FrameDecoder decoder_;

@@ -1,4 +1,5 @@
-// Connection: from connection.start-ok to connection.open-ok.
+// Connection: from connection.start-ok to connection.open-ok, and connection.update-secret.
+#include "broker/auth/token_text.h"
 #include "broker/core/api/direct_login.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/session/connection.h"
@@ -62,6 +63,11 @@ std::optional<Bytes> check_negotiated(
 AmqpError out_of_order(const char* method) {
     return AmqpError{
         ReplyCode::channel_error, fmt::format("unexpected method {} in the handshake", method)};
+}
+
+AmqpError renewal_error(const char* text) {
+    using Method = amqp::ConnectionUpdateSecret;
+    return {ReplyCode::not_allowed, text, Method::kClassId, Method::kMethodId};
 }
 
 }  // namespace
@@ -155,11 +161,36 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     state_ = State::authenticating;
 }
 
+void Connection::on_update_secret(amqp::ConnectionUpdateSecret&& method) {
+    if (!is_renewable_) return send(amqp::ConnectionUpdateSecretOk{});
+    if (std::exchange(is_renewing_, true))
+        return fail(renewal_error("Secret update failed: the previous one has no reply yet"));
+    Login login{session_.id, {}};
+    login.request->user = session_.user;
+    login.request->password = std::move(method.new_secret);
+    login.request->loopback = peer_.loopback;
+    login.request->is_renewal = true;
+    session_.commands.emplace_back(std::move(login));
+}
+
+void Connection::apply_renewal(const LoginDecided& decided) {
+    if (!decided.accepted) {
+        log(LogLevel::warning,
+            fmt::format(
+                "new secret of user '{}' refused: {}", log_text(session_.user), *decided.reason));
+        return fail(renewal_error("Secret update failed"));
+    }
+    session_.impersonator = decided.impersonator;
+    if (state_ == State::running) send(amqp::ConnectionUpdateSecretOk{});
+}
+
 void Connection::apply(const LoginDecided& decided) {
+    if (std::exchange(is_renewing_, false)) return apply_renewal(decided);
     if (state_ != State::authenticating) return;
     if (!decided.accepted) return refuse_login(*decided.reason);
     if (!decided.user->empty()) session_.user = *decided.user;
     session_.impersonator = decided.impersonator;
+    is_renewable_ = decided.is_renewable;
     const SessionOptions& options = session_.options;
     session_.send(
         0, amqp::ConnectionTune{options.channel_max, options.frame_max, options.heartbeat_s});
@@ -170,7 +201,10 @@ void Connection::apply(const LoginDecided& decided) {
 void Connection::refuse_login(ByteView reason) {
     log(LogLevel::warning,
         fmt::format(
-            "login of user '{}' by {} refused: {}", log_text(session_.user), mechanism_, reason));
+            "login of user '{}' by {} refused: {}",
+            log_text(loggable_user(session_.user)),
+            mechanism_,
+            reason));
     if (!session_.capabilities.authentication_failure_close)
         return end_after(session_.options.login_failure_delay);
     close_in_core();

@@ -19,7 +19,10 @@ void forget_from(ClientChannel& channel, broker::ConsumerSlot slot, broker::Deli
 
 void Recorder::on_command(broker::LaneIndex lane, const broker::LaneCommand& any, bool by_client) {
     ++(lane == kSocketLane ? activity_ : own_activity_);
-    if (const auto* const login = std::get_if<broker::Login>(&any)) return add_client(lane, *login);
+    if (const auto* const login = std::get_if<broker::Login>(&any)) {
+        if (!login->request->is_renewal) add_client(lane, *login);
+        return;
+    }
     Client* const client = find(lane, std::visit([](const auto& one) { return one.session; }, any));
     if (!client) return;
     const broker::ChannelId id = channel_of(any);

@@ -27,7 +27,8 @@ void Recorder::on_effect(broker::LaneIndex lane, const broker::LaneEffect& any) 
     const broker::SessionId session = session_of(any);
     Client* const client = find(lane, session);
     if (!client) return;
-    const auto* const login = std::get_if<broker::LoginDecided>(&any);
+    // On an open connection the effect replies to a renewal, and a refusal ends in a usual close.
+    const auto* const login = client->is_open ? nullptr : std::get_if<broker::LoginDecided>(&any);
     if (login && !login->accepted) {
         const Bytes text = fmt::format("login was refused for user '{}'", client->user);
         add_close(*client, {}, amqp::AmqpError{amqp::ReplyCode::access_refused, text}, false);

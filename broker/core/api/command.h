@@ -81,6 +81,8 @@ struct LoginRequest {
     ByteView protocol = {};
     /// If the client has been authenticated already, the Authenticator is not asked.
     std::optional<Principal> principal = std::nullopt;
+    /// The session is open, and `password` is the new secret of connection.update-secret.
+    bool is_renewal = false;
 };
 
 /// Answer: LoginDecided. While the Authenticator is asked, only CloseSession has an effect.

@@ -83,6 +83,8 @@ struct LoginDecided {
     bool accepted = false;
     /// May publish with another's user_id.
     bool impersonator = false;
+    /// See Principal::is_renewable.
+    bool is_renewable = false;
     /// For the log only, where refused.
     Boxed<Bytes> reason = {};
     /// Unless it is empty, this name replaces the one that the client gave.

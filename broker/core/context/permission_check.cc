@@ -16,12 +16,30 @@ ByteView permission_prefix(const Topology& topology, Right right) {
     return right == Right::configure ? "configure " : right == Right::write ? "write " : "read ";
 }
 
+const std::vector<Grant>& grants_for(const Grants& grants, Right right) {
+    return right == Right::configure ? grants.configure
+           : right == Right::write   ? grants.write
+                                     : grants.read;
+}
+
+bool has_topic_right(
+    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key) {
+    if (rights.grants) return is_granted(grants_for(*rights.grants, right), vhost, exchange, key);
+    const auto by_vhost = rights.topic_permissions.find(vhost);
+    if (by_vhost == rights.topic_permissions.end()) return true;
+    const auto found = by_vhost->second.find(exchange);
+    if (found == by_vhost->second.end()) return true;
+    const TopicPermissions& permissions = found->second;
+    return (right == Right::write ? permissions.write : permissions.read).matches(key);
+}
+
 }  // namespace
 
 bool has_right(
     const Topology& topology, const Principal& principal, const VirtualHost& vhost, Right right,
     ByteView name) {
     const Rights& rights = topology.rights_of(principal);
+    if (rights.grants) return is_granted(grants_for(*rights.grants, right), vhost.name(), name);
     const auto found = rights.permissions.find(vhost.name());
     if (found == rights.permissions.end()) return false;
     const Permissions& permissions = found->second;
@@ -51,12 +69,7 @@ Done check_topic_right(
     ByteView key) {
     if (exchange.type() != ExchangeType::topic || session.owner) return {};
     const Rights& rights = topology.rights_of(session);
-    const auto by_vhost = rights.topic_permissions.find(session.vhost->name());
-    if (by_vhost == rights.topic_permissions.end()) return {};
-    const auto found = by_vhost->second.find(exchange.name());
-    if (found == by_vhost->second.end()) return {};
-    const TopicPermissions& permissions = found->second;
-    if ((right == Right::write ? permissions.write : permissions.read).matches(key)) return {};
+    if (has_topic_right(rights, session.vhost->name(), right, exchange.name(), key)) return {};
     return AmqpError{
         ReplyCode::access_refused,
         fmt::format(

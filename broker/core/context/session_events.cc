@@ -1,5 +1,7 @@
 #include "broker/core/context/session_events.h"
 
+#include "broker/auth/token_text.h"
+
 #include <fmt/format.h>
 
 #include <charconv>
@@ -34,7 +36,7 @@ void log_login_event(EventLog& log, const LoginRequest& request, ByteView refusa
     if (request.internal || !log.is_wanted()) return;
     // The name comes from an unauthenticated client, and can be as long as a frame.
     constexpr std::size_t kNameBytesMax = 255;
-    const ByteView user = ByteView(request.user).substr(0, kNameBytesMax);
+    const ByteView user = loggable_user(request.user).substr(0, kNameBytesMax);
     amqp::Table& headers = log.add(
         refusal.empty() ? "user.authentication.success" : "user.authentication.failure", user);
     headers.add_string("name", user)

@@ -1,6 +1,7 @@
 #include "broker/core/methods/logins.h"
 
 #include "broker/core/context/session_events.h"
+#include "broker/core/methods/renewal.h"
 
 #include <utility>
 
@@ -11,16 +12,37 @@ void Logins::perform(LaneIndex lane, Login& command) {
     const SessionId id = command.session;
     if (request.principal || request.owner || request.internal)
         return decide(lane, id, request, {request.principal.value_or(Principal{request.user})});
-    core_.output.logins.push_back(
-        {lane,
-         id,
-         {request.user, std::move(request.password), request.loopback, request.by_certificate}});
+    LoginAttempt attempt{
+        request.user, std::move(request.password), request.loopback, request.by_certificate};
+    attempt.is_token = request.is_renewal;
+    core_.output.logins.push_back({lane, id, std::move(attempt)});
     pending_.emplace(std::tuple(lane, id.slot, id.epoch), std::move(command.request));
 }
 
 void Logins::on_result(LaneIndex lane, SessionId id, LoginResult result) {
     auto pending = pending_.extract({lane, id.slot, id.epoch});
-    if (!pending.empty()) decide(lane, id, *pending.mapped(), std::move(result));
+    if (pending.empty()) return;
+    if (pending.mapped()->is_renewal) return renew(lane, id, std::move(result));
+    decide(lane, id, *pending.mapped(), std::move(result));
+}
+
+void Logins::renew(LaneIndex lane, SessionId id, LoginResult result) {
+    SessionState* const session = sessions_.find(lane, id);
+    if (!session || session->closing || !session->vhost) return;
+    LoginDecided decided{id};
+    *decided.reason = renewal_refusal(core_, *session, result);
+    decided.accepted = decided.reason->empty();
+    if (decided.accepted) {
+        forget(lane, id);
+        static_cast<Principal&>(*session) = std::move(*result.principal);
+        if (session->expires_at)
+            expiries_[{*session->expires_at, session->number}] = {lane, id, {}};
+        decided.impersonator = core_.topology.rights_of(*session).has_tag(kImpersonatorTag);
+        enforce_new_rights(core_, sessions_, *session);
+    } else {
+        session->closing = true;
+    }
+    core_.effects(lane).push_back(std::move(decided));
 }
 
 void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginResult result) {
@@ -44,6 +66,7 @@ void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginRe
         session.renounces_monitoring = request.renounces_monitoring;
         if (session.expires_at) expiries_[{*session.expires_at, session.number}] = {lane, id, {}};
         *decided.user = request.user = session.user;
+        decided.is_renewable = session.is_renewable;
         decided.impersonator =
             !request.renounces_impersonator &&
             (request.owner || core_.topology.rights_of(session).has_tag(kImpersonatorTag));

@@ -29,6 +29,7 @@ public:
 
 private:
     void decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginResult result);
+    void renew(LaneIndex lane, SessionId id, LoginResult result);
 
     CoreContext& core_;
     Sessions& sessions_;

@@ -46,8 +46,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     }
     const Done limits = client_limits_.check_connection(*session, *vhost);
     if (limits.has_error()) return refuse(limits.error().code, limits.error().text);
-    if (!session->owner &&
-        !core_.topology.rights_of(*session).permissions.contains(request.vhost)) {
+    if (!session->owner && !core_.topology.rights_of(*session).opens(request.vhost)) {
         return refuse(
             ReplyCode::not_allowed,
             fmt::format(

@@ -256,6 +256,8 @@ struct RemoteConsumer {
     /// Of a replicated queue: how it goes on where another node comes to serve that. Null: it does not.
     std::unique_ptr<amqp::BasicConsume> again;
     storage::QueueUid queue;
+    /// It is the consumer's queue, also if that is not durable and `queue` is empty.
+    storage::QueueUid source;
     /// The client's index of its next numbered delivery, and of the first one that `peer` counts.
     DeliveryIndex next = 0;
     DeliveryIndex first = 0;

@@ -109,7 +109,7 @@ void ConsumerFailover::detach_local_consumer(Consumer& consumer) {
     there.again->no_ack = consumer.no_ack;
     there.again->exclusive = consumer.exclusive;
     there.again->arguments = consumer.arguments;
-    there.queue = consumer.queue->uid;
+    there.queue = there.source = consumer.queue->uid;
     there.next = consumer.unacked.next_index();
     there.hand = std::make_unique<RemoteUnacked>();
     consumer.unacked.for_each([&](const Unacked& one) {

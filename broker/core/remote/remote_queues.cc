@@ -173,6 +173,7 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
     if (consumers.size() <= command.slot) consumers.resize(command.slot + 1);
     RemoteConsumer& consumer = consumers[command.slot] = {};
     consumer.peer = place->peer;
+    consumer.source = queue.uid;
     // A durable queue may become replicated later.
     if (queue.persistent) {
         consumer.again = std::make_unique<amqp::BasicConsume>(*command.method);

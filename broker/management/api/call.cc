@@ -62,7 +62,7 @@ Call::Call(const Api& api, http::Request request, http::Respond respond, boost::
 
 bool Call::may_enter(ByteView vhost_name) const {
     if (visitor.owner) return true;
-    return api.core.topology().rights_of(visitor.principal()).permissions.contains(vhost_name);
+    return api.core.topology().rights_of(visitor.principal()).opens(vhost_name);
 }
 
 bool Call::may_see(ByteView vhost_name) const { return visitor.monitor || may_enter(vhost_name); }

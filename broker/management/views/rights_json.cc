@@ -9,6 +9,38 @@ namespace lvt::broker {
 
 namespace json = boost::json;
 
+namespace {
+
+constexpr std::pair<const char*, std::vector<Grant> Grants::*> kGrantLists[] = {
+    {"configure", &Grants::configure}, {"write", &Grants::write}, {"read", &Grants::read}};
+
+json::object grants_json(const Grants& grants) {
+    json::object out;
+    for (const auto& [key, list] : kGrantLists) {
+        json::array& rows = out[key].emplace_array();
+        for (const Grant& one : grants.*list) {
+            json::array row{one.vhost, one.name};
+            if (one.routing_key) row.emplace_back(*one.routing_key);
+            rows.push_back(std::move(row));
+        }
+    }
+    return out;
+}
+
+/// Throws if the value is malformed.
+Grants grants_from_json(const json::value& value) {
+    Grants grants;
+    for (const auto& [key, list] : kGrantLists) {
+        for (const auto& row : json::value_to<std::vector<std::vector<Bytes>>>(value.at(key))) {
+            (grants.*list).push_back({row.at(0), row.at(1), std::nullopt});
+            if (row.size() > 2) (grants.*list).back().routing_key = row[2];
+        }
+    }
+    return grants;
+}
+
+}  // namespace
+
 json::value rights_json(const Rights& rights) {
     json::array permissions;
     for (const auto& [vhost, one] : rights.permissions)
@@ -19,8 +51,10 @@ json::value rights_json(const Rights& rights) {
         for (const auto& [exchange, one] : exchanges)
             topics.push_back(json::array{vhost, exchange, one.write.source(), one.read.source()});
     }
-    return json::object{
+    json::object out{
         {"tags", json::value_from(rights.tags)}, {"permissions", permissions}, {"topics", topics}};
+    if (rights.grants) out["grants"] = grants_json(*rights.grants);
+    return out;
 }
 
 std::shared_ptr<const Rights> rights_from_json(const json::value& value) {
@@ -40,6 +74,8 @@ std::shared_ptr<const Rights> rights_from_json(const json::value& value) {
         for (const auto& [vhost, exchange, write, read] : json::value_to<Rows>(value.at("topics")))
             rights->topic_permissions[vhost][exchange] = {
                 write, read, pattern(write), pattern(read)};
+        if (const json::value* const grants = value.as_object().if_contains("grants"))
+            rights->grants = grants_from_json(*grants);
     } catch (const std::exception&) {
         return nullptr;
     }

@@ -2,6 +2,9 @@
 //
 //   {"tags": [tag], "permissions": [[vhost, configure, write, read]],
 //    "topics": [[vhost, exchange, write, read]]}
+//
+// The rights of a token also have "grants": {"configure": G, "write": G, "read": G}, where G is
+// [[vhost, name]] or [[vhost, name, routing key]].
 #pragma once
 
 #include "broker/auth/permissions.h"
