@@ -21,9 +21,32 @@
 
 namespace leveret {
 
+// leveret/client.h defines these two.
+class Client;
+struct ClientOptions;
+
+enum class ErrorCode : std::uint8_t {
+    other,
+    /// An argument is wrong, or conflicts with what the broker has.
+    invalid,
+    not_found,
+    /// The login or a permission was refused, or the queue is exclusive to another client.
+    access_refused,
+    /// No queue got a mandatory message.
+    unroutable,
+    /// The broker did not accept the message, for example because a queue is full.
+    nacked,
+    timeout,
+    /// The connection could not be made, or was lost.
+    disconnected,
+    /// The client is closed, or its embedded broker has stopped.
+    closed,
+};
+
 struct Error {
     /// One line for whoever runs the program.
     std::string message;
+    ErrorCode code = ErrorCode::other;
 };
 
 /// A value or an error.
@@ -64,6 +87,26 @@ private:
     std::variant<T, Error> content_;
 };
 
+/// A success or an error.
+template <>
+class [[nodiscard]] Result<void> {
+public:
+    Result() = default;
+    Result(Error error) : error_(std::move(error)) {}
+
+    bool has_value() const { return !error_; }
+    explicit operator bool() const { return has_value(); }
+    /// Throws std::runtime_error with the error's message if there is one.
+    void value() const {
+        if (error_) throw std::runtime_error(error_->message);
+    }
+    /// Throws std::bad_optional_access after a success.
+    const Error& error() const { return error_.value(); }
+
+private:
+    std::optional<Error> error_;
+};
+
 enum class LogLevel { debug, info, warning, error, critical };
 
 /// Called from any of the broker's threads, also from two at once; `line` has no newline and is valid during the call only.
@@ -71,15 +114,17 @@ using LogSink = std::function<void(LogLevel level, std::string_view line)>;
 
 struct BrokerOptions {
     /// Where everything durable is kept; made if it is not there. Without it the broker lives in memory and writes no file.
-    std::optional<std::filesystem::path> data_dir;
+    std::optional<std::filesystem::path> data_dir = {};
     /// Keys and values as in leveret.conf, for example {"listeners.tcp.default", "127.0.0.1:5672"}. Unless
     /// they say otherwise the broker listens on loopback and a free port. Environment and files are not looked at.
-    std::map<std::string, std::string> settings;
+    std::map<std::string, std::string> settings = {};
     /// Nothing is logged without one.
-    LogSink log;
+    LogSink log = {};
     /// The broker has stopped for good (a disk that cannot keep what it took, an internal error): its clients are
     /// disconnected. Called once, on one of its threads; must not call stop() or destroy the broker itself.
-    std::function<void(Error)> on_fatal;
+    std::function<void(Error)> on_fatal = {};
+    /// If it is false, the broker opens no AMQP port, and clients use Broker::connect().
+    bool listen = true;
 };
 
 class Broker {
@@ -97,6 +142,10 @@ public:
     std::string amqp_uri() const;
     /// Of the first listener; 0 where there is none.
     std::uint16_t port() const;
+
+    /// Returns a client inside this process, which uses no socket. Include leveret/client.h for it.
+    Result<Client> connect();
+    Result<Client> connect(const ClientOptions& options);
 
     /// Ends all connections (320 CONNECTION_FORCED), makes everything durable and returns when all is closed. Any thread but the
     /// broker's own; a second call does nothing.

@@ -1,0 +1,283 @@
+// leveret::Client publishes and consumes, inside the broker's process or over the network.
+//
+//     auto broker = leveret::Broker::start({.data_dir = "queues", .listen = false}).value();
+//     auto client = broker.connect().value();  // or leveret::Client::connect("amqps://...")
+//     client.declare_queue("jobs").value();
+//     client.publish({.routing_key = "jobs", .body = "job 17"}).value();  // It is on disk now.
+//     auto worker = client.consume("jobs", {}, [](leveret::Delivery job) {
+//         run(job.body());
+//         job.ack();
+//     }).value();
+//
+// Threads: any number of threads may use one client. Handlers and callbacks never run on a thread
+// of the broker or of the connection, so they may call the client and wait. Each consumer has a
+// thread for its handler, and all callbacks share one more, unless ClientOptions::executor is set.
+//
+// Lifetimes: brokers, clients, consumers, transactions and deliveries may be destroyed in any
+// order. An object that has been moved from may only be assigned to or destroyed.
+#pragma once
+
+#include "leveret/broker.h"
+#include "leveret/message.h"
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace lvt::api {
+class ClientState;
+class ConsumerState;
+struct Access;
+struct Received;
+}  // namespace lvt::api
+
+namespace leveret {
+
+/// Runs a task later on a thread of the host. It must not block, and must not run the task before
+/// it returns. It is called from any thread, but not after Client::close() has returned.
+using Executor = std::function<void(std::function<void()> task)>;
+
+struct ClientOptions {
+    /// The broker lists the connection under this name.
+    std::string name = {};
+    /// This limits connect(), and each later call including its wait for a reconnect.
+    std::chrono::milliseconds timeout{30'000};
+    /// A publish waits while this many messages, or bytes, are unconfirmed.
+    std::size_t max_unconfirmed = 1024;
+    std::size_t max_unconfirmed_bytes = std::size_t{16} << 20;
+    /// After a lost connection, the client connects again, repeats its declarations and bindings,
+    /// resumes its consumers, and resends unconfirmed messages, which may duplicate them. If this
+    /// is false, a lost connection closes the client.
+    bool reconnect = true;
+    /// It runs all handlers and callbacks, and the client starts no thread for them.
+    Executor executor = {};
+    /// This callback receives the errors that no call can return: a lost connection, an interrupted
+    /// consumer, or an exception from a handler or callback.
+    std::function<void(const Error&)> on_error = {};
+    /// Only Broker::connect() takes these three, since a URL has its own. If they are not set, the
+    /// broker's default user and virtual host apply.
+    std::optional<std::string> user = {};
+    std::optional<std::string> password = {};
+    std::optional<std::string> vhost = {};
+};
+
+struct QueueOptions {
+    /// This is "classic", "quorum" or "stream". If it is empty, the broker chooses.
+    std::string type = {};
+    bool durable = true;
+    /// Only this client may use the queue, which is deleted with its messages when the connection
+    /// ends. Such a queue is never durable.
+    bool exclusive = false;
+    /// The queue is deleted when its last consumer ends.
+    bool auto_delete = false;
+    Table arguments = {};
+};
+
+struct QueueInfo {
+    std::string name;
+    /// Unacknowledged messages are not counted.
+    std::uint32_t messages = 0;
+    std::uint32_t consumers = 0;
+};
+
+struct ExchangeOptions {
+    std::string type = "direct";
+    bool durable = true;
+    /// The exchange is deleted when its last binding is removed.
+    bool auto_delete = false;
+    /// Only other exchanges may publish to it.
+    bool internal = false;
+    Table arguments = {};
+};
+
+struct Binding {
+    std::string exchange = {};
+    /// Exactly one of these two names the destination.
+    std::string queue = {};
+    std::string to_exchange = {};
+    std::string routing_key = {};
+    Table arguments = {};
+};
+
+struct ConsumeOptions {
+    /// The consumer holds at most this many unacknowledged deliveries. It must not be 0.
+    std::uint16_t prefetch = 100;
+    /// A stream is read from "first", "last", "next", an offset, a Timestamp, or an age such as
+    /// "1h". It must be set for a stream. After a reconnect, the consumer continues at its first
+    /// unacknowledged message.
+    std::optional<Value> offset = {};
+    /// The queue may have no other consumer.
+    bool exclusive = false;
+    /// The deliveries may be passed to Transaction::ack(). Each plain ack then costs a commit.
+    bool transactional = false;
+    /// A delivery that is destroyed unsettled, as by an exception, is requeued after this time.
+    std::chrono::milliseconds retry_delay{1000};
+    Table arguments = {};
+};
+
+/// A received message. If it is destroyed before ack() or reject(), the message is requeued. It may
+/// be moved to another thread, and its views are valid until it is destroyed.
+class Delivery {
+public:
+    Delivery(Delivery&&) noexcept;
+    Delivery& operator=(Delivery&&) noexcept;
+    ~Delivery();
+
+    std::string_view body() const;
+    std::string_view exchange() const;
+    std::string_view routing_key() const;
+    /// Returns true if the message may have been delivered before.
+    bool redelivered() const;
+    /// Decodes the properties and headers at each call.
+    Properties properties() const;
+    /// Returns the message's position if it comes from a stream.
+    std::optional<std::uint64_t> offset() const;
+
+    /// These three settle the delivery without waiting for the broker. They return false and do
+    /// nothing if it is settled already, or if its channel is known to be lost. A message whose ack
+    /// does not reach the broker is delivered again.
+    bool ack();
+    /// Discards the message, or dead-letters it if its queue says so.
+    bool reject();
+    /// Puts the message back at once. A stream does not deliver it again.
+    bool requeue();
+
+private:
+    friend struct lvt::api::Access;
+    explicit Delivery(std::unique_ptr<lvt::api::Received> received);
+
+    std::unique_ptr<lvt::api::Received> received_;
+};
+
+/// A subscription, which lasts until it is cancelled or destroyed. If the broker interrupts it, as
+/// by deleting the queue, ClientOptions::on_error is told and the client keeps trying to resume it.
+class Consumer {
+public:
+    Consumer(Consumer&&) noexcept;
+    Consumer& operator=(Consumer&&) noexcept;
+    ~Consumer();
+
+    /// Ends the subscription, and requeues what the handler has not been given. The handler is not
+    /// called again. Waits for a running handler, unless a handler or callback of this client calls
+    /// it. Deliveries that the program still holds can be settled afterwards.
+    void cancel();
+
+private:
+    friend struct lvt::api::Access;
+    explicit Consumer(std::shared_ptr<lvt::api::ConsumerState> state);
+
+    std::shared_ptr<lvt::api::ConsumerState> state_;
+};
+
+/// Collects publishes and acks, and sends them as one AMQP transaction. The broker sees nothing
+/// before commit(). Only one thread at a time may use it.
+class Transaction {
+public:
+    Transaction(Transaction&&) noexcept;
+    Transaction& operator=(Transaction&&) noexcept;
+    /// Rolls back.
+    ~Transaction();
+
+    void publish(Message message);
+    /// All deliveries of a transaction must come from one consumer with
+    /// ConsumeOptions::transactional. Otherwise commit() fails.
+    void ack(Delivery delivery);
+
+    /// Applies everything, waits until it is durable, and leaves the transaction empty.
+    /// ErrorCode::unroutable means that all acks and all other publishes HAVE been committed. After
+    /// `timeout` or `disconnected` the outcome is unknown. A commit is never resent.
+    Result<void> commit();
+    /// Forgets the publishes, and drops the deliveries, which requeues them.
+    void rollback();
+
+private:
+    friend class Client;
+    explicit Transaction(std::shared_ptr<lvt::api::ClientState> client);
+
+    std::shared_ptr<lvt::api::ClientState> client_;
+    std::vector<Message> messages_;
+    std::vector<Delivery> deliveries_;
+};
+
+/// Says what a publish with a callback does at the limits of ClientOptions::max_unconfirmed.
+enum class WhenFull : std::uint8_t {
+    wait,
+    /// The call never blocks, so the caller must limit its unconfirmed messages itself.
+    exceed,
+};
+
+class Client {
+public:
+    using Handler = std::function<void(Delivery)>;
+    using PublishCallback = std::function<void(Result<void>)>;
+    using GetCallback = std::function<void(Result<std::optional<Delivery>>)>;
+
+    /// Connects to Leveret or RabbitMQ at amqp://user:password@host:port/vhost, or amqps:// for TLS.
+    /// The query takes RabbitMQ's keys, such as "?cacertfile=ca.pem&heartbeat=10".
+    static Result<Client> connect(std::string_view url, const ClientOptions& options = {});
+    /// Tries the URLs in turn, also for each reconnect. Fails when each has failed once.
+    static Result<Client> connect_any(
+        const std::vector<std::string>& urls, const ClientOptions& options = {});
+
+    Client(Client&&) noexcept;
+    Client& operator=(Client&&) noexcept;
+    /// Calls close().
+    ~Client();
+
+    /// Creates the queue unless it exists. For an empty name the client generates one, which stays
+    /// the same after a reconnect.
+    Result<QueueInfo> declare_queue(std::string_view name, const QueueOptions& options = {});
+    /// Fails with ErrorCode::not_found if the queue does not exist.
+    Result<QueueInfo> queue_info(std::string_view name);
+    /// These two return the number of messages that they have removed.
+    Result<std::uint32_t> purge_queue(std::string_view name);
+    Result<std::uint32_t> delete_queue(std::string_view name);
+    Result<void> declare_exchange(std::string_view name, const ExchangeOptions& options = {});
+    Result<void> delete_exchange(std::string_view name);
+    Result<void> bind(const Binding& binding);
+    Result<void> unbind(const Binding& binding);
+
+    /// Returns when the broker has confirmed the message. After ErrorCode::timeout, `disconnected`
+    /// or `closed`, a queue may have the message nevertheless.
+    Result<void> publish(Message message);
+    /// Returns without waiting for the confirm. `done` gets the result exactly once; after close(),
+    /// it does so within this call. Messages to one exchange keep their order.
+    void publish(Message message, PublishCallback done, WhenFull when_full = WhenFull::wait);
+    /// Waits until all earlier publishes have their result. Their callbacks may run later.
+    Result<void> flush();
+
+    /// Calls the handler for one delivery at a time, in the queue's order. The handler may throw.
+    Result<Consumer> consume(
+        std::string_view queue, const ConsumeOptions& options, Handler handler);
+    /// Returns the next message, or nothing if the queue stays empty for `wait`. It polls, at least
+    /// every 20 ms, so consume() is faster. It fails for a stream.
+    Result<std::optional<Delivery>> get(
+        std::string_view queue, std::chrono::milliseconds wait = {});
+    /// Works like get(), but returns at once. `done` is called like that of publish().
+    void get(std::string_view queue, std::chrono::milliseconds wait, GetCallback done);
+
+    Transaction transaction();
+
+    /// Stops the consumers and waits for running handlers, unless a handler or callback calls it.
+    /// Then it waits for unconfirmed publishes and closes the connection, each for at most the
+    /// timeout. Unsettled deliveries are requeued, and later calls fail with ErrorCode::closed.
+    ///
+    /// Success means that the broker has confirmed the close, and so has received the acks of the
+    /// current connection. It says nothing about publishes, which have their own results. Callbacks
+    /// have run when it returns, unless one of them calls it or an executor still holds them.
+    Result<void> close();
+
+private:
+    friend struct lvt::api::Access;
+    explicit Client(std::shared_ptr<lvt::api::ClientState> state);
+
+    std::shared_ptr<lvt::api::ClientState> state_;
+};
+
+}  // namespace leveret
