@@ -18,7 +18,6 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -174,8 +173,6 @@ struct Setting {
     std::string source;
 };
 
-struct OAuthConfig;
-
 struct Config {
     /// What was read, in this order.
     std::vector<std::filesystem::path> files;
@@ -223,8 +220,6 @@ struct Config {
 
     DefaultUser default_user;
     PasswordDemand password_demand;
-    /// It is null unless a chain of backends has `oauth2`.
-    std::shared_ptr<const OAuthConfig> oauth;
     /// Users that may log in from the machine itself only.
     std::vector<std::string> loopback_users;
     ServerIdentity server;

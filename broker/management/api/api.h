@@ -78,6 +78,10 @@ struct ApiOptions {
     PasswordRule passwords;
     /// Nobody logs in with a password: only the owner is let in.
     bool no_passwords = false;
+    /// It is the reply to GET /api/auth if the web page logs in with OAuth 2, and else empty.
+    std::string oauth_login;
+    /// The web page may connect to these sources besides its broker. Each follows a space.
+    std::string oauth_sources;
     /// Policies of operators are not changed by HTTP.
     bool operator_policies_fixed = false;
     /// In front of /api; "" or "/rabbit".
