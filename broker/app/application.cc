@@ -1,7 +1,9 @@
 #include "broker/app/application.h"
 
+#include "broker/app/node/data_directory.h"
 #include "broker/app/node/set_aside.h"
 #include "broker/app/services/service_list.h"
+#include "broker/config/host/data_dir.h"
 #include "broker/session/connection.h"
 
 #include <fcntl.h>
@@ -38,6 +40,8 @@ Result<void> Application::build() {
     const std::vector<ServiceKind> kinds = wanted_services(node_.options);
     std::size_t lanes = std::max(1u, config.io_threads);
     for (const ServiceKind& kind : kinds) lanes += kind.inner_lanes;
+    const std::filesystem::path& data_dir = config.data_dir;
+    const bool is_new = !data_dir.empty() && !holds_data(data_dir) && !belongs_to_cluster(data_dir);
     LVT_TRY(node_.make_core(lanes));
 
     // All ports are bound first, so that a port in use does not cost a recovery.
@@ -51,6 +55,7 @@ Result<void> Application::build() {
         LVT_TRY(node_.services.emplace_back(kind.make(node_))->bind());
 
     LVT_TRY(recover());
+    if (is_new) LVT_TRY(mark_protocols(data_dir));
     make_watch();
     node_.clients.make_lanes();
     for (const auto& service : node_.services) service->attach();

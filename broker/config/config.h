@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -165,6 +166,30 @@ struct SqsConfig {
     bool is_served() const { return listener || tls_listener; }
 };
 
+struct ProtocolListener {
+    /// Messages about the listener name this key.
+    std::string key;
+    ListenAddress address;
+    bool tls = false;
+    /// Its clients use WebSocket.
+    bool is_web = false;
+};
+
+/// The listeners of STOMP or of MQTT.
+struct ProtocolPorts {
+    /// It is empty if the node does not serve the protocol.
+    std::vector<ProtocolListener> listeners;
+    bool proxy_protocol = false;
+    bool web_proxy_protocol = false;
+    std::string web_path = "/ws";
+    std::optional<std::uint32_t> web_connections_max;
+    /// TLS without WebSocket follows Config::tls.
+    TlsConfig web_tls;
+};
+
+struct MqttConfig;
+struct StompConfig;
+
 /// One value with where it came from, for `leveret config`.
 struct Setting {
     std::string key;
@@ -275,6 +300,11 @@ struct Config {
     PrometheusConfig prometheus;
     ManagementConfig management;
     SqsConfig sqs;
+    ProtocolPorts stomp_ports;
+    ProtocolPorts mqtt_ports;
+    /// load_config() always sets these two.
+    std::shared_ptr<const StompConfig> stomp;
+    std::shared_ptr<const MqttConfig> mqtt;
 
     /// Every key with its effective value, sorted by key. Secrets are masked.
     std::vector<Setting> settings;

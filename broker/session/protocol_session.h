@@ -30,6 +30,9 @@ struct PeerInfo {
     std::shared_ptr<void> admission = nullptr;
     /// The client came through the control socket, so it needs no password and has all permissions.
     bool owner = false;
+    bool is_websocket = false;
+    /// This is the Authorization header of the WebSocket upgrade.
+    Bytes authorization = {};
 };
 
 /// A lane gives these to a new session. All references outlive the session.

@@ -1,7 +1,9 @@
 // The verb backup.
 #include "broker/app/cluster/catch_up_barrier.h"
 #include "broker/app/control/verb_groups.h"
+#include "broker/app/node/data_directory.h"
 #include "broker/app/node/store_salvage.h"
+#include "broker/config/host/data_dir.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
 #include "storage/posix_fs.h"
@@ -97,6 +99,7 @@ void copy_backup(
     EventLoop& loop = request.node.thread.loop();
     auto finish = [=, &loop, &log = source.log, data_dir = source.data_dir](Result<void> made) {
         if (made.has_value() && lagging) made = add_log_ends(target, data_dir, *lagging, log);
+        if (made.has_value() && !predates_protocols(data_dir)) made = mark_protocols(target);
         loop.post([request, report, made] {
             if (made.has_value()) return request.reply(report);
             request.fail(made.error().message, kExitSoftware);

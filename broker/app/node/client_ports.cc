@@ -61,10 +61,11 @@ Result<void> ClientPorts::listen(
     const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol) {
     const Config& config = node_.config;
     if (addresses.empty()) return {};
-    if (tls && !tls_) {
-        auto context = TlsContext::load(config.tls, node_.clock, node_.log);
+    const TlsConfig& tls_config = protocol.tls ? *protocol.tls : config.tls;
+    if (tls && !tls_.contains(tls_config.key)) {
+        auto context = TlsContext::load(tls_config, node_.clock, node_.log);
         if (context.has_error()) return context.error();
-        tls_ = std::move(*context);
+        tls_[tls_config.key] = std::move(*context);
     }
     if ((tls || protocol.is_proxied) && !handshakes_) {
         const HandshakeOptions options{config.tls_handshake_timeout, config.certificate_login};
@@ -84,10 +85,11 @@ Result<void> ClientPorts::listen(
             protocol.make_session};
         auto listener = Listener::bind(options, node_.thread->loop(), node_.clock, node_.log);
         if (listener.has_error()) {
+            if (protocol.keys.empty()) return listener.error();
             const auto key = listener_key(config, protocol.keys + (tls ? ".ssl." : ".tcp."), i);
             return Error{ErrorKind::invalid, key + ": " + listener.error().message};
         }
-        ports_.push_back({*listener, protocol});
+        ports_.push_back({*listener, protocol, tls ? tls_[tls_config.key] : nullptr});
         if (protocol.name == "amqp") amqp_listeners_.push_back(*listener);
     }
     return {};
@@ -123,15 +125,22 @@ void ClientPorts::start() {
     });
 }
 
+Result<void> ClientPorts::check_opened(const Port& port, Result<void> opened) {
+    if (opened.has_value() || !port.protocol.is_optional) return opened;
+    node_.log.log(LogLevel::warning, "{}: {}", port.protocol.name, opened.error().message);
+    port.listener->close();
+    return {};
+}
+
 Result<void> ClientPorts::open() {
-    for (const Port& port : ports_) LVT_TRY(port.listener->listen());
+    for (const Port& port : ports_) LVT_TRY(check_opened(port, port.listener->listen()));
     accept_clients();
     return {};
 }
 
 Result<void> ClientPorts::reopen() {
     for (const Port& port : ports_) {
-        Result<void> opened = port.listener->reopen();
+        Result<void> opened = check_opened(port, port.listener->reopen());
         if (opened.has_value()) continue;
         for (const Port& one : ports_) one.listener->suspend();
         return opened;
@@ -180,7 +189,7 @@ void ClientPorts::accept(const Port& port, int fd) {
         arrival.admission = std::move(*admission);
     }
     if (!proxied && !listener.tls()) return hand_over(std::move(arrival));
-    handshakes_->take(std::move(arrival), proxied, listener.tls() ? tls_ : nullptr);
+    handshakes_->take(std::move(arrival), proxied, port.tls);
 }
 
 void ClientPorts::serve_amqp(OwnedFd socket, std::uint16_t port, bool trusted) {
@@ -222,13 +231,17 @@ std::size_t ClientPorts::connection_count() const {
 }
 
 void ClientPorts::describe(NodeDescription& out) const {
-    for (const auto& [listener, protocol] : ports_) {
+    for (const auto& [listener, protocol, tls] : ports_) {
         const std::string& name = protocol.name;
-        const bool tls = listener->tls();
-        out.ports.push_back(
-            {tls ? name + "/ssl" : name, tls ? name + "s" : name, listener->name()});
+        if (protocol.is_web)
+            out.ports.push_back(
+                {(tls ? "https/web-" : "http/web-") + name, tls ? "wss" : "ws", listener->name()});
+        else
+            out.ports.push_back(
+                {tls ? name + "/ssl" : name, tls ? name + "s" : name, listener->name()});
     }
-    if (tls_) std::ranges::copy(tls_->certificates(), std::back_inserter(out.certificates));
+    for (const auto& [key, tls] : tls_)
+        std::ranges::copy(tls->certificates(), std::back_inserter(out.certificates));
 }
 
 }  // namespace lvt::broker

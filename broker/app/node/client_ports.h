@@ -10,6 +10,7 @@
 #include "broker/session/body_budget.h"
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -42,12 +43,18 @@ public:
         SessionFactory make_session;
         /// Each connection starts with a PROXY header.
         bool is_proxied = false;
+        /// Its clients use WebSocket, which changes how listings name its ports.
+        bool is_web = false;
+        /// If it is null, TLS follows `ssl_options`. Only listen() reads it.
+        const TlsConfig* tls = nullptr;
+        /// A port that is lost to another process stays closed, and the node goes on.
+        bool is_optional = false;
     };
 
     explicit ClientPorts(NodeParts& node);
 
-    /// Binds ports, which accept clients whenever the node does. TLS follows `ssl_options`. It must
-    /// be called before make_lanes(). The error's text names the key.
+    /// Binds ports, which accept clients whenever the node does. It must be called before
+    /// make_lanes(). The error's text names the key, unless Protocol::keys is empty.
     [[nodiscard]] Result<void> listen(
         const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol);
     /// These may be changed until make_lanes().
@@ -89,8 +96,11 @@ private:
     struct Port {
         std::shared_ptr<Listener> listener;
         Protocol protocol;
+        std::shared_ptr<TlsContext> tls;
     };
 
+    /// Returns the error of opening a port, or only logs it if the port is optional.
+    Result<void> check_opened(const Port& port, Result<void> opened);
     void accept_clients();
     void accept(const Port& port, int fd);
     /// Gives a connection to the next lane, or closes it if the node accepts no clients.
@@ -104,8 +114,9 @@ private:
     std::unique_ptr<BodyBudget> bodies_;
     std::vector<std::unique_ptr<Lane>> lanes_;
     std::size_t next_lane_ = 0;
-    /// These two are null unless a port needs them.
-    std::shared_ptr<TlsContext> tls_;
+    /// The key is TlsConfig::key.
+    std::map<std::string, std::shared_ptr<TlsContext>> tls_;
+    /// It is null unless a port needs it.
     std::unique_ptr<HandshakeThread> handshakes_;
     std::vector<Port> ports_;
     std::vector<std::shared_ptr<Listener>> amqp_listeners_;

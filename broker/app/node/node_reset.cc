@@ -28,7 +28,8 @@ Result<void> finish_reset(const std::filesystem::path& data_dir, LogSink& log) {
     // Whoever made the mark may have been killed before it was durable; without it a crash would leave half of the data.
     LVT_TRY(fs.sync_directory(data_dir));
     for (const auto& entry : std::filesystem::directory_iterator(data_dir, error)) {
-        if (entry.path().filename() == kResetMarkFile) continue;
+        const std::filesystem::path name = entry.path().filename();
+        if (name == kResetMarkFile || name == kProtocolsMarkFile) continue;
         std::filesystem::remove_all(entry.path(), error);
         if (error) return fault(entry.path(), error);
     }

@@ -28,4 +28,10 @@ bool belongs_to_cluster(const std::filesystem::path& directory) {
     return std::filesystem::exists(directory / "cluster", error);
 }
 
+bool predates_protocols(const std::filesystem::path& directory) {
+    std::error_code error;
+    return !directory.empty() && (holds_data(directory) || belongs_to_cluster(directory)) &&
+           !std::filesystem::exists(directory / kProtocolsMarkFile, error);
+}
+
 }  // namespace lvt::broker

@@ -19,6 +19,11 @@ inline constexpr const char* kDataDirVariables[] = {
 /// While this file is in a data directory, the next start removes all data.
 inline constexpr const char* kResetMarkFile = "reset";
 
+/// A version with STOMP and MQTT has created the data in a directory that has this file.
+inline constexpr const char* kProtocolsMarkFile = "PROTOCOLS";
+/// Returns whether the directory has data that a version without STOMP and MQTT has created.
+[[nodiscard]] bool predates_protocols(const std::filesystem::path& directory);
+
 /// This process's environment.
 [[nodiscard]] std::map<std::string, std::string> process_environment();
 

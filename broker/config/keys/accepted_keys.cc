@@ -16,7 +16,8 @@ constexpr std::string_view kRotation = "files are opened again on SIGHUP: let lo
 constexpr std::string_view kCategory = "only connections have a level of their own";
 constexpr std::string_view kPasswords = "passwords are kept as salted SHA-256";
 constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are offered without this feature";
-constexpr std::string_view kAmqp10 = "listeners speak only AMQP 0-9-1";
+constexpr std::string_view kAmqp10 = "no listener speaks AMQP 1.0 or the stream protocol";
+constexpr std::string_view kProtocolTuning = "STOMP and MQTT have no such setting here";
 constexpr std::string_view kLinks = "shovels and federation links are set up by their parameters";
 constexpr std::string_view kCompression = "the HTTP API compresses if the client accepts gzip";
 constexpr std::string_view kReplicas = "a queue has three replicas, and lost ones are replaced";
@@ -148,6 +149,10 @@ constexpr IdleKey kIdle[] = {
     {"amqp10_client.*", kLinks},
     {"federation.*", kLinks},
     {"shovel.*", kLinks},
+    {"mqtt.*", kProtocolTuning},
+    {"web_mqtt.*", kProtocolTuning},
+    {"stomp.*", kProtocolTuning},
+    {"web_stomp.*", kProtocolTuning},
     {"tracing.*", "trace_on of leveret ctl publishes to amq.rabbitmq.trace"},
     {"log.error_logger_format_depth", kFormat},
     {"log.summarize_process_state", kFormat},
@@ -185,8 +190,7 @@ constexpr std::string_view kTrust[] = {
 constexpr std::string_view kManagement[] = {"management.*"};
 constexpr std::string_view kClustering[] = {"aws.*"};
 constexpr std::string_view kDefinitions[] = {"definitions.*"};
-constexpr std::string_view kProtocols[] = {
-    "mqtt.*", "web_mqtt.*", "stomp.*", "web_stomp.*", "stream.*", "amqp1_0.*"};
+constexpr std::string_view kProtocols[] = {"stream.*", "amqp1_0.*"};
 constexpr std::string_view kAuthentication[] = {
     "auth_cache.*", "auth_http.*", "auth_ldap.*", "auth_oauth2.*"};
 
@@ -195,7 +199,7 @@ constexpr LaterPart kLater[] = {
     {"the rest of the HTTP API", "the web page has no OAuth 2 login", kManagement},
     {"the rest of clustering", "cluster_formation.* forms clusters", kClustering},
     {kOtherDefinitions, "only load_definitions is imported", kDefinitions},
-    {"any other protocol", "listeners speak only AMQP 0-9-1", kProtocols},
+    {"any other protocol", kAmqp10, kProtocols},
     {"any other authentication", "users are those of the broker itself", kAuthentication},
 };
 

@@ -250,6 +250,7 @@ std::span<const KeyRule> key_rules() {
         for (const KeyRule& rule : login_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : compatibility_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : tls_key_rules()) all.push_back(rule);
+        for (const KeyRule& rule : protocol_key_rules()) all.push_back(rule);
         for (const OptionalPart& part : optional_parts())
             if (part.key_rules) std::ranges::copy(part.key_rules(), std::back_inserter(all));
         for (const KeyRule& rule : cluster_key_rules()) all.push_back(rule);
@@ -257,6 +258,17 @@ std::span<const KeyRule> key_rules() {
         return all;
     }();
     return kAll;
+}
+
+bool names_port_or_file(const KeyRule& rule, std::string_view key) {
+    static constexpr std::string_view kPrefixes[] = {
+        "data_dir", "pid_file", "management.tcp", "management.ssl.", "management.enabled",
+        "management.listener.ssl", "prometheus.tcp.", "prometheus.ssl.", "prometheus.enabled",
+        "sqs.tcp.", "sqs.ssl.", "stomp.enabled", "stomp.listeners.", "web_stomp.port",
+        "web_stomp.tcp.", "web_stomp.ssl.", "mqtt.enabled", "mqtt.listeners.", "web_mqtt.port",
+        "web_mqtt.tcp.", "web_mqtt.ssl."};
+    return rule.group == Group::listeners || rule.group == Group::tls_listeners ||
+           std::ranges::any_of(kPrefixes, [key](auto prefix) { return key.starts_with(prefix); });
 }
 
 std::string canonical_key(std::string_view key) {

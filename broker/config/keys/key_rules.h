@@ -3,6 +3,8 @@
 
 #include "broker/config/config.h"
 #include "broker/config/keys/auth_backends.h"
+#include "broker/config/mqtt_config.h"
+#include "broker/config/stomp_config.h"
 #include "broker/config/syntax/encrypted_value.h"
 #include "broker/config/values.h"
 
@@ -41,6 +43,26 @@ struct TlsDraft {
 /// Takes it out of the draft.
 [[nodiscard]] TlsConfig finished(TlsDraft& draft);
 
+/// What the keys say about the listeners of STOMP or of MQTT.
+struct ProtocolDraft {
+    /// The key of the map is the last word of the listener's key. "none" gives an empty map.
+    using Addresses = std::optional<std::map<std::string, ListenAddress>>;
+    struct WebAddress {
+        std::optional<std::uint16_t> port;
+        std::string ip;
+        bool is_off = false;
+    };
+
+    std::optional<bool> enabled;
+    Addresses tcp;
+    Addresses ssl;
+    WebAddress web_tcp;
+    WebAddress web_ssl;
+    ProtocolPorts ports;
+    /// Some key of the protocol has a wrong value.
+    bool is_invalid = false;
+};
+
 /// A Config on its way: what several keys together decide.
 struct Draft {
     Config config;
@@ -50,6 +72,12 @@ struct Draft {
     TlsDraft management_tls = {.config = {.key = "management.ssl"}};
     TlsDraft sqs_tls = {.config = {.key = "sqs.ssl"}};
     TlsDraft prometheus_tls = {.config = {.key = "prometheus.ssl"}};
+    TlsDraft web_stomp_tls = {.config = {.key = "web_stomp.ssl"}};
+    TlsDraft web_mqtt_tls = {.config = {.key = "web_mqtt.ssl"}};
+    ProtocolDraft stomp_ports;
+    ProtocolDraft mqtt_ports;
+    StompConfig stomp;
+    MqttConfig mqtt;
     TlsDraft link_tls = {.config = {.key = "cluster.tls", .verify_peer = true}};
     std::optional<LinkTlsMode> link_tls_mode;
     DecoderSettings decoder;
@@ -131,6 +159,8 @@ struct KeyRule {
 [[nodiscard]] std::span<const KeyRule> encryption_key_rules();
 /// Those of CoreRules.
 [[nodiscard]] std::span<const KeyRule> core_key_rules();
+/// Returns the keys of the listeners of STOMP and MQTT.
+[[nodiscard]] std::span<const KeyRule> protocol_key_rules();
 /// Those of logins.
 [[nodiscard]] std::span<const KeyRule> login_key_rules();
 /// Returns the keys that choose between the behaviours of RabbitMQ's versions.
@@ -147,6 +177,10 @@ struct KeyRule {
 /// Returns a line that names a missing or conflicting TLS key, or an empty string. It does not
 /// open the files.
 [[nodiscard]] std::string fault_of(const TlsConfig& config);
+
+/// Returns whether a key opens a port or names a file that the broker writes. An ephemeral broker
+/// ignores such keys in files and variables.
+[[nodiscard]] bool names_port_or_file(const KeyRule& rule, std::string_view key);
 
 /// Some keys have a second name; this is the first one.
 [[nodiscard]] std::string canonical_key(std::string_view key);

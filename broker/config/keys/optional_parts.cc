@@ -22,6 +22,11 @@ constexpr BuiltInPlugin kHttpApiPlugins[] = {
 
 constexpr BuiltInPlugin kMetricsPlugins[] = {{"rabbitmq_prometheus", "rabbitmq_management_agent"}};
 
+constexpr BuiltInPlugin kStompPlugins[] = {
+    {"rabbitmq_stomp", {}, true}, {"rabbitmq_web_stomp", "rabbitmq_stomp", true}};
+constexpr BuiltInPlugin kMqttPlugins[] = {
+    {"rabbitmq_mqtt", {}, true}, {"rabbitmq_web_mqtt", "rabbitmq_mqtt", true}};
+
 constexpr BuiltInPlugin kLinkPlugins[] = {
     {"rabbitmq_exchange_federation", "rabbitmq_federation_common"},
     {"rabbitmq_federation"},
@@ -57,6 +62,12 @@ std::vector<ConfiguredPort> http_ports(const std::string& keys, const Section& s
     return ports;
 }
 
+std::vector<ConfiguredPort> protocol_ports(const ProtocolPorts& protocol) {
+    std::vector<ConfiguredPort> ports;
+    for (const ProtocolListener& one : protocol.listeners) ports.push_back({one.key, one.address});
+    return ports;
+}
+
 constexpr OptionalPart kOptionalParts[] = {
     {"LEVERET_HTTP_API",
      "HTTP API",
@@ -73,6 +84,16 @@ constexpr OptionalPart kOptionalParts[] = {
      {},
      sqs_key_rules,
      [](const Config& config) { return http_ports("sqs", config.sqs); }},
+    {"LEVERET_STOMP",
+     "STOMP",
+     kStompPlugins,
+     stomp_key_rules,
+     [](const Config& config) { return protocol_ports(config.stomp_ports); }},
+    {"LEVERET_MQTT",
+     "MQTT",
+     kMqttPlugins,
+     mqtt_key_rules,
+     [](const Config& config) { return protocol_ports(config.mqtt_ports); }},
     {"LEVERET_LINKS", "shovels and no federation", kLinkPlugins},
     {"LEVERET_DISCOVERY", "cluster discovery but classic_config", kDiscoveryPlugins},
     {"LEVERET_KIT", "test kit"},

@@ -17,6 +17,8 @@ struct BuiltInPlugin {
     std::string_view name;
     /// RabbitMQ enables this plugin implicitly with it. It may be empty.
     std::string_view dependency = {};
+    /// Naming it in `enabled_plugins` opens a port, so it is not enabled by default.
+    bool opens_port = false;
 };
 
 /// A port that the broker will open, and the key that configures it.
@@ -51,5 +53,7 @@ struct OptionalPart {
 [[nodiscard]] std::span<const KeyRule> management_key_rules();
 [[nodiscard]] std::span<const KeyRule> prometheus_key_rules();
 [[nodiscard]] std::span<const KeyRule> sqs_key_rules();
+[[nodiscard]] std::span<const KeyRule> stomp_key_rules();
+[[nodiscard]] std::span<const KeyRule> mqtt_key_rules();
 
 }  // namespace lvt::broker

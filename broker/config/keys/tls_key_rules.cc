@@ -125,6 +125,8 @@ std::span<const KeyRule> tls_key_rules() {
     static const auto kHttp = patterns_of("management.ssl");
     static const auto kSqs = patterns_of("sqs.ssl");
     static const auto kMetrics = patterns_of("prometheus.ssl");
+    static const auto kWebStomp = patterns_of("web_stomp.ssl");
+    static const auto kWebMqtt = patterns_of("web_mqtt.ssl");
     static const auto kLinks = patterns_of("cluster.tls");
     static const std::vector<KeyRule> kAll = [] {
         constexpr std::make_index_sequence<kKeyCount> kEach;
@@ -139,6 +141,8 @@ std::span<const KeyRule> tls_key_rules() {
         add(rules_of<&Draft::management_tls>(kHttp, kEach));
         add(rules_of<&Draft::sqs_tls>(kSqs, kEach));
         add(rules_of<&Draft::prometheus_tls>(kMetrics, kEach));
+        add(rules_of<&Draft::web_stomp_tls>(kWebStomp, kEach));
+        add(rules_of<&Draft::web_mqtt_tls>(kWebMqtt, kEach));
         add(rules_of<&Draft::link_tls>(kLinks, kOfLinks));
         return all;
     }();

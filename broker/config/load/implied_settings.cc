@@ -156,7 +156,8 @@ bool implies_cluster_listener(const Config& config) {
            std::filesystem::exists(config.data_dir / kResetMarkFile, error);
 }
 
-void finish_deployment(Draft& draft, const SettingMap& settings, const ConfigSources& sources) {
+PluginNames finish_deployment(
+    Draft& draft, const SettingMap& settings, const ConfigSources& sources) {
     Config& config = draft.config;
     const auto is_found_file = [&](const Setting& one) {
         return one.key == "load_definitions" && one.source == source_of(settings, one.key);
@@ -173,14 +174,18 @@ void finish_deployment(Draft& draft, const SettingMap& settings, const ConfigSou
     if (draft.ranch_connections && (!connections || *draft.ranch_connections < *connections))
         connections = draft.ranch_connections;
 
-    if (config.data_dir.empty()) return;
+    if (config.data_dir.empty()) return {};
     config.plugins_file = enabled_plugins_file(sources.environment, config.data_dir);
     const Result<PluginNames> plugins = read_enabled_plugins(config.plugins_file);
-    if (plugins.has_error()) return config.warnings.push_back(plugins.error().message);
+    if (plugins.has_error()) {
+        config.warnings.push_back(plugins.error().message);
+        return {};
+    }
     for (const std::string& name : *plugins)
         if (const std::string missing = missing_without(name); !missing.empty())
             config.warnings.push_back(fmt::format(
                 "{}: {} is not in this broker: {}", config.plugins_file.string(), name, missing));
+    return *plugins;
 }
 
 void add_values_in_force(

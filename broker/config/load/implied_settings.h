@@ -3,6 +3,7 @@
 
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/load/access_checks.h"
+#include "broker/config/load/plugins.h"
 
 #include <map>
 #include <string>
@@ -14,7 +15,9 @@ namespace lvt::broker {
 [[nodiscard]] bool implies_cluster_listener(const Config& config);
 
 /// Completes what deployment tools bring along: the definitions, the plugins and the cluster size.
-void finish_deployment(Draft& draft, const SettingMap& settings, const ConfigSources& sources);
+/// Returns the enabled plugins.
+[[nodiscard]] PluginNames finish_deployment(
+    Draft& draft, const SettingMap& settings, const ConfigSources& sources);
 
 /// Adds the values in force for keys that no source has set, so that `leveret config` is complete.
 /// It must run last, because the checks of the other keys look at which ones are present.

@@ -9,6 +9,7 @@
 #include "broker/config/load/environment.h"
 #include "broker/config/load/file_settings.h"
 #include "broker/config/load/implied_settings.h"
+#include "broker/config/load/protocol_ports.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
 #include "protocol/base/assert.h"
@@ -256,24 +257,18 @@ private:
         const KeyRule& rule, const std::string& key, const std::string& name,
         const Assignment& given) {
         if (sources_.ephemeral && given.level != Level::set && given.level != Level::fallback &&
-            (rule.group == Group::listeners || rule.group == Group::tls_listeners ||
-             key == "data_dir" || key.starts_with("management.tcp") ||
-             key.starts_with("management.ssl.") || key == "management.enabled" ||
-             key == "management.listener.ssl" || key.starts_with("prometheus.tcp.") ||
-             key.starts_with("prometheus.ssl.") || key == "prometheus.enabled" ||
-             key.starts_with("sqs.tcp.") || key.starts_with("sqs.ssl.") || key == "pid_file"))
+            names_port_or_file(rule, key))
             return {};
         displace(rule, given.level);
-        const Expected expected = rule.take(draft_, name, given.value);
-        if (!expected.empty())
-            return Error{
-                ErrorKind::invalid,
-                fmt::format(
-                    "{}: {}: expected {}, got '{}'",
-                    given.source,
-                    given.key,
-                    expected,
-                    rule.secret || given.hidden ? "..." : without_passwords(given.value))};
+        if (const Expected expected = rule.take(draft_, name, given.value); !expected.empty()) {
+            std::string fault = fmt::format(
+                "{}: {}: expected {}, got '{}'",
+                given.source,
+                given.key,
+                expected,
+                rule.secret || given.hidden ? "..." : without_passwords(given.value));
+            return reject_value(draft_, key, std::move(fault));
+        }
         if (given.value.size() > 1 && given.value.front() == '"' && given.value.back() == '"')
             warn(fmt::format(
                 "{}: {}: the double quotes are part of the value, as in RabbitMQ",
@@ -362,7 +357,8 @@ private:
         // RabbitMQ makes nobody either where definitions are to come.
         if (later_.contains(kOtherDefinitions) && config().load_definitions.empty())
             config().default_user.vhost.clear();
-        finish_deployment(draft_, settings_, sources_);
+        const PluginNames plugins = finish_deployment(draft_, settings_, sources_);
+        finish_protocols(draft_, plugins, sources_.ephemeral);
         finish_management_listeners();
         finish_identity();
         finish_limits();

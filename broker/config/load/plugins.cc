@@ -31,14 +31,13 @@ struct MissingPlugin {
     std::string_view word;
     std::string_view what;
 };
-constexpr std::string_view kOnlyAmqp = "clients speak only AMQP 0-9-1";
+constexpr std::string_view kMissingProtocols = "no listener speaks AMQP 1.0 or the stream protocol";
 constexpr MissingPlugin kMissingPlugins[] = {
     {"management", "the HTTP API has no pages and modules of others"},
-    {"mqtt", kOnlyAmqp},
-    {"stomp", kOnlyAmqp},
-    {"stream", kOnlyAmqp},
-    {"amqp1_0", kOnlyAmqp},
-    {"jms", kOnlyAmqp},
+    {"examples", "no example pages are served"},
+    {"stream", kMissingProtocols},
+    {"amqp1_0", kMissingProtocols},
+    {"jms", kMissingProtocols},
     {"auth_backend", "users are those of the broker itself"},
     {"trust_store", "certificates are trusted by ssl_options.cacertfile alone"},
     {"exchange", "exchanges of this type cannot be declared"},
@@ -89,7 +88,8 @@ Result<PluginNames> read_enabled_plugins(const std::filesystem::path& file) {
         // Dependencies are only implied. A tool disables every named plugin that it does not want,
         // and disabling a dependency would take the wanted plugin with it.
         for (const BuiltInPlugin& one : built_in_plugins())
-            if (std::ranges::count(built_in_plugins(), one.name, &BuiltInPlugin::dependency) == 0)
+            if (!one.opens_port &&
+                std::ranges::count(built_in_plugins(), one.name, &BuiltInPlugin::dependency) == 0)
                 plugins.emplace(one.name);
         return plugins;
     }

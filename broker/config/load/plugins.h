@@ -1,6 +1,6 @@
 // Lists which of RabbitMQ's plugins are built into the broker, and accesses the file
-// `enabled_plugins`, in which deployment tools record the ones that they want. The file switches
-// nothing on or off.
+// `enabled_plugins`, in which deployment tools record the ones that they want. Only the names
+// of STOMP and MQTT have an effect: they open the ports of these protocols.
 #pragma once
 
 #include "broker/config/keys/optional_parts.h"
@@ -26,7 +26,8 @@ using PluginNames = std::set<std::string, std::less<>>;
 /// Returns RABBITMQ_ENABLED_PLUGINS_FILE, else the image's file, else one in `data_dir`.
 [[nodiscard]] std::filesystem::path enabled_plugins_file(
     const std::map<std::string, std::string>& environment, const std::filesystem::path& data_dir);
-/// Reads the Erlang list in the file. All built-in plugins count as enabled if there is no file.
+/// Reads the Erlang list in the file. Without a file, all built-in plugins count as enabled that
+/// open no port.
 [[nodiscard]] Result<PluginNames> read_enabled_plugins(const std::filesystem::path& file);
 [[nodiscard]] Result<void> write_enabled_plugins(
     const std::filesystem::path& file, const PluginNames& plugins);

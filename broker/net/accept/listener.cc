@@ -130,7 +130,7 @@ Result<void> Listener::listen() {
 
 void Listener::start(Accepted accepted) {
     accepted_ = std::move(accepted);
-    socket_->wait_readable(shared_from_this());
+    if (socket_->fd() >= 0) socket_->wait_readable(shared_from_this());
 }
 
 void Listener::close() {

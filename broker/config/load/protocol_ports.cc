@@ -1,0 +1,133 @@
+#include "broker/config/load/protocol_ports.h"
+
+#include "broker/config/host/data_dir.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+namespace {
+
+struct KnownProtocol {
+    std::string_view name;
+    std::string_view option;
+    std::uint16_t port;
+    std::uint16_t web_port;
+    ProtocolDraft Draft::*draft;
+    TlsDraft Draft::*web_tls;
+    ProtocolPorts Config::*ports;
+};
+
+constexpr KnownProtocol kKnownProtocols[] = {
+    {"stomp",
+     "LEVERET_STOMP",
+     61613,
+     15674,
+     &Draft::stomp_ports,
+     &Draft::web_stomp_tls,
+     &Config::stomp_ports},
+    {"mqtt",
+     "LEVERET_MQTT",
+     1883,
+     15675,
+     &Draft::mqtt_ports,
+     &Draft::web_mqtt_tls,
+     &Config::mqtt_ports},
+};
+
+void warn_closed(Config& config, const KnownProtocol& protocol, const std::string& fault) {
+    config.warnings.push_back(
+        fmt::format("{}; the listeners of {} stay closed", fault, protocol.name));
+}
+
+/// As in RabbitMQ, the plugin for WebSocket implies the plain one.
+std::vector<ProtocolListener> wanted_listeners(
+    const KnownProtocol& protocol, const ProtocolDraft& draft, const PluginNames& plugins,
+    const std::string& everywhere) {
+    const std::string_view name = protocol.name;
+    const bool has_web_plugin = plugins.contains(fmt::format("rabbitmq_web_{}", name));
+    const bool has_plugin = has_web_plugin || plugins.contains(fmt::format("rabbitmq_{}", name));
+    std::vector<ProtocolListener> all;
+    const auto add = [&](const ProtocolDraft::Addresses& addresses, const char* kind, bool tls) {
+        if (!addresses) return;
+        for (const auto& [word, address] : *addresses)
+            all.push_back({fmt::format("{}.listeners.{}.{}", name, kind, word), address, tls});
+    };
+    const auto add_web = [&](const ProtocolDraft::WebAddress& web, const char* kind, bool tls) {
+        if (web.is_off || (!web.port && (tls || !has_web_plugin))) return;
+        const ListenAddress address{
+            web.ip.empty() ? everywhere : web.ip, web.port.value_or(protocol.web_port)};
+        all.push_back({fmt::format("web_{}.{}.port", name, kind), address, tls, true});
+    };
+    add(draft.tcp, "tcp", false);
+    add(draft.ssl, "ssl", true);
+    add_web(draft.web_tcp, "tcp", false);
+    add_web(draft.web_ssl, "ssl", true);
+    if (!draft.tcp && (has_plugin || (draft.enabled.value_or(false) && all.empty())))
+        all.insert(
+            all.begin(),
+            {fmt::format("{}.listeners.tcp.default", name), {everywhere, protocol.port}});
+    return all;
+}
+
+/// Returns why the listeners must stay closed, or an empty string.
+std::string obstacle_to(
+    const KnownProtocol& protocol, const ProtocolPorts& ports, const Config& config) {
+    const auto part = std::ranges::find(optional_parts(), protocol.option, &OptionalPart::option);
+    if (!part->is_built()) return missing_part(protocol.option);
+    for (const ProtocolListener& one : ports.listeners) {
+        if (!one.tls) continue;
+        std::string fault = fault_of(one.is_web ? ports.web_tls : config.tls);
+        if (!fault.empty()) return fault;
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<void> reject_value(Draft& draft, std::string_view key, std::string fault) {
+    if (key.starts_with("web_")) key.remove_prefix(4);
+    for (const KnownProtocol& protocol : kKnownProtocols) {
+        if (key.substr(0, key.find('.')) != protocol.name) continue;
+        (draft.*protocol.draft).is_invalid = true;
+        warn_closed(draft.config, protocol, fault);
+        return {};
+    }
+    return Error{ErrorKind::invalid, std::move(fault)};
+}
+
+void finish_protocols(Draft& draft, const PluginNames& plugins, bool ephemeral) {
+    Config& config = draft.config;
+    config.stomp = std::make_shared<const StompConfig>(draft.stomp);
+    config.mqtt = std::make_shared<const MqttConfig>(draft.mqtt);
+    std::vector<std::string> held_back;
+    std::vector<std::string> remedies;
+    for (const KnownProtocol& protocol : kKnownProtocols) {
+        const ProtocolDraft& given = draft.*protocol.draft;
+        ProtocolPorts& ports = config.*protocol.ports = given.ports;
+        ports.web_tls = finished(draft.*protocol.web_tls);
+        if (given.is_invalid || given.enabled == false) continue;
+        ports.listeners =
+            wanted_listeners(protocol, given, plugins, ephemeral ? "127.0.0.1" : "::");
+        if (ports.listeners.empty()) continue;
+        if (const std::string fault = obstacle_to(protocol, ports, config); !fault.empty()) {
+            warn_closed(config, protocol, fault);
+            ports.listeners.clear();
+        } else if (!given.enabled && predates_protocols(config.data_dir)) {
+            held_back.emplace_back(protocol.name);
+            remedies.push_back(fmt::format("{}.enabled = true", protocol.name));
+            ports.listeners.clear();
+        }
+    }
+    if (held_back.empty()) return;
+    config.warnings.push_back(fmt::format(
+        "the listeners of {} stay closed, because {} has the data of a version that ignored them; "
+        "to open them, set {}",
+        fmt::join(held_back, " and "),
+        config.data_dir.string(),
+        fmt::join(remedies, " and ")));
+}
+
+}  // namespace lvt::broker
