@@ -31,6 +31,7 @@ leveret_library(leveret_rocks_store
     SOURCES
         chunk_db.cc
         cold_reader.cc
+        fork_exit.cc
         live_filter.cc
         patient_files.cc
         retirement.cc

@@ -110,7 +110,7 @@ bool Ballast::grow(std::uint64_t bytes) {
 bool Ballast::give(std::uint64_t bytes, std::uint64_t rest) {
     const std::lock_guard lock(mutex_);
     // A ballast of several extents is cut only between them.
-    const std::uint64_t unit = bytes_ < kInitialBytes ? 1 : kBallastExtentBytes;
+    const std::uint64_t unit = wanted_ < kInitialBytes ? 1 : kBallastExtentBytes;
     rest = (rest + unit - 1) / unit * unit;
     if (size_ <= rest) return false;
     const std::uint64_t left = (size_ - std::min(bytes, size_ - rest)) / unit * unit;

@@ -19,12 +19,14 @@ public:
 
     /// `path` is the file and `bytes` its largest size, or 0 for none. `fs` and `log` must outlive
     /// it.
-    Ballast(Fs& fs, Path path, std::uint64_t bytes, LogSink& log)
+    Ballast(
+        Fs& fs, Path path, std::uint64_t bytes, LogSink& log,
+        std::uint64_t initial_bytes = kInitialBytes)
         : fs_(fs),
           path_(std::move(path)),
           bytes_(bytes),
           log_(log),
-          wanted_(std::min(bytes, kInitialBytes)) {}
+          wanted_(std::min(bytes, initial_bytes)) {}
 
     /// Takes over the file of an earlier process, and truncates it if it exceeds the largest size.
     Result<void> adopt();

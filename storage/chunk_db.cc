@@ -1,6 +1,8 @@
 #include "storage/chunk_db.h"
 
+#include "storage/fork_exit.h"
 #include "storage/live_filter.h"
+#include "storage/named_thread.h"
 #include "storage/patient_files.h"
 #include "storage/table_repair.h"
 
@@ -13,6 +15,7 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/write_buffer_manager.h>
 
 #include <array>
 #include <atomic>
@@ -158,11 +161,20 @@ public:
         for (std::size_t space = 0; space < kSpaces; ++space)
             families.emplace_back(kSpaceNames[space], family_options(static_cast<Space>(space)));
         rocksdb::DB* opened = nullptr;
+        // RocksDB starts its threads here.
+        const BlockedSignals inherited;
         const rocksdb::Status status = rocksdb::DB::Open(
             database_options(), options_.dir.string(), families, &families_, &opened);
         db_.reset(opened);
         files_->set_opened();
+        if (!db_) return answer(status);
+        fork_exit_.emplace();
+        memtables_ = db_->GetDBOptions().write_buffer_manager;
         return answer(status);
+    }
+
+    std::uint64_t memory_bytes() const override {
+        return (memtables_ ? memtables_->memory_usage() : 0) + cache_->GetUsage();
     }
 
     Result<void> write(const Batch& batch) override;
@@ -262,6 +274,8 @@ private:
     std::shared_ptr<rocksdb::Cache> cache_;
     std::shared_ptr<PatientFiles> files_;
     std::unique_ptr<rocksdb::Env> env_;
+    std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
+    std::optional<ForkExit> fork_exit_;
     std::unique_ptr<rocksdb::DB> db_;
     std::vector<rocksdb::ColumnFamilyHandle*> families_;
 };

@@ -103,6 +103,8 @@ public:
     virtual void set_live(std::shared_ptr<const LiveIndex> live) = 0;
     /// About how much the range has on the disk; an empty `upper` is no bound, here and below.
     virtual std::uint64_t bytes(Space space, ByteView lower, ByteView upper) = 0;
+    /// Returns the memory of the memtables and the block cache. It waits for no I/O.
+    virtual std::uint64_t memory_bytes() const = 0;
     /// Rewrites the range without what is dead; may take long. `no_space` where it does not fit.
     virtual Result<void> compact(Space space, ByteView lower, ByteView upper) = 0;
     /// As Options::compacts_itself, from now on. Any thread; costs something only where it is a change.

@@ -154,6 +154,8 @@ public:
     /// Frees a little reserved space for another file of the data directory. Returns false if no
     /// reserve is left. It may block, and any thread may call it.
     virtual bool release_reserve() { return false; }
+    /// Returns the memory of the store's caches. It does not block.
+    virtual std::uint64_t memory_bytes() const { return 0; }
     /// Any thread may call it.
     virtual StoreHealth health() const { return {}; }
     /// Drops the damaged parts of all tables and keeps the rest. Afterwards read() omits the lost

@@ -12,6 +12,9 @@
 namespace lvt::storage {
 namespace {
 
+/// The first segment of a store that starts small has this size.
+constexpr std::uint64_t kSmallSegmentBytes = 1 << 20;
+
 using Space = ChunkDb::Space;
 
 constexpr std::string_view kFormat = "leveret data directory, format 1\n";
@@ -33,14 +36,17 @@ RocksStore::RocksStore(
       options_(std::move(options)),
       log_(log),
       rocks_files_(std::move(rocks_files)),
-      ballast_(fs, options_.dir / "ballast", options_.ballast_bytes, log),
+      ballast_(
+          fs, options_.dir / "ballast", options_.ballast_bytes, log,
+          options_.starts_small ? 2 * kSmallSegmentBytes : Ballast::kInitialBytes),
       journal_(
           fs,
           SegmentLogOptions{
               options_.dir / "journal",
               options_.segment_bytes,
               options_.journal_bytes_max,
-              [this] { return make_room_for_journal(); }}),
+              [this] { return make_room_for_journal(); },
+              options_.starts_small ? kSmallSegmentBytes : options_.segment_bytes}),
       scratch_(fs, options_.dir / "scratch", log) {}
 
 RocksStore::~RocksStore() { (void)close(); }
@@ -346,6 +352,11 @@ Result<void> RocksStore::close() {
     db_.reset();
     directory_lock_.reset();
     return result;
+}
+
+std::uint64_t RocksStore::memory_bytes() const {
+    const ChunkDb* const db = cold_;
+    return db == nullptr ? 0 : db->memory_bytes();
 }
 
 std::uint64_t RocksStore::cold_bytes() {

@@ -46,6 +46,7 @@ public:
     void drop_page(PageId id) override { scratch_.drop(id); }
     bool is_full() const override;
     bool release_reserve() override;
+    std::uint64_t memory_bytes() const override;
     StoreHealth health() const override;
     void repair(std::function<void(Result<void>)> done) override {
         checker_.repair(std::move(done));

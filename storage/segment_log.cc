@@ -4,6 +4,7 @@
 #include "storage/block_file.h"
 
 #include <algorithm>
+#include <bit>
 
 namespace lvt::storage {
 namespace {
@@ -100,6 +101,11 @@ Result<void> SegmentLog::write_mark(Lsn last) {
     return sync();
 }
 
+std::uint64_t SegmentLog::next_segment_bytes() const {
+    const std::uint64_t wanted = std::max(options_.first_segment_bytes, std::bit_floor(bytes()));
+    return std::min(wanted, options_.segment_bytes);
+}
+
 Result<void> SegmentLog::roll(Lsn first_lsn, std::uint64_t room) {
     LVT_TRY(flush_stage());
     if (active_ != nullptr) {
@@ -109,7 +115,7 @@ Result<void> SegmentLog::roll(Lsn first_lsn, std::uint64_t room) {
         active_->sealed = true;
         active_->last_lsn = last_written_;
     }
-    const std::uint64_t size = std::max(options_.segment_bytes, kSegmentHeaderBytes + room);
+    const std::uint64_t size = std::max(next_segment_bytes(), kSegmentHeaderBytes + room);
     SegmentPtr next = take_free(size);
     while (next == nullptr) {
         Result<SegmentPtr> made = create(size);

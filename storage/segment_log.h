@@ -20,6 +20,8 @@ struct SegmentLogOptions {
     std::uint64_t bytes_max = 512ull << 20;
     /// Called when the disk is full: frees some space, or waits for it. False where the write is not worth another try.
     std::function<bool()> make_room;
+    /// A new segment is as large as all that are in use, but between this and `segment_bytes`.
+    std::uint64_t first_segment_bytes = segment_bytes;
 };
 
 /// Returns true if `name` is "without-A-B", and A to B includes the commits `first` to `last`.
@@ -153,6 +155,7 @@ private:
     Result<void> fill(
         const Segment& segment, std::uint64_t offset, std::uint64_t end_offset, Lsn first, Lsn end);
 
+    std::uint64_t next_segment_bytes() const;
     Result<void> roll(Lsn first_lsn, std::uint64_t room);
     SegmentPtr take_free(std::uint64_t size);
     Result<SegmentPtr> create(std::uint64_t size);

@@ -216,7 +216,7 @@ Result<void> SegmentLog::go_on(const Found& found, Lsn expected) {
         LVT_TRY(file.truncate(end.offset));
         std::uint64_t room = kSegmentHeaderBytes;
         for (const Commit& commit : *doubtful) room += record_room(commit.record.size());
-        Result<SegmentPtr> next = create(std::max(options_.segment_bytes, room));
+        Result<SegmentPtr> next = create(std::max(next_segment_bytes(), room));
         if (next.has_value()) return move_on(newest, std::move(*next), *doubtful);
         if (next.error().kind != ErrorKind::no_space) return std::move(next).error();
         LVT_TRY(write_anew(*newest, end, *doubtful));

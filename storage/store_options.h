@@ -30,6 +30,8 @@ struct StoreOptions {
     /// Other nodes rely on data that this one never reads. So the first verification follows the
     /// start at once, and each one includes the journal.
     bool is_replica = false;
+    /// The journal's segments and the ballast begin with a few megabytes, and grow with the data.
+    bool starts_small = false;
 };
 
 /// The budgets for a volume and a memory limit of these sizes; `dir` stays empty.

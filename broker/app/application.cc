@@ -96,6 +96,12 @@ void Application::make_watch() {
         if (const auto bytes = pinned_bytes_max(watermark, node_.budgets.store))
             node_.core->set_pinned_bytes_max(*bytes);
     };
+    if (node_.options.is_embedded) {
+        hooks.own_bytes = [this] {
+            return node_.core->memory_bytes() + (node_.store ? node_.store->memory_bytes() : 0) +
+                   node_.clients.bodies().bytes() + node_.http_memory->used_bytes();
+        };
+    }
     WatchLimits limits{
         config.memory_limit_bytes,
         config.disk_free_limit_bytes,

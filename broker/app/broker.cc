@@ -5,6 +5,7 @@
 #include "broker/app/embedding.h"
 #include "broker/config/load/load_config.h"
 
+#include <algorithm>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -41,9 +42,24 @@ private:
     std::optional<std::string> why_;  // guarded by mutex_
 };
 
+/// Sets the watermark. The store's caches and the other budgets follow it, as on a machine where it
+/// is the default share of the memory.
+void limit_memory(lvt::broker::ConfigSources& sources, std::uint64_t bytes) {
+    std::uint64_t& total = sources.machine.memory_bytes;
+    bytes = std::min(bytes, total);
+    total = std::min(total, 2 * bytes + bytes / 2);
+    sources.set.emplace_back("vm_memory_high_watermark.absolute", std::to_string(bytes));
+}
+
 }  // namespace
 
 struct Broker::Running {
+    Running() = default;
+    ~Running() { owner.abandon_in_child(application); }
+    Running(const Running&) = delete;
+    Running& operator=(const Running&) = delete;
+
+    lvt::broker::OwningProcess owner;
     std::unique_ptr<lvt::broker::HostLogSink> host_log;
     lvt::SystemClock clock;
     std::unique_ptr<lvt::broker::RecentLog> log;
@@ -54,6 +70,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
     lvt::broker::ConfigSources sources;
     sources.machine = lvt::broker::measure_machine();
     sources.ephemeral = true;  // loopback and a free port, unless the settings say otherwise
+    if (options.memory_limit_bytes != 0) limit_memory(sources, options.memory_limit_bytes);
     for (const auto& [key, value] : options.settings) sources.set.emplace_back(key, value);
     if (options.data_dir) sources.set.emplace_back("data_dir", options.data_dir->string());
     lvt::Result<lvt::broker::Config> config = lvt::broker::load_config(sources);
@@ -65,6 +82,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
     lvt::broker::ApplicationOptions application;
     application.config = std::move(*config);
     application.log = running->log.get();
+    application.is_embedded = true;
     const auto decision = std::make_shared<Decision>();
     application.on_ready = [decision] { decision->ready(); };
     application.on_fatal = [decision, on_fatal = std::move(options.on_fatal)](lvt::Error error) {
@@ -92,7 +110,7 @@ std::uint16_t Broker::port() const {
 }
 
 void Broker::stop() {
-    if (running_) running_->application->stop();
+    if (running_ && running_->owner.is_current()) running_->application->stop();
 }
 
 }  // namespace leveret

@@ -4,6 +4,9 @@
 #include "broker/app/application.h"
 #include "leveret/broker.h"
 
+#include <unistd.h>
+
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +23,21 @@ public:
 
 private:
     leveret::LogSink sink_;
+};
+
+/// Remembers the process that created it. A forked child has none of a broker's threads, and shares
+/// its files and sockets with the parent, so it must neither stop nor destroy the broker.
+class OwningProcess {
+public:
+    bool is_current() const { return ::getpid() == pid_; }
+    template <class T>
+    void abandon_in_child(std::unique_ptr<T>& object) const {
+        // NOLINTNEXTLINE(bugprone-unused-return-value): the child leaves the object to its exit.
+        if (!is_current()) static_cast<void>(object.release());
+    }
+
+private:
+    pid_t pid_ = ::getpid();
 };
 
 /// Returns "HOST:PORT" for a client on this machine. A wildcard address becomes 127.0.0.1.

@@ -104,6 +104,8 @@ const RabbitMqFeatures& Core::features() const { return state_->features(); }
 
 const std::set<Bytes>& Core::loopback_users() const { return state_->loopback_users(); }
 CoreStatus Core::status() const { return state_->status(); }
+
+std::uint64_t Core::memory_bytes() const { return state_->memory_bytes(); }
 std::vector<QueueListing> Core::list_queues(ByteView vhost) const {
     return state_->list_queues(vhost);
 }

@@ -162,6 +162,9 @@ public:
     bool set_tracing(ByteView vhost, bool on);
 
     CoreStatus status() const;
+    /// Returns the sum of the memory that the core's budgets count: messages, definitions, clients,
+    /// commits and the shards' logs. A message that two of them hold counts twice.
+    std::uint64_t memory_bytes() const;
     /// message_stats, queue totals and churn of the whole broker. O(virtual hosts).
     BrokerReading stats() const;
     ObjectTotals object_totals() const;

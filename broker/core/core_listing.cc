@@ -36,6 +36,16 @@ CoreStatus CoreState::status() const {
     return status;
 }
 
+std::uint64_t CoreState::memory_bytes() const {
+    std::uint64_t bytes = core_.topology.resident_bytes() + core_.retry_bytes;
+    bytes += core_.all_unacked.used + sessions_.got_bytes();
+    bytes += core_.pinned.total();
+    bytes += core_.commits.unsynced_bytes() + paging_.unwritten_bytes() + shards_.log_bytes();
+    for (const auto& [id, peer] : peers_.all())
+        bytes += peer->held_bytes + peer->unanswered_bytes + peer->moves_bytes;
+    return bytes;
+}
+
 std::vector<QueueListing> CoreState::list_queues(ByteView vhost_name) const {
     std::vector<QueueListing> out;
     const VirtualHost* const vhost = core_.topology.find_vhost(vhost_name);

@@ -166,6 +166,7 @@ public:
     const RabbitMqFeatures& features() const { return core_.options.features; }
     const std::set<Bytes>& loopback_users() const { return core_.options.loopback_users; }
     CoreStatus status() const;
+    std::uint64_t memory_bytes() const;
     std::vector<QueueListing> list_queues(ByteView vhost) const;
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const {
         auto counts = core_.waiters.unconfirmed();

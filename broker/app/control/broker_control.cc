@@ -248,7 +248,7 @@ private:
             {"listeners", std::move(listeners)},
             {"certificates", std::move(certificates)},
             {"alarms", std::move(alarms)},
-            {"memory_bytes", anonymous_memory_bytes()},
+            {"memory_bytes", watch_.memory_used_bytes()},
             {"memory_limit_bytes", watch_.memory_limit_bytes()},
             {"disk_free_bytes", volume.has_value() ? volume->free_bytes : 0},
             {"disk_free_limit_bytes", watch_.disk_free_limit_bytes()},

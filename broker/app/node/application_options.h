@@ -42,6 +42,9 @@ struct ApplicationOptions {
     bool app_stopped = false;
     /// With `serve --isolated` on a backup, the backup's links wait for an operator.
     bool isolated = false;
+    /// The process belongs to another program. The memory alarm then counts only the node's own
+    /// memory, and the data directory starts small.
+    bool is_embedded = false;
 
     // Only test brokers set the following fields. No configuration key leads to them.
 

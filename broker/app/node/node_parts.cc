@@ -76,6 +76,7 @@ Result<void> NodeParts::make_core(std::size_t lanes) {
     Result<Budgets> measured = measure_budgets(config);
     if (measured.has_error()) return std::move(measured).error();
     budgets = std::move(*measured);
+    budgets.store.starts_small = options.is_embedded;
     LVT_TRY(finish_cluster_recovery(config.data_dir, budgets.store, random, log));
     if (!wants_cluster(config)) LVT_TRY(become_standalone(config.data_dir, budgets.store, log));
     core = std::make_unique<Core>(core_options(options, budgets, passwords), lanes, random, log);

@@ -27,6 +27,8 @@ constexpr std::uint64_t kTrimWorth = 4 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMin{2'000};
 constexpr std::uint64_t kSparingLimitMin = 64 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMax{60'000};
+/// An embedded node is charged this much for its threads and buffers.
+constexpr std::uint64_t kIdleNodeBytes = std::uint64_t{2} << 20;
 
 }  // namespace
 
@@ -63,6 +65,7 @@ void ResourceWatch::set_disk_free_limit(std::uint64_t bytes) {
 }
 
 void ResourceWatch::check() {
+    count_own_memory();
     const bool disk = disk_is_short();
     const bool memory = memory_is_short();
     report({memory, disk, memory && spares_small(), memory && spares_links()});
@@ -73,7 +76,7 @@ void ResourceWatch::schedule() {
     const bool active =
         hooks_.anyone_connected() || alarm_ != AlarmState{} || unwatched_bytes_ != granted_bytes_;
     // A node that becomes idle releases the memory that the allocator holds.
-    if (!active && granted_bytes_ != 0) ::malloc_trim(0);
+    if (!active && granted_bytes_ != 0 && !hooks_.own_bytes) ::malloc_trim(0);
     const std::uint64_t safe = std::min(memory_left_bytes_ / 4, disk_left_bytes_ / kDiskShare);
     // On an idle node, the first byte causes a check.
     granted_bytes_ =
@@ -85,6 +88,7 @@ void ResourceWatch::schedule() {
 
 /// Not while memory grows: what is freed then is used again.
 void ResourceWatch::trim() {
+    if (hooks_.own_bytes) return;
     const std::uint64_t used = anonymous_memory_bytes();
     const bool grows = used > std::exchange(used_before_, used);
     const Milliseconds now = clock_.now().monotonic;
@@ -106,12 +110,22 @@ void ResourceWatch::check_soon() {
     });
 }
 
+std::uint64_t ResourceWatch::memory_used_bytes() const {
+    return hooks_.own_bytes ? own_bytes_.load() : anonymous_memory_bytes();
+}
+
+void ResourceWatch::count_own_memory() {
+    if (!hooks_.own_bytes) return;
+    own_bytes_ =
+        kIdleNodeBytes + hooks_.own_bytes() + (hooks_.link_bytes ? hooks_.link_bytes() : 0);
+}
+
 bool ResourceWatch::memory_is_short() {
-    std::uint64_t used = limits_.memory_bytes == 0 ? 0 : anonymous_memory_bytes();
-    if (used > limits_.memory_bytes) {
+    std::uint64_t used = limits_.memory_bytes == 0 ? 0 : memory_used_bytes();
+    if (used > limits_.memory_bytes && !hooks_.own_bytes) {
         // Freed memory that the allocator keeps is not short.
         ::malloc_trim(0);
-        used = anonymous_memory_bytes();
+        used = memory_used_bytes();
     }
     const std::uint64_t limit = limits_.memory_bytes;
     memory_left_bytes_ = limit == 0 ? kUnwatchedMax * 4 : limit - std::min(limit, used);
@@ -119,7 +133,7 @@ bool ResourceWatch::memory_is_short() {
 }
 
 void ResourceWatch::ask_for_relief() {
-    const std::uint64_t used = anonymous_memory_bytes();
+    const std::uint64_t used = memory_used_bytes();
     if (used <= limits_.memory_bytes) return;
     const bool persists = clock_.now().monotonic >= memory_alarm_since_ + kPersistentAlarm;
     hooks_.on_memory_short(used - limits_.memory_bytes, persists);
@@ -128,13 +142,13 @@ void ResourceWatch::ask_for_relief() {
 /// Not where a limit of next to nothing asks for an alarm.
 bool ResourceWatch::spares_small() const {
     const std::uint64_t limit = limits_.memory_bytes;
-    return limit >= kSparingLimitMin && anonymous_memory_bytes() < limit + limit / 2;
+    return limit >= kSparingLimitMin && memory_used_bytes() < limit + limit / 2;
 }
 
 bool ResourceWatch::spares_links() const {
     const std::uint64_t links = hooks_.link_bytes ? hooks_.link_bytes() : 0;
     return links > 0 && limits_.memory_bytes >= kSparingLimitMin &&
-           anonymous_memory_bytes() <= limits_.memory_bytes + links;
+           memory_used_bytes() <= limits_.memory_bytes + links;
 }
 
 bool ResourceWatch::disk_is_short() {
@@ -155,9 +169,10 @@ void ResourceWatch::report(AlarmState now_on) {
     if (now_on.memory != alarm_.memory)
         log_.log(
             LogLevel::warning,
-            "memory alarm {}: {} bytes of anonymous memory, limit {}",
+            "memory alarm {}: {} bytes of {} memory, limit {}",
             now_on.memory ? "set, publishers wait" : "cleared",
-            anonymous_memory_bytes(),
+            memory_used_bytes(),
+            hooks_.own_bytes ? "the broker's" : "anonymous",
             limits_.memory_bytes);
     if (now_on.disk != alarm_.disk)
         log_.log(

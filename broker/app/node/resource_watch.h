@@ -16,7 +16,7 @@
 namespace lvt::broker {
 
 struct WatchLimits {
-    /// Anonymous memory of the process above which the memory alarm is on; 0 = never.
+    /// The memory alarm is on above this much memory; 0 = never.
     std::uint64_t memory_bytes = 0;
     /// Free space of the data directory's volume below which the disk alarm is on; 0 = never.
     std::uint64_t disk_free_bytes = 0;
@@ -43,6 +43,9 @@ public:
         std::function<void(std::uint64_t bytes)> on_memory_limit = nullptr;
         /// Returns the memory that shovels and federation links use; may be empty.
         std::function<std::uint64_t()> link_bytes = nullptr;
+        /// Returns the memory of an embedded node, without `link_bytes`. If it is empty, all
+        /// anonymous memory of the process counts, and the watch trims the process's allocator.
+        std::function<std::uint64_t()> own_bytes = nullptr;
     };
 
     ResourceWatch(
@@ -57,6 +60,8 @@ public:
     }
     void set_link_bytes(std::function<std::uint64_t()> get) { hooks_.link_bytes = std::move(get); }
     AlarmState alarm() const { return alarm_; }
+    /// Returns the memory that the alarm counts. Any thread may call it.
+    std::uint64_t memory_used_bytes() const;
     std::uint64_t memory_limit_bytes() const { return limits_.memory_bytes; }
     std::uint64_t disk_free_limit_bytes() const { return limits_.disk_free_bytes; }
     // As WatchLimits; looked at at once.
@@ -68,6 +73,8 @@ private:
     void check_soon();
     /// Gives back what the allocator holds, where much may be.
     void trim();
+    /// Updates own_bytes_ if the node is embedded.
+    void count_own_memory();
     bool memory_is_short();
     void ask_for_relief();
     /// Sets the bytes that may be counted before the next check, and schedules that check.
@@ -96,6 +103,8 @@ private:
     std::uint64_t used_before_ = 0;
     /// What may still be read before memory is looked at again.
     std::atomic<std::int64_t> unwatched_bytes_{0};
+    /// The last check found this much memory in an embedded node.
+    std::atomic<std::uint64_t> own_bytes_{0};
     std::atomic<bool> check_posted_{false};
 };
 

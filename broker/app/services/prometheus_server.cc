@@ -154,7 +154,7 @@ private:
         facts.rabbitmq_version = config.server.version;
         facts.started_at_s = started_.wall.count() / kMillisecondsInASecond;
         facts.uptime_s = (now.monotonic - started_.monotonic).count() / kMillisecondsInASecond;
-        facts.memory_bytes = anonymous_memory_bytes();
+        facts.memory_bytes = node_.watch->memory_used_bytes();
         const Result<Volume> volume = volume_of(config.data_dir);
         facts.disk_free_bytes = volume.has_value() ? volume->free_bytes : 0;
         facts.open_files = open_files();

@@ -38,7 +38,7 @@ ToldFacts NodeContext::facts() const {
     out.clock_ms = static_cast<std::uint64_t>(message_clock.now().wall.count());
     out.pid = ::getpid();
     out.uptime_ms = static_cast<std::uint64_t>((clock.now().monotonic - started).count());
-    out.memory_bytes = anonymous_memory_bytes();
+    out.memory_bytes = watch->memory_used_bytes();
     out.memory_limit_bytes = watch->memory_limit_bytes();
     const Result<Volume> volume = volume_of(config.data_dir);
     out.disk_free_bytes = volume.has_value() ? volume->free_bytes : 0;

@@ -91,6 +91,9 @@ std::string reason_of(const Reply& reply) {
 
 struct TestBroker::Running {
     explicit Running(LogSink sink) : log(std::move(sink)) {}
+    ~Running() { owner.abandon_in_child(server); }
+    Running(const Running&) = delete;
+    Running& operator=(const Running&) = delete;
 
     Reply call(std::string_view method, std::string_view path, std::string_view body) const {
         lvt::http::Request request;
@@ -110,6 +113,7 @@ struct TestBroker::Running {
     std::vector<Event> find_events(
         const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout) const;
 
+    lvt::broker::OwningProcess owner;
     lvt::broker::HostLogSink log;
     std::unique_ptr<lvt::broker::TestServer> server;
     /// This is the object of the start-up line.
@@ -156,6 +160,7 @@ Result<TestBroker> TestBroker::start(TestOptions options) {
     settings.definitions = options.definitions;
     settings.set.assign(options.settings.begin(), options.settings.end());
     settings.record_bytes = options.record_bytes;
+    settings.is_embedded = true;
     auto running = std::make_unique<Running>(std::move(options.log));
     auto server = lvt::broker::TestServer::start(settings, running->log);
     if (server.has_error()) return Error{server.error().message};

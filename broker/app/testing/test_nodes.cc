@@ -43,6 +43,7 @@ struct TestNodes::Node {
     bool is_linked() const { return is_up() && !status.isolated; }
 
     Config config;
+    bool is_embedded = false;
     std::vector<ReservedPort> ports;
     NodeMemory memory;
     RecentLog log;
@@ -79,6 +80,7 @@ Result<void> TestNodes::open(
         Result<Config> config = test_node_config(settings, host, i, peers);
         if (config.has_error()) return std::move(config).error();
         node.config = std::move(*config);
+        node.is_embedded = settings.is_embedded;
         if (settings.tls) use_tls(node.config, files);
         node.status.ctl_dir = files.make_ctl_directory(i).string();
         for (ListenAddress* const address : client_addresses(node.config))
@@ -131,6 +133,7 @@ Result<void> TestNodes::launch(unsigned index) {
     ApplicationOptions options;
     options.config = node.config;
     options.log = &node.log;
+    options.is_embedded = node.is_embedded;
     options.memory = &node.memory;
     options.message_clock = &kit_.state().clock;
     options.kit = &kit_;

@@ -32,6 +32,8 @@ struct TestSettings {
     std::string token;
     /// This limits the memory of the record. 0 stands for the default.
     std::size_t record_bytes = 0;
+    /// See ApplicationOptions::is_embedded.
+    bool is_embedded = false;
 };
 
 /// Checks the settings other than configuration keys, and returns the address of the kit's own

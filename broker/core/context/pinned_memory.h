@@ -29,6 +29,7 @@ public:
     std::uint64_t definition_bytes() const { return topology_.definition_bytes() + reserved_; }
     std::uint64_t client_bytes() const { return clients_; }
     std::uint64_t transaction_bytes() const { return transactions_; }
+    std::uint64_t total() const { return definition_bytes() + clients_ + transactions_; }
 
     void reserve_for_definitions(MemoryShare& share, std::uint64_t bytes) {
         share.add(reserved_, bytes);
@@ -51,7 +52,6 @@ public:
     Bytes describe() const;
 
 private:
-    std::uint64_t total() const { return definition_bytes() + clients_ + transactions_; }
     /// Checks `bytes` more for clients or transactions, which have `own` bytes already.
     bool fits(std::uint64_t own, std::uint64_t bytes) const {
         return limit_ == 0 || own + bytes <= limit_ / 16 || total() + bytes <= limit_;

@@ -30,6 +30,7 @@ public:
     }
     /// Returns true if paging lags and nothing can be paged out right now.
     bool holds_up() const { return lags() && core_.now.monotonic < next_page_out_; }
+    std::uint64_t unwritten_bytes() const { return unwritten_bytes_; }
 
     /// Requests the messages that consumers will need next from the store.
     void read_ahead(Queue& queue);

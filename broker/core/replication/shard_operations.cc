@@ -13,6 +13,12 @@ bool Shards::shorten_log(NodeId id) {
     return true;
 }
 
+std::uint64_t Shards::log_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [id, shard] : shards_) bytes += shard->group.log().bytes();
+    return bytes;
+}
+
 std::vector<ShardStatus> Shards::status() const {
     std::vector<ShardStatus> out;
     for (const auto& [id, shard] : shards_) {

@@ -79,6 +79,8 @@ public:
         return found == shards_.end() ? std::nullopt : found->second->leads_term;
     }
     std::vector<ShardStatus> status() const;
+    /// Returns the memory of all shards' logs.
+    std::uint64_t log_bytes() const;
     /// See Core::check_invariants().
     void check_invariants() const;
 

@@ -125,6 +125,9 @@ struct BrokerOptions {
     std::function<void(Error)> on_fatal = {};
     /// If it is false, the broker opens no AMQP port, and clients use Broker::connect().
     bool listen = true;
+    /// Publishers wait while the broker's own messages, definitions and caches take more memory than
+    /// this. The host's memory does not count. 0 stands for 40 % of the machine or container.
+    std::uint64_t memory_limit_bytes = 0;
 };
 
 class Broker {
