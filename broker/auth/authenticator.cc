@@ -43,8 +43,10 @@ void Authenticator::check(LoginAttempt attempt, LoginDone done) {
 }
 
 void Authenticator::ask_backend(const std::shared_ptr<Pending>& pending, std::size_t index) {
-    if (index == backends_.size()) return pending->done({std::nullopt, pending->refusals});
-    backends_[index]->check(pending->attempt, [this, pending, index](LoginResult result) {
+    const LoginBackends& chain =
+        pending->attempt.over_http && !http_backends_.empty() ? http_backends_ : backends_;
+    if (index == chain.size()) return pending->done({std::nullopt, pending->refusals});
+    chain[index]->check(pending->attempt, [this, pending, index](LoginResult result) {
         if (result.principal)
             return pending->done(admit(std::move(*result.principal), pending->attempt.loopback));
         pending->refusals.append(index > 0 ? "; " : "").append(result.refusal);

@@ -45,6 +45,8 @@ public:
 
     /// The list may only be changed before the first login, and must not be left empty.
     LoginBackends& backends() { return backends_; }
+    /// Unless this list is empty, it replaces the other one for LoginAttempt::over_http.
+    LoginBackends& http_backends() { return http_backends_; }
 
     /// The first backend that accepts the login decides. If none does, the refusal lists the reasons
     /// of all.
@@ -57,6 +59,7 @@ private:
     LoginResult admit(Principal principal, bool loopback) const;
 
     LoginBackends backends_;
+    LoginBackends http_backends_;
     const std::set<Bytes> loopback_users_;
     const Clock& clock_;
 };

@@ -58,6 +58,8 @@ struct Rights {
     std::map<Bytes, std::map<Bytes, TopicPermissions, std::less<>>, std::less<>> topic_permissions;
     /// A token's scopes take the place of `permissions` and `topic_permissions`.
     std::optional<Grants> grants;
+    /// `permissions` grants only the names about which an AccessDecider has been asked.
+    bool is_partial = false;
 
     bool opens(ByteView vhost) const {
         return grants ? grants->opens(vhost) : permissions.contains(vhost);

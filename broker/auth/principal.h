@@ -9,6 +9,7 @@
 
 namespace lvt::broker {
 
+class AccessDecider;
 struct Rights;
 
 struct Principal {
@@ -21,6 +22,10 @@ struct Principal {
     std::optional<Milliseconds> expires_at = std::nullopt;
     /// connection.update-secret is checked like a login, and replaces this principal.
     bool is_renewable = false;
+    /// If it is set, it decides all permissions, and `rights` has only the tags.
+    std::shared_ptr<AccessDecider> decider = nullptr;
+    /// This backend has authenticated the user. It is empty for the internal one.
+    Bytes backend = {};
 };
 
 /// Holds what a client presents to log in.
@@ -29,10 +34,12 @@ struct LoginAttempt {
     Bytes password;
     /// The client is on this machine.
     bool loopback = false;
-    /// A certificate or a trusted socket has proved the name, and there is no password.
+    /// A certificate, a trusted socket or another backend has proved the name.
     bool is_proved = false;
     /// The password is a bearer token or a renewal, which only backends for tokens may see.
     bool is_token = false;
+    /// The login is for the HTTP API or the metrics, which may have their own chain of backends.
+    bool over_http = false;
 };
 
 struct LoginResult {

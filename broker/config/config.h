@@ -7,6 +7,7 @@
 #include "broker/config/compatibility.h"
 #include "broker/config/core_rules.h"
 #include "broker/config/host/machine.h"
+#include "broker/config/login_config.h"
 #include "broker/config/network.h"
 #include "broker/config/rabbitmq_features.h"
 #include "broker/config/replicate.h"
@@ -245,6 +246,7 @@ struct Config {
 
     DefaultUser default_user;
     PasswordDemand password_demand;
+    LoginConfig logins;
     /// Users that may log in from the machine itself only.
     std::vector<std::string> loopback_users;
     ServerIdentity server;

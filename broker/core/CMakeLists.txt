@@ -52,6 +52,7 @@ leveret_library(leveret_core CORE_HEADERS
         message/message_copy.cc
         message/message_record.cc
         message/stream_offset.cc
+        methods/access_gate.cc
         methods/acks.cc
         methods/basic_methods.cc
         methods/logins.cc

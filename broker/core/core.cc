@@ -27,6 +27,9 @@ const Topology& Core::topology() const { return state_->topology(); }
 void Core::on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) {
     state_->on_login(lane, session, std::move(result), now);
 }
+void Core::on_access(const AccessCheck& check, AccessAnswer answer, Time now) {
+    state_->on_access(check, std::move(answer), now);
+}
 const Bytes* Core::find_password_hash(ByteView user) const {
     const User* const found = topology().find_user(user);
     return found ? &found->password_hash : nullptr;
@@ -342,6 +345,7 @@ void CoreState::begin_stop(Time now) {
                         "broker forced connection closure with reason 'shutdown'"}});
         }
     }
+    access_.on_stop();
     forwarded_sessions_.end_guests();
 }
 

@@ -30,6 +30,7 @@ class CoreObserver;
 class CoreState;
 class MemoryShare;
 class Topology;
+struct AccessAnswer;
 struct BrokerStats;
 struct LoadedBatch;
 struct LoadedPage;
@@ -60,6 +61,8 @@ public:
 
     /// Takes the Authenticator's result for an entry of TurnOutput::logins.
     void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now);
+    /// Takes the decider's answer to an entry of TurnOutput::access_checks.
+    void on_access(const AccessCheck& check, AccessAnswer answer, Time now);
     /// Returns null if the user does not exist.
     const Bytes* find_password_hash(ByteView user) const;
 

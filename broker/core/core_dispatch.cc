@@ -22,26 +22,51 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
     if constexpr (std::is_same_v<Command, Login>) {
         logins_.perform(lane, command);
     } else if constexpr (requires { session_methods_.perform(lane, command); }) {
-        if constexpr (std::is_same_v<Command, CloseSession>) logins_.forget(lane, command.session);
-        session_methods_.perform(lane, command);
+        dispatch_to_session(lane, command);
     } else {
         ChannelState* const channel = sessions_.addressed(lane, command.session, command.channel);
-        if (!channel || sessions_.deferred(*channel, command)) return;
-        if constexpr (requires { basic_.perform(*channel, command); })
-            basic_.perform(*channel, command);
-        else if constexpr (std::is_same_v<Command, Settle>)
-            acks_.perform(*channel, command);
-        else if constexpr (std::is_same_v<Command, Lease>)
-            lease(core_, *channel, key_of(*channel), command);
-        else if constexpr (std::is_same_v<Command, Pick>)
-            picker_.perform(*channel, command);
-        else if constexpr (std::is_same_v<Command, PublishOnce>)
-            publish_once(*channel, command);
-        else if constexpr (std::is_same_v<Command, Attach>)
-            takeover_.attach(*channel, command);
-        else
-            perform(*channel, command);
+        if (!channel) [[unlikely]]
+            return (void)access_.defer_before_vhost(lane, command);
+        if (sessions_.deferred(*channel, command)) return access_.on_deferred(*channel);
+        const auto run = [&] { dispatch_to_channel(*channel, command); };
+        if (channel->session->access) [[unlikely]]
+            return access_.guard(*channel->session, channel, command, run);
+        run();
     }
+}
+
+template <class Command>
+void CoreState::dispatch_to_session(LaneIndex lane, Command& command) {
+    if constexpr (std::is_same_v<Command, CloseSession>) {
+        if (access_.wait_with_close(lane, command)) return;
+        logins_.forget(lane, command.session);
+    } else if (access_.defer_before_vhost(lane, command)) {
+        return;
+    }
+    const auto run = [&] { session_methods_.perform(lane, command); };
+    if constexpr (std::is_same_v<Command, OpenVhost>) {
+        SessionState* const session = sessions_.find(lane, command.session);
+        if (session && session->access) return access_.guard(*session, nullptr, command, run);
+    }
+    run();
+}
+
+template <class Command>
+void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
+    if constexpr (requires { basic_.perform(channel, command); })
+        basic_.perform(channel, command);
+    else if constexpr (std::is_same_v<Command, Settle>)
+        acks_.perform(channel, command);
+    else if constexpr (std::is_same_v<Command, Lease>)
+        lease(core_, channel, key_of(channel), command);
+    else if constexpr (std::is_same_v<Command, Pick>)
+        picker_.perform(channel, command);
+    else if constexpr (std::is_same_v<Command, PublishOnce>)
+        publish_once(channel, command);
+    else if constexpr (std::is_same_v<Command, Attach>)
+        takeover_.attach(channel, command);
+    else
+        perform(channel, command);
 }
 
 [[gnu::noinline]] void CoreState::publish_once(ChannelState& channel, PublishOnce& command) {

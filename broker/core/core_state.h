@@ -26,6 +26,7 @@
 #include "broker/core/delivery/settlement.h"
 #include "broker/core/failover/consumer_takeover.h"
 #include "broker/core/failover/replication_events.h"
+#include "broker/core/methods/access_gate.h"
 #include "broker/core/methods/acks.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/methods/exchange_methods.h"
@@ -76,6 +77,10 @@ public:
     void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) {
         core_.now = now;
         logins_.on_result(lane, session, std::move(result));
+    }
+    void on_access(const AccessCheck& check, AccessAnswer answer, Time now) {
+        note_input(now);
+        access_.on_answer(check, std::move(answer));
     }
     void on_durable(storage::Lsn lsn, Time now);
     void on_want_snapshot();
@@ -193,6 +198,10 @@ private:
 
     template <class Command>
     void dispatch(LaneIndex lane, Command& command);
+    template <class Command>
+    void dispatch_to_session(LaneIndex lane, Command& command);
+    template <class Command>
+    void dispatch_to_channel(ChannelState& channel, Command& command);
     void perform(ChannelState& channel, Publish& command);
     void perform(ChannelState& channel, Perform& command);
     void publish_once(ChannelState& channel, PublishOnce& command);
@@ -318,6 +327,7 @@ private:
         forwarded_sessions_};
     MessagePicker picker_{core_, sessions_, paging_, dispatcher_};
     Logins logins_{core_, sessions_};
+    AccessGate access_{core_, sessions_, flow_control_};
     SessionMethods session_methods_{
         core_,
         sessions_,

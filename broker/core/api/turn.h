@@ -87,12 +87,26 @@ struct LoginCheck {
     LoginAttempt attempt;
 };
 
+struct AccessQuestion;
+
+/// Asks a session's decider about a permission. Its answer goes to Core::on_access().
+struct AccessCheck {
+    LaneIndex lane = 0;
+    SessionId session;
+    ChannelId channel;
+    /// No two checks have the same number.
+    std::uint64_t number = 0;
+    std::shared_ptr<AccessDecider> decider;
+    std::shared_ptr<const AccessQuestion> question;
+};
+
 struct TurnOutput {
     /// One batch a lane, by LaneIndex.
     std::vector<EffectBatch> effects;
     std::vector<StoreRequest> store;
     std::vector<AdminAnswer> answers;
     std::vector<LoginCheck> logins;
+    std::vector<AccessCheck> access_checks;
     std::vector<ProposalRequest> proposals;
     std::vector<PeerBatch> peers;
     std::vector<GroupMessage> group_messages;
@@ -109,6 +123,7 @@ struct TurnOutput {
         store.clear();
         answers.clear();
         logins.clear();
+        access_checks.clear();
         proposals.clear();
         peers.clear();
         group_messages.clear();

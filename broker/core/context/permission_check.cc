@@ -1,5 +1,6 @@
 #include "broker/core/context/permission_check.h"
 
+#include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_state.h"
 
 #include <fmt/format.h>
@@ -33,6 +34,23 @@ bool has_topic_right(
     return (right == Right::write ? permissions.write : permissions.read).matches(key);
 }
 
+/// If no answer is known, it refuses, and leaves the question to AccessGate.
+AccessAnswer decide_access(const SessionState& session, AccessQuestion question) {
+    AccessAttempt* const attempt = session.access ? session.access->running : nullptr;
+    if (attempt) {
+        const auto found = attempt->answers.find(question);
+        if (found != attempt->answers.end()) return found->second;
+    }
+    std::optional<AccessAnswer> known = session.decider->known(question);
+    if (known) return std::move(*known);
+    if (attempt) attempt->wanted = std::move(question);
+    return {};
+}
+
+Bytes backend_failure(const AccessAnswer& answer) {
+    return answer.error.empty() ? Bytes() : ", " + answer.error;
+}
+
 }  // namespace
 
 bool has_right(
@@ -52,33 +70,65 @@ bool has_right(
 Done check_right(
     const Topology& topology, const SessionState& session, Right right, ByteView kind,
     ByteView name) {
-    if (session.owner || has_right(topology, session, *session.vhost, right, name)) return {};
+    if (session.owner) return {};
+    using Kind = AccessQuestion::Kind;
+    const Kind asked = kind == "queue" ? Kind::queue : Kind::exchange;
+    const AccessAnswer answer =
+        session.decider ? decide_access(session, {asked, session.vhost->name(), Bytes(name), right})
+                        : AccessAnswer{has_right(topology, session, *session.vhost, right, name)};
+    if (answer.allowed) return {};
     return AmqpError{
         ReplyCode::access_refused,
         fmt::format(
-            "{}access to {} '{}' in vhost '{}' refused for user '{}'",
+            "{}access to {} '{}' in vhost '{}' refused for user '{}'{}",
             permission_prefix(topology, right),
             kind,
             name,
             session.vhost->name(),
-            session.user)};
+            session.user,
+            backend_failure(answer))};
+}
+
+Done check_vhost_right(const Topology& topology, const SessionState& session, const Bytes& vhost) {
+    if (session.owner) return {};
+    AccessAnswer answer{topology.rights_of(session).opens(vhost)};
+    if (session.decider) {
+        Bytes ip = session.peer.substr(0, session.peer.rfind(':'));
+        std::erase_if(ip, [](char one) { return one == '[' || one == ']'; });
+        answer = decide_access(session, {.vhost = vhost, .ip = std::move(ip)});
+    }
+    if (answer.allowed) return {};
+    return AmqpError{
+        ReplyCode::not_allowed,
+        fmt::format(
+            "access to vhost '{}' refused for user '{}'{}",
+            vhost,
+            session.user,
+            backend_failure(answer))};
 }
 
 Done check_topic_right(
     const Topology& topology, const SessionState& session, Right right, const Exchange& exchange,
     ByteView key) {
     if (exchange.type() != ExchangeType::topic || session.owner) return {};
-    const Rights& rights = topology.rights_of(session);
-    if (has_topic_right(rights, session.vhost->name(), right, exchange.name(), key)) return {};
+    const Bytes& vhost = session.vhost->name();
+    const AccessAnswer answer =
+        session.decider
+            ? decide_access(
+                  session, {AccessQuestion::Kind::topic, vhost, exchange.name(), right, Bytes(key)})
+            : AccessAnswer{
+                  has_topic_right(topology.rights_of(session), vhost, right, exchange.name(), key)};
+    if (answer.allowed) return {};
     return AmqpError{
         ReplyCode::access_refused,
         fmt::format(
-            "{}access to topic '{}' in exchange '{}' in vhost '{}' refused for user '{}'",
+            "{}access to topic '{}' in exchange '{}' in vhost '{}' refused for user '{}'{}",
             permission_prefix(topology, right),
             key,
             exchange.name(),
-            session.vhost->name(),
-            session.user)};
+            vhost,
+            session.user,
+            backend_failure(answer))};
 }
 
 }  // namespace lvt::broker

@@ -1,14 +1,13 @@
 // Checks a user's permissions for exchanges and queues.
 #pragma once
 
+#include "broker/auth/access.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/amqp_error.h"
 
 namespace lvt::broker {
 
 struct SessionState;
-
-enum class Right : std::uint8_t { configure, write, read };
 
 /// This is the result of a method that yields nothing but a possible error.
 using Done = amqp::AmqpResult<void>;
@@ -18,7 +17,8 @@ inline bool is_locked(const QueueEntry& queue, const SessionState& session) {
     return queue.exclusive && queue.owner != &session;
 }
 
-/// Returns whether the principal has the permission for a queue or exchange of that name.
+/// Returns whether the principal has the permission for a queue or exchange of that name. It
+/// ignores Principal::decider.
 bool has_right(
     const Topology& topology, const Principal& principal, const VirtualHost& vhost, Right right,
     ByteView name);
@@ -27,6 +27,8 @@ bool has_right(
 Done check_right(
     const Topology& topology, const SessionState& session, Right right, ByteView kind,
     ByteView name);
+/// Returns not_allowed if the session's user has no access to the virtual host.
+Done check_vhost_right(const Topology& topology, const SessionState& session, const Bytes& vhost);
 /// Checks the permission to publish (write) or bind (read) with the routing key. It is always
 /// granted for an exchange that is not a topic exchange.
 Done check_topic_right(

@@ -55,6 +55,7 @@ enum class ParkReason : std::uint8_t {
     queue,     // The queue cannot deliver yet, or its messages are being read from the store.
     leader,    // The shard has no reachable leader.
     proposal,  // The connection's changes of the topology are not committed yet.
+    access,    // A login backend has not decided on a permission yet.
 };
 
 /// Why a connection is not read. Each reason is one bit of SessionState::throttle_reasons.
@@ -63,6 +64,7 @@ enum class ThrottleReason : std::uint8_t {
     backlog = 2,  // The disk, another node or a queue is behind.
     turn = 4,     // Commands of the connection wait for a later turn.
     pacing = 8,   // The connection publishes faster than fast consumers acknowledge.
+    access = 16,  // Many commands of the connection wait for a login backend.
 };
 
 enum class ChannelMode : std::uint8_t { plain, confirm, transaction };
@@ -134,6 +136,8 @@ struct ChannelState {
     }
 };
 
+struct AccessWaits;
+
 struct SessionState : Principal {
     LaneIndex lane = 0;
     SessionId id;
@@ -166,6 +170,8 @@ struct SessionState : Principal {
     std::set<std::uint64_t> answered_closes;
     /// The channel of the last command.
     ChannelState* last_channel = nullptr;
+    /// It exists if the principal has a decider.
+    std::shared_ptr<AccessWaits> access;
     /// kDeliveryWindowBytes.
     Credit delivery_credit{kDeliveryWindowBytes, 0, {}};
     std::vector<storage::QueueUid> exclusive_queues;

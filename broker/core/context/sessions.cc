@@ -1,5 +1,6 @@
 #include "broker/core/context/sessions.h"
 
+#include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_events.h"
 
 #include <algorithm>
@@ -113,6 +114,7 @@ void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
 }
 
 void Sessions::fail(ChannelState& channel, AmqpError error) {
+    if (channel.session->access && channel.session->access->lacks_answer()) return;
     if (!error.closes_connection()) return fail_channel(channel, std::move(error));
     SessionState& session = *channel.session;
     session.closing = true;

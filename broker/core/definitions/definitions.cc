@@ -95,7 +95,9 @@ void Definitions::carry_out(DeleteVhost& command) {
 void Definitions::carry_out(DeleteUser& command) {
     for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
-            if (session && session->user == command.name)
+            // An external user of the same name has nothing to do with the record.
+            const bool uses_record = session && (session->backend.empty() || !session->rights);
+            if (uses_record && session->user == command.name)
                 sessions_.force_close(*session, fmt::format("user '{}' is deleted", command.name));
         }
     }

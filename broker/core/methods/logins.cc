@@ -1,5 +1,6 @@
 #include "broker/core/methods/logins.h"
 
+#include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_events.h"
 #include "broker/core/methods/renewal.h"
 
@@ -35,6 +36,7 @@ void Logins::renew(LaneIndex lane, SessionId id, LoginResult result) {
     if (decided.accepted) {
         forget(lane, id);
         static_cast<Principal&>(*session) = std::move(*result.principal);
+        if (session->decider && !session->access) session->access = std::make_shared<AccessWaits>();
         if (session->expires_at)
             expiries_[{*session->expires_at, session->number}] = {lane, id, {}};
         decided.impersonator = core_.topology.rights_of(*session).has_tag(kImpersonatorTag);
@@ -54,6 +56,7 @@ void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginRe
     if (result.principal) {
         SessionState& session = sessions_.add(lane, id);
         static_cast<Principal&>(session) = std::move(*result.principal);
+        if (session.decider) session.access = std::make_shared<AccessWaits>();
         session.protocol = request.protocol;
         session.mechanism = request.mechanism;
         session.peer = request.peer;

@@ -1,6 +1,7 @@
 #include "broker/core/methods/queue_methods.h"
 
 #include "broker/core/api/link_queues.h"
+#include "broker/core/context/access_waits.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
@@ -87,6 +88,14 @@ Done check_queue_limit(const Topology& topology, const VirtualHost& vhost, ByteV
             *limit)};
 }
 
+Bytes generate_queue_name(CoreContext& core, const SessionState& session) {
+    Bytes name = "amq.gen-" + core.random.name();
+    AccessAttempt* const attempt = session.access ? session.access->running : nullptr;
+    if (!attempt) return name;
+    if (attempt->generated_name.empty()) attempt->generated_name = std::move(name);
+    return attempt->generated_name;
+}
+
 /// A client could otherwise escape an operator policy by declaring a parking queue.
 Done check_purpose(
     const Topology& topology, const SessionState& session, const amqp::QueueDeclare& declare) {
@@ -166,7 +175,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
                 fmt::format(
                     "Cannot declare a server-named queue for type rabbit_{}_queue",
                     queue_type_name(type))};
-        declare.queue = "amq.gen-" + core_.random.name();
+        declare.queue = generate_queue_name(core_, session);
     }
     Done permission =
         check_right(core_.topology, session, Right::configure, "queue", declare.queue);

@@ -27,6 +27,8 @@ std::vector<const QueueEntry*> consumed_queues(Topology& topology, const Channel
 
 Done check_consumers(CoreContext& core, const ChannelState& channel) {
     const SessionState& session = *channel.session;
+    // The token has not granted the permissions that another backend decides.
+    if (session.decider) return {};
     for (const QueueEntry* const queue : consumed_queues(core.topology, channel)) {
         Done allowed = check_right(core.topology, session, Right::read, "queue", queue->name);
         if (allowed.has_value() && has_purpose(queue->arguments, kEventsPurpose)) {

@@ -1,5 +1,6 @@
 #include "broker/core/methods/session_methods.h"
 
+#include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/session_events.h"
 #include "broker/core/context/sessions.h"
@@ -46,12 +47,9 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     }
     const Done limits = client_limits_.check_connection(*session, *vhost);
     if (limits.has_error()) return refuse(limits.error().code, limits.error().text);
-    if (!session->owner && !core_.topology.rights_of(*session).opens(request.vhost)) {
-        return refuse(
-            ReplyCode::not_allowed,
-            fmt::format(
-                "access to vhost '{}' refused for user '{}'", request.vhost, session->user));
-    }
+    const Done permission = check_vhost_right(core_.topology, *session, request.vhost);
+    if (session->access && session->access->lacks_answer()) return;
+    if (permission.has_error()) return refuse(permission.error().code, permission.error().text);
     if (core_.stopping) {
         return refuse(
             ReplyCode::connection_forced,

@@ -28,6 +28,8 @@ Visitor Visitor::of(const Principal& principal, const Topology& topology) {
     Visitor visitor;
     visitor.name = principal.user;
     visitor.rights = principal.rights;
+    visitor.decider = principal.decider;
+    visitor.backend = principal.backend;
     visitor.tags = rights.tags;
     visitor.administrator = rights.has_tag("administrator");
     visitor.monitor = visitor.administrator || rights.has_tag("monitoring");

@@ -32,8 +32,11 @@ struct Visitor {
     bool owner = false;
     /// See Principal::rights.
     std::shared_ptr<const Rights> rights;
+    /// See Principal::decider. `rights` has the answers that it has given for this request.
+    std::shared_ptr<AccessDecider> decider;
+    Bytes backend;
 
-    Principal principal() const { return {name, rights}; }
+    Principal principal() const { return {.user = name, .rights = rights, .decider = decider, .backend = backend}; }
     /// Returns true if the topology has a user to which permissions can be given.
     bool has_record() const { return !owner && !rights; }
 

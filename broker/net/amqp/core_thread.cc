@@ -1,5 +1,6 @@
 #include "broker/net/amqp/core_thread.h"
 
+#include "broker/auth/access.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
@@ -176,6 +177,7 @@ void CoreThread::carry_out(Time now) {
                     reply = std::move(answer.reply)] { done(reply); });
     }
     for (LoginCheck& check : output.logins) check_login(std::move(check));
+    for (AccessCheck& check : output.access_checks) check_access(std::move(check));
     if (output.grown_bytes > 0 && on_growth_) on_growth_(output.grown_bytes);
     output.clear();
     const std::uint64_t epoch = core_.topology().epoch();
@@ -199,6 +201,14 @@ void CoreThread::check_login(LoginCheck check) {
                 core_.on_login(lane, session, std::move(result), now);
                 end_of_turn(now);
             });
+    });
+}
+
+void CoreThread::check_access(AccessCheck check) {
+    loop_.post([this, check = std::move(check)] {
+        check.decider->ask(*check.question, [this, check](AccessAnswer answer) {
+            run_turn([&](Core& core, Time now) { core.on_access(check, std::move(answer), now); });
+        });
     });
 }
 

@@ -149,6 +149,7 @@ private:
     void carry_out(Time now);
     void tell_cluster(TurnOutput& output) const;
     void check_login(LoginCheck check);
+    void check_access(AccessCheck check);
     void perform(StoreRequest& request);
     void post_store_event(const std::function<void(StoreMailbox&)>& note);
 

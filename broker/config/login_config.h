@@ -1,0 +1,54 @@
+// LoginConfig: the chains of login backends, and the settings of those backends.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace lvt::broker {
+
+struct LoginSetting {
+    std::string value;
+    /// See Setting::source.
+    std::string source;
+};
+
+/// Holds the backends' keys as they were given. Each backend parses its own.
+using LoginSettings = std::map<std::string, LoginSetting, std::less<>>;
+
+/// One entry of a chain, with short names such as "ldap". The backend `cache` has been resolved.
+struct ChainEntry {
+    /// These backends check the password and the permissions.
+    std::string authn;
+    std::string authz;
+    bool caches_authn = false;
+    bool caches_authz = false;
+
+    bool is_internal() const { return authn == "internal" && authz == "internal"; }
+};
+
+struct LoginConfig {
+    /// It is empty if there are only internal users.
+    std::vector<ChainEntry> chain;
+    /// Unless it is empty, it replaces `chain` for the HTTP API and the metrics.
+    std::vector<ChainEntry> http_chain;
+    LoginSettings settings;
+
+    [[nodiscard]] bool uses(std::string_view backend) const {
+        for (const auto* const entries : {&chain, &http_chain}) {
+            for (const ChainEntry& entry : *entries)
+                if (entry.authn == backend || entry.authz == backend) return true;
+        }
+        return false;
+    }
+    /// Returns true if both chains work without external backends. Version 0.3.0 starts with such
+    /// chains, so a mistake in a backend's settings must then not stop the start.
+    [[nodiscard]] bool admits_internal_users() const {
+        return (chain.empty() || std::ranges::any_of(chain, &ChainEntry::is_internal)) &&
+               (http_chain.empty() || std::ranges::any_of(http_chain, &ChainEntry::is_internal));
+    }
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,106 @@
+#include "broker/core/methods/access_gate.h"
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+/// A publisher's permissions are looked up again at this interval.
+constexpr Milliseconds kRouteLifetime{1000};
+/// The connection is not read while more than this waits behind missing answers.
+constexpr std::uint64_t kAccessBacklogBytes = std::uint64_t{256} * 1024;
+/// A command without a message is counted with this size.
+constexpr std::uint64_t kDeferredCommandBytes = 1024;
+
+bool awaits_access(const SessionState& session) {
+    return std::ranges::any_of(
+        session.channels, [](const auto& one) { return one.second->parked == ParkReason::access; });
+}
+
+}  // namespace
+
+AccessAttempt AccessGate::begin(SessionState& session, const ChannelState* channel) const {
+    AccessWaits& waits = *session.access;
+    if (!waits.running && waits.routes_expire <= core_.now.monotonic) {
+        waits.routes_expire = core_.now.monotonic + kRouteLifetime;
+        for (const auto& [id, one] : session.channels) one->route_cache.clear();
+    }
+    if (waits.parked.empty()) return {};
+    auto earlier = waits.parked.extract(channel ? channel->id : ChannelId());
+    // If the answer is still missing, the command that wanted it has been dropped or is drained.
+    return earlier.empty() || earlier.mapped().wanted ? AccessAttempt{}
+                                                      : std::move(earlier.mapped());
+}
+
+void AccessGate::park(
+    SessionState& session, ChannelState* channel, LaneCommand command, AccessAttempt attempt) {
+    // The next run reads the CC and BCC headers again.
+    if (auto* const publish = std::get_if<Publish>(&command)) publish->more_keys.reset();
+    if (channel)
+        sessions_.park(*channel, std::move(command), ParkReason::access);
+    else
+        session.access->before_vhost.push_front(std::move(command));
+    if (!attempt.wanted || sessions_.is_draining()) return;
+    const ChannelId id = channel ? channel->id : ChannelId();
+    attempt.number = ++last_number_;
+    core_.output.access_checks.push_back(
+        {session.lane,
+         session.id,
+         id,
+         attempt.number,
+         session.decider,
+         std::make_shared<const AccessQuestion>(*attempt.wanted)});
+    session.access->parked[id] = std::move(attempt);
+}
+
+void AccessGate::on_deferred(ChannelState& channel) {
+    if (channel.parked != ParkReason::access) return;
+    const auto* const publish = std::get_if<Publish>(&channel.deferred.back());
+    std::uint64_t& bytes = channel.session->access->deferred_bytes;
+    bytes += publish ? publish->message->charge() : kDeferredCommandBytes;
+    if (bytes > kAccessBacklogBytes)
+        flow_control_.set(*channel.session, ThrottleReason::access, true);
+}
+
+bool AccessGate::wait_with_close(LaneIndex lane, CloseSession& command) {
+    SessionState* const session = sessions_.find(lane, command.session);
+    if (!session || !session->access) return false;
+    std::list<LaneCommand>& before_vhost = session->access->before_vhost;
+    const bool waits = before_vhost.size() > 1 || awaits_access(*session);
+    if (waits && !session->closing && !core_.stopping) {
+        sessions_.park_close(*session, std::move(command), ParkReason::access);
+        return true;
+    }
+    before_vhost.clear();
+    session->access->parked.clear();
+    return false;
+}
+
+void AccessGate::on_answer(const AccessCheck& check, AccessAnswer answer) {
+    SessionState* session = sessions_.find(check.lane, check.session);
+    if (!session || !session->access) return;
+    const auto found = session->access->parked.find(check.channel);
+    if (found != session->access->parked.end() && found->second.number == check.number) {
+        found->second.answers[*check.question] = std::move(answer);
+        found->second.wanted.reset();
+        ChannelState* const channel = session->channel(check.channel);
+        if (channel && channel->parked == ParkReason::access) {
+            sessions_.resume(*channel);
+        } else if (check.channel == ChannelId()) {
+            for (LaneCommand& command : std::exchange(session->access->before_vhost, {}))
+                sessions_.perform(check.lane, std::move(command));
+        } else {
+            session->access->parked.erase(found);
+        }
+    }
+    session = sessions_.find(check.lane, check.session);
+    if (!session || awaits_access(*session)) return;
+    session->access->deferred_bytes = 0;
+    flow_control_.set(*session, ThrottleReason::access, false);
+    sessions_.resume_closes(ParkReason::access, [&](const ParkedClose& close) {
+        return close.lane == check.lane && close.command.session == check.session;
+    });
+}
+
+}  // namespace lvt::broker
