@@ -74,15 +74,36 @@ bool is_started(const Topology& topology, const VhostParameter& parameter) {
     return topology.global_parameters().contains(start_command(parameter).name);
 }
 
-PutGlobalParameter author_command(const VhostParameter& parameter, ByteView user) {
-    return {record_of_parameter(LinkRecord::author, parameter), '"' + percent_encoded(user) + '"'};
+PutGlobalParameter author_command(const VhostParameter& parameter, const LinkAuthor& author) {
+    // An external author is written as "USER BACKEND TAG...". The encoding leaves no other spaces.
+    Bytes words = percent_encoded(author.user);
+    if (!author.backend.empty()) {
+        words += ' ' + percent_encoded(author.backend);
+        for (const Bytes& tag : author.tags) words += ' ' + percent_encoded(tag);
+    }
+    return {record_of_parameter(LinkRecord::author, parameter), '"' + words + '"'};
 }
 
-std::optional<Bytes> author_of(const Topology& topology, const VhostParameter& parameter) {
+bool LinkAuthor::has_tag(const Topology& topology, ByteView tag) const {
+    const User* const record = backend.empty() ? topology.find_user(user) : nullptr;
+    return std::ranges::any_of(record ? record->tags : tags, [&](const Bytes& one) {
+        return one == tag || one == "administrator";
+    });
+}
+
+std::optional<LinkAuthor> author_of(const Topology& topology, const VhostParameter& parameter) {
     const auto& all = topology.global_parameters();
     const auto found = all.find(record_of_parameter(LinkRecord::author, parameter));
     if (found == all.end() || found->second.size() < 2) return std::nullopt;
-    return percent_decoded(ByteView(found->second).substr(1, found->second.size() - 2));
+    ByteView rest = ByteView(found->second).substr(1, found->second.size() - 2);
+    const auto next_word = [&rest] {
+        const ByteView word = rest.substr(0, rest.find(' '));
+        rest.remove_prefix(std::min(word.size() + 1, rest.size()));
+        return percent_decoded(word);
+    };
+    LinkAuthor author{next_word(), next_word()};
+    while (!rest.empty()) author.tags.push_back(next_word());
+    return author;
 }
 
 bool has_link_records(const Topology& topology) {

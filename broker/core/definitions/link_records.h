@@ -39,10 +39,27 @@ enum class LinkRecord : char {
 /// Returns the command that lets the parameter take effect.
 [[nodiscard]] PutGlobalParameter start_command(const VhostParameter& parameter);
 [[nodiscard]] bool is_started(const Topology& topology, const VhostParameter& parameter);
+
+/// The user who has set a link's parameter.
+struct LinkAuthor {
+    Bytes user;
+    /// It is empty for a user with a record in the topology, whose current tags then count.
+    Bytes backend = {};
+    /// An external user had these tags when the parameter was set.
+    std::vector<Bytes> tags = {};
+
+    bool is_same_user(const LinkAuthor& other) const {
+        return user == other.user && backend == other.backend;
+    }
+    /// Returns true also for an administrator. A user who has been deleted has no tags.
+    bool has_tag(const Topology& topology, ByteView tag) const;
+};
+
 /// Returns the command that records who has set the parameter. It needs feature level 0.4.
-[[nodiscard]] PutGlobalParameter author_command(const VhostParameter& parameter, ByteView user);
+[[nodiscard]] PutGlobalParameter author_command(
+    const VhostParameter& parameter, const LinkAuthor& author);
 /// Returns nothing if an administrator, ctl, an import or an earlier version has set the parameter.
-[[nodiscard]] std::optional<Bytes> author_of(
+[[nodiscard]] std::optional<LinkAuthor> author_of(
     const Topology& topology, const VhostParameter& parameter);
 /// Returns false if no link can run and none has left a record. It takes one lookup.
 [[nodiscard]] bool has_link_records(const Topology& topology);

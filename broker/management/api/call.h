@@ -36,7 +36,9 @@ struct Visitor {
     std::shared_ptr<AccessDecider> decider;
     Bytes backend;
 
-    Principal principal() const { return {.user = name, .rights = rights, .decider = decider, .backend = backend}; }
+    Principal principal() const {
+        return {.user = name, .rights = rights, .decider = decider, .backend = backend};
+    }
     /// Returns true if the topology has a user to which permissions can be given.
     bool has_record() const { return !owner && !rights; }
 

@@ -133,6 +133,11 @@ void get_parameter(const CallPtr& call) {
     call->not_found();
 }
 
+LinkAuthor as_author(const Visitor& visitor) {
+    if (visitor.has_record()) return {visitor.name};
+    return {visitor.name, visitor.backend.empty() ? "internal" : visitor.backend, visitor.tags};
+}
+
 void put_link_parameter(
     const CallPtr& call, const VhostParameter& parameter, LinkParameterChange change) {
     if (!change.fault.empty()) return refuse_policy(call, change.fault);
@@ -166,7 +171,7 @@ void put_parameter(const CallPtr& call) {
     const Core& core = call->api.core;
     auto change = call->visitor.administrator
                       ? change_link_parameter(parameter, value, &core.topology())
-                      : change_link_parameter_as(call->visitor.name, parameter, value, core);
+                      : change_link_parameter_as(as_author(call->visitor), parameter, value, core);
     if (change) return put_link_parameter(call, parameter, std::move(*change));
     refuse_policy(call, fmt::format("component {} not found", component));
 }

@@ -42,7 +42,7 @@ void who_am_i(const CallPtr& call) {
     call->object(
         {{"name", json_text(call->visitor.name)},
          {"tags", json_texts(call->visitor.tags)},
-         {"is_internal_user", true},
+         {"is_internal_user", call->visitor.backend.empty()},
          {"administrator", call->visitor.administrator}});
 }
 

@@ -72,12 +72,12 @@ std::optional<LinkParameterChange> checked_change(
 }
 
 /// The link checks the same when it runs, since tags and settings may change.
-std::string refusal_of_author(const Bytes& author, const ParameterCheck& check, const Core& core) {
-    const User* const user = core.topology().find_user(author);
+std::string refusal_of_author(
+    const LinkAuthor& author, const ParameterCheck& check, const Core& core) {
     if (check.reads_events && !core.features().events_for_all_readers &&
-        (!user || std::ranges::count(user->tags, kMonitoringTag) == 0))
+        !author.has_tag(core.topology(), kMonitoringTag))
         return fmt::format(
-            "user \"{}\" needs the tag monitoring for a link from {}", author, kEventExchange);
+            "user \"{}\" needs the tag monitoring for a link from {}", author.user, kEventExchange);
     if (!core.features().links_limited_to_author) return {};
     if (!core.topology().supports(FeatureLevel::v0_4))
         return "links.limit_to_author is set, so only administrators may set links until every "
@@ -98,11 +98,12 @@ std::optional<LinkParameterChange> change_link_parameter(
 }
 
 std::optional<LinkParameterChange> change_link_parameter_as(
-    const Bytes& author, const VhostParameter& parameter, const json::value& value,
+    const LinkAuthor& author, const VhostParameter& parameter, const json::value& value,
     const Core& core) {
     const Topology& topology = core.topology();
+    const std::optional<LinkAuthor> earlier = author_of(topology, parameter);
     const bool restores =
-        !core.features().links_limited_to_author || author_of(topology, parameter) == author;
+        !core.features().links_limited_to_author || (earlier && earlier->is_same_user(author));
     std::optional<ParameterCheck> check;
     auto change = checked_change(parameter, value, restores ? &topology : nullptr, check);
     if (!change || !check || !change->fault.empty()) return change;

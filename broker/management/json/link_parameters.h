@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/api/metadata_command.h"
+#include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/vhost_parameter.h"
 
 #include <boost/json/value.hpp>
@@ -36,7 +37,7 @@ struct LinkParameterChange {
 /// Is like change_link_parameter() for a user who is no administrator. It also checks the user's
 /// tags and links.limit_to_author, and records the user as the author.
 [[nodiscard]] std::optional<LinkParameterChange> change_link_parameter_as(
-    const Bytes& author, const VhostParameter& parameter, const boost::json::value& value,
+    const LinkAuthor& author, const VhostParameter& parameter, const boost::json::value& value,
     const Core& core);
 
 /// Parses a stored value, and hides its passwords unless an administrator reads it.

@@ -1,7 +1,6 @@
 #include "broker/transfer/links/link_access.h"
 
 #include "broker/core/api/direct_login.h"
-#include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
 
 #include <fmt/format.h>
@@ -11,14 +10,6 @@
 namespace lvt::broker {
 
 namespace {
-
-/// A user who has been deleted has no tags.
-bool author_has_tag(const Topology& topology, ByteView name, ByteView tag) {
-    const User* const user = topology.find_user(name);
-    return user && std::ranges::any_of(user->tags, [&](const Bytes& one) {
-               return one == tag || one == "administrator";
-           });
-}
 
 std::string use_tls_defaults(const RabbitMqFeatures& features, LinkUri& uri) {
     const auto is_given = [&](ByteView key) { return std::ranges::count(uri.query_keys, key) > 0; };
@@ -32,17 +23,17 @@ std::string use_tls_defaults(const RabbitMqFeatures& features, LinkUri& uri) {
 }
 
 /// Returns a fault, or an empty string.
-std::string limit_to_author(const LinkPlanning& planning, const Bytes& author, LinkUri& uri) {
-    if (author_has_tag(planning.topology, author, "administrator")) return {};
+std::string limit_to_author(const LinkPlanning& planning, const LinkAuthor& author, LinkUri& uri) {
+    if (author.has_tag(planning.topology, "administrator")) return {};
     if (uri.is_direct()) {
         for (const ByteView tag : {kImpersonatorTag, kMonitoringTag})
-            if (!author_has_tag(planning.topology, author, tag)) uri.withheld_tags.emplace(tag);
+            if (!author.has_tag(planning.topology, tag)) uri.withheld_tags.emplace(tag);
     }
     if (!planning.features.links_limited_to_author) return {};
     std::string fault = exceeds_author(uri, author, planning.loopback_users);
     if (fault.empty() && uri.is_direct()) {
         uri.has_user = true;
-        uri.url.user = author;
+        uri.url.user = author.user;
     }
     return fault;
 }
@@ -50,17 +41,20 @@ std::string limit_to_author(const LinkPlanning& planning, const Bytes& author, L
 }  // namespace
 
 std::string exceeds_author(
-    const LinkUri& uri, ByteView author, const std::set<Bytes>& loopback_users) {
+    const LinkUri& uri, const LinkAuthor& author, const std::set<Bytes>& loopback_users) {
+    const bool is_internal = author.backend.empty();
     const AmqpUrl& url = uri.url;
     const auto refusal = [&](ByteView what) {
         return fmt::format(
-            "links.limit_to_author is set, so a URI of user '{}' must {}", author, what);
+            "links.limit_to_author is set, so a URI of user '{}' must {}", author.user, what);
     };
-    if (uri.is_direct())
-        return uri.has_user && url.user != author ? refusal("name no other user without a password")
-                                                  : std::string();
-    if (!uri.has_password) return refusal("have a user and a password");
-    if (url.user != author && loopback_users.contains(url.user))
+    // A direct connection would have the rights of the internal user with the author's name.
+    if (uri.is_direct() && is_internal) {
+        const bool is_other = uri.has_user && url.user != author.user;
+        return is_other ? refusal("name no other user without a password") : std::string();
+    }
+    if (uri.is_direct() || !uri.has_password) return refusal("have a user and a password");
+    if ((!is_internal || url.user != author.user) && loopback_users.contains(url.user))
         return refusal("name none of the loopback_users");
     if (url.mechanism == "EXTERNAL" || std::ranges::count(uri.query_keys, "certfile") > 0)
         return refusal("have neither certfile nor auth_mechanism=external");
@@ -86,16 +80,16 @@ void prepare_uris(
         if (uri.url.tls) fail(use_tls_defaults(planning.features, uri));
         if (plan.warning.empty()) plan.warning = uri.warning;
     }
-    const std::optional<Bytes> first = author_of(planning.topology, parameters.front());
+    const std::optional<LinkAuthor> first = author_of(planning.topology, parameters.front());
     for (const VhostParameter& parameter : parameters) {
-        const std::optional<Bytes> author = author_of(planning.topology, parameter);
+        const std::optional<LinkAuthor> author = author_of(planning.topology, parameter);
         if (!author) continue;
         // A set can direct its upstream, with that upstream's password, to any queue or exchange.
-        if (planning.features.links_limited_to_author && author != first)
+        if (planning.features.links_limited_to_author && !(first && first->is_same_user(*author)))
             fail(fmt::format(
                 "links.limit_to_author is set, so a set of user '{}' may list only that user's "
                 "upstreams",
-                *author));
+                author->user));
         for (LinkUri& uri : uris) fail(limit_to_author(planning, *author, uri));
     }
     // The link restarts when its rights change.

@@ -4,6 +4,7 @@
 // an administrator can grant themselves any right.
 #pragma once
 
+#include "broker/core/definitions/link_records.h"
 #include "broker/transfer/links/link.h"
 
 #include <set>
@@ -13,7 +14,7 @@ namespace lvt::broker {
 
 /// Returns why `author` may not use the URI under links.limit_to_author, or an empty string.
 [[nodiscard]] std::string exceeds_author(
-    const LinkUri& uri, ByteView author, const std::set<Bytes>& loopback_users);
+    const LinkUri& uri, const LinkAuthor& author, const std::set<Bytes>& loopback_users);
 
 /// Returns why a link may not read amq.rabbitmq.event through these prepared URIs, if it may not.
 [[nodiscard]] std::string refusal_of_events(
