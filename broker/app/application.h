@@ -30,6 +30,7 @@ public:
     void set_isolated(bool isolated);
     /// See NodeContext::serve_http_owner, which must not be null.
     void adopt_http_owner(OwnedFd socket) const { node_.serve_http_owner(std::move(socket)); }
+    ClientPorts& clients() { return node_.clients; }
     CoreThread& core_thread() const { return *node_.thread; }
 
     const Config& config() const { return node_.config; }

@@ -200,6 +200,16 @@ void ClientPorts::serve_amqp(OwnedFd socket, std::uint16_t port, bool trusted) {
     hand_over(std::move(arrival));
 }
 
+bool ClientPorts::serve_in_process(SessionFactory make_session) {
+    if (!is_accepting_) return false;
+    node_.watch->wake();
+    Arrival arrival;
+    arrival.remote.loopback = true;
+    arrival.make_session = std::move(make_session);
+    lanes_.front()->adopt(std::move(arrival));
+    return true;
+}
+
 void ClientPorts::hand_over(Arrival&& arrival) {
     if (!is_accepting_) return;
     lanes_[next_lane_]->advertise(advertised_cluster_name(node_.core->topology(), node_.config));

@@ -75,6 +75,8 @@ public:
     /// Serves a client that came through no port. `port` makes the connection's name unique, and
     /// `trusted` sets PeerInfo::owner.
     void serve_amqp(OwnedFd socket, std::uint16_t port, bool trusted);
+    /// Gives the first lane a session without a socket. Returns false if the node accepts no clients.
+    [[nodiscard]] bool serve_in_process(SessionFactory make_session);
 
     /// Calls `done` on a lane's thread once every lane has been empty. Any thread may call it.
     void when_empty(std::function<void()> done);

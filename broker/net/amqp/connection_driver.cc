@@ -41,7 +41,7 @@ ConnectionDriver::ConnectionDriver(
       socket_(lane.loop, fd),
       tls_(std::move(tls)),
       session_(std::move(session)) {
-    arm_linger(fd, lane.socket_options);
+    if (fd >= 0) arm_linger(fd, lane.socket_options);
 }
 
 ConnectionDriver::~ConnectionDriver() = default;

@@ -47,7 +47,8 @@ struct LaneContext {
 class ConnectionDriver final : public SocketEvents,
                                public std::enable_shared_from_this<ConnectionDriver> {
 public:
-    /// Owns `fd` from here on; `tls` is null where nothing is encrypted.
+    /// Owns `fd` from here on; `tls` is null where nothing is encrypted. A session inside the process
+    /// has no socket, so its `fd` is -1, and it must never want to read or have output.
     ConnectionDriver(
         LaneContext& lane, SessionId id, int fd, std::unique_ptr<TlsStream> tls,
         std::unique_ptr<ProtocolSession> session);

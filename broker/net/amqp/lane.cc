@@ -170,7 +170,23 @@ void Lane::notify_if_empty() {
     for (const auto& done : std::exchange(awaiting_empty_, {})) done();
 }
 
+bool Lane::when_closed(std::weak_ptr<std::function<void()>> closed) {
+    const std::lock_guard lock(mailbox_mutex_);
+    if (is_closed_) return false;
+    std::erase_if(awaiting_close_, [](const auto& one) { return one.expired(); });
+    awaiting_close_.push_back(std::move(closed));
+    return true;
+}
+
 void Lane::close_all() {
+    std::vector<std::weak_ptr<std::function<void()>>> awaiting;
+    {
+        const std::lock_guard lock(mailbox_mutex_);
+        is_closed_ = true;
+        awaiting.swap(awaiting_close_);
+    }
+    for (const auto& one : awaiting)
+        if (const auto closed = one.lock()) (*closed)();
     context_.touched.clear();
     for (auto& driver : drivers_) {
         if (driver) driver->close_socket();

@@ -77,11 +77,17 @@ public:
     /// Calls `done` on the lane's thread as soon as the lane has no connection. Any thread may call
     /// it. `done` must not call the lane.
     void when_empty(std::function<void()> done);
+    /// close_all() calls `closed` unless it has expired. Returns false if that is too late. Any
+    /// thread may call it.
+    [[nodiscard]] bool when_closed(std::weak_ptr<std::function<void()>> closed);
     /// Lane's thread, when its loop has ended: closes all sockets without a word to the core.
     void close_all();
 
     /// Lane's thread. Every event source ends here: commands to the core, effects to the sessions, output to the sockets.
     void end_of_turn(Time now) override;
+
+    /// A client inside the process runs on this loop, and calls end_of_turn() after its work.
+    const LaneContext& context() const { return context_; }
 
     /// Only the lane's thread may call these. A driver is null if its connection has ended.
     ConnectionDriver* find(SessionId session);
@@ -129,6 +135,8 @@ private:
 
     std::mutex mailbox_mutex_;
     EffectBatch mailbox_;  // guarded by mailbox_mutex_ unless inline
+    std::vector<std::weak_ptr<std::function<void()>>> awaiting_close_;  // guarded by mailbox_mutex_
+    bool is_closed_ = false;                                            // guarded by mailbox_mutex_
     EffectBatch incoming_;
     EffectBatch applying_;
 

@@ -160,6 +160,9 @@ public:
         ++*counted_;
     }
 
+    std::uint32_t frame_max() const { return frame_max_; }
+
+    std::uint16_t channel_max = 0;
     Bytes blocked_reason;
     amqp::Table server_properties;
 
@@ -324,10 +327,8 @@ private:
         const std::uint16_t seconds = url.heartbeat.value_or(
             uri_.local ? 0 : lower_limit(offer.heartbeat, kDefaultHeartbeatSeconds));
         heartbeat_ = std::chrono::seconds(seconds);
-        write(
-            0,
-            amqp::ConnectionTuneOk{
-                lower_limit(offer.channel_max, url.channel_max), frame_max_, seconds});
+        channel_max = lower_limit(offer.channel_max, url.channel_max);
+        write(0, amqp::ConnectionTuneOk{channel_max, frame_max_, seconds});
         amqp::ConnectionOpen open;
         open.virtual_host = url.virtual_host;
         write(0, open);
@@ -336,11 +337,10 @@ private:
     void on_method(std::uint16_t number, Channel& channel, amqp::Method& method) {
         CarriedMessage& message = channel.message;
         if (auto* const delivery = std::get_if<amqp::BasicDeliver>(&method)) {
-            message.exchange = std::move(delivery->exchange);
-            message.routing_key = std::move(delivery->routing_key);
-            message.redelivered = delivery->redelivered;
-            notify(
-                channel, &ChannelEvents::on_delivery, delivery->delivery_tag, std::move(message));
+            deliver(channel, *delivery);
+        } else if (auto* const got = std::get_if<amqp::BasicGetOk>(&method)) {
+            deliver(channel, *got);
+            on_reply(channel, method);
         } else if (const auto* const ack = std::get_if<amqp::BasicAck>(&method)) {
             notify(channel, &ChannelEvents::on_confirm, ack->delivery_tag, ack->multiple, true);
         } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&method)) {
@@ -358,8 +358,18 @@ private:
         }
     }
 
+    void deliver(Channel& channel, auto& method) {
+        CarriedMessage& message = channel.message;
+        message.exchange = std::move(method.exchange);
+        message.routing_key = std::move(method.routing_key);
+        message.redelivered = method.redelivered;
+        notify(channel, &ChannelEvents::on_delivery, method.delivery_tag, std::move(message));
+    }
+
     void on_reply(Channel& channel, const amqp::Method& method) {
-        const auto call = std::ranges::find(channel.calls, method.index(), &Call::reply_index);
+        // basic.get has two replies, and get-empty follows get-ok in the variant.
+        const auto index = method.index() - std::holds_alternative<amqp::BasicGetEmpty>(method);
+        const auto call = std::ranges::find(channel.calls, index, &Call::reply_index);
         if (call == channel.calls.end()) return;
         const OnReply done = std::move(call->on_reply);
         channel.calls.erase(call);
@@ -473,6 +483,10 @@ void AmqpEndpoint::pause_reading(bool paused) { connection_->pause(paused); }
 void AmqpEndpoint::continue_body(bool keep) { connection_->continue_body(keep); }
 
 std::size_t AmqpEndpoint::unsent_bytes() const { return connection_->unsent_bytes(); }
+
+std::uint16_t AmqpEndpoint::channel_max() const { return connection_->channel_max; }
+
+std::uint32_t AmqpEndpoint::frame_max() const { return connection_->frame_max(); }
 
 const Bytes& AmqpEndpoint::blocked_reason() const { return connection_->blocked_reason; }
 

@@ -39,6 +39,7 @@ struct CarriedMessage {
 struct ChannelEvents {
     /// A delivery's body exceeds one frame. Input waits for AmqpEndpoint::continue_body().
     std::function<void(std::uint64_t size)> on_large_body;
+    /// The message of basic.get-ok arrives here too, just before the reply.
     std::function<void(std::uint64_t tag, CarriedMessage&& message)> on_delivery;
     std::function<void(CarriedMessage&& message)> on_return;
     std::function<void(std::uint64_t number, bool multiple, bool accepted)> on_confirm;
@@ -99,6 +100,9 @@ public:
     void continue_body(bool keep);
     /// Returns the bytes that wait for the socket.
     std::size_t unsent_bytes() const;
+    /// These two return the negotiated limits. A channel_max of 0 is no limit.
+    std::uint16_t channel_max() const;
+    std::uint32_t frame_max() const;
     /// Returns the reason of connection.blocked, or an empty string.
     const Bytes& blocked_reason() const;
     /// Returns the table of connection.start, which has `cluster_name` and `product`.
