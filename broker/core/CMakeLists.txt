@@ -92,6 +92,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/configured_rules.cc
         topology/consistent_hash.cc
         topology/exchange.cc
+        topology/header_index.cc
         topology/topic_trie.cc
     COLD_SOURCES
         admin/administration.cc

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
 
 namespace lvt::broker {
 
@@ -79,20 +78,6 @@ std::uint64_t hash_of(ByteView bytes) {
         hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
     }
     return scramble(hash);
-}
-
-double rendezvous_score(std::uint64_t message_hash, std::uint64_t destination_hash, double weight) {
-    constexpr double kUnit = 1.0 / (std::uint64_t{1} << 53);
-    const std::uint64_t mixed = scramble(message_hash ^ destination_hash);
-    const double uniform = (static_cast<double>(mixed >> 11) + 0.5) * kUnit;  // in (0, 1)
-    return weight / -std::log(uniform);
-}
-
-std::uint64_t scramble(std::uint64_t value) {
-    value += 0x9e3779b97f4a7c15;
-    value = (value ^ (value >> 30)) * 0xbf58476d1ce4e5b9;
-    value = (value ^ (value >> 27)) * 0x94d049bb133111eb;
-    return value ^ (value >> 31);
 }
 
 }  // namespace lvt::broker

@@ -2,6 +2,7 @@
 
 #include "broker/core/queue/heap_size.h"
 #include "broker/core/topology/consistent_hash.h"
+#include "broker/core/topology/header_index.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
@@ -23,9 +24,10 @@ constexpr std::uint64_t kQueueIndexBytes = 80;
 constexpr std::uint64_t kTrieRootBytes = 144;
 /// A binding has a node in its exchange's map, and an entry at its destination.
 constexpr std::uint64_t kBindingBytes = 176;
-/// A direct exchange has an index by routing key. A topic exchange has a list at the trie's node.
+/// A direct exchange has an index by routing key. A topic exchange has a list at the trie's node,
+/// and an exchange that chooses one binding has a list of all.
 constexpr std::uint64_t kDirectIndexBytes = 144;
-constexpr std::uint64_t kTopicEntryBytes = 32;
+constexpr std::uint64_t kListEntryBytes = 32;
 constexpr std::uint64_t kPredeclaredExchanges = 6;
 /// A link has a plan, a status and two connections, apart from the messages that it moves.
 constexpr std::uint64_t kLinkBytes = 32 * 1024;
@@ -305,7 +307,9 @@ std::uint64_t binding_size(ByteView source, ExchangeType type, const BindingKey&
     const std::uint64_t bytes = kBindingBytes + record_size(source) + text_size(key.destination) +
                                 text_size(key.routing_key) + text_size(key.arguments);
     if (type == ExchangeType::direct) return bytes + kDirectIndexBytes + heap_size(key.routing_key);
-    return type == ExchangeType::topic ? bytes + kTopicEntryBytes : bytes;
+    if (type == ExchangeType::headers)
+        return bytes + HeaderIndex::size_of(amqp::TableView(key.arguments));
+    return type == ExchangeType::fanout ? bytes : bytes + kListEntryBytes;
 }
 
 std::uint64_t size_in_reach(const Topology& topology, const MetadataCommand& command) {

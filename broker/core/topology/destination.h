@@ -1,6 +1,8 @@
 // Destination: where a binding leads, a queue or an exchange.
 #pragma once
 
+#include "protocol/base/bytes.h"
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -19,6 +21,18 @@ struct Destination {
 
     bool operator==(const Destination&) const = default;
 };
+
+/// A binding's identity: RabbitMQ tells bindings apart by all four.
+struct BindingKey {
+    bool to_queue = true;
+    Bytes destination;
+    Bytes routing_key;
+    Bytes arguments;  // wire form
+
+    auto operator<=>(const BindingKey&) const = default;
+};
+
+using Binding = std::pair<const BindingKey, Destination>;
 
 struct DestinationHash {
     std::size_t operator()(const Destination& destination) const {

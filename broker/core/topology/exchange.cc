@@ -4,14 +4,12 @@
 #include "broker/core/topology/argument_text.h"
 #include "broker/core/topology/consistent_hash.h"
 #include "broker/core/topology/definition_size.h"
+#include "broker/core/topology/header_index.h"
 #include "protocol/amqp/properties.h"
-#include "protocol/base/byte_reader.h"
 
 #include <fmt/format.h>
 
 #include <array>
-#include <bit>
-#include <iterator>
 
 namespace lvt::broker {
 
@@ -69,7 +67,9 @@ const char* exchange_type_name(ExchangeType type) {
     return kTypes[static_cast<std::size_t>(type)].first;
 }
 
-Exchange::Exchange(Bytes name, ExchangeType type) : name_(std::move(name)), type_(type) {}
+Exchange::Exchange(Bytes name, ExchangeType type) : name_(std::move(name)), type_(type) {
+    if (type == ExchangeType::headers) headers_ = std::make_unique<HeaderIndex>();
+}
 
 Exchange::~Exchange() = default;
 
@@ -78,6 +78,8 @@ bool Exchange::bind(BindingKey key, Destination destination) {
     if (!added) return false;
     if (type_ == ExchangeType::direct) direct_[at->first.routing_key].insert(destination);
     if (type_ == ExchangeType::topic) topic_.insert(at->first.routing_key, destination);
+    if (headers_) headers_->insert(*at);
+    choices_.clear();
     return true;
 }
 
@@ -92,6 +94,8 @@ bool Exchange::unbind(const BindingKey& key) {
     const std::uint64_t held = binding_size(name_, type_, key) + trie_bytes();
     if (type_ == ExchangeType::topic) topic_.erase(key.routing_key, at->second);
     memory.remove(std::min(memory.bytes(), held - trie_bytes()));
+    if (headers_) headers_->erase(*at);
+    choices_ = std::vector<Choice>();
     bindings_.erase(at);
     return true;
 }
@@ -109,7 +113,7 @@ amqp::AmqpResult<void> Exchange::check_binding(const BindingKey& key) const {
     return {};
 }
 
-void Exchange::match(
+std::size_t Exchange::match(
     const Message& message, std::span<const Bytes> more_keys, std::uint64_t lot,
     std::vector<Destination>& out) const {
     switch (type_) {
@@ -117,33 +121,38 @@ void Exchange::match(
         case ExchangeType::topic:
             match_key(message.routing_key(), out);
             for (const Bytes& key : more_keys) match_key(key, out);
-            return;
+            break;
         case ExchangeType::federation_upstream:
-            if (!may_go_downstream(arguments, message)) return;
+            if (!may_go_downstream(arguments, message)) break;
             [[fallthrough]];
         case ExchangeType::fanout:
             for (const auto& [key, destination] : bindings_) out.push_back(destination);
-            return;
+            break;
         case ExchangeType::headers: {
             const ByteView headers =
                 amqp::Properties(message.properties()).headers().value_or(ByteView());
-            for (const auto& [key, destination] : bindings_) {
-                if (headers_match(
-                        amqp::TableView(key.arguments),
-                        amqp::TableView(headers),
-                        matches_integers_with_floats)) {
-                    out.push_back(destination);
-                }
-            }
-            return;
+            return 1 + headers_->match(amqp::TableView(headers), matches_integers_with_floats, out);
         }
-        case ExchangeType::consistent_hash:
         case ExchangeType::random:
         case ExchangeType::modulus_hash:
-            return choose(message, lot, out);
+            choose(message, lot, out);
+            break;
+        case ExchangeType::consistent_hash:
+            choose(message, lot, out);
+            return bindings_.size();
         case ExchangeType::local_random:
-            return choose_local(lot, out);
+            choose_local(lot, out);
+            return bindings_.size();
     }
+    return 1;
+}
+
+const std::vector<Exchange::Choice>& Exchange::choices() const {
+    if (!choices_.empty()) return choices_;
+    choices_.reserve(bindings_.size());
+    for (const auto& [key, destination] : bindings_)
+        choices_.push_back({destination, hash_of(key.destination), hash_weight(key.routing_key)});
+    return choices_;
 }
 
 void Exchange::match_key(ByteView routing_key, std::vector<Destination>& out) const {
@@ -158,19 +167,17 @@ void Exchange::choose(
     if (type_ != ExchangeType::consistent_hash) {
         const std::uint64_t number =
             scramble(type_ == ExchangeType::random ? lot : hash_of(message.routing_key()));
-        const auto nth = static_cast<std::ptrdiff_t>(number % bindings_.size());
-        out.push_back(std::next(bindings_.begin(), nth)->second);
+        out.push_back(choices()[number % bindings_.size()].destination);
         return;
     }
     const std::uint64_t hash = hash_of_message(arguments, message);
     double best = -1;
     Destination chosen;
-    for (const auto& [key, destination] : bindings_) {
-        const double score =
-            rendezvous_score(hash, hash_of(key.destination), hash_weight(key.routing_key));
+    for (const Choice& choice : choices()) {
+        const double score = rendezvous_score(hash, choice.hash, choice.weight, best);
         if (score <= best) continue;
         best = score;
-        chosen = destination;
+        chosen = choice.destination;
     }
     out.push_back(chosen);
 }
@@ -243,56 +250,6 @@ amqp::AmqpResult<void> check_headers_binding(const amqp::Table& arguments) {
         fmt::format(
             "Invalid x-match field value {}; expected all, any, all-with-x, or any-with-x",
             erlang_binary(*text))};
-}
-
-namespace {
-
-std::optional<long double> number_of(const amqp::FieldValue& value) {
-    if (const auto integer = value.integer()) return *integer;
-    const char* const raw = value.raw.data();
-    switch (value.tag) {
-        case 'T':
-            return load_big_endian<std::uint64_t>(raw);
-        case 'd':
-            return std::bit_cast<double>(load_big_endian<std::uint64_t>(raw));
-        case 'f':
-            return std::bit_cast<float>(load_big_endian<std::uint32_t>(raw));
-        default:
-            return std::nullopt;
-    }
-}
-
-/// As in Erlang: numbers of all kinds by value, strings of both kinds by their octets.
-/// `a` belongs to the binding, and `b` to the message.
-bool same_value(const amqp::FieldValue& a, const amqp::FieldValue& b, bool integers_match_floats) {
-    const auto number_a = number_of(a);
-    auto number_b = number_of(b);
-    if (!integers_match_floats) {
-        if ((a.tag == 'f' || a.tag == 'd') != (b.tag == 'f' || b.tag == 'd')) return false;
-        // RabbitMQ 4 reads a message's timestamp header in milliseconds.
-        if (b.tag == 'T') *number_b *= 1000;
-    }
-    if (number_a || number_b) return number_a == number_b;
-    return (a.tag == b.tag || (a.string() && b.string())) && a.raw == b.raw;
-}
-
-}  // namespace
-
-bool headers_match(amqp::TableView arguments, amqp::TableView headers, bool integers_match_floats) {
-    const auto mode_value = arguments.find("x-match");
-    const ByteView mode = mode_value ? mode_value->string().value_or("all") : "all";
-    const bool any = mode.starts_with("any");
-    const bool with_x = mode.ends_with("-with-x");
-    for (const auto& [name, expected] : arguments) {
-        if (name == "x-match" || (!with_x && name.starts_with("x-"))) continue;
-        const auto actual = headers.find(name);
-        // A void value asks for the header's presence only.
-        const bool equal =
-            actual && (expected.tag == 'V' || same_value(expected, *actual, integers_match_floats));
-        if (equal && any) return true;
-        if (!equal && !any) return false;
-    }
-    return !any;
 }
 
 }  // namespace lvt::broker

@@ -17,6 +17,7 @@
 
 namespace lvt::broker {
 
+class HeaderIndex;
 struct QueueEntry;
 
 enum class ExchangeType {
@@ -41,16 +42,6 @@ inline constexpr const char* kDelayedMessageType = "x-delayed-message";
 /// How an exchange of this type with these arguments routes; nothing where that makes no sense.
 std::optional<ExchangeType> routing_type(ByteView type, const amqp::Table& arguments);
 
-/// A binding's identity: RabbitMQ tells bindings apart by all four.
-struct BindingKey {
-    bool to_queue = true;
-    Bytes destination;
-    Bytes routing_key;
-    Bytes arguments;  // wire form
-
-    auto operator<=>(const BindingKey&) const = default;
-};
-
 class Exchange {
 public:
     Exchange(Bytes name, ExchangeType type);
@@ -59,13 +50,6 @@ public:
     const Bytes& name() const { return name_; }
     /// How it routes.
     ExchangeType type() const { return type_; }
-    /// How many of its bindings each message is compared with.
-    std::size_t compared_bindings() const {
-        return type_ == ExchangeType::headers || type_ == ExchangeType::consistent_hash ||
-                       type_ == ExchangeType::local_random
-                   ? bindings_.size()
-                   : 1;
-    }
     /// As it was declared.
     const char* type_name() const {
         return delays ? kDelayedMessageType : exchange_type_name(type_);
@@ -112,7 +96,8 @@ public:
 
     /// Appends where the message goes by this exchange's own bindings; one destination may appear more than once. `more_keys`: routing
     /// keys beside the message's own (CC and BCC). `lot` decides where the exchange chooses at random.
-    void match(
+    /// Returns the number of bindings that it has looked at, or 1 if an index has found them.
+    std::size_t match(
         const Message& message, std::span<const Bytes> more_keys, std::uint64_t lot,
         std::vector<Destination>& out) const;
     /// The same routing key goes the same way, until the topology changes.
@@ -129,6 +114,14 @@ public:
     Sampled sampled;
 
 private:
+    /// This is a binding of an exchange that chooses one, with the inputs of its score.
+    struct Choice {
+        Destination destination;
+        std::uint64_t hash = 0;
+        double weight = 0;
+    };
+
+    const std::vector<Choice>& choices() const;
     void match_key(ByteView routing_key, std::vector<Destination>& out) const;
     void choose(const Message& message, std::uint64_t lot, std::vector<Destination>& out) const;
     void choose_local(std::uint64_t lot, std::vector<Destination>& out) const;
@@ -138,11 +131,12 @@ private:
     std::map<BindingKey, Destination> bindings_;
     std::unordered_map<Bytes, DestinationSet, StringHash, std::equal_to<>> direct_;
     TopicTrie topic_;
+    std::unique_ptr<HeaderIndex> headers_;
+    /// It is emptied when a binding changes, and filled for the next message.
+    mutable std::vector<Choice> choices_;
 };
 
 /// x-match of a headers binding; precondition_failed where its value is none that RabbitMQ knows.
 amqp::AmqpResult<void> check_headers_binding(const amqp::Table& arguments);
-/// Does a message with these headers (the inside of a table) match a binding with these arguments?
-bool headers_match(amqp::TableView arguments, amqp::TableView headers, bool integers_match_floats);
 
 }  // namespace lvt::broker

@@ -38,8 +38,7 @@ void VirtualHost::route(
         if (!from.routes_by_key()) out.cacheable = false;
         if (from.delay_queue() && delay_of(message) > 0) return add(from.delay_queue());
         const std::size_t before = destinations_.size();
-        out.passed += from.compared_bindings();
-        from.match(message, more_keys, route_mark_, destinations_);
+        out.passed += from.match(message, more_keys, route_mark_, destinations_);
         if (destinations_.size() != before) return;
         const auto alternate = from.alternate();
         Exchange* const next = alternate ? find_exchange(*alternate) : nullptr;
