@@ -287,7 +287,7 @@ void Definitions::stop_shard_queues(cluster::NodeId shard) {
     std::vector<ChannelKey> waiting;
     core_.topology.for_each_entry([&](QueueEntry& entry) {
         if (entry.home != shard || !entry.here) return;
-        for (Consumer* const consumer : std::vector(entry.here->consumers.all())) {
+        for (Consumer* const consumer : std::list(entry.here->consumers.all())) {
             const ChannelState& channel = *consumer->channel;
             const SessionState& session = *channel.session;
             const bool is_forwarded = sessions_.is_forwarded(session);
@@ -310,13 +310,11 @@ void Definitions::stop_shard_queues(cluster::NodeId shard) {
 
 /// Cancels all consumers of the queue, and notifies their clients.
 void Definitions::drop_consumers(Queue& queue) {
-    const std::vector<Consumer*> consumers = queue.consumers.all();
-    for (Consumer* const consumer : consumers) consumer->leaving = true;
-    queue.consumers.remove_leaving();
+    const std::list<Consumer*> consumers = queue.consumers.all();
+    for (Consumer* const consumer : consumers) queue.consumers.remove(*consumer);
     for (Consumer* const consumer : consumers) {
         ChannelState& channel = *consumer->channel;
         (void)consumers_.remove(*consumer);
-        consumer->leaving = false;
         ConsumerCancelled cancelled{channel.session->id, channel.id, consumer->slot};
         if (core_.commits.keeps(queue))
             core_.wait(

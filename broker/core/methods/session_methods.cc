@@ -193,13 +193,11 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
     std::vector<storage::QueueUid> lost;
     for (auto& consumer : channel.consumers) {
         if (!consumer || !consumer->queue) continue;
-        consumer->leaving = true;
+        consumer->queue->consumers.remove(*consumer);
         lost.push_back(consumer->queue->uid);
     }
     std::sort(lost.begin(), lost.end());
     lost.erase(std::unique(lost.begin(), lost.end()), lost.end());
-    for (const storage::QueueUid uid : lost)
-        core_.topology.find_queue(uid)->consumers.remove_leaving();
     for (auto& consumer : channel.consumers) {
         if (!consumer) continue;
         (void)consumers_.remove(*consumer);

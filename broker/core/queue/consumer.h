@@ -7,7 +7,10 @@
 #include "protocol/base/ring.h"
 #include "storage/types.h"
 
+#include <boost/intrusive/list_hook.hpp>
+
 #include <limits>
+#include <list>
 #include <memory>
 
 namespace lvt::broker {
@@ -214,12 +217,17 @@ struct Consumer {
     /// It is null unless the queue is a stream, whose entries in `unacked` have only a seq.
     std::shared_ptr<StreamCursor> cursor;
     ConsumerState state = ConsumerState::cancelled;
-    /// It goes together with others: see QueueMachine::remove_leaving().
-    bool leaving = false;
+    /// This is its place among its queue's consumers, unless it is cancelled.
+    std::list<Consumer*>::iterator place;
+    /// This links it into its queue's round while it is active.
+    boost::intrusive::list_member_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>
+        round_link;
     /// Which of the core's hand-outs was its last one.
     std::uint64_t served_at = 0;
     /// The credit that it is parked on, if any.
     Credit* parked_on = nullptr;
+    /// This is its index in that credit's list.
+    std::size_t parked_at = 0;
     /// Never reused in a process; timers hold it. 0 once its client has cancelled it.
     std::uint64_t id = 0;
 };

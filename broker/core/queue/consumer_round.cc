@@ -5,49 +5,44 @@
 namespace lvt::broker {
 
 void ConsumerRound::add(Consumer& consumer) {
-    consumers_.push_back(&consumer);
+    consumer.place = consumers_.insert(consumers_.end(), &consumer);
     if (consumer.priority != consumers_.front()->priority) priorities_ = true;
     if (single_active_ && consumers_.size() > 1) {
         consumer.state = ConsumerState::waiting;
-        if (active_by_priority_) (void)yield_to_priority();
+        if (active_by_priority_ && priorities_) (void)yield_to_priority();
         return;
     }
     consumer.state = ConsumerState::active;
-    round_.push_back(&consumer);
+    round_.push_back(consumer);
 }
 
 void ConsumerRound::remove(Consumer& consumer) {
-    if (consumer.leaving) return;  // It is removed with the others.
-    consumer.leaving = true;
-    remove_leaving();
-    consumer.leaving = false;
+    if (consumer.state == ConsumerState::cancelled) return;
+    withdraw(consumer, ConsumerState::cancelled);
+    consumers_.erase(consumer.place);
+    if (consumers_.empty()) {
+        priorities_ = outranked_ = false;
+        return;
+    }
+    if (consumers_.front()->state == ConsumerState::waiting) activate(*consumers_.front());
+    if (active_by_priority_ && priorities_) (void)yield_to_priority();
 }
 
-void ConsumerRound::remove_leaving() {
-    const auto leaves = [](const Consumer* consumer) { return consumer->leaving; };
-    for (Consumer* const consumer : consumers_) {
-        if (!consumer->leaving) continue;
-        if (Credit* const credit = consumer->parked_on) {
-            std::erase_if(credit->parked, [&](Consumer* other) {
-                if (!other->leaving) return false;
-                other->parked_on = nullptr;
-                return true;
-            });
-        }
-        consumer->state = ConsumerState::cancelled;
-    }
-    for (std::size_t left = round_.size(); left > 0; --left) {
-        Consumer* const other = round_.pop_front();
-        if (!other->leaving) round_.push_back(other);
-    }
-    std::erase_if(consumers_, leaves);
-    if (consumers_.empty()) {
-        priorities_ = false;
-    } else if (consumers_.front()->state == ConsumerState::waiting) {
-        consumers_.front()->state = ConsumerState::active;
-        round_.push_back(consumers_.front());
-    }
-    if (active_by_priority_) (void)yield_to_priority();
+void ConsumerRound::withdraw(Consumer& consumer, ConsumerState state) {
+    consumer.state = state;
+    consumer.round_link.unlink();
+    Credit* const credit = std::exchange(consumer.parked_on, nullptr);
+    if (credit == nullptr) return;
+    Consumer* const last = credit->parked.back();
+    credit->parked[consumer.parked_at] = last;
+    last->parked_at = consumer.parked_at;
+    credit->parked.pop_back();
+}
+
+void ConsumerRound::activate(Consumer& consumer) {
+    consumer.state = ConsumerState::active;
+    round_.push_back(consumer);
+    consumers_.splice(consumers_.begin(), consumers_, consumer.place);
 }
 
 [[gnu::noinline]] bool ConsumerRound::yield_to_priority() {
@@ -55,17 +50,13 @@ void ConsumerRound::remove_leaving() {
     outranked_ = best != consumers_.begin();
     if (!outranked_) return true;
     Consumer& active = *consumers_.front();
-    if (active.parked_on) std::erase(std::exchange(active.parked_on, nullptr)->parked, &active);
-    if (!round_.empty()) round_.pop_front();
     if (active.unacked.count() > 0) {
         // Each ack releases this credit, which makes the queue check again.
         park(active, active.prefetch);
         return false;
     }
-    active.state = ConsumerState::waiting;
-    (*best)->state = ConsumerState::active;
-    round_.push_back(*best);
-    std::rotate(consumers_.begin(), best, std::next(best));
+    withdraw(active, ConsumerState::waiting);
+    activate(**best);
     outranked_ = false;
     return true;
 }
@@ -74,12 +65,8 @@ void ConsumerRound::prefer(Consumer& consumer) {
     if (consumer.state != ConsumerState::waiting) return;
     Consumer& active = *consumers_.front();
     if (active.state != ConsumerState::active || active.unacked.next_index() > 0) return;
-    active.state = ConsumerState::waiting;
-    consumer.state = ConsumerState::active;
-    round_.pop_front();
-    round_.push_back(&consumer);
-    const auto at = std::ranges::find(consumers_, &consumer);
-    std::rotate(consumers_.begin(), at, std::next(at));
+    withdraw(active, ConsumerState::waiting);
+    activate(consumer);
     // The consumer is about to get its unacknowledged messages back, so the check comes later.
     outranked_ = active_by_priority_;
 }
@@ -88,12 +75,13 @@ void ConsumerRound::unpark(Consumer& consumer) {
     if (consumer.state != ConsumerState::parked) return;
     consumer.parked_on = nullptr;
     consumer.state = ConsumerState::active;
-    round_.push_back(&consumer);
+    round_.push_back(consumer);
 }
 
 [[gnu::noinline]] void ConsumerRound::park(Consumer& consumer, Credit& on) {
-    consumer.state = ConsumerState::parked;
+    withdraw(consumer, ConsumerState::parked);
     consumer.parked_on = &on;
+    consumer.parked_at = on.parked.size();
     on.parked.push_back(&consumer);
 }
 
@@ -128,27 +116,18 @@ bool ConsumerRound::eligible(Consumer& consumer) {
     return false;
 }
 
-[[gnu::noinline]] Consumer& ConsumerRound::pop_next() {
-    if (!priorities_) return *round_.pop_front();
-    std::size_t best = 0;
-    for (std::size_t i = 1; i < round_.size(); ++i) {
-        if (round_[i]->priority > round_[best]->priority) best = i;
-    }
-    Consumer* const chosen = round_[best];
-    for (std::size_t left = round_.size(); left > 0; --left) {
-        Consumer* const other = round_.pop_front();
-        if (other != chosen) round_.push_back(other);
-    }
-    return *chosen;
+Consumer& ConsumerRound::first_in_round() {
+    if (!priorities_) return round_.front();
+    const auto is_lower = [](const Consumer& a, const Consumer& b) {
+        return a.priority < b.priority;
+    };
+    return *std::max_element(round_.begin(), round_.end(), is_lower);
 }
 
 bool ConsumerRound::has_taker() {
     if (outranked_ && !yield_to_priority()) return false;
     while (!round_.empty()) {
-        Consumer& consumer = pop_next();
-        if (!eligible(consumer)) continue;
-        round_.push_front(&consumer);
-        return true;
+        if (eligible(first_in_round())) return true;
     }
     return false;
 }
@@ -157,11 +136,10 @@ Consumer* ConsumerRound::next() {
     if (outranked_ && !yield_to_priority()) [[unlikely]]
         return nullptr;
     while (!round_.empty()) {
-        // A single consumer needs no rotation.
-        if (round_.size() == 1 && eligible(*round_.front())) return round_.front();
-        Consumer& consumer = pop_next();
-        if (consumer.state == ConsumerState::parked || !eligible(consumer)) continue;
-        round_.push_back(&consumer);
+        Consumer& consumer = first_in_round();
+        if (!eligible(consumer)) continue;
+        if (&consumer != &round_.back())
+            round_.splice(round_.end(), round_, Round::s_iterator_to(consumer));
         return &consumer;
     }
     return nullptr;

@@ -4,8 +4,10 @@
 #pragma once
 
 #include "broker/core/queue/consumer.h"
-#include "protocol/base/ring.h"
 
+#include <boost/intrusive/list.hpp>
+
+#include <list>
 #include <utility>
 #include <vector>
 
@@ -21,17 +23,15 @@ public:
 
     /// Adds the consumer at the end of the round.
     void add(Consumer& consumer);
-    /// Removes the consumer, and leaves its unacknowledged messages alone.
+    /// Removes the consumer unless it is cancelled, and leaves its unacknowledged messages alone.
     void remove(Consumer& consumer);
-    /// Removes all consumers that are marked `leaving`, at the cost of one remove().
-    void remove_leaving();
     /// Makes this consumer the single active one, unless the active one has had a delivery.
     void prefer(Consumer& consumer);
     /// Resumes a consumer because the credit that it was parked on is available again.
     void unpark(Consumer& consumer);
 
     /// Returns the consumers in the order of their arrival. A single active consumer comes first.
-    const std::vector<Consumer*>& all() const { return consumers_; }
+    const std::list<Consumer*>& all() const { return consumers_; }
     bool empty() const { return consumers_.empty(); }
     std::size_t size() const { return consumers_.size(); }
     /// Returns false for the standby consumers of a queue with a single active consumer.
@@ -45,12 +45,15 @@ public:
     /// next call continues after the last one. Streams use this in place of next().
     template <class Visit>
     void visit_active(Visit&& visit) {
-        for (std::size_t left = round_.size(); left > 0; --left) {
-            Consumer* const consumer = round_.pop_front();
-            const bool continues = visit(*consumer);
-            if (consumer->state == ConsumerState::active) round_.push_back(consumer);
-            if (!continues) return;
+        Round unvisited(std::move(round_));
+        for (bool continues = true; continues && !unvisited.empty();) {
+            Consumer& consumer = unvisited.front();
+            unvisited.pop_front();
+            continues = visit(consumer);
+            if (consumer.state == ConsumerState::active && !consumer.round_link.is_linked())
+                round_.push_back(consumer);
         }
+        round_.splice(round_.begin(), unvisited);
     }
     /// Returns false, and parks the visited consumer, if it may not have another message.
     bool has_credit(Consumer& consumer) { return eligible(consumer); }
@@ -71,7 +74,18 @@ public:
     std::vector<Consumer*> take_filled() { return std::exchange(filled_, {}); }
 
 private:
-    Consumer& pop_next();
+    using Round = boost::intrusive::list<
+        Consumer,
+        boost::intrusive::member_hook<
+            Consumer, decltype(Consumer::round_link), &Consumer::round_link>,
+        boost::intrusive::constant_time_size<false>>;
+
+    /// Returns the next consumer of the highest priority. The round must not be empty.
+    Consumer& first_in_round();
+    /// Takes the consumer out of the round, or off the credit that it is parked on.
+    static void withdraw(Consumer& consumer, ConsumerState state);
+    /// Makes a waiting consumer the single active one.
+    void activate(Consumer& consumer);
     bool eligible(Consumer& consumer);
     void park(Consumer& consumer, Credit& on);
     /// Replaces the single active consumer if another one has a higher priority. Returns false
@@ -84,8 +98,8 @@ private:
     bool outranked_ = false;
     /// The consumers do not all have the same priority.
     bool priorities_ = false;
-    std::vector<Consumer*> consumers_;
-    Ring<Consumer*> round_;
+    std::list<Consumer*> consumers_;
+    Round round_;
     std::vector<Consumer*> filled_;
 };
 
