@@ -115,23 +115,26 @@ Result<ColdBatch> JournalReader::read(
 Result<void> JournalReader::find_all(
     const Sources& from, const ColdRead& read, std::vector<Found>& found, Seq& covered) {
     std::uint64_t bytes = 0;
+    std::uint64_t largest = 0;
     for (const JournalIndex::Stretch& stretch : index_.stretches(read.queue, read.from)) {
         if (stretch.first >= read.to) break;
-        if (bytes >= read.bytes_max && !found.empty()) {
+        // What read() cuts off a stretch is read again, so a batch ends with a whole one if it can.
+        if (bytes + largest > read.bytes_max && !found.empty()) {
             covered = stretch.first;
             break;
         }
         const std::size_t had = found.size();
         LVT_TRY(find(from, read, stretch.begin, stretch.end, found));
+        const std::uint64_t before = bytes;
         for (std::size_t i = had; i < found.size(); ++i) bytes += found[i].content_bytes;
+        largest = std::max(largest, bytes - before);
     }
     for (const JournalIndex::Late& late : index_.late(read.queue)) {
         if (late.seq < read.from || late.seq >= covered) continue;
         LVT_TRY(find(from, {read.queue, late.seq, late.seq + 1, 0}, late.lsn, late.lsn, found));
     }
-    std::stable_sort(found.begin(), found.end(), [](const Found& a, const Found& b) {
-        return a.message.seq < b.message.seq;
-    });
+    const auto seq_of = [](const Found& one) { return one.message.seq; };
+    if (!std::ranges::is_sorted(found, {}, seq_of)) std::ranges::stable_sort(found, {}, seq_of);
     return {};
 }
 

@@ -85,14 +85,17 @@ Result<ByteView> RecordScanner::window(std::uint64_t offset, std::uint64_t bytes
         const std::uint64_t kept = offset >= buffer_offset_ && offset < end ? end - offset : 0;
         if (kept > 0)
             std::memmove(buffer_.data(), buffer_.data() + (offset - buffer_offset_), kept);
-        buffer_.resize(std::min(std::max(bytes, kWindowBytes), size_ - offset));
+        buffer_.resize(kept);
+        buffer_.resize(
+            std::min(std::max(bytes, kWindowBytes), size_ - offset),
+            boost::container::default_init);
         buffer_offset_ = offset;
         const Result<std::size_t> got =
             file_.read(offset + kept, buffer_.data() + kept, buffer_.size() - kept);
+        buffer_.resize(kept + (got.has_value() ? *got : 0));
         if (got.has_error()) return got.error();
-        buffer_.resize(kept + *got);
     }
-    return ByteView(buffer_).substr(offset - buffer_offset_, bytes);
+    return ByteView(buffer_.data(), buffer_.size()).substr(offset - buffer_offset_, bytes);
 }
 
 Result<std::optional<RecordScanner::Record>> RecordScanner::record_at(

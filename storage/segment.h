@@ -8,6 +8,8 @@
 #include "storage/spread.h"
 #include "storage/types.h"
 
+#include <boost/container/vector.hpp>
+
 #include <optional>
 
 namespace lvt::storage {
@@ -91,7 +93,8 @@ private:
     std::uint64_t size_;
     std::uint32_t generation_;
     std::uint64_t offset_;
-    Bytes buffer_;
+    /// Unlike a string, this is not filled with zeros when it grows.
+    boost::container::vector<char> buffer_;
     std::uint64_t buffer_offset_ = 0;
 };
 
