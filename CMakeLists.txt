@@ -23,11 +23,12 @@ option(LEVERET_STOMP "Build STOMP" ON)
 option(LEVERET_MQTT "Build MQTT" ON)
 option(LEVERET_LINKS "Build shovels and federation" ON)
 option(LEVERET_DISCOVERY "Build cluster discovery, which needs curl, c-ares and pugixml" ON)
-cmake_dependent_option(LEVERET_LOGINS "Build logins by HTTP, LDAP and OAuth 2" ON
+cmake_dependent_option(LEVERET_LOGINS "Build logins by HTTP and OAuth 2" ON
     LEVERET_DISCOVERY OFF)
+cmake_dependent_option(LEVERET_LDAP "Build logins by LDAP, which need libldap" ON LEVERET_LOGINS OFF)
 cmake_dependent_option(LEVERET_KIT "Build the test kit" ON
     "LEVERET_HTTP_API;LEVERET_SQS;LEVERET_LINKS" OFF)
-foreach(part HTTP_API METRICS SQS STOMP MQTT LINKS DISCOVERY LOGINS KIT)
+foreach(part HTTP_API METRICS SQS STOMP MQTT LINKS DISCOVERY LOGINS LDAP KIT)
     if(NOT LEVERET_${part})
         list(APPEND leveret_left_out LEVERET_${part})
     endif()

@@ -74,6 +74,7 @@ add_library(leveret_app STATIC
     node/standalone.cc
     services/kit_service.cc
     services/link_service.cc
+    services/login_service.cc
     services/management_server.cc
     services/prometheus_server.cc
     services/service.cc
@@ -85,6 +86,7 @@ leveret_optional(leveret_app SQS "sqs_")
 leveret_optional(leveret_app STOMP "stomp_")
 leveret_optional(leveret_app MQTT "mqtt_")
 leveret_optional(leveret_app LINKS "link_")
+leveret_optional(leveret_app LOGINS "login_service")
 leveret_optional(leveret_app KIT "^testing/|kit_service")
 if(NOT LEVERET_LINKS)
     target_sources(leveret_app PRIVATE services/absent_link_service.cc)
@@ -96,7 +98,7 @@ if(TARGET leveret_http_server)
     target_sources(leveret_app PRIVATE services/http_service.cc)
 endif()
 foreach(library leveret_testkit leveret_sqs leveret_stomp leveret_mqtt leveret_websocket
-        leveret_http_server)
+        leveret_http_server leveret_logins)
     if(TARGET ${library})
         list(APPEND optional_libraries ${library})
     endif()

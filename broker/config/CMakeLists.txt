@@ -26,6 +26,7 @@ leveret_library(leveret_config COLD
         load/implied_settings.cc
         keys/key_rules.cc
         load/load_config.cc
+        load/login_chains.cc
         keys/login_key_rules.cc
         host/machine.cc
         keys/management_key_rules.cc

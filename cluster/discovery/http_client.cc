@@ -160,8 +160,10 @@ private:
 
     void set_tls(const TlsOptions& tls) {
         set(CURLOPT_SSL_VERIFYPEER, tls.verify_peer ? 1L : 0L);
-        set(CURLOPT_SSL_VERIFYHOST, tls.verify_peer ? 2L : 0L);
+        set(CURLOPT_SSL_VERIFYHOST, tls.verify_peer && tls.verify_host ? 2L : 0L);
         set_text(CURLOPT_CAINFO, tls.ca_file);
+        if (tls.trusts_only_ca_file && !tls.ca_file.empty())
+            set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
         set_text(CURLOPT_SSLCERT, tls.certificate_file);
         set_text(CURLOPT_SSLKEY, tls.key_file);
         set_text(CURLOPT_KEYPASSWD, tls.key_password);

@@ -31,6 +31,10 @@ struct TlsOptions {
     std::vector<std::string> versions;
     /// OpenSSL's names.
     std::vector<std::string> ciphers;
+    /// The certificate must name the host. It has no effect without `verify_peer`.
+    bool verify_host = true;
+    /// The system's authorities are not trusted in addition to those of `ca_file`.
+    bool trusts_only_ca_file = false;
 };
 
 /// The keys below a mechanism's word for TLS ("ssl_options").

@@ -34,6 +34,7 @@ BROKER_SEES = {
     "transfer": {"client", "net", "core", "auth", "config"},
     "management": {"transfer", "client", "local", "http", "core", "auth", "config", "metrics"},
     "sqs": {"local", "http", "core", "auth", "config", "metrics"},
+    "logins": {"net", "core", "auth", "config"},
     "websocket": {"session", "core"},
     "stomp": {"session", "core", "auth", "config"},
     "mqtt": {"session", "local", "core", "auth", "config"},
@@ -67,7 +68,7 @@ BANNED = [
      ("protocol/base/random.cc", "tests/", "bench/")),
     ("a thread", re.compile(r"\bstd::j?thread\b(?!::id)"),
      ("broker/net/", "storage/", "broker/app/", "broker/load/", "broker/ctl/", "tests/", "bench/",
-      "broker/transfer/links/link_runner")),
+      "broker/transfer/links/link_runner", "broker/logins/worker_pool")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      ()),
     # Boost.Asio runs every event loop.

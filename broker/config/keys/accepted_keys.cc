@@ -191,8 +191,6 @@ constexpr std::string_view kManagement[] = {"management.*"};
 constexpr std::string_view kClustering[] = {"aws.*"};
 constexpr std::string_view kDefinitions[] = {"definitions.*"};
 constexpr std::string_view kProtocols[] = {"stream.*", "amqp1_0.*"};
-constexpr std::string_view kAuthentication[] = {
-    "auth_cache.*", "auth_http.*", "auth_ldap.*", "auth_oauth2.*"};
 
 constexpr LaterPart kLater[] = {
     {"trust in another form", "PEM files of ssl_options are read and nothing else", kTrust},
@@ -200,7 +198,6 @@ constexpr LaterPart kLater[] = {
     {"the rest of clustering", "cluster_formation.* forms clusters", kClustering},
     {kOtherDefinitions, "only load_definitions is imported", kDefinitions},
     {"any other protocol", kAmqp10, kProtocols},
-    {"any other authentication", "users are those of the broker itself", kAuthentication},
 };
 
 }  // namespace

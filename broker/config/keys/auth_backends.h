@@ -1,12 +1,9 @@
-// AuthChain holds the auth_backends.* keys of rabbitmq.conf. Only the `internal` backend exists. If
-// the configuration names only other backends, the broker does not start, because it would admit
-// users in a way that was not asked for.
+// AuthChain holds the auth_backends.* keys of rabbitmq.conf as they were given.
 #pragma once
 
 #include <map>
-#include <optional>
 #include <string>
-#include <vector>
+#include <string_view>
 
 namespace lvt::broker {
 
@@ -32,23 +29,15 @@ public:
     /// Returns the entry with this number. A key without a number has "".
     AuthBackend& at(const std::string& number) { return places_[number]; }
 
-    /// A backend that is configured but not implemented.
-    struct Missing {
-        std::string key;
-        std::string backend;
-    };
-    /// `cached` is the chain behind the backend `cache`.
-    [[nodiscard]] std::vector<Missing> missing(const AuthChain& cached) const;
-    /// Returns whether the chain is empty, or has an entry that needs only the internal backend.
-    [[nodiscard]] bool lets_own_users_in(const AuthChain& cached) const;
+    const std::string& key() const { return key_; }
+    const std::map<std::string, AuthBackend, ByNumber>& entries() const { return places_; }
 
 private:
-    /// Returns nothing if all backends of the entry are implemented.
-    [[nodiscard]] std::optional<Missing> missing_at(
-        const std::string& number, const AuthBackend& place, const AuthChain* cached) const;
-
     std::string key_;
     std::map<std::string, AuthBackend, ByNumber> places_;
 };
+
+/// Returns the backend that reads the key itself, such as "ldap", or else an empty string.
+[[nodiscard]] std::string_view backend_of_key(std::string_view key);
 
 }  // namespace lvt::broker

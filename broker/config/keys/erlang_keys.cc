@@ -91,7 +91,8 @@ std::string key_of_path(std::string_view path) {
 bool is_idle_key(const std::string& key) {
     std::string name;
     const auto matches_key = [&](std::string_view pattern) { return matches(pattern, key, name); };
-    return std::ranges::any_of(idle_keys(), matches_key, &IdleKey::pattern) ||
+    return !backend_of_key(key).empty() ||
+           std::ranges::any_of(idle_keys(), matches_key, &IdleKey::pattern) ||
            std::ranges::any_of(later_parts(), [&](const LaterPart& part) {
                return std::ranges::any_of(part.patterns, matches_key);
            });

@@ -49,6 +49,10 @@ constexpr BuiltInPlugin kDiscoveryPlugins[] = {
     {"rabbitmq_peer_discovery_k8s", kDiscoveryCommon},
 };
 
+constexpr BuiltInPlugin kLoginPlugins[] = {
+    {"rabbitmq_auth_backend_cache", {}, true}, {"rabbitmq_auth_backend_http", {}, true}};
+constexpr BuiltInPlugin kLdapPlugins[] = {{"rabbitmq_auth_backend_ldap", {}, true}};
+
 bool is_left_out(std::string_view option) {
     const std::string_view left_out = " " LEVERET_LEFT_OUT " ";
     return left_out.find(fmt::format(" {} ", option)) != std::string_view::npos;
@@ -96,6 +100,8 @@ constexpr OptionalPart kOptionalParts[] = {
      [](const Config& config) { return protocol_ports(config.mqtt_ports); }},
     {"LEVERET_LINKS", "shovels and no federation", kLinkPlugins},
     {"LEVERET_DISCOVERY", "cluster discovery but classic_config", kDiscoveryPlugins},
+    {"LEVERET_LOGINS", "external login backends", kLoginPlugins},
+    {"LEVERET_LDAP", "LDAP backend", kLdapPlugins},
     {"LEVERET_KIT", "test kit"},
 };
 

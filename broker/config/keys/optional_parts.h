@@ -17,7 +17,7 @@ struct BuiltInPlugin {
     std::string_view name;
     /// RabbitMQ enables this plugin implicitly with it. It may be empty.
     std::string_view dependency = {};
-    /// Naming it in `enabled_plugins` opens a port, so it is not enabled by default.
+    /// It is not enabled by default, because it opens a port or needs settings.
     bool opens_port = false;
 };
 

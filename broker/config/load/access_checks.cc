@@ -1,5 +1,6 @@
 #include "broker/config/load/access_checks.h"
 
+#include "broker/config/load/login_chains.h"
 #include "protocol/base/assert.h"
 
 #include <fmt/format.h>
@@ -43,23 +44,7 @@ std::vector<Assignment> management_over_tls(
 }
 
 Result<void> check_logins(Draft& draft, const SettingMap& settings) {
-    for (const AuthChain* const chain : {&draft.auth_backends, &draft.http_auth_backends}) {
-        const bool own_users = chain->lets_own_users_in(draft.cached_backend);
-        for (const AuthChain::Missing& one : chain->missing(draft.cached_backend)) {
-            const std::string line = fmt::format(
-                "{}: {}: '{}' is not in this version",
-                source_of(settings, one.key),
-                one.key,
-                one.backend);
-            if (!own_users)
-                return Error{
-                    ErrorKind::invalid,
-                    line +
-                        ", and no user can log in without it ('internal' stands for the broker's "
-                        "own users)"};
-            draft.config.warnings.push_back(line + ": only the broker's own users can log in");
-        }
-    }
+    LVT_TRY(resolve_login_chains(draft, settings));
     draft.config.password_demand = password_demand(draft);
     const DefaultUser& user = draft.config.default_user;
     if (user.password.empty())

@@ -25,8 +25,7 @@ using SettingMap = std::map<std::string, Setting>;
 [[nodiscard]] std::vector<Assignment> management_over_tls(
     const std::vector<Assignment>& given, const EnvironmentSettings& environment);
 
-/// Fails if the configured backends do not admit the broker's own users, which are the only ones
-/// that it knows. Adds warnings to the draft.
+/// Completes the login backends and the password rule. Adds warnings to the draft.
 [[nodiscard]] Result<void> check_logins(Draft& draft, const SettingMap& settings);
 
 /// Returns the cluster.listener that distribution.listener.interface implies, if any. Fails if the

@@ -9,6 +9,7 @@
 #include "broker/config/load/environment.h"
 #include "broker/config/load/file_settings.h"
 #include "broker/config/load/implied_settings.h"
+#include "broker/config/load/login_chains.h"
 #include "broker/config/load/protocol_ports.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
@@ -189,6 +190,11 @@ private:
         const discovery::KeyCheck check = discovery::check_key(key, given.value);
         if (check.known) return take_formation(check, key, given);
         if (key.starts_with("cluster_formation.")) return unknown(given);
+        if (!backend_of_key(key).empty()) {
+            config().logins.settings[key] = {given.value, given.source};
+            settings_[key] = {key, shown_login_value(given), given.source};
+            return {};
+        }
         for (const IdleKey& idle : idle_keys()) {
             if (!matches(idle.pattern, key, name)) continue;
             if (warned_as_misspelt(idle.pattern, given)) return {};

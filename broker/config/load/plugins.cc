@@ -38,7 +38,7 @@ constexpr MissingPlugin kMissingPlugins[] = {
     {"stream", kMissingProtocols},
     {"amqp1_0", kMissingProtocols},
     {"jms", kMissingProtocols},
-    {"auth_backend", "users are those of the broker itself"},
+    {"auth_backend", "auth_backends takes only internal, http, ldap, oauth2 and cache"},
     {"trust_store", "certificates are trusted by ssl_options.cacertfile alone"},
     {"exchange", "exchanges of this type cannot be declared"},
     {"sharding", "queues are not sharded"},

@@ -23,17 +23,6 @@ const std::vector<Grant>& grants_for(const Grants& grants, Right right) {
                                      : grants.read;
 }
 
-bool has_topic_right(
-    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key) {
-    if (rights.grants) return is_granted(grants_for(*rights.grants, right), vhost, exchange, key);
-    const auto by_vhost = rights.topic_permissions.find(vhost);
-    if (by_vhost == rights.topic_permissions.end()) return true;
-    const auto found = by_vhost->second.find(exchange);
-    if (found == by_vhost->second.end()) return true;
-    const TopicPermissions& permissions = found->second;
-    return (right == Right::write ? permissions.write : permissions.read).matches(key);
-}
-
 /// If no answer is known, it refuses, and leaves the question to AccessGate.
 AccessAnswer decide_access(const SessionState& session, AccessQuestion question) {
     AccessAttempt* const attempt = session.access ? session.access->running : nullptr;
@@ -65,6 +54,17 @@ bool has_right(
                                        : right == Right::write   ? permissions.write
                                                                  : permissions.read;
     return pattern.matches(name);
+}
+
+bool has_topic_right(
+    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key) {
+    if (rights.grants) return is_granted(grants_for(*rights.grants, right), vhost, exchange, key);
+    const auto by_vhost = rights.topic_permissions.find(vhost);
+    if (by_vhost == rights.topic_permissions.end()) return true;
+    const auto found = by_vhost->second.find(exchange);
+    if (found == by_vhost->second.end()) return true;
+    const TopicPermissions& permissions = found->second;
+    return (right == Right::write ? permissions.write : permissions.read).matches(key);
 }
 
 Done check_right(

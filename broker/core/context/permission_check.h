@@ -22,6 +22,9 @@ inline bool is_locked(const QueueEntry& queue, const SessionState& session) {
 bool has_right(
     const Topology& topology, const Principal& principal, const VirtualHost& vhost, Right right,
     ByteView name);
+/// Returns whether the rights allow the routing key at that topic exchange.
+bool has_topic_right(
+    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key);
 /// Returns access_refused if the session's user lacks the permission. `kind` is "exchange" or
 /// "queue".
 Done check_right(

@@ -30,20 +30,18 @@ TEST_P(RefusedStarts, NameTheKey) {
 INSTANTIATE_TEST_SUITE_P(
     All, RefusedStarts,
     testing::Values(
-        Refused{"auth_backends.1 = http\nauth_http.user_path = http://h/\n", "auth_backends.1"},
-        Refused{"auth_backends.1 = ldap\n", "auth_backends.1"},
-        Refused{"auth_backends.1 = rabbit_auth_backend_oauth2\n", "auth_backends.1"},
         Refused{"auth_backends.1 = internal_loopback\n", "auth_backends.1"},
         Refused{"auth_backends.1 = cache\n", "auth_backends.1"},
-        Refused{"auth_backends.1 = cache\nauth_cache.cached_backend = http\n", "auth_backends.1"},
+        Refused{"auth_backends.1 = cache\nauth_cache.cached_backend = cache\n", "auth_backends.1"},
+        Refused{"auth_backends.2 = own\nauth_backends.1 = ldap\n", "auth_backends.2"},
         Refused{
-            "auth_backends.1.authz = http\nauth_backends.1.authn = internal\n",
+            "auth_backends.1.authz = own\nauth_backends.1.authn = internal\n",
             "auth_backends.1.authz"},
         Refused{
-            "auth_backends.1.authn = ldap\nauth_backends.1.authz = internal\n",
+            "auth_backends.1.authn = own\nauth_backends.1.authz = internal\n",
             "auth_backends.1.authn"},
-        Refused{"auth_backends.1.authz = ldap\n", "auth_backends.1.authz"},
-        Refused{"http_dispatch.auth_backends.1 = oauth2\n", "http_dispatch.auth_backends.1"}));
+        Refused{"auth_backends.1.authz = own\n", "auth_backends.1.authz"},
+        Refused{"http_dispatch.auth_backends.1 = own\n", "http_dispatch.auth_backends.1"}));
 
 TEST_F(AccessConfig, TheBrokersOwnUsersGetInWhereAPlaceOfTheChainAsksNobodyElse) {
     for (const char* chain :
@@ -56,13 +54,27 @@ TEST_F(AccessConfig, TheBrokersOwnUsersGetInWhereAPlaceOfTheChainAsksNobodyElse)
         EXPECT_TRUE(load().warnings.empty()) << chain;
     }
     sources_.files.clear();
-    file("auth_backends.1 = http\nauth_backends.2 = internal\n");
+    file("auth_backends.1 = own\nauth_backends.2 = internal\n");
     const Config config = load();
     ASSERT_EQ(config.warnings.size(), 1u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/r.conf:1: auth_backends.1: 'http' is not in this version: only the broker's own users "
-        "can log in");
+        "DIR/r.conf:1: auth_backends.1: 'own' is none of internal, http, ldap, oauth2 and cache; "
+        "the entry is left out");
+}
+
+TEST_F(AccessConfig, ResolvesTheCacheAndHidesTheSecretsOfBackends) {
+    file(
+        "auth_backends.10 = internal\nauth_backends.2 = cache\n"
+        "auth_cache.cached_backend.authn = rabbit_auth_backend_ldap\n"
+        "auth_cache.cached_backend.authz = http\nauth_ldap.other_bind.password = s3cret\n");
+    const Config config = load();
+    ASSERT_EQ(config.logins.chain.size(), 2u);
+    const ChainEntry& first = config.logins.chain[0];
+    EXPECT_EQ(first.authn + ' ' + first.authz, "ldap http");
+    EXPECT_TRUE(first.caches_authn && first.caches_authz);
+    EXPECT_EQ(config.logins.settings.at("auth_ldap.other_bind.password").value, "s3cret");
+    EXPECT_EQ(format_settings(config, false).find("s3cret"), std::string::npos);
 }
 
 TEST_F(AccessConfig, PasswordsAreDemandedAsByRabbitmqsValidators) {
@@ -271,8 +283,8 @@ TEST_F(AccessConfig, KeysOfLinksThatAreNotEncryptedAreNoSilence) {
 }
 
 TEST_F(AccessConfig, ErlangsTermsAboutAccessAreObeyed) {
-    file("[{rabbit, [{auth_backends, [rabbit_auth_backend_ldap]}]}].", "a.config");
-    EXPECT_NE(error().find("no user can log in without it"), std::string::npos);
+    file("[{rabbit, [{auth_backends, [rabbit_auth_backend_own]}]}].", "a.config");
+    EXPECT_NE(error().find("'own' is none of"), std::string::npos);
 }
 
 TEST_F(AccessConfig, PasswordsInUrlsAreMasked) {

@@ -1,0 +1,160 @@
+#include "broker/logins/http_user_service.h"
+
+#include "broker/logins/setting_reader.h"
+#include "cluster/discovery/curl_library.h"
+#include "protocol/base/text.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr std::size_t kHttpConnectionsMax = 64;
+constexpr std::size_t kHttpVerdictBytesMax = std::size_t{16} * 1024;
+constexpr Milliseconds kHttpServiceTimeout{15'000};
+/// The pool reports a timeout, so libcurl's own comes this much later.
+constexpr Milliseconds kCurlTimeoutMargin{1000};
+constexpr ByteView kVerdictBlanks = " \t\r\n";
+
+struct HttpServiceSettings {
+    std::string user_url;
+    std::string vhost_url;
+    std::string resource_url;
+    std::string topic_url;
+    bool posts = false;
+    /// It has the timeouts and the TLS settings.
+    WebRequest request;
+};
+
+void add_form_field(std::string& form, ByteView name, ByteView value) {
+    std::string encoded = percent_encoded(value, " ");
+    std::ranges::replace(encoded, ' ', '+');
+    form += fmt::format("{}{}={}", form.empty() ? "" : "&", name, encoded);
+}
+
+/// A service may quote the password in any encoding or in part, so a short piece of it counts.
+bool may_quote_password(ByteView reason, ByteView password) {
+    constexpr std::size_t kPieceBytes = 4;
+    const std::string text = lower_case(Bytes(reason) + ' ' + percent_decoded(reason, true));
+    const std::string secret = lower_case(password);
+    const std::size_t size = std::min(kPieceBytes, secret.size());
+    for (std::size_t at = 0; size > 0 && at + size <= secret.size(); ++at)
+        if (text.find(ByteView(secret).substr(at, size)) != std::string::npos) return true;
+    // An escape such as \u00e4 or &auml; may stand for a character of the password.
+    return size > 0 && reason.find_first_of("\\&") != ByteView::npos;
+}
+
+ByteView take_verdict_word(ByteView& rest) {
+    const ByteView word = rest.substr(0, rest.find_first_of(kVerdictBlanks));
+    rest = trimmed(rest.substr(word.size()), kVerdictBlanks);
+    return word;
+}
+
+class HttpServiceConnection final : public ServiceConnection {
+public:
+    explicit HttpServiceConnection(std::shared_ptr<const HttpServiceSettings> settings)
+        : settings_(std::move(settings)), web_(settings_->request) {}
+
+    ServiceReply log_in(const Account& claimed) override {
+        std::string form;
+        add_form_field(form, "username", claimed.user);
+        if (!claimed.password.empty()) add_form_field(form, "password", claimed.password);
+        return read_http_verdict(send(settings_->user_url, form), &claimed);
+    }
+
+    ServiceReply decide(const Account& account, const AccessQuestion& question) override {
+        using Kind = AccessQuestion::Kind;
+        std::string form;
+        add_form_field(form, "username", account.user);
+        add_form_field(form, "vhost", question.vhost);
+        if (question.kind == Kind::vhost) {
+            add_form_field(form, "ip", question.ip);
+        } else {
+            add_form_field(form, "resource", resource_name(question));
+            add_form_field(form, "name", question.name);
+            add_form_field(form, "permission", right_name(question.right));
+        }
+        add_form_field(form, "tags", fmt::format("{}", fmt::join(account.tags, " ")));
+        if (question.kind == Kind::topic) {
+            add_form_field(form, "routing_key", question.routing_key);
+            add_form_field(form, "variable_map.username", account.user);
+            add_form_field(form, "variable_map.vhost", question.vhost);
+        }
+        const std::string& url = question.kind == Kind::vhost   ? settings_->vhost_url
+                                 : question.kind == Kind::topic ? settings_->topic_url
+                                                                : settings_->resource_url;
+        return read_http_verdict(send(url, form), nullptr);
+    }
+
+    void interrupt() override { web_.interrupt(); }
+
+private:
+    WebAnswer send(const std::string& url, const std::string& form) {
+        const Milliseconds timeout = settings_->request.timeout + kCurlTimeoutMargin;
+        if (settings_->posts) return web_.send({url, form, timeout});
+        const char separator = url.find('?') == std::string::npos ? '?' : '&';
+        return web_.send({url + separator + form, std::nullopt, timeout});
+    }
+
+    const std::shared_ptr<const HttpServiceSettings> settings_;
+    WebConnection web_;
+};
+
+std::string read_service_url(SettingReader& reader, const std::string& kind) {
+    const std::string name = kind + "_path";
+    std::string url = reader.text(name, "http://localhost:8000/auth/" + kind);
+    const bool has_scheme = url.starts_with("http://") || url.starts_with("https://");
+    if (!has_scheme || url.find_first_of(" \t#") != std::string::npos)
+        reader.reject(name, "expected a URL that begins with http:// or https://");
+    return url;
+}
+
+}  // namespace
+
+ServiceReply read_http_verdict(const WebAnswer& answer, const Account* claimed) {
+    using Verdict = ServiceReply::Verdict;
+    if (!answer.error.empty()) return {Verdict::error, answer.error};
+    // An error page may quote the request, so its body is not shown.
+    if (answer.status != 200 && answer.status != 201)
+        return {Verdict::error, fmt::format("the service replied with status {}", answer.status)};
+    ByteView rest = trimmed(answer.body, kVerdictBlanks);
+    const std::string word = lower_case(take_verdict_word(rest));
+    if (word == "deny") {
+        if (rest.empty() || !claimed) return {Verdict::deny, "denied by the service"};
+        if (may_quote_password(rest, claimed->password))
+            return {Verdict::deny, "denied by the service, whose reason may quote the password"};
+        return {Verdict::deny, fmt::format("denied by the service: {}", rest)};
+    }
+    if (word != "allow" || (!claimed && !rest.empty()))
+        return {Verdict::error, "the service replied neither 'allow' nor 'deny'"};
+    ServiceReply reply{Verdict::allow};
+    if (claimed) reply.account.user = claimed->user;
+    while (!rest.empty()) reply.account.tags.push_back(lower_case(take_verdict_word(rest)));
+    return reply;
+}
+
+Result<UserService> make_http_user_service(const BackendContext& context) {
+    SettingReader reader(context.settings, "auth_http.");
+    auto settings = std::make_shared<HttpServiceSettings>();
+    settings->user_url = read_service_url(reader, "user");
+    settings->vhost_url = read_service_url(reader, "vhost");
+    settings->resource_url = read_service_url(reader, "resource");
+    settings->topic_url = read_service_url(reader, "topic");
+    settings->posts = reader.choice("http_method", {"get", "post"}) == "post";
+    WebRequest& request = settings->request;
+    request.timeout = reader.timeout("request_timeout", kHttpServiceTimeout);
+    request.connect_timeout = reader.timeout("connection_timeout", request.timeout);
+    request.answer_bytes_max = kHttpVerdictBytesMax;
+    request.tls = reader.tls();
+    LVT_TRY(reader.finish(context.log));
+    if (const auto curl = discovery::curl_library(); curl.has_error())
+        return Error{ErrorKind::invalid, "auth_backends: http: " + curl.error().message};
+    return UserService{
+        "http",
+        [settings] { return std::make_shared<HttpServiceConnection>(settings); },
+        kHttpConnectionsMax,
+        request.timeout};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,41 @@
+#include "broker/logins/reply_cache.h"
+
+namespace lvt::broker {
+
+std::size_t ReplyCache::Entry::size() const {
+    constexpr std::size_t kNodeBytes = 96;
+    std::size_t bytes = sizeof(Entry) + kNodeBytes + key.capacity() + reply.reason.size() +
+                        reply.account.user.size() + reply.account.dn.size();
+    for (const Bytes& tag : reply.account.tags) bytes += sizeof(Bytes) + tag.size();
+    return bytes;
+}
+
+const ServiceReply* ReplyCache::find(ByteView key, Milliseconds now) const {
+    const auto found = by_key_.find(key);
+    const bool is_valid = found != by_key_.end() && now < found->second->expires;
+    return is_valid ? &found->second->reply : nullptr;
+}
+
+void ReplyCache::put(Bytes key, ServiceReply reply, Milliseconds now) {
+    if (const auto found = by_key_.find(key); found != by_key_.end()) drop(found->second);
+    const auto added =
+        entries_.insert(entries_.end(), {std::move(key), std::move(reply), now + lifetime_});
+    by_key_.emplace(added->key, added);
+    bytes_ += added->size();
+    while (!entries_.empty() && (bytes_ > bytes_max_ || entries_.front().expires <= now))
+        drop(entries_.begin());
+}
+
+void ReplyCache::clear() {
+    by_key_.clear();
+    entries_.clear();
+    bytes_ = 0;
+}
+
+void ReplyCache::drop(std::list<Entry>::iterator entry) {
+    bytes_ -= entry->size();
+    by_key_.erase(entry->key);
+    entries_.erase(entry);
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,101 @@
+#include "broker/logins/setting_reader.h"
+
+#include "broker/config/keys/auth_backends.h"
+#include "broker/config/values.h"
+
+#include <fmt/format.h>
+
+#include <fstream>
+
+namespace lvt::broker {
+
+std::optional<std::string> SettingReader::find(const std::string& name) {
+    const auto found = settings_.find(prefix_ + name);
+    if (found == settings_.end()) return std::nullopt;
+    read_.insert(found->first);
+    return found->second.value;
+}
+
+std::string SettingReader::text(const std::string& name, const std::string& fallback) {
+    return find(name).value_or(fallback);
+}
+
+std::vector<std::string> SettingReader::list(const std::string& name) {
+    std::set<std::string, ByNumber> names;
+    for (const auto& [key, setting] : settings_)
+        if (key.starts_with(prefix_ + name + '.')) names.insert(key.substr(prefix_.size()));
+    std::vector<std::string> values;
+    values.reserve(names.size());
+    for (const std::string& one : names) values.push_back(text(one));
+    return values;
+}
+
+bool SettingReader::flag(const std::string& name, bool fallback) {
+    if (const auto value = find(name)) expect(name, parse_boolean(*value, fallback));
+    return fallback;
+}
+
+std::int64_t SettingReader::integer(
+    const std::string& name, std::int64_t min, std::int64_t max, std::int64_t fallback) {
+    if (const auto value = find(name)) expect(name, parse_integer(*value, min, max, fallback));
+    return fallback;
+}
+
+Milliseconds SettingReader::timeout(const std::string& name, Milliseconds fallback) {
+    Milliseconds given{0};
+    if (const auto value = find(name)) expect(name, parse_timeout(*value, given));
+    return given > Milliseconds(0) ? given : fallback;
+}
+
+std::string_view SettingReader::choice(
+    const std::string& name, const std::vector<std::string_view>& choices) {
+    std::size_t place = 0;
+    if (const auto value = find(name)) expect(name, parse_choice(*value, choices, place));
+    return choices[place];
+}
+
+std::string SettingReader::file(const std::string& name) {
+    std::string path = text(name);
+    if (!path.empty() && !std::ifstream(path)) reject(name, fmt::format("cannot read {}", path));
+    return path;
+}
+
+WebTls SettingReader::tls() {
+    WebTls tls{
+        file("ssl_options.cacertfile"),
+        file("ssl_options.certfile"),
+        file("ssl_options.keyfile"),
+        text("ssl_options.password")};
+    tls.verify_peer = choice("ssl_options.verify", {"verify_peer", "verify_none"}) == "verify_peer";
+    // As in RabbitMQ, `none` only means that wildcards get no special treatment.
+    (void)choice("ssl_options.hostname_verification", {"wildcard", "none"});
+    if (const std::string name = text("ssl_options.sni"); name == "none" || name == "disable")
+        tls.verify_host = false;
+    else
+        read_.erase(prefix_ + "ssl_options.sni");
+    if (text("ssl_options.crl_check", "false") != "false")
+        reject("ssl_options.crl_check", "revocation lists are not supported for this backend");
+    return tls;
+}
+
+void SettingReader::expect(const std::string& name, const std::string& expected) {
+    if (!expected.empty()) reject(name, "expected " + expected);
+}
+
+void SettingReader::reject(const std::string& name, const std::string& why) {
+    if (!mistake_.empty()) return;
+    const auto found = settings_.find(prefix_ + name);
+    const std::string source = found == settings_.end() ? "" : found->second.source + ": ";
+    mistake_ = fmt::format("{}{}{}: {}", source, prefix_, name, why);
+}
+
+Result<void> SettingReader::finish(LogSink& log) const {
+    if (!mistake_.empty()) return Error{ErrorKind::invalid, mistake_};
+    for (const auto& [key, setting] : settings_) {
+        if (key.starts_with(prefix_) && !read_.contains(key))
+            log.log(LogLevel::warning, "{}: {} has no effect", setting.source, key);
+    }
+    return {};
+}
+
+}  // namespace lvt::broker
