@@ -6,13 +6,59 @@
 namespace lvt::broker {
 namespace {
 
+/// This is the largest size that the fixed header of a packet can express.
+constexpr std::int64_t kMqttPacketMax = 268'435'455;
+
+Expected take_session_expiry(const std::string& value, std::int64_t per_second, MqttConfig& out) {
+    std::int64_t number = MqttConfig::kNeverExpires * per_second;
+    Expected expected = means_no_limit(value) ? "" : parse_integer(value, 0, number, number);
+    out.session_expiry_max_s = static_cast<std::uint32_t>((number + per_second - 1) / per_second);
+    return expected;
+}
+
+Expected take_mqtt_queue_type(const std::string& value, MqttConfig& out) {
+    out.uses_quorum_queues = value == "quorum";
+    return out.uses_quorum_queues || value == "classic" ? "" : "classic or quorum";
+}
+
+Expected take_client_id_source(const std::string& value, MqttConfig& out) {
+    out.client_id_is_subject = value == "distinguished_name";
+    return out.client_id_is_subject ? "" : "distinguished_name";
+}
+
+#define TAKE(expression)                                                           \
+    nullptr, [](Draft& draft, const std::string&, const std::string& value) {      \
+        MqttConfig& m = draft.mqtt;                                                \
+        return expression;                                                         \
+    }
+
 const KeyRule kMqttKeyRules[] = {
-    {"mqtt.vhost",
-     nullptr,
-     [](Draft& d, const std::string&, const std::string& value) {
-         return take_text(value, kNameMax, d.mqtt.vhost);
-     }},
+    {"mqtt.vhost", TAKE(take_text(value, kNameMax, m.vhost))},
+    {"mqtt.exchange", TAKE(take_text(value, kNameMax, m.exchange))},
+    {"mqtt.allow_anonymous", TAKE(parse_boolean(value, m.allows_anonymous))},
+    {"mqtt.default_user", TAKE(take_text(value, kNameMax, m.default_user.emplace()))},
+    {"mqtt.default_pass",
+     TAKE(take_text(value, kPathMax, m.default_password.emplace())),
+     Group::none,
+     true},
+    {"mqtt.ssl_cert_login", TAKE(parse_boolean(value, m.certificate_login))},
+    {"mqtt.ssl_cert_client_id_from", TAKE(take_client_id_source(value, m))},
+    {"mqtt.disconnect_on_unauthorized", TAKE(parse_boolean(value, m.disconnects_unauthorized))},
+    {"mqtt.login_timeout", TAKE(parse_timeout(value, m.login_timeout.emplace()))},
+    {"mqtt.prefetch", TAKE(take_integer(value, 0, UINT16_MAX, m.prefetch))},
+    {"mqtt.topic_alias_maximum", TAKE(take_integer(value, 0, UINT16_MAX, m.topic_aliases_max))},
+    {"mqtt.max_session_expiry_interval_seconds", TAKE(take_session_expiry(value, 1, m))},
+    {"mqtt.subscription_ttl", TAKE(take_session_expiry(value, 1000, m))},
+    {"mqtt.max_packet_size_unauthenticated",
+     TAKE(take_integer(value, 1, kMqttPacketMax, m.connect_bytes_max))},
+    {"mqtt.max_packet_size_authenticated",
+     TAKE(take_integer(value, 1, kMqttPacketMax, m.packet_bytes_max))},
+    {"mqtt.durable_queue_type", TAKE(take_mqtt_queue_type(value, m))},
+    {"mqtt.preserve_dots", TAKE(parse_boolean(value, m.preserves_dots))},
+    {"mqtt.sparkplug", TAKE(parse_boolean(value, m.sparkplug))},
 };
+
+#undef TAKE
 
 }  // namespace
 
