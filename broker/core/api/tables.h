@@ -1,0 +1,47 @@
+// The interface of tables: durable, replicated maps in which MQTT keeps retained messages and the
+// state of sessions. A table is a queue that keeps the last message of each routing key. MQTT
+// connections use it through ordinary commands, and need no permission for that.
+//
+// To write, publish to the exchange with the table's name. The routing key is the key, and an empty
+// body erases it. The first write creates the table. A write is nacked if the tables are full.
+//
+// To read, consume with read_table(). The matching entries arrive in the order of their keys,
+// followed by one message with an empty body. Then cancel the consumer. A read sees every write
+// that was confirmed before it began. After a failover it begins again.
+#pragma once
+
+#include "protocol/amqp/method.h"
+#include "protocol/amqp/table.h"
+
+#include <memory>
+
+namespace lvt::broker {
+
+inline constexpr ShortView kRetainedTable = "amq.mqtt.retained";
+/// Each entry belongs to a queue, and is erased with it. A write names that queue in `reply_to`,
+/// and is confirmed without effect if there is none. Keys have at most kSessionKeyMax bytes.
+inline constexpr ShortView kSessionTable = "amq.mqtt.sessions";
+inline constexpr std::size_t kSessionKeyMax = 230;
+
+/// The value is a pattern as in a binding to a topic exchange.
+inline constexpr ShortView kTableFilterArgument = "x-table-filter";
+/// The value is the name of the queue whose entries a read of kSessionTable returns.
+inline constexpr ShortView kTableOwnerArgument = "x-table-owner";
+
+inline bool is_table_name(ByteView name) {
+    return name == ByteView(kRetainedTable) || name == ByteView(kSessionTable);
+}
+
+/// Returns the method of a Consume that reads a table. It gets no reply, and needs no acks.
+inline std::unique_ptr<amqp::BasicConsume> read_table(
+    ByteView table, ByteView consumer_tag, ByteView filter, ByteView owner = {}) {
+    auto method = std::make_unique<amqp::BasicConsume>();
+    method->queue = table;
+    method->consumer_tag = consumer_tag;
+    method->no_ack = method->no_wait = true;
+    method->arguments.add_string(kTableFilterArgument, filter);
+    if (!owner.empty()) method->arguments.add_string(kTableOwnerArgument, owner);
+    return method;
+}
+
+}  // namespace lvt::broker
