@@ -27,6 +27,8 @@ struct AccessQuestion {
     Bytes routing_key = {};
     /// Only a question about a virtual host has the client's address, and only if it is known.
     Bytes ip = {};
+    /// Only a question of an MQTT connection about a topic has a client ID.
+    Bytes client_id = {};
 
     auto operator<=>(const AccessQuestion&) const = default;
 };

@@ -42,11 +42,13 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/consumers.cc
         delivery/damage.cc
         delivery/dead_letters.cc
+        delivery/deduplication.cc
         delivery/direct_replies.cc
         delivery/leases.cc
         delivery/paging.cc
         delivery/queue_limits.cc
         delivery/requeue.cc
+        delivery/table_runs.cc
         failover/replication_events.cc
         message/message_codec.cc
         message/message_copy.cc
@@ -56,6 +58,7 @@ leveret_library(leveret_core CORE_HEADERS
         methods/acks.cc
         methods/basic_methods.cc
         methods/logins.cc
+        methods/publishing_tables.cc
         methods/renewal.cc
         methods/session_methods.cc
         methods/transaction_buffer.cc
@@ -65,6 +68,8 @@ leveret_library(leveret_core CORE_HEADERS
         queue/cold_messages.cc
         queue/deduplication_record.cc
         queue/delayed_messages.cc
+        queue/duplicate_filter.cc
+        queue/key_table.cc
         queue/message_tail.cc
         queue/page_codec.cc
         queue/paged_ring.cc

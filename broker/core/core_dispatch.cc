@@ -1,4 +1,5 @@
 // Passes a lane's commands, another node's items and due waiters to their components.
+#include "broker/core/api/tables.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/core_state.h"
 #include "broker/core/delivery/confirms.h"
@@ -113,6 +114,8 @@ void CoreState::perform(ChannelState& channel, Publish& command) {
 }
 
 [[gnu::noinline]] bool CoreState::yield_if_long(ChannelState& channel, Publish& command) {
+    // A write of a table shares the commit of the publish before it.
+    if (is_table_name(command.message->exchange())) return false;
     const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
     return (!known || known->size() > kFewQueues) && sessions_.yield(channel, command);
 }

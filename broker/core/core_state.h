@@ -303,7 +303,8 @@ private:
         remote_publishes_,
         leader_wait_,
         tracer_,
-        transaction_buffer_};
+        transaction_buffer_,
+        changes_};
     Transactions transactions_{
         core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, publishing_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};

@@ -20,7 +20,12 @@ public:
             return AccessAnswer{
                 has_right(topology_, record_, *vhost, question.right, question.name)};
         return AccessAnswer{has_topic_right(
-            rights, question.vhost, question.right, question.name, question.routing_key)};
+            rights,
+            question.vhost,
+            question.right,
+            question.name,
+            question.routing_key,
+            question.client_id)};
     }
 
 private:

@@ -29,8 +29,9 @@ std::uint64_t count_messages(const QueueEntry& entry) {
     if (!queue) return stored;
     const std::uint64_t delayed = queue->delayed ? queue->delayed->size() : 0;
     const std::uint64_t held = queue->order.ready() + queue->unacked + delayed;
-    // Neither a stream's messages nor delayed ones on their way to another node are counted above.
-    const bool has_more = queue->stream || (queue->delayed && !queue->delayed->is_idle());
+    // That lacks the messages of streams and tables, and delayed ones on their way to another node.
+    const bool has_more =
+        queue->stream || queue->table || (queue->delayed && !queue->delayed->is_idle());
     return has_more ? std::max(held, stored) : held;
 }
 

@@ -184,6 +184,8 @@ struct BrokerStats {
     std::uint64_t dead_lettered[4][2][3] = {};
     /// Of the last kind: all of their targets have them.
     std::uint64_t deaths_arrived = 0;
+    /// Queues with x-message-deduplication have dropped this many messages.
+    std::uint64_t duplicates_dropped = 0;
     /// Of virtual hosts that are deleted.
     VhostStats deleted_vhosts;
 };

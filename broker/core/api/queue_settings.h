@@ -53,6 +53,12 @@ struct QueueSettings {
     std::optional<std::uint64_t> retry_max_ms;
     /// Counted returns after which a message goes to the tail; nothing: the broker's default.
     std::optional<std::uint64_t> poison_returns_max;
+    bool deduplicates = false;
+    /// This header has a message's ID. The default is x-deduplication-header.
+    std::optional<Bytes> deduplication_header;
+    /// With either of these, an ID outlives its message.
+    std::optional<std::uint64_t> cache_size;
+    std::optional<std::uint64_t> cache_ttl_ms;
     /// It counts only when the queue is created. Without one, the configuration decides.
     std::optional<LeaderLocator> locator;
 

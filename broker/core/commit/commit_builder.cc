@@ -2,6 +2,7 @@
 
 #include "broker/core/commit/queue_log.h"
 #include "broker/core/message/message_record.h"
+#include "broker/core/queue/duplicate_filter.h"
 #include "storage/large_commits.h"
 
 #include <algorithm>
@@ -104,6 +105,8 @@ void CommitBuilder::add_delivering(Queue& queue, Milliseconds deadline) {
 }
 
 void CommitBuilder::settle(Queue& queue, Seq seq, const Message& message, Milliseconds deadline) {
+    if (queue.duplicates) [[unlikely]]
+        queue.duplicates->release({seq, 1});
     if (!keeps(queue) || !message.persistent()) return;
     if (queue.record.settled().contains(seq) || !queue.changes.settle(seq)) return;
     queue.persistents.remove(message);
@@ -129,6 +132,7 @@ void CommitBuilder::settle_cold(Queue& queue, Milliseconds deadline) {
 }
 
 void CommitBuilder::settle_lost(Queue& queue, storage::SeqRun run, Milliseconds deadline) {
+    if (queue.duplicates) queue.duplicates->release(run);
     queue.changes.settle_run(run);
     add_dirty(queue, deadline);
 }

@@ -74,6 +74,8 @@ public:
     void add_deduplication_id(
         Queue& queue, const DeduplicationId& id, std::optional<std::uint64_t> message,
         Milliseconds deadline);
+    /// Requires that the ID's message was added last. They share an entry of a shard's log.
+    void add_filter_id(Queue& queue, const FilterId& id, Milliseconds deadline);
     /// Forgets the IDs up to this sequence number.
     void forget_deduplication_ids(Queue& queue, std::uint64_t through, Milliseconds deadline);
     /// Has the next commit take the queue's changes.
@@ -149,7 +151,7 @@ private:
     struct AttachedId {
         std::uint64_t message = 0;
         const Queue* queue = nullptr;
-        DeduplicationId id;
+        std::array<QueueChanges::Counts, 2> parts;
     };
     struct InFlight {
         Ticket ticket;

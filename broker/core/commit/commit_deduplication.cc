@@ -1,4 +1,4 @@
-// These parts of CommitBuilder store the deduplication IDs of SQS's FIFO queues.
+// These parts of CommitBuilder store deduplication IDs.
 #include "broker/core/commit/commit_builder.h"
 
 namespace lvt::broker {
@@ -7,9 +7,18 @@ void CommitBuilder::add_deduplication_id(
     Queue& queue, const DeduplicationId& id, std::optional<std::uint64_t> message,
     Milliseconds deadline) {
     add_dirty(queue, deadline);
-    if (message && queue.entry.replicated) return attached_ids_.push_back({*message, &queue, id});
-    for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(id))
-        queue.changes.note_counts(part);
+    const auto parts = DeduplicationRecord::parts_of(id);
+    if (message && queue.entry.replicated)
+        return attached_ids_.push_back({*message, &queue, parts});
+    for (const QueueChanges::Counts& part : parts) queue.changes.note_counts(part);
+}
+
+void CommitBuilder::add_filter_id(Queue& queue, const FilterId& id, Milliseconds deadline) {
+    add_dirty(queue, deadline);
+    const auto parts = DeduplicationRecord::parts_of(id);
+    if (queue.entry.replicated)
+        return attached_ids_.push_back({messages_added_ - 1, &queue, parts});
+    for (const QueueChanges::Counts& part : parts) queue.changes.note_counts(part);
 }
 
 void CommitBuilder::forget_deduplication_ids(
@@ -25,7 +34,7 @@ void CommitBuilder::write_attached_ids(
         const AttachedId& attached = attached_ids_.front();
         const QueueEntry& queue = attached.queue->entry;
         storage::RecordWriter& out = record ? *record : log.writer(queue.home, end);
-        for (const QueueChanges::Counts& part : DeduplicationRecord::parts_of(attached.id))
+        for (const QueueChanges::Counts& part : attached.parts)
             out.counts(queue.uid, part.seq, part.delivery_count, part.return_count);
     }
 }

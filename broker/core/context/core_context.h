@@ -81,9 +81,11 @@ struct CoreContext {
     std::uint64_t retry_bytes = 0;
     /// The streams count here the memory of their newest messages.
     std::uint64_t stream_bytes = 0;
+    /// The queues count here the memory of their tables and of the IDs in their filters.
+    std::uint64_t key_bytes = 0;
     StorageFindings findings;
     Topology topology;
-    PinnedMemory pinned{topology, options.pinned_bytes_max};
+    PinnedMemory pinned{topology, options.pinned_bytes_max, &key_bytes};
     EventLog events{topology};
     DeprecatedUses deprecated_uses;
     CommitBuilder commits;

@@ -21,7 +21,7 @@ public:
     virtual void on_discarded(
         const QueueEntry& queue, const Message& message, DeathReason reason) = 0;
     /// The queue does not take a message that was routed to it, and the broker does not retry. The
-    /// reason is "maxlen" or "unavailable".
+    /// reason is "maxlen", "duplicate" or "unavailable".
     virtual void on_refused(
         const QueueEntry& queue, const Message& message, const char* reason) = 0;
     /// A dead letter, or a delayed message that is due, has been routed.

@@ -1,5 +1,6 @@
 #include "broker/core/context/permission_check.h"
 
+#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_state.h"
 
@@ -21,6 +22,13 @@ const std::vector<Grant>& grants_for(const Grants& grants, Right right) {
     return right == Right::configure ? grants.configure
            : right == Right::write   ? grants.write
                                      : grants.read;
+}
+
+/// Returns an empty text unless the session is one of MQTT.
+ByteView client_id_of(const SessionState& session) {
+    if (!is_mqtt(session.protocol)) return {};
+    const auto id = session.client_properties.find(kClientIdProperty);
+    return id ? id->string().value_or("") : "";
 }
 
 /// If no answer is known, it refuses, and leaves the question to AccessGate.
@@ -57,14 +65,16 @@ bool has_right(
 }
 
 bool has_topic_right(
-    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key) {
+    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key,
+    ByteView client_id) {
     if (rights.grants) return is_granted(grants_for(*rights.grants, right), vhost, exchange, key);
     const auto by_vhost = rights.topic_permissions.find(vhost);
     if (by_vhost == rights.topic_permissions.end()) return true;
     const auto found = by_vhost->second.find(exchange);
     if (found == by_vhost->second.end()) return true;
     const TopicPermissions& permissions = found->second;
-    return (right == Right::write ? permissions.write : permissions.read).matches(key);
+    const PermissionPattern& pattern = right == Right::write ? permissions.write : permissions.read;
+    return client_id.empty() ? pattern.matches(key) : matches_for_client(pattern, client_id, key);
 }
 
 Done check_right(
@@ -112,12 +122,20 @@ Done check_topic_right(
     ByteView key) {
     if (exchange.type() != ExchangeType::topic || session.owner) return {};
     const Bytes& vhost = session.vhost->name();
+    const ByteView client_id = client_id_of(session);
     const AccessAnswer answer =
         session.decider
             ? decide_access(
-                  session, {AccessQuestion::Kind::topic, vhost, exchange.name(), right, Bytes(key)})
-            : AccessAnswer{
-                  has_topic_right(topology.rights_of(session), vhost, right, exchange.name(), key)};
+                  session,
+                  {AccessQuestion::Kind::topic,
+                   vhost,
+                   exchange.name(),
+                   right,
+                   Bytes(key),
+                   {},
+                   Bytes(client_id)})
+            : AccessAnswer{has_topic_right(
+                  topology.rights_of(session), vhost, right, exchange.name(), key, client_id)};
     if (answer.allowed) return {};
     return AmqpError{
         ReplyCode::access_refused,

@@ -22,9 +22,11 @@ inline bool is_locked(const QueueEntry& queue, const SessionState& session) {
 bool has_right(
     const Topology& topology, const Principal& principal, const VirtualHost& vhost, Right right,
     ByteView name);
-/// Returns whether the rights allow the routing key at that topic exchange.
+/// Returns whether the rights allow the routing key at that topic exchange. The ID of an MQTT
+/// client replaces {client_id} in the pattern.
 bool has_topic_right(
-    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key);
+    const Rights& rights, ByteView vhost, Right right, ByteView exchange, ByteView key,
+    ByteView client_id = {});
 /// Returns access_refused if the session's user lacks the permission. `kind` is "exchange" or
 /// "queue".
 Done check_right(

@@ -36,12 +36,17 @@ amqp::AmqpResult<void> PinnedMemory::check_client(std::uint64_t bytes) const {
 Bytes PinnedMemory::describe() const {
     return fmt::format(
         "vm_memory_high_watermark leaves {} bytes, of which definitions take {} (at most {}), "
-        "clients {} and transactions {}",
+        "clients {} and transactions {}{}",
         limit_,
         definition_bytes(),
         limit_ - limit_ / 8,
         clients_,
-        transactions_);
+        transactions_,
+        key_bytes() == 0 ? ""
+                         : fmt::format(
+                               "; retained messages and deduplication IDs take {} (at most {})",
+                               key_bytes(),
+                               limit_ / 2));
 }
 
 amqp::AmqpError PinnedMemory::refusal(std::uint64_t bytes) const {

@@ -3,6 +3,7 @@
 //
 // Definitions may take seven eighths of it. Clients and transactions share the rest, and each of
 // the two can always have a sixteenth. So consumers can connect however much is defined.
+// Keys, which are the entries of tables and the IDs of duplicate filters, may take half of it.
 //
 // Only the node that receives a request checks the budget, before it proposes anything. Recovery
 // and committed changes are charged but never refused, so all replicas apply the same changes.
@@ -18,9 +19,9 @@ namespace lvt::broker {
 
 class PinnedMemory {
 public:
-    /// `topology` must outlive this object, and this object every share that it charges.
-    PinnedMemory(const Topology& topology, std::uint64_t limit)
-        : topology_(topology), limit_(limit) {}
+    /// `topology` and `keys` must outlive this object, and this object every share that it charges.
+    PinnedMemory(const Topology& topology, std::uint64_t limit, const std::uint64_t* keys = nullptr)
+        : topology_(topology), limit_(limit), keys_(keys) {}
 
     /// A limit of 0 means none. What exceeds a new limit stays.
     void set_limit(std::uint64_t bytes) { limit_ = bytes; }
@@ -29,7 +30,10 @@ public:
     std::uint64_t definition_bytes() const { return topology_.definition_bytes() + reserved_; }
     std::uint64_t client_bytes() const { return clients_; }
     std::uint64_t transaction_bytes() const { return transactions_; }
-    std::uint64_t total() const { return definition_bytes() + clients_ + transactions_; }
+    std::uint64_t key_bytes() const { return keys_ ? *keys_ : 0; }
+    std::uint64_t total() const {
+        return definition_bytes() + clients_ + transactions_ + key_bytes();
+    }
 
     void reserve_for_definitions(MemoryShare& share, std::uint64_t bytes) {
         share.add(reserved_, bytes);
@@ -47,12 +51,16 @@ public:
     /// Returns precondition_failed if a connection, channel or consumer of `bytes` does not fit.
     amqp::AmqpResult<void> check_client(std::uint64_t bytes) const;
     bool transactions_fit() const { return fits(transactions_, 0); }
+    bool keys_fit(std::uint64_t bytes) const {
+        return bytes == 0 || limit_ == 0 ||
+               (key_bytes() + bytes <= limit_ / 2 && fits(key_bytes(), bytes));
+    }
 
     /// Returns a sentence about the budget and its use, for error messages.
     Bytes describe() const;
 
 private:
-    /// Checks `bytes` more for clients or transactions, which have `own` bytes already.
+    /// Checks `bytes` more for clients, transactions or keys, which have `own` bytes already.
     bool fits(std::uint64_t own, std::uint64_t bytes) const {
         return limit_ == 0 || own + bytes <= limit_ / 16 || total() + bytes <= limit_;
     }
@@ -60,6 +68,7 @@ private:
 
     const Topology& topology_;
     std::uint64_t limit_;
+    const std::uint64_t* keys_;
     std::uint64_t reserved_ = 0;
     std::uint64_t clients_ = 0;
     std::uint64_t transactions_ = 0;

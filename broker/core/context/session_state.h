@@ -183,6 +183,8 @@ struct SessionState : Principal {
 
     /// The connection.close of the client, or of the core, is under way.
     bool closing = false;
+    /// An MQTT connection has got SessionFailed, and may still publish its will.
+    bool is_dismissed = false;
     /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
     /// connection is answered with 320 and this string literal.
     const char* close_denial = nullptr;

@@ -1,5 +1,6 @@
 #include "broker/core/context/sessions.h"
 
+#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_events.h"
 
@@ -149,8 +150,8 @@ void Sessions::resume(ChannelState& channel) {
 
 /// As after any error, the channels stay until the lane reports that the connection has ended.
 void Sessions::force_close(SessionState& session, Bytes reason) {
-    if (session.closing) return;
-    session.closing = true;
+    if (session.closing || session.is_dismissed) return;
+    (session.vhost && is_mqtt(session.protocol) ? session.is_dismissed : session.closing) = true;
     core_.effects(session.lane)
         .push_back(SessionFailed{
             session.id,
@@ -258,6 +259,7 @@ void Sessions::leave(SessionState& session) {
     if (session.vhost) log_connection_event(core_.events, session, false);
     VirtualHost* const vhost = std::exchange(session.vhost, nullptr);
     if (!vhost) return;
+    session.closing |= session.is_dismissed;
     vhost->sessions.erase(&session);
     vhost->stats.closed_recv_oct += session.stats->recv_oct.load(std::memory_order_relaxed);
     vhost->stats.closed_send_oct += session.stats->send_oct.load(std::memory_order_relaxed);

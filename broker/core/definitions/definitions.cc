@@ -139,7 +139,7 @@ void Definitions::carry_out(PutQueue& command) {
     made_ = {};
     const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
     if (QueueEntry* const found = vhost.find_queue(command.name)) {
-        if (found->uid == command.uid && cuts_long_names(command.arguments, found->arguments)) {
+        if (found->uid == command.uid && replaces_arguments(command.arguments, found->arguments)) {
             change(command, found->persistent);
             queue_limits_.apply_settings(*found);
         }

@@ -10,6 +10,11 @@ namespace lvt::broker {
 
 namespace {
 
+bool needs_deduplication(const Topology& topology, const amqp::TableView::Entry& entry) {
+    const QueueArgument* const key = find_policy_key(entry.first);
+    return key && key->policy.is_of_deduplication && !topology.supports(FeatureLevel::v0_4);
+}
+
 bool is_new_policy_entry(const amqp::TableView::Entry& entry, bool of_operator) {
     const QueueArgument* const key = find_policy_key(entry.first);
     if (!key) return false;
@@ -47,6 +52,16 @@ Bytes new_feature_of(const MetadataCommand& command) {
 }  // namespace
 
 Bytes missing_support(const Topology& topology, const MetadataCommand& command) {
+    if (const auto* const policy = std::get_if<PutPolicy>(&command)) {
+        for (const auto& entry : policy->definition.view()) {
+            if (!needs_deduplication(topology, entry)) continue;
+            return fmt::format(
+                "'{}' of policy '{}': this needs version 0.4.0 or later on every member of the "
+                "cluster",
+                entry.first,
+                policy->name);
+        }
+    }
     if (topology.supports(FeatureLevel::v0_3)) return {};
     const Bytes feature = new_feature_of(command);
     if (feature.empty()) return {};
@@ -54,11 +69,13 @@ Bytes missing_support(const Topology& topology, const MetadataCommand& command) 
 }
 
 void drop_unsupported_keys(const Topology& topology, PutPolicy& policy) {
-    if (topology.supports(FeatureLevel::v0_3)) return;
     amqp::Table kept;
-    for (const auto& entry : policy.definition.view())
-        if (!is_new_policy_entry(entry, policy.of_operator))
+    for (const auto& entry : policy.definition.view()) {
+        const bool is_too_new = !topology.supports(FeatureLevel::v0_3) &&
+                                is_new_policy_entry(entry, policy.of_operator);
+        if (!is_too_new && !needs_deduplication(topology, entry))
             kept.add_value(entry.first, entry.second);
+    }
     policy.definition = std::move(kept);
 }
 

@@ -1,6 +1,8 @@
 #include "broker/core/delivery/dispatcher.h"
 
 #include "broker/core/context/message_counts.h"
+#include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/table_runs.h"
 #include "broker/core/message/delay.h"
 #include "broker/core/message/message_copy.h"
 
@@ -38,6 +40,7 @@ void Dispatcher::run(Queue& queue) {
     if (!queue.needs_limit_checks) return deliver(queue);
     if (queue.stream) return listener_.on_stream_due(queue);
     if (core_.clock.is_held()) return;
+    if (queue.table) return run_table(core_, paging_, queue, !is_held_back(queue));
     ++runs_;
     if (queue.delayed) {
         run_delayed(queue);
@@ -126,6 +129,8 @@ void Dispatcher::open(Queue& queue) {
         if (queue.persistent && entry.message->persistent()) {
             channel.last_ticket = core_.commits.ticket();
             core_.settle(queue, entry.seq, *entry.message);
+        } else if (queue.duplicates) [[unlikely]] {
+            core_.settle(queue, entry.seq, *entry.message);
         }
         if (!shown) shown = std::move(entry.message);
     } else {
@@ -199,6 +204,7 @@ bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
 
 bool Dispatcher::refuses(Queue& queue, const Message& message) {
     if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
+    if (queue.table) return table_refuses(core_, queue, message);
     // A queue that is still scheduled may be about to drop some of its messages.
     if (queue.listed_to_run || queue_limits_.has_room_for(queue, message)) return false;
     return !may_deliver(queue) || queue.paused || queue.order.ready() > 0 ||
@@ -221,7 +227,8 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     queue.has_damaged_page = false;
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
-    return queue.order.purge();
+    if (queue.duplicates) forget_ids(core_, queue);
+    return queue.order.purge() + (queue.table ? clear_table(core_, queue) : 0);
 }
 
 void Dispatcher::forget(Queue& queue) {

@@ -1,11 +1,13 @@
 #include "broker/core/delivery/enqueuer.h"
 
+#include "broker/core/delivery/deduplication.h"
+
 namespace lvt::broker {
 
 Enqueued Enqueuer::enqueue(
     std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
-    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stream)
-        [[unlikely]]
+    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stream ||
+        queues.front()->duplicates) [[unlikely]]
         return enqueue_in_all(queues, std::move(message), origin, exempt);
     // Most messages go to one queue without a limit, which takes over the caller's reference.
     Queue& queue = *queues.front();
@@ -25,15 +27,36 @@ Enqueued Enqueuer::enqueue(
     std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
     Enqueued result;
     // A check may enqueue dead letters, so all checks precede this message's Placement.
+    std::vector<const Queue*> repeating;
+    std::vector<std::pair<Queue*, DeduplicationKey>> keys;
     for (Queue* const queue : queues) {
-        if (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))
+        const Screening screening =
+            queue->duplicates ? screen(core_, *queue, *message) : Screening();
+        if (screening.verdict == Screening::Verdict::duplicate) {
+            repeating.push_back(queue);
+            ++core_.stats.duplicates_dropped;
+            if (core_.observer) core_.observer->on_refused(queue->entry, *message, "duplicate");
+            // The confirm waits for a commit, because the original may not be durable yet.
+            result.stored |= message->persistent() && core_.commits.keeps(*queue);
+        } else if (
+            (screening.verdict == Screening::Verdict::no_memory && origin == Origin::publisher) ||
+            (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))) {
             result.rejected_by.push_back(queue);
+        } else if (screening.key) {
+            keys.emplace_back(queue, *screening.key);
+        }
     }
     Placement placement(core_.commits);
-    for (Queue* const queue : queues)
-        if (result.is_in(queue)) append(*queue, MessagePtr(message), origin, placement);
-    result.stored = !placement.empty();
-    if (result.stored) store(message, origin, placement);
+    auto skipped = repeating.begin();
+    for (Queue* const queue : queues) {
+        if (skipped != repeating.end() && *skipped == queue)
+            ++skipped;
+        else if (result.is_in(queue))
+            append(*queue, MessagePtr(message), origin, placement);
+    }
+    result.stored |= !placement.empty();
+    if (!placement.empty()) store(message, origin, placement);
+    for (const auto& [queue, key] : keys) remember_id(core_, *queue, key, *message);
     if (!result.rejected_by.empty()) result.rejected = std::move(message);
     return result;
 }

@@ -19,7 +19,7 @@ struct Enqueued {
     std::vector<Queue*> rejected_by;
     /// This holds the message if a queue rejected it.
     MessagePtr rejected;
-    /// The message is in the next commit.
+    /// The message is in the next commit, or it duplicates one that is stored by then.
     bool stored = false;
 
     bool is_in(const Queue* queue) const {

@@ -63,8 +63,8 @@ void Paging::request_page_in(Queue& queue, bool much) {
     if (queue.reading || queue.is_stopped()) return;
     queue.reading = true;
     const ColdRange& cold = queue.order.cold();
-    const bool wanted =
-        much || queue.delayed || !queue.consumers.empty() || !queue.waiting_gets.empty();
+    const bool wanted = much || queue.delayed || queue.table || !queue.consumers.empty() ||
+                        !queue.waiting_gets.empty();
     core_.output.store.push_back(
         ReadRequest{queue.uid, cold.from, cold.to, wanted ? kReadBytes : peek_bytes()});
 }

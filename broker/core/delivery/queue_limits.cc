@@ -1,5 +1,8 @@
 #include "broker/core/delivery/queue_limits.h"
 
+#include "broker/core/api/tables.h"
+#include "broker/core/delivery/deduplication.h"
+#include "broker/core/queue/key_table.h"
 #include "broker/core/topology/queue_arguments.h"
 
 #include <algorithm>
@@ -71,6 +74,13 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
     if (!entry.here) return;
     Queue& queue = *entry.here;
+    if (is_table_name(entry.name) && !queue.stream) {
+        if (!queue.table) queue.table = std::make_unique<KeyTable>(core_.key_bytes);
+        queue.refuses_when_full = queue.needs_limit_checks = true;
+        return core_.list_to_run(queue);
+    }
+    load_filter(core_, queue);
+    if (queue.duplicates) arm(queue, core_.now.monotonic);
     if (queue.stream) queue.stream->is_in_memory = !core_.commits.enabled();
     if (is_quorum && compatibility.quorum_queues_have_priorities)
         queue.order.use_quorum_priorities();
@@ -165,6 +175,8 @@ bool QueueLimits::end_turn(Queue& queue) {
         const auto wait = static_cast<std::int64_t>(*end - core_.wall_ms());
         arm(queue, core_.now.monotonic + Milliseconds(wait));
     }
+    if (const auto end = queue.duplicates ? next_id_expiry(core_, queue) : std::nullopt)
+        arm(queue, *end);
     if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
         arm_elapsed(queue, *queue.pending_dead_letters->next_try());
     if (next && !keeps_too_many(queue)) {
@@ -192,6 +204,10 @@ void QueueLimits::arm_deduplication(Queue& queue) {
 
 /// While sends come, each new ID removes the expired ones from the record.
 void QueueLimits::expire_deduplication(Queue& queue) {
+    if (queue.duplicates) {
+        expire_ids(core_, queue);
+        if (const auto end = next_id_expiry(core_, queue)) arm(queue, *end);
+    }
     const auto ids = queue.record.deduplication().ids();
     if (ids.empty()) return;
     if (!ids.back().has_expired(static_cast<std::uint64_t>(core_.now.wall.count())))

@@ -2,6 +2,8 @@
 
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/deduplication.h"
+#include "broker/core/queue/duplicate_filter.h"
 
 #include <algorithm>
 #include <map>
@@ -101,16 +103,17 @@ void Requeue::requeue(Queue& queue, std::vector<QueuedMessage> entries, Returned
     for (QueuedMessage& entry : to_tail) {
         entry.return_count = 0;
         QueuedMessage moved = entry;
+        const auto id = queue.duplicates ? queue.duplicates->id_of(entry.seq) : std::nullopt;
         core_.settle(queue, entry.seq, *entry.message);
         moved.seq = queue.order.enqueue(std::move(entry));
-        if (!on_disk) continue;
-        if (moved.message->persistent()) {
+        if (on_disk && moved.message->persistent()) {
             queue.persistents.add(*moved.message);
             core_.commits.add_moved(
                 moved, queue.uid, core_.now.monotonic + core_.options.publish_interval);
-        } else {
+        } else if (on_disk) {
             queue.changes.pass_over(moved.seq);
         }
+        if (id) move_id(core_, queue, *id, *moved.message);
     }
     // No node repeats a requeue after a failover, so its count is committed at once.
     if (is_quorum && queue.entry.replicated) core_.commits.request();

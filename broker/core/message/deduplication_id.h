@@ -1,4 +1,5 @@
-// DeduplicationId: what a FIFO queue of SQS remembers of a send, in order to recognise a repeat.
+// What a queue remembers of a message in order to recognise a repeat: a DeduplicationId in a FIFO
+// queue of SQS, and a FilterId in a queue with x-message-deduplication.
 #pragma once
 
 #include <array>
@@ -6,14 +7,16 @@
 
 namespace lvt::broker {
 
+/// This is a hash of the client's ID.
+using DeduplicationKey = std::array<std::uint64_t, 2>;
+
 struct DeduplicationId {
     /// An ID counts for this long after its send.
     static constexpr std::uint64_t kWindowMs = 300'000;
     /// The first word of a key may use only these bits.
     static constexpr std::uint64_t kFirstWordMask = (std::uint64_t{1} << 59) - 1;
 
-    /// The key is a hash of the client's ID.
-    std::array<std::uint64_t, 2> key{};
+    DeduplicationKey key{};
     /// The numbers of a queue's sends ascend.
     std::uint64_t sequence_number = 0;
     /// This is the system clock at the send, in milliseconds since 1970.
@@ -24,6 +27,20 @@ struct DeduplicationId {
         return sent_ms + kWindowMs <= now_ms || now_ms + kWindowMs <= sent_ms;
     }
     bool operator==(const DeduplicationId&) const = default;
+};
+
+struct FilterId {
+    static constexpr std::uint64_t kForever = DeduplicationId::kFirstWordMask;
+
+    DeduplicationKey key{};
+    /// The cached IDs of a queue have ascending numbers. Any other ID has the seq of its message.
+    std::uint64_t number = 0;
+    /// A cached ID ends at this time of the message clock. With 0, the ID ends with its message.
+    std::uint64_t until_ms = 0;
+
+    bool is_cached() const { return until_ms != 0; }
+    bool has_expired(std::uint64_t now_ms) const { return is_cached() && until_ms <= now_ms; }
+    bool operator==(const FilterId&) const = default;
 };
 
 }  // namespace lvt::broker

@@ -1,5 +1,7 @@
 #include "broker/core/methods/basic_methods.h"
 
+#include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
@@ -11,6 +13,7 @@
 #include "broker/core/delivery/paging.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/delivery/requeue.h"
+#include "broker/core/delivery/table_runs.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/queue_methods.h"
@@ -35,6 +38,10 @@ constexpr std::uint64_t kGotShare = 2;
 constexpr std::size_t kRecoveredAtOnce = 20'000;
 
 AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, std::move(text)}; }
+
+AmqpError reserved_for_mqtt(ByteView queue) {
+    return {ReplyCode::access_refused, fmt::format("queue '{}' is reserved for MQTT", queue)};
+}
 
 /// A consumer that resumes after a failover has its share already, and is not refused.
 Done charge_consumer(
@@ -134,8 +141,10 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
     const amqp::BasicConsume& method = *command.method;
     if (channel.remote) RemoteQueues::consumes_here(channel, command.slot);
     if (method.queue == kReplyTo) return replies_.consume(channel, command);
+    if (is_table_name(method.queue)) return consume_table(channel, command);
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
+    if (is_table_name((*found)->name)) return reserved_for_mqtt((*found)->name);
     if (!(*found)->here) return remote_.consume(channel, **found, command);
     Queue& queue = *(*found)->here;
     if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
@@ -163,6 +172,26 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
     if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
     dispatcher_.open(queue);
     core_.list_to_run(queue);
+    return {};
+}
+
+Done BasicMethods::consume_table(ChannelState& channel, Consume& command) {
+    const amqp::BasicConsume& method = *command.method;
+    SessionState& session = *channel.session;
+    if (!method.no_ack || !(is_mqtt(session.protocol) || sessions_.is_forwarded(session)))
+        return reserved_for_mqtt(method.queue);
+    QueueEntry* const entry = session.vhost->find_queue(method.queue);
+    if (entry && !entry->here) return remote_.consume(channel, *entry, command);
+    if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
+    if (entry && entry->here->table) {
+        add_consumer(channel, *entry->here, command);
+        core_.list_to_run(*entry->here);
+        return {};
+    }
+    MessagePtr end = end_of_table(core_.pool, ShortView::asserted(method.queue));
+    session.delivery_credit.take(end->charge());
+    core_.effects(session.lane)
+        .push_back(Deliver{session.id, channel.id, false, true, command.slot, 0, std::move(end)});
     return {};
 }
 
@@ -333,6 +362,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
+    if (is_table_name((*found)->name)) return reserved_for_mqtt((*found)->name);
     if ((*found)->is_stream) return not_for_streams("basic.get", **found);
     if (!(*found)->here) return remote_.get(channel, **found, method);
     Queue& queue = *(*found)->here;

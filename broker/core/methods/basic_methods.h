@@ -70,6 +70,7 @@ public:
     void resume_gets(Queue& queue);
 
 private:
+    Done consume_table(ChannelState& channel, Consume& command);
     Done consume_stream(
         ChannelState& channel, Queue& queue, const Consume& command, const StreamPlace* resumed);
     Consumer& add_consumer(ChannelState& channel, Queue& queue, const Consume& command);

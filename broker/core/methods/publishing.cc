@@ -1,5 +1,7 @@
 #include "broker/core/methods/publishing.h"
 
+#include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/confirms.h"
@@ -31,11 +33,18 @@ AmqpError publish_error(ReplyCode code, Bytes text) {
 }  // namespace
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
+    const ByteView exchange = command.message->exchange();
+    const bool is_table_write = is_table_name(exchange) && is_mqtt(channel.session->protocol);
+    // No alarm delays a session's state, which must share a commit with the publish before it.
+    if (is_table_write && exchange == ByteView(kSessionTable)) [[unlikely]]
+        return write_table(channel, command);
     if (core_.is_short()) [[unlikely]]
         flow_control_.hold_back(*channel.session, *command.message);
     // RabbitMQ stops reading between header and body.
     if (channel.session->blocked && !command.message->body().empty()) [[unlikely]]
         return flow_control_.hold_back(channel, command);
+    if (is_table_write) [[unlikely]]
+        return write_table(channel, command);
     if (channel.session->moves_in()) [[unlikely]]
         return import_message(channel, command);
     if (const CoreRules& rules = core_.options.rules; rules.stamps.any()) [[unlikely]]
@@ -81,6 +90,11 @@ bool Publishing::publish_to(
         if (core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max)
             flow_control_.throttle(*channel.session);
     }
+    return enqueue_routed(route, channel, command, transaction);
+}
+
+bool Publishing::enqueue_routed(
+    const Route& route, ChannelState& channel, Publish& command, const RemoteWaitPtr* transaction) {
     if (route.queues.size() > 1) count_copies(*channel.session, route.queues.size());
     if (!route.elsewhere.empty() || (core_.clustered() && route.has_replicated_here())) [[unlikely]]
         return remote_publishes_.publish(route, channel, command, transaction);

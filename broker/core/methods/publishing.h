@@ -10,6 +10,7 @@
 
 namespace lvt::broker {
 
+class ClusterChanges;
 class DeadLetters;
 class Enqueuer;
 class LeaderWait;
@@ -23,7 +24,7 @@ public:
         CoreContext& core, Sessions& sessions, FlowControl& flow_control, Paging& paging,
         Enqueuer& enqueuer, DeadLetters& dead_letters, Dispatcher& dispatcher,
         DirectReplies& replies, RemotePublishes& remote_publishes, LeaderWait& leader_wait,
-        Tracer& tracer, TransactionBuffer& transaction_buffer)
+        Tracer& tracer, TransactionBuffer& transaction_buffer, ClusterChanges& changes)
         : core_(core),
           sessions_(sessions),
           flow_control_(flow_control),
@@ -35,7 +36,8 @@ public:
           remote_publishes_(remote_publishes),
           leader_wait_(leader_wait),
           tracer_(tracer),
-          transaction_buffer_(transaction_buffer) {}
+          transaction_buffer_(transaction_buffer),
+          changes_(changes) {}
 
     void publish(ChannelState& channel, Publish& command);
     void publish_once(ChannelState& channel, Queue& queue, PublishOnce& command);
@@ -48,6 +50,13 @@ public:
     const Route* route(ChannelState& channel, const Message& message);
 
 private:
+    /// Does the work of publish_to() for a route that is not empty, without counting a publish.
+    bool enqueue_routed(
+        const Route& route, ChannelState& channel, Publish& command,
+        const RemoteWaitPtr* transaction);
+    void write_table(ChannelState& channel, Publish& command);
+    /// Returns false if the command runs again when the cluster has created the table.
+    bool create_table(ChannelState& channel, Publish& command);
     /// Does the work of route() when the channel's cache has no entry.
     const Route* find_route(ChannelState& channel, const Message& message);
     /// Collects the keys of the CC and BCC headers, hides BCC, and sets the address for direct
@@ -70,6 +79,7 @@ private:
     LeaderWait& leader_wait_;
     Tracer& tracer_;
     TransactionBuffer& transaction_buffer_;
+    ClusterChanges& changes_;
     /// This route is reused by every publish.
     Route copies_route_;
 };

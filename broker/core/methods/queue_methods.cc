@@ -1,6 +1,7 @@
 #include "broker/core/methods/queue_methods.h"
 
 #include "broker/core/api/link_queues.h"
+#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
@@ -182,7 +183,25 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (permission.has_error()) return permission;
     Done permitted = check_deprecated(core_, session, declare);
     if (permitted.has_error()) return permitted;
-    return vhost.find_queue(declare.queue) ? answer(channel, declare) : make(channel, declare);
+    const QueueEntry* const queue = vhost.find_queue(declare.queue);
+    if (!queue) return make(channel, declare);
+    if (is_mqtt(session.protocol) && queue->persistent &&
+        queue->name.starts_with(kSessionQueuePrefix) &&
+        changes_only_expiry(declare.arguments, queue->arguments))
+        return change_expiry(channel, *queue, declare);
+    return answer(channel, declare);
+}
+
+Done QueueMethods::change_expiry(
+    ChannelState& channel, const QueueEntry& queue, const amqp::QueueDeclare& method) {
+    Done valid = check_queue_arguments(method, queue.name, queue.vhost->name());
+    if (valid.has_error()) return valid;
+    // Earlier versions ignore the new arguments of an existing queue.
+    if (!core_.topology.supports(FeatureLevel::v0_4)) return answer(channel, method);
+    PutQueue put = definition_of(queue);
+    put.arguments = method.arguments;
+    return changes_.make<amqp::QueueDeclare>(
+        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
 
 Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDeclare& method) {

@@ -40,6 +40,9 @@ public:
 
 private:
     Done declare_passive(ChannelState& channel, const amqp::QueueDeclare& method);
+    /// Gives the queue of an MQTT session the x-expires of the declaration.
+    Done change_expiry(
+        ChannelState& channel, const QueueEntry& queue, const amqp::QueueDeclare& method);
     Done make(ChannelState& channel, const amqp::QueueDeclare& method);
     /// Replies once the queue exists, whether this declaration or another one created it.
     Done answer(ChannelState& channel, const amqp::QueueDeclare& method);

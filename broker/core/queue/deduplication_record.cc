@@ -6,7 +6,7 @@ namespace lvt::broker {
 
 namespace {
 
-enum class IdPart : std::uint8_t { key, send, forget };
+enum class IdPart : std::uint8_t { key, send, forget, filter };
 constexpr int kIdPartShift = 59;
 
 DeduplicationRecord::Counts id_part(
@@ -29,16 +29,41 @@ DeduplicationRecord::Counts DeduplicationRecord::forget_through(std::uint64_t se
     return id_part(kTag, IdPart::forget, 0, sequence_number);
 }
 
+std::array<DeduplicationRecord::Counts, 2> DeduplicationRecord::parts_of(const FilterId& id) {
+    return {
+        id_part(kTag, IdPart::key, id.key[0], id.key[1]),
+        id_part(kTag, IdPart::filter, id.until_ms, id.number)};
+}
+
+DeduplicationRecord::Counts DeduplicationRecord::evict_through(std::uint64_t number) {
+    return id_part(kTag, IdPart::forget, 1, number);
+}
+
+std::optional<storage::Seq> DeduplicationRecord::message_of(const Counts& part) {
+    if (part.seq != id_part(kTag, IdPart::filter, 0, 0).seq) return std::nullopt;
+    return std::uint64_t{part.delivery_count} << 32 | part.return_count;
+}
+
 void DeduplicationRecord::apply(const Counts& part) {
     const std::uint64_t low_bits = part.seq & DeduplicationId::kFirstWordMask;
     const std::uint64_t value = std::uint64_t{part.delivery_count} << 32 | part.return_count;
     const auto kind = static_cast<IdPart>((part.seq & ~kTag) >> kIdPartShift);
-    if (kind == IdPart::key)
+    if (kind == IdPart::key) {
         key_ = {low_bits, value};
-    else if (kind == IdPart::send)
+    } else if (kind == IdPart::send) {
         add({key_, value, low_bits});
-    else if (kind == IdPart::forget)
+    } else if (kind == IdPart::filter) {
+        const FilterId id{key_, value, low_bits};
+        if (!id.is_cached())
+            message_ids_[value] = id;
+        else if (value > evicted_)
+            cached_ids_[value] = id;
+    } else if (low_bits == 0) {
         forget(value);
+    } else {
+        evicted_ = std::max(evicted_, value);
+        cached_ids_.erase(cached_ids_.begin(), cached_ids_.upper_bound(value));
+    }
 }
 
 void DeduplicationRecord::add(const DeduplicationId& id) {
@@ -61,6 +86,10 @@ void DeduplicationRecord::append_to(std::vector<Counts>& out) const {
     if (forgotten_ > 0) out.push_back(forget_through(forgotten_));
     for (const DeduplicationId& id : ids())
         for (const Counts& part : parts_of(id)) out.push_back(part);
+    if (evicted_ > 0) out.push_back(evict_through(evicted_));
+    for (const FilterIds* const ids : {&message_ids_, &cached_ids_})
+        for (const auto& [number, id] : *ids)
+            for (const Counts& part : parts_of(id)) out.push_back(part);
 }
 
 }  // namespace lvt::broker

@@ -1,18 +1,22 @@
-// DeduplicationRecord: the committed deduplication IDs of a FIFO queue of SQS.
+// DeduplicationRecord: the committed deduplication IDs of a queue.
 //
 // They are stored as entries of counts whose seq has its three highest bits set. Version 0.2.0
 // takes these for leases of messages that do not exist, and ignores them.
 //
 //   next two bits   lowest 59 bits of the seq   value
-//   0               first word of the key       second word; an entry of kind 1 follows at once
+//   0               first word of the key       second word; kind 1 or 3 follows at once
 //   1               time of the send in ms      sequence number
 //   2               0                           IDs up to this sequence number are forgotten
+//   2               1                           cached FilterIds up to this number are evicted
+//   3               FilterId::until_ms          FilterId::number
 #pragma once
 
 #include "broker/core/message/deduplication_id.h"
 #include "storage/durable_store.h"
 
 #include <array>
+#include <map>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -21,13 +25,24 @@ namespace lvt::broker {
 class DeduplicationRecord {
 public:
     using Counts = storage::QueueState::Counts;
+    /// The key is FilterId::number.
+    using FilterIds = std::map<std::uint64_t, FilterId>;
 
     static bool is_part(storage::Seq seq) { return seq >= kTag; }
     static std::array<Counts, 2> parts_of(const DeduplicationId& id);
     static Counts forget_through(std::uint64_t sequence_number);
+    static std::array<Counts, 2> parts_of(const FilterId& id);
+    static Counts evict_through(std::uint64_t number);
+    /// Returns the seq of the message with which the part's ID ends, if it has such an ID.
+    static std::optional<storage::Seq> message_of(const Counts& part);
 
     /// Requires is_part(). Applying earlier parts again changes nothing.
     void apply(const Counts& part);
+    /// Removes the IDs that end with these messages.
+    void release(storage::SeqRun run) {
+        message_ids_.erase(
+            message_ids_.lower_bound(run.first), message_ids_.lower_bound(run.end()));
+    }
     /// Appends the parts from which apply() rebuilds this record.
     void append_to(std::vector<Counts>& out) const;
 
@@ -35,6 +50,11 @@ public:
     std::span<const DeduplicationId> ids() const { return std::span(ids_).subspan(first_); }
     std::uint64_t last_sequence_number() const {
         return ids().empty() ? forgotten_ : ids_.back().sequence_number;
+    }
+    const FilterIds& message_ids() const { return message_ids_; }
+    const FilterIds& cached_ids() const { return cached_ids_; }
+    std::uint64_t last_cached() const {
+        return cached_ids_.empty() ? evicted_ : cached_ids_.rbegin()->first;
     }
 
 private:
@@ -47,8 +67,11 @@ private:
     std::vector<DeduplicationId> ids_;
     std::size_t first_ = 0;
     std::uint64_t forgotten_ = 0;
+    FilterIds message_ids_;
+    FilterIds cached_ids_;
+    std::uint64_t evicted_ = 0;
     /// This key waits for the second part of its ID.
-    std::array<std::uint64_t, 2> key_{};
+    DeduplicationKey key_{};
 };
 
 }  // namespace lvt::broker

@@ -1,5 +1,8 @@
 #include "broker/core/queue/queue.h"
 
+#include "broker/core/queue/duplicate_filter.h"
+#include "broker/core/queue/key_table.h"
+
 namespace lvt::broker {
 
 using storage::Lsn;
@@ -66,6 +69,8 @@ Queue::Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals)
     stream = std::make_unique<StreamLog>(gauge);
     needs_limit_checks = true;
 }
+
+Queue::~Queue() = default;
 
 void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
     record.apply(lsn, committed);

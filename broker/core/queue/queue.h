@@ -28,6 +28,9 @@
 
 namespace lvt::broker {
 
+class DuplicateFilter;
+class KeyTable;
+
 /// A channel, named so that one that is gone is not found.
 struct ChannelKey {
     LaneIndex lane = 0;
@@ -83,6 +86,7 @@ struct DeliveredBefore {
 struct Queue {
     /// `gauge`: see QueueOrder. `totals` of its virtual host must outlive it.
     Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals);
+    ~Queue();
 
     /// Its commit is durable.
     void apply(storage::Lsn lsn, const QueueLogEntry& committed);
@@ -212,6 +216,10 @@ struct Queue {
     std::unique_ptr<DelayedMessages> delayed;
     /// It is null unless the queue is a stream.
     std::unique_ptr<StreamLog> stream;
+    /// It is null unless the queue deduplicates, or has done so.
+    std::unique_ptr<DuplicateFilter> duplicates;
+    /// It is null unless the queue is a table (api/tables.h).
+    std::unique_ptr<KeyTable> table;
 };
 
 /// For listings: an empty queue where its messages are at another node.

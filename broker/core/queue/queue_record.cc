@@ -86,6 +86,7 @@ void QueueRecord::settle(Lsn lsn, SeqRun run) {
     if (stream_) change_stream().drop_below(settled_.floor());
     if (lived == 0) return;
     live_ -= lived;
+    deduplication_.release(run);
     if (!counts_.empty()) {
         counts_.erase(counts_.lower_bound(run.first), counts_.lower_bound(run.end()));
         leases_.erase(run);
@@ -104,7 +105,8 @@ void QueueRecord::apply(Lsn lsn, const storage::CountsEntry& entry) {
             counts_[entry.seq] = counts;
         else if (LeaseRecord::is_part(entry.seq) && lives(LeaseRecord::message_of(entry.seq)))
             leases_.apply(counts);
-        else if (DeduplicationRecord::is_part(entry.seq))
+        else if (const auto message = DeduplicationRecord::message_of(counts);
+                 message ? lives(*message) : DeduplicationRecord::is_part(entry.seq))
             deduplication_.apply(counts);
         if (!StreamRecord::is_part(entry.seq)) return;
         change_stream().apply(counts);

@@ -1,5 +1,6 @@
 #include "broker/core/remote/forwarded_publishes.h"
 
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
 #include "protocol/base/assert.h"
 
@@ -51,7 +52,9 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         // The log does not record whether a full queue rejected the original.
         const auto may_have_refused = [&](storage::QueueUid uid) {
             const Queue* const queue = core_.topology.find_queue(uid);
-            return queue && queue->refuses_when_full;
+            if (!queue || queue->refuses_when_full) return queue != nullptr;
+            // An ID that the queue does not know may have found no memory.
+            return queue->duplicates && screen(core_, *queue, *item.message).has_unknown_id();
         };
         return {std::ranges::any_of(item.queues, may_have_refused), true};
     }

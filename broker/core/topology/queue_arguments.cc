@@ -63,6 +63,16 @@ void read_retry(QueueSettings& out, ByteView text) {
                                              : DelayedRetry::disabled;
 }
 
+/// Earlier versions ignored these arguments, so a redeclare may differ.
+constexpr QueueArgument deduplication_row(
+    ByteView name, ValueRule value, ByteView what, ArgumentEffect effect) {
+    return {
+        name,
+        {.value = value, .types = kNotStream, .compared = false},
+        {.value = value, .what = what, .types = kNotStream, .is_of_deduplication = true},
+        effect};
+}
+
 constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-queue-type",
      .argument =
@@ -258,6 +268,20 @@ constexpr QueueArgument kQueueArguments[] = {
           .types = kNotStream,
           .is_new = true},
      .effect = &QueueSettings::retry_max_ms},
+    deduplication_row(
+        "x-message-deduplication", kBoolean, "deduplication flag", &QueueSettings::deduplicates),
+    deduplication_row(
+        "x-deduplication-header", kText, "header name", &QueueSettings::deduplication_header),
+    deduplication_row("x-cache-size", kPositive, "cache size", &QueueSettings::cache_size),
+    deduplication_row(
+        "x-cache-ttl", in_range(1, kTimeMaxMs), "cache TTL", &QueueSettings::cache_ttl_ms),
+    // The IDs are as durable as their messages.
+    {.name = "x-cache-persistence",
+     .policy =
+         {.value = one_of({"disk", "memory"}),
+          .what = "cache persistence",
+          .is_of_deduplication = true},
+     .effect = kNoEffect},
 
     // Only policies have the following keys.
     {.name = "target-group-size",
@@ -348,7 +372,8 @@ std::span<const QueueArgument> queue_arguments() { return kQueueArguments; }
 const QueueArgument* find_policy_key(ByteView key) {
     const auto* const found = std::find_if(
         std::begin(kQueueArguments), std::end(kQueueArguments), [&](const QueueArgument& one) {
-            return one.policy.value.exists() && one.policy_key() == key;
+            return one.policy.value.exists() &&
+                   (one.policy_key() == key || (one.policy.is_of_deduplication && one.name == key));
         });
     return found == std::end(kQueueArguments) ? nullptr : found;
 }
@@ -370,8 +395,26 @@ amqp::Table with_names_cut(const amqp::Table& table) {
     return out;
 }
 
-bool cuts_long_names(const amqp::Table& after, const amqp::Table& before) {
-    return after != before && after == with_names_cut(before);
+bool changes_only_expiry(const amqp::Table& after, const amqp::Table& before) {
+    const auto split = [](const amqp::Table& arguments) {
+        std::pair<std::optional<std::int64_t>, amqp::Table> out;
+        for (const auto& [name, value] : arguments.view()) {
+            if (name == "x-expires")
+                out.first = value.integer();
+            else
+                out.second.add_value(name, value);
+        }
+        out.second = amqp::sorted_by_name(out.second.view());
+        return out;
+    };
+    const auto [new_expiry, new_rest] = split(after);
+    const auto [old_expiry, old_rest] = split(before);
+    return new_expiry != old_expiry && new_rest == old_rest;
+}
+
+bool replaces_arguments(const amqp::Table& after, const amqp::Table& before) {
+    return after != before &&
+           (after == with_names_cut(before) || changes_only_expiry(after, before));
 }
 
 QueueType declared_type(const amqp::Table& arguments) {

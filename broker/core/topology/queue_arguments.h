@@ -86,6 +86,8 @@ struct PolicyRule {
     /// Version 0.2.0 refuses the key, or refuses it in operator policies.
     bool is_new = false;
     bool is_new_for_operators = false;
+    /// Version 0.3.0 refuses the key. It may be written with x-, as RabbitMQ's plugin has it.
+    bool is_of_deduplication = false;
 };
 
 /// Marks an option that is accepted for compatibility with RabbitMQ, and ignored.
@@ -121,9 +123,11 @@ const QueueArgument* find_policy_key(ByteView key);
 bool holds_long_name(const amqp::TableView::Entry& entry);
 /// Returns the arguments or the policy with such names cut to 255 bytes.
 amqp::Table with_names_cut(const amqp::Table& table);
-/// Returns true if with_names_cut() changes `before` to `after`. This is the only change that the
-/// arguments of an existing queue allow.
-bool cuts_long_names(const amqp::Table& after, const amqp::Table& before);
+/// Returns true if the arguments differ in x-expires, and in nothing else.
+bool changes_only_expiry(const amqp::Table& after, const amqp::Table& before);
+/// Returns true if with_names_cut() changes `before` to `after`, or if only x-expires changes.
+/// These are the only changes that the arguments of an existing queue allow.
+bool replaces_arguments(const amqp::Table& after, const amqp::Table& before);
 
 /// Combines the validated `arguments` (x-...) with `policy`, the merged policy and operator policy
 /// (keys without x-). Of two numbers the smaller wins, and otherwise the argument wins. A value of

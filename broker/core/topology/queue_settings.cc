@@ -46,7 +46,8 @@ struct SettingWriter {
         if (const auto said = text()) out.*field = Bytes(*said);
     }
     void operator()(bool QueueSettings::*field) const {
-        out.*field = argument && argument->boolean().value_or(false);
+        const auto mine = argument ? argument->boolean() : std::nullopt;
+        out.*field = mine.value_or(policy && policy->boolean().value_or(false));
     }
     void operator()(void (*read)(QueueSettings& out, ByteView text)) const {
         if (const auto said = text()) read(out, *said);
@@ -70,6 +71,7 @@ QueueSettings make_queue_settings(
             out,
             arguments.find(row.name),
             of_policies ? policy.find(row.policy_key()) : std::nullopt};
+        if (!write.policy && row.policy.is_of_deduplication) write.policy = policy.find(row.name);
         if (is_stream && write.policy) write.argument.reset();
         std::visit(write, row.effect);
     }

@@ -212,7 +212,7 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     VirtualHost* const vhost = find_vhost(command.vhost);
     if (!vhost) return {};
     if (QueueEntry* const found = vhost->find_queue(command.name)) {
-        if (found->uid == command.uid && cuts_long_names(command.arguments, found->arguments)) {
+        if (found->uid == command.uid && replaces_arguments(command.arguments, found->arguments)) {
             found->arguments = command.arguments;
             found->settings =
                 make_queue_settings(found->arguments, found->policy, found->is_stream);

@@ -1,5 +1,6 @@
 // The part of the topology that is about how things behave: policies, topic permissions, limits, descriptions.
 #include "broker/core/api/link_queues.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 
 #include <algorithm>
@@ -93,7 +94,7 @@ bool refresh(
 
 bool Topology::refresh_policy(QueueEntry& queue) {
     const PolicySubject subject = policy_subject(queue.settings.type);
-    const bool parks = has_purpose(queue.arguments, kParkingPurpose);
+    const bool parks = has_purpose(queue.arguments, kParkingPurpose) || is_table_name(queue.name);
     return refresh(
         queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_, parks);
 }

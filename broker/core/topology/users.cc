@@ -37,6 +37,14 @@ Result<TopicPermissions> make_topic_permissions(
     return TopicPermissions{command.write, command.read, *write, *read};
 }
 
+bool matches_for_client(const PermissionPattern& pattern, ByteView client_id, ByteView key) {
+    constexpr ByteView kVariable = "{client_id}";
+    if (pattern.source().find(kVariable) == Bytes::npos) return pattern.matches(key);
+    const auto expanded =
+        PermissionPattern::parse(replaced(pattern.source(), kVariable, pattern_quoted(client_id)));
+    return expanded.has_value() && expanded->matches(key);
+}
+
 const User* Users::find(ByteView name) const {
     const auto found = users_.find(name);
     return found == users_.end() ? nullptr : &found->second;

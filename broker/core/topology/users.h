@@ -21,6 +21,9 @@ Result<TopicPermissions> make_topic_permissions(
     const PutTopicPermissions& command,
     Result<PermissionPattern> (*parse_pattern)(ByteView) = &PermissionPattern::parse);
 
+/// Matches a topic permission, in which {client_id} stands for the ID of an MQTT client.
+bool matches_for_client(const PermissionPattern& pattern, ByteView client_id, ByteView key);
+
 class Users {
 public:
     /// Returns null if the user does not exist.
