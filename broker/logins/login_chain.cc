@@ -1,5 +1,6 @@
 #include "broker/logins/login_chain.h"
 
+#include "broker/auth/permissions.h"
 #include "broker/logins/http_user_service.h"
 #include "broker/logins/record_decider.h"
 #include "broker/logins/setting_reader.h"
