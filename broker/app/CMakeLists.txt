@@ -112,7 +112,7 @@ target_compile_features(leveret_app PUBLIC cxx_std_20)
 target_link_libraries(leveret_app PRIVATE
     ${optional_libraries} leveret_management leveret_metrics leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
     leveret_session leveret_cluster_node leveret_transport leveret_discovery
-    leveret_transfer leveret_rocks_store leveret_warnings)
+    leveret_api leveret_transfer leveret_rocks_store leveret_warnings)
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
 target_precompile_headers(leveret_app REUSE_FROM leveret_core_headers)
 leveret_cold(leveret_app)
@@ -177,7 +177,7 @@ write_basic_package_version_file(
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake COMPATIBILITY SameMinorVersion)
 set(exported
     leveret_app ${optional_libraries} leveret_management leveret_local leveret_definitions leveret_metrics leveret_http
-    leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
+    leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_api leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
     leveret_session leveret_cluster_node leveret_raft leveret_transport leveret_discovery leveret_rocks_store leveret_storage leveret_protocol
     leveret_warnings)
 install(TARGETS leveret RUNTIME COMPONENT runtime)

@@ -1,6 +1,8 @@
 // The embedding API over Application.
 #include "leveret/broker.h"
 
+#include "broker/api/client_state.h"
+#include "broker/api/local_host.h"
 #include "broker/app/application.h"
 #include "broker/app/embedding.h"
 #include "broker/config/load/load_config.h"
@@ -72,6 +74,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
     sources.ephemeral = true;  // loopback and a free port, unless the settings say otherwise
     if (options.memory_limit_bytes != 0) limit_memory(sources, options.memory_limit_bytes);
     for (const auto& [key, value] : options.settings) sources.set.emplace_back(key, value);
+    if (!options.listen) sources.set.emplace_back("listeners.tcp", "none");
     if (options.data_dir) sources.set.emplace_back("data_dir", options.data_dir->string());
     lvt::Result<lvt::broker::Config> config = lvt::broker::load_config(sources);
     if (config.has_error()) return Error{config.error().message};
@@ -107,6 +110,30 @@ std::string Broker::amqp_uri() const { return lvt::broker::local_amqp_url(*runni
 std::uint16_t Broker::port() const {
     const auto& listeners = running_->application->listeners();
     return listeners.empty() ? 0 : listeners.front()->port();
+}
+
+Result<Client> Broker::connect() { return connect({}); }
+
+Result<Client> Broker::connect(const ClientOptions& options) {
+    if (!running_->owner.is_current())
+        return Error{"the broker belongs to the parent process", ErrorCode::closed};
+    lvt::broker::Application& application = *running_->application;
+    const lvt::broker::DefaultUser& fallback = application.config().default_user;
+    lvt::api::LocalAccount account{
+        options.name,
+        options.vhost.value_or(fallback.vhost),
+        options.user.value_or(fallback.name),
+        options.password};
+    // The default user needs no password, so the program keeps working when that is changed.
+    if (options.user && !options.password) account.password = fallback.password;
+    lvt::broker::ClientPorts& ports = application.clients();
+    lvt::api::LocalBroker local{
+        *ports.lanes().front(),
+        application.core_thread().loop(),
+        [&ports](lvt::broker::SessionFactory make) {
+            return ports.serve_in_process(std::move(make));
+        }};
+    return lvt::api::start_client(make_local_host(std::move(local), std::move(account)), options);
 }
 
 void Broker::stop() {

@@ -1,0 +1,38 @@
+// Converts between the values of leveret/message.h and their wire form, and checks them.
+#pragma once
+
+#include "broker/transfer/amqp/endpoint.h"
+#include "leveret/client.h"
+
+namespace lvt::api {
+
+// Within this namespace, these names mean the public types.
+using leveret::Error;
+using leveret::ErrorCode;
+using leveret::Result;
+
+/// A message that has been checked and encoded.
+struct Outgoing : broker::CarriedMessage {
+    bool mandatory = true;
+    bool has_bcc = false;
+
+    std::size_t size() const { return properties.size() + body.size(); }
+};
+
+// These three fail with ErrorCode::invalid for what AMQP cannot carry. A broker would close the
+// whole connection for it.
+Result<Outgoing> encode(leveret::Message message);
+Result<amqp::Table> encode(const leveret::Table& table);
+Result<void> check_names(amqp::Method& method);
+
+[[nodiscard]] leveret::Properties decode_properties(ByteView properties);
+
+/// Converts the reply code and text of channel.close or connection.close. The code of a broken
+/// socket is 0.
+[[nodiscard]] Error error_of_reply(std::uint16_t code, std::string text);
+
+[[nodiscard]] inline Error invalid(std::string text) {
+    return {std::move(text), ErrorCode::invalid};
+}
+
+}  // namespace lvt::api
