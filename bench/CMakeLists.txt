@@ -15,6 +15,7 @@ leveret_micro_bench(micro/core_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/move_in_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/protocol_bench.cc LIBRARIES leveret_protocol)
 leveret_micro_bench(micro/raft_bench.cc LIBRARIES leveret_raft)
+leveret_micro_bench(micro/scaling_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/session_bench.cc LIBRARIES leveret_session)
 leveret_micro_bench(micro/storage_bench.cc LIBRARIES leveret_storage)
 

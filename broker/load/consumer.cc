@@ -1,6 +1,7 @@
 #include "broker/load/consumer.h"
 
 #include "protocol/amqp/method_frame.h"
+#include "protocol/amqp/properties.h"
 
 #include <charconv>
 
@@ -9,6 +10,10 @@ namespace {
 
 constexpr std::uint32_t kDeliver =
     std::uint32_t{amqp::BasicDeliver::kClassId} << 16 | amqp::BasicDeliver::kMethodId;
+constexpr std::uint32_t kGetOk =
+    std::uint32_t{amqp::BasicGetOk::kClassId} << 16 | amqp::BasicGetOk::kMethodId;
+constexpr std::uint32_t kGetEmpty =
+    std::uint32_t{amqp::BasicGetEmpty::kClassId} << 16 | amqp::BasicGetEmpty::kMethodId;
 
 std::uint64_t load_own_order(const char* from) {
     std::uint64_t value;
@@ -33,6 +38,7 @@ Consumer::Consumer(
     const LoadOptions& options, std::vector<Source> sources, std::uint8_t run,
     ClientConnection connection, RunControl& control)
     : options_(options), run_(run), connection_(std::move(connection)), control_(control) {
+    if (options.rpc) reply_body_.assign(options.body_bytes, 'r');
     for (Source& source : sources) {
         intakes_.emplace_back();
         intakes_.back().source = std::move(source);
@@ -62,6 +68,11 @@ void Consumer::run() {
 Result<void> Consumer::subscribe() {
     for (std::size_t i = 0; i < intakes_.size(); ++i) {
         const auto channel = static_cast<std::uint16_t>(i + 1);
+        if (options_.get) {
+            poll(channel);
+            if (++subscribed_ == intakes_.size()) control_.consumers_ready.count_down();
+            continue;
+        }
         if (options_.prefetch > 0) {
             amqp::BasicQos qos;
             qos.prefetch_count = options_.prefetch;
@@ -73,7 +84,7 @@ Result<void> Consumer::subscribe() {
         if (options_.streams) consume.arguments = start_at(options_.offset);
         LVT_TRY(connection_.send(channel, consume));
     }
-    return {};
+    return flush();
 }
 
 Result<void> Consumer::consume_all() {
@@ -118,12 +129,18 @@ Result<void> Consumer::on_frame(const amqp::Frame& frame) {
 Result<void> Consumer::on_method(Intake& intake, const amqp::Frame& frame) {
     const ByteView payload = frame.payload;
     if (payload.size() < sizeof kDeliver) return malformed();
-    if (load_big_endian<std::uint32_t>(payload.data()) != kDeliver) return on_other_method(payload);
+    const auto key = load_big_endian<std::uint32_t>(payload.data());
+    if (key == kGetEmpty) {
+        poll(frame.channel);
+        return {};
+    }
+    if (key != kDeliver && key != kGetOk) return on_other_method(payload);
     // Consumer tag (short string), delivery tag, redelivered, exchange, routing key.
     if (payload.size() < 5) return malformed();
-    const std::size_t tag_bytes = static_cast<std::uint8_t>(payload[4]);
-    if (payload.size() < 5 + tag_bytes + 9) return malformed();
-    const char* const behind_tag = payload.data() + 5 + tag_bytes;
+    // The reply to basic.get has no consumer tag.
+    const std::size_t tag_bytes = key == kGetOk ? 0 : 1 + static_cast<std::uint8_t>(payload[4]);
+    if (payload.size() < 4 + tag_bytes + 9) return malformed();
+    const char* const behind_tag = payload.data() + 4 + tag_bytes;
     intake.delivery_tag = load_big_endian<std::uint64_t>(behind_tag);
     redelivered_ += behind_tag[8] & 1;
     return {};
@@ -146,6 +163,7 @@ Result<void> Consumer::on_header(Intake& intake, ByteView payload, std::uint16_t
     if (payload.size() < amqp::kContentHeaderBytes) return malformed();
     intake.body_left = load_big_endian<std::uint64_t>(payload.data() + 4);
     intake.body_begins = true;
+    if (options_.rpc) LVT_TRY(reply(channel, payload.substr(amqp::kContentHeaderBytes)));
     if (intake.body_left == 0) on_message_end(intake, channel);
     return {};
 }
@@ -182,6 +200,7 @@ void Consumer::record_latency() {
 
 void Consumer::on_message_end(Intake& intake, std::uint16_t channel) {
     ++count_;
+    if (options_.get) poll(channel);
     if (options_.ack_every == 0) return;
     if (++intake.unacked < options_.ack_every) return;
     ack(channel, intake.delivery_tag, options_.ack_every > 1);
@@ -189,9 +208,29 @@ void Consumer::on_message_end(Intake& intake, std::uint16_t channel) {
 }
 
 void Consumer::ack(std::uint16_t channel, std::uint64_t delivery_tag, bool multiple) {
-    const std::size_t at = acks_.size();
-    acks_.resize(at + amqp::kAckFrameBytes);
-    amqp::put_ack_frame(acks_.data() + at, channel, delivery_tag, multiple);
+    const std::size_t at = output_.size();
+    output_.resize(at + amqp::kAckFrameBytes);
+    amqp::put_ack_frame(output_.data() + at, channel, delivery_tag, multiple);
+}
+
+void Consumer::poll(std::uint16_t channel) {
+    amqp::BasicGet get;
+    get.queue = intakes_[channel - std::size_t{1}].source.name;
+    get.no_ack = options_.ack_every == 0;
+    amqp::encode_method_frame(output_, channel, get);
+}
+
+Result<void> Consumer::reply(std::uint16_t channel, ByteView properties) {
+    if (amqp::Properties::validate(properties).has_error()) return malformed();
+    const std::optional<ByteView> caller = amqp::Properties(properties).reply_to();
+    if (!caller) return {};
+    amqp::BasicPublish publish;
+    publish.routing_key = *caller;
+    amqp::encode_method_frame(output_, channel, publish);
+    amqp::encode_header_frame(
+        output_, channel, reply_body_.size(), amqp::PropertiesBuilder().build());
+    amqp::encode_body_frames(output_, channel, reply_body_, connection_.frame_max());
+    return {};
 }
 
 void Consumer::ack_rest() {
@@ -203,9 +242,9 @@ void Consumer::ack_rest() {
 }
 
 Result<void> Consumer::flush() {
-    if (acks_.empty()) return {};
-    Result<void> sent = connection_.send(acks_, &control_.abandon);
-    acks_.clear();
+    if (output_.empty()) return {};
+    Result<void> sent = connection_.send(output_, &control_.abandon);
+    output_.clear();
     return sent;
 }
 

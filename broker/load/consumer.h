@@ -62,6 +62,8 @@ private:
     void on_message_end(Intake& intake, std::uint16_t channel);
     void read_stamps(Intake& intake, ByteView body);
     void ack(std::uint16_t channel, std::uint64_t delivery_tag, bool multiple);
+    void poll(std::uint16_t channel);
+    Result<void> reply(std::uint16_t channel, ByteView properties);
     void ack_rest();
     void record_latency();
     Result<void> flush();
@@ -72,7 +74,9 @@ private:
     RunControl& control_;
     /// Channel c is intakes_[c - 1].
     std::vector<Intake> intakes_;
-    Bytes acks_;
+    /// This holds the acks, replies and polls for the next write.
+    Bytes output_;
+    Bytes reply_body_;
 
     Progress progress_;
     Result<void> outcome_;

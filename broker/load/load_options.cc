@@ -50,6 +50,8 @@ void add_traffic(CLI::App& app, LoadOptions& options) {
     app.add_flag("--persistent", options.persistent, "delivery mode 2");
     app.add_option("--confirm", options.confirm, "window of unconfirmed publishes; 0 = none")
         ->capture_default_str();
+    app.add_flag("--rpc", options.rpc, "consumers reply by direct reply-to, and producers wait");
+    app.add_flag("--get", options.get, "consumers poll with basic.get");
     app.add_option("--prefetch", options.prefetch, "0 = no limit")->capture_default_str();
     app.add_option("--ack", options.ack_every, "ack every N with multiple; 0 = auto-ack")
         ->capture_default_str();
@@ -70,6 +72,11 @@ std::optional<ByteView> contradiction(const LoadOptions& options) {
     }
     if (options.prefetch > 0 && options.ack_every > options.prefetch) {
         return "--ack above --prefetch would wait for ever";
+    }
+    if (options.streams && options.get) return "a stream cannot be read with --get";
+    if (options.rpc && options.confirm > 0) return "--rpc waits for replies, not for confirms";
+    if (options.rpc && (options.broadcast() || options.readers() > 1)) {
+        return "--rpc needs one reader for each message";
     }
     if (options.streams && options.declare == Declare::transient) return "a stream is durable";
     if (options.streams && options.consumers > options.readers() * options.queues) {

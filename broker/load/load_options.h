@@ -38,6 +38,10 @@ struct LoadOptions {
     bool persistent = false;
     /// Unconfirmed publishes a producer may have; 0 = no confirms.
     std::uint32_t confirm = 0;
+    /// Consumers reply to each message, and a producer waits for the reply before its next one.
+    bool rpc = false;
+    /// Consumers poll with basic.get instead of subscribing.
+    bool get = false;
     /// 0 = no limit.
     std::uint16_t prefetch = 0;
     /// Ack every N with multiple; 0 = auto-ack.

@@ -98,6 +98,7 @@ Result<void> LoadRun::prepare_producers() {
         frames.persistent = options_.persistent;
         frames.frame_max = connection->frame_max();
         frames.run = run_;
+        frames.wants_reply = options_.rpc;
         const std::uint64_t share = options_.messages / options_.producers;
         const bool takes_rest = p < options_.messages % options_.producers;
         producers_.push_back(std::make_unique<Producer>(

@@ -31,12 +31,16 @@ Producer::Producer(
       messages_(messages),
       connection_(std::move(connection)),
       control_(control),
-      window_(options.confirm) {}
+      window_(options.rpc ? 1 : options.confirm) {}
 
 Result<void> Producer::prepare() {
     LVT_TRY(connection_.open_channel(kChannel));
     if (!window_.active()) return {};
-    Result<amqp::Method> answer = connection_.call(kChannel, amqp::ConfirmSelect{});
+    amqp::BasicConsume replies;
+    replies.queue = kReplyQueue;
+    replies.no_ack = true;
+    Result<amqp::Method> answer =
+        connection_.call(kChannel, options_.rpc ? amqp::Method(replies) : amqp::ConfirmSelect{});
     if (answer.has_error()) return std::move(answer).error();
     return {};
 }
@@ -133,6 +137,9 @@ Result<void> Producer::on_method(ByteView payload, std::uint64_t now_ns) {
     }
     const amqp::AmqpResult<amqp::Method> method = amqp::decode_method(payload);
     if (method.has_error()) return Error{ErrorKind::io, method.error().text};
+    // A reply confirms the only outstanding call.
+    if (std::holds_alternative<amqp::BasicDeliver>(*method))
+        confirmed_ += window_.settle(0, true, now_ns, confirm_latency_);
     return ClientConnection::error_of(*method);
 }
 

@@ -1,6 +1,7 @@
 #include "broker/load/publish_frames.h"
 
 #include "protocol/amqp/method_frame.h"
+#include "protocol/amqp/properties.h"
 #include "protocol/base/random.h"
 
 #include <algorithm>
@@ -8,9 +9,12 @@
 namespace lvt::broker::load {
 namespace {
 
-/// Property flags, then the values: delivery-mode alone, or nothing.
-constexpr ByteView kPersistent{"\x10\0\x02", 3};
-constexpr ByteView kTransient{"\0\0", 2};
+Bytes properties_of(const PublishFramesOptions& options) {
+    amqp::PropertiesBuilder properties;
+    if (options.persistent) properties.set_delivery_mode(2);
+    if (options.wants_reply) properties.set_text(amqp::property::kReplyTo, kReplyQueue);
+    return properties.build();
+}
 
 }  // namespace
 
@@ -38,8 +42,7 @@ void PublishFrames::append(
     publish.exchange = options.exchange;
     publish.routing_key = destination.routing_key;
     amqp::encode_method_frame(arena_, options.channel, publish);
-    const ByteView properties = options.persistent ? kPersistent : kTransient;
-    amqp::encode_header_frame(arena_, options.channel, body.size(), properties);
+    amqp::encode_header_frame(arena_, options.channel, body.size(), properties_of(options));
     slot.body = arena_.size() + amqp::kFrameHeaderBytes;
     amqp::encode_body_frames(arena_, options.channel, body, options.frame_max);
     slot.end = arena_.size();

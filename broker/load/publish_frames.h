@@ -20,7 +20,11 @@ struct PublishFramesOptions {
     std::uint32_t frame_max = 0;
     /// Tells this run's messages from older ones.
     std::uint8_t run = 0;
+    /// The messages ask for a reply to kReplyQueue.
+    bool wants_reply = false;
 };
+
+inline constexpr const char* kReplyQueue = "amq.rabbitmq.reply-to";
 
 /// One thread.
 class PublishFrames {

@@ -117,7 +117,7 @@ Bytes to_text(const RunReport& report, const LoadOptions& options) {
         add(out, "\n");
     }
     add_percentiles(out, "latency", report.latency);
-    add_percentiles(out, "confirm", report.confirm_latency);
+    add_percentiles(out, options.rpc ? "reply" : "confirm", report.confirm_latency);
     add_cost(out, report);
     add(out, "tool       {:.3f} us CPU a message\n", us_per(report.tool_cpu_ns, report.messages()));
     if (options.checked() && options.consumers > 0) {

@@ -102,6 +102,7 @@ leveret_test(core_unit_test
         support/queue_components.cc
         topology/policy_test.cc
         topology/queue_arguments_test.cc
+        topology/header_index_test.cc
         topology/route_cache_test.cc
         topology/topic_trie_test.cc
     LIBRARIES leveret_core)

@@ -46,6 +46,26 @@ TEST_F(LoadRunTest, ConfirmsEveryPublish) {
     EXPECT_EQ(report.confirm_latency.count(), 5'000u);
 }
 
+TEST_F(LoadRunTest, WaitsForTheReplyToEachCall) {
+    LoadOptions options = options_of(200);
+    options.producers = 2;
+    options.rpc = true;
+    const RunReport report = LoadRun(options).run();
+    expect_all_arrived(report, 200);
+    EXPECT_EQ(report.consumed, 200u);
+    EXPECT_EQ(report.confirm_latency.count(), 200u);
+}
+
+TEST_F(LoadRunTest, PollsEachQueueWithGet) {
+    LoadOptions options = options_of(200);
+    options.queues = 2;
+    options.get = true;
+    options.ack_every = 1;
+    const RunReport report = LoadRun(options).run();
+    expect_all_arrived(report, 200);
+    EXPECT_EQ(report.consumed, 200u);
+}
+
 TEST_F(LoadRunTest, ChecksManyProducersConsumersAndQueues) {
     LoadOptions options = options_of(10'001);
     options.producers = 3;
