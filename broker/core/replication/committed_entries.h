@@ -11,6 +11,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <unordered_map>
 #include <vector>
 
 namespace lvt::broker {
@@ -45,9 +46,18 @@ private:
         Milliseconds added_at{0};
     };
 
-    /// Returns for each entry whether later entries settle all of its messages. Earlier entries do
-    /// not count: they refer to other messages, which had the same seqs and were never committed.
-    std::vector<bool> settled() const;
+    /// These are the messages of an entry that no later entry settles.
+    struct Unsettled {
+        std::unordered_map<storage::QueueUid, SeqSet> seqs;
+        bool is_all = true;
+    };
+
+    /// Returns the unsettled messages of each entry up to `added_until`. Earlier entries do not
+    /// count: they refer to other messages, which had the same seqs and were never committed.
+    std::vector<Unsettled> unsettled(Milliseconds added_until) const;
+    /// Returns the payload with only these messages, and the others as settled. Returns nothing if
+    /// it would keep a message in pieces, whose size only the reader of those pieces knows.
+    static std::optional<Bytes> with_only(const Unsettled& kept, ByteView payload);
 
     std::deque<Entry> entries_;
     /// The term whose pieces still wait for their message. A later term's leader will not send it.

@@ -2,6 +2,7 @@
 #include "broker/core/replication/committed_entries.h"
 
 #include "broker/core/commit/queue_log.h"
+#include "broker/core/message/message_codec.h"
 #include "broker/core/topology/topology.h"
 
 #include <gtest/gtest.h>
@@ -21,9 +22,17 @@ class CommittedEntriesTest : public testing::Test {
 protected:
     /// Adds an entry with persistent messages that have these seqs.
     void publish(storage::SeqRun run, bool has_pieces = false) {
+        const MessagePtr message =
+            MessageBuilder::build(pool, {"", "q", ByteView("\0\0", 2), 1, 0, true}, "m");
+        Bytes prefix(kMessagePrefixBytes, 0);
+        encode_message_prefix(*message, prefix.data());
         storage::RecordWriter record;
         for (storage::Seq seq = run.first; seq < run.end(); ++seq)
-            record.message(std::vector{storage::Target{kReplicatedQueue, seq}}, {}, "content", {});
+            record.message(
+                std::vector{storage::Target{kReplicatedQueue, seq}},
+                {},
+                prefix,
+                message->head_and_body());
         add(record, {MessagesEntry{kReplicatedQueue, run, 0, false}}, has_pieces);
     }
     void settle(storage::SeqRun run) {
@@ -132,11 +141,12 @@ TEST_F(CommittedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
     EXPECT_EQ(entries.oldest(), std::nullopt);
 }
 
-TEST_F(CommittedEntriesTest, OneThatIsLeftKeepsItsEntry) {
-    publish({1, 3});
+TEST_F(CommittedEntriesTest, OnlyTheUnsettledMessagesOfAnEntryAreWritten) {
+    publish({1, 5});
     settle({1, 2});
+    settle({4, 1});
     write();
-    EXPECT_EQ(written(), (Counts{3, 2}));
+    EXPECT_EQ(written(), (Counts{2, 6}));
 }
 
 TEST_F(CommittedEntriesTest, ASettledPlaceMayBeGivenAgain) {
