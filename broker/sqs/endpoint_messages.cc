@@ -29,11 +29,25 @@ json::object failed_json(const Bytes& id, const ApiError& error) {
 }
 
 /// Empty lists are left out, because some clients reject them.
-json::object batch_json(json::array successful, json::array failed) {
-    json::object out;
+json::object batch_json(json::array successful, const std::vector<FailedEntry>& failed) {
+    json::object out(successful.storage());
     if (!successful.empty()) out["Successful"] = std::move(successful);
-    if (!failed.empty()) out["Failed"] = std::move(failed);
+    if (failed.empty()) return out;
+    json::array& list = out["Failed"].emplace_array();
+    for (const FailedEntry& one : failed) list.push_back(failed_json(one.id, one.error));
     return out;
+}
+
+/// Returns the answer to a batch of deletes or of changes of visibility.
+MakeAnswer settled_answer(std::vector<Bytes> successful, std::vector<FailedEntry> failed) {
+    return [successful = std::make_shared<const std::vector<Bytes>>(std::move(successful)),
+            failed = std::move(failed)]() -> Answer {
+        json::array list(make_arena());
+        list.reserve(successful->size());
+        for (const Bytes& id : *successful)
+            list.emplace_back(json::object_kind).get_object().emplace("Id", id);
+        return batch_json(std::move(list), failed);
+    };
 }
 
 /// The answer to a send.
@@ -54,8 +68,11 @@ Bytes sequence_number_of(const Sent& sent) {
     return sent.sequence_number == 0 ? Bytes() : fmt::format("{:020}", sent.sequence_number);
 }
 
-json::object sent_json(const SendEntry& entry, const Sent& sent) {
-    json::object out{{"MessageId", sent.message_id}, {"MD5OfMessageBody", entry.body_md5}};
+json::object sent_json(const SendEntry& entry, const Sent& sent, const json::storage_ptr& memory) {
+    constexpr std::size_t fields_max = 6;
+    json::object out(fields_max, memory);
+    out.emplace("MessageId", sent.message_id);
+    out.emplace("MD5OfMessageBody", entry.body_md5);
     if (!entry.id.empty()) out["Id"] = entry.id;
     if (!entry.attributes_md5.empty()) out["MD5OfMessageAttributes"] = entry.attributes_md5;
     if (!entry.system_attributes_md5.empty())
@@ -121,33 +138,41 @@ std::int64_t delay_of(const SendEntry& entry, const QueueNotes& notes, bool fifo
 /// The state of one SendMessage or batch in progress.
 struct Endpoint::Sending {
     SendMessages action;
+    QueueNotes notes;
     Done done;
-    json::array successful;
-    std::vector<std::optional<ApiError>> errors;
+    std::vector<Sent> sent = {};
+    /// These are the places of the entries that have succeeded, in the order of their confirms.
+    std::vector<std::size_t> successful = {};
+    std::vector<std::optional<ApiError>> errors = {};
     std::size_t waiting = 0;
     /// The outcome of a send to a FIFO queue is unknown. Deduplication makes it safe to repeat all.
     bool is_in_doubt = false;
 
-    void end(std::size_t place, PublishEnd end, const Sent& sent) {
+    void end(std::size_t place, PublishEnd end) {
         is_in_doubt = is_in_doubt || (end == PublishEnd::lost && is_fifo(action.queue));
         if (end == PublishEnd::durable)
-            successful.push_back(sent_json(action.entries[place], sent));
+            successful.push_back(place);
         else
             errors[place] = error_of_publish(end);
         if (--waiting == 0) finish();
     }
     void finish() {
         if (is_in_doubt) return answer(done, no_leader());
-        if (!action.is_batch) {
-            if (errors[0]) return answer(done, std::move(*errors[0]));
-            return answer(done, std::move(successful[0].get_object()));
-        }
-        json::array failed;
-        for (const FailedEntry& one : action.failed)
-            failed.push_back(failed_json(one.id, one.error));
+        if (!action.is_batch && errors[0]) return answer(done, std::move(*errors[0]));
         for (std::size_t i = 0; i < errors.size(); ++i)
-            if (errors[i]) failed.push_back(failed_json(action.entries[i].id, *errors[i]));
-        answer(done, batch_json(std::move(successful), std::move(failed)));
+            if (errors[i]) action.failed.push_back({action.entries[i].id, std::move(*errors[i])});
+        const auto outcome = std::make_shared<const Sending>(
+            Sending{std::move(action), {}, {}, std::move(sent), std::move(successful)});
+        done([outcome] { return outcome->to_answer(); });
+    }
+    Answer to_answer() const {
+        const json::storage_ptr memory = make_arena();
+        if (!action.is_batch) return sent_json(action.entries[0], sent[0], memory);
+        json::array list(memory);
+        list.reserve(successful.size());
+        for (const std::size_t place : successful)
+            list.push_back(sent_json(action.entries[place], sent[place], memory));
+        return batch_json(std::move(list), action.failed);
     }
 };
 
@@ -157,7 +182,7 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
     if (is_alarmed())
         return answer(
             done, ApiError{ErrorCode::service_unavailable, "The broker is out of memory or disk."});
-    const QueueNotes notes = notes_of(action.queue);
+    QueueNotes notes = notes_of(action.queue);
     if (is_fifo(action.queue) && !notes.flag("ContentBasedDeduplication") &&
         std::ranges::any_of(
             action.entries, [](const SendEntry& one) { return one.deduplication_id.empty(); }))
@@ -171,7 +196,7 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
         std::any_of(action.entries.begin(), action.entries.end(), [&](const SendEntry& one) {
             return delay_of(one, notes, is_fifo(action.queue)) > 0;
         });
-    auto sending = std::make_shared<Sending>(Sending{std::move(action), done, {}, {}});
+    auto sending = std::make_shared<Sending>(Sending{std::move(action), std::move(notes), done});
     if (!delays || has_delay_exchange(*queue)) return send(caller, sending);
     call_amqp(
         session_,
@@ -183,13 +208,14 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
 }
 
 void Endpoint::send(const Caller& caller, const std::shared_ptr<Sending>& sending) {
-    const QueueNotes notes = notes_of(sending->action.queue);
     const std::size_t count = sending->action.entries.size();
+    sending->sent.resize(count);
+    sending->successful.reserve(count);
     sending->errors.resize(count);
     // The extra count keeps the request from finishing before all entries are published.
     sending->waiting = count + 1;
     for (std::size_t i = 0; i < count; ++i) {
-        auto fault = send_one(caller, notes, sending, i);
+        auto fault = send_one(caller, sending->notes, sending, i);
         if (!fault) continue;
         sending->errors[i] = std::move(fault);
         --sending->waiting;
@@ -217,7 +243,8 @@ std::optional<ApiError> Endpoint::send_one(
     if (!ShortView::of(queue) || !ShortView::of(envelope.exchange))
         return ApiError{ErrorCode::invalid_parameter_value, "The name of the queue is too long."};
     const Time now = message_clock_.now();
-    Sent sent;
+    Sent& sent = sending->sent[place];
+    Publisher::Done ended = [sending, place](PublishEnd end) { sending->end(place, end); };
     std::optional<broker::DeduplicationId> id;
     const broker::QueueEntry* const target = is_fifo(queue) ? find(queue) : nullptr;
     if (target) {
@@ -228,9 +255,7 @@ std::optional<ApiError> Endpoint::send_one(
             envelope.deduplication_id + (by_group ? ' ' + entry.group_id : ""));
         if (const auto before = sent_.find(*target, key)) {
             sent = fifo_sent(key, before->sequence_number);
-            publisher_.after(before->publish, in_leadership(queue, [=](PublishEnd end) {
-                                 sending->end(place, end, sent);
-                             }));
+            publisher_.after(before->publish, in_leadership(queue, std::move(ended)));
             return std::nullopt;
         }
         if (sent_.is_full()) return too_many_ids(parts_.deduplication_bytes_max);
@@ -248,9 +273,6 @@ std::optional<ApiError> Endpoint::send_one(
     envelope.retention_ms =
         static_cast<std::uint64_t>(notes.number("MessageRetentionPeriod") * kMsInSecond);
     broker::MessagePtr message = make_message(session_.pool(), entry, envelope);
-    Publisher::Done ended = [sending, place, sent = std::move(sent)](PublishEnd end) {
-        sending->end(place, end, sent);
-    };
     if (id)
         publish_fifo(*target, std::move(message), *id, std::move(ended));
     else
@@ -316,13 +338,15 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
     receive.done = [done, action = std::move(action), region = caller.region](
                        ApiResult<std::vector<ReceivedMessage>> got) {
         if (got.has_error()) return answer(done, std::move(got).error());
-        done([action, region, got = std::move(*got)]() -> Answer {
-            json::object out;
+        auto received = std::make_shared<const std::vector<ReceivedMessage>>(std::move(*got));
+        done([action, region, received = std::move(received)]() -> Answer {
+            json::object out(make_arena());
             // An empty list is left out, because some clients reject it.
-            if (got.empty()) return out;
+            if (received->empty()) return out;
             json::array& messages = out["Messages"].emplace_array();
-            for (const ReceivedMessage& one : got)
-                messages.push_back(received_message(one, action, region));
+            messages.reserve(received->size());
+            for (const ReceivedMessage& one : *received)
+                messages.push_back(received_message(one, action, region, out.storage()));
             return out;
         });
     };
@@ -342,25 +366,25 @@ void Endpoint::settle(
             settle(caller, action, done, settle_one);
         });
     const std::uint64_t task_before = queue.last_task();
-    json::array successful;
-    json::array failed;
-    for (const FailedEntry& one : action.failed) failed.push_back(failed_json(one.id, one.error));
-    Answer result = json::object();
+    std::vector<Bytes> successful;
+    successful.reserve(action.entries.size());
+    std::vector<FailedEntry> failed = action.failed;
     for (const SettleEntry& entry : action.entries) {
-        const std::optional<ApiError> error = settle_one(queue, entry);
-        if (error && !action.is_batch)
-            result = *error;
-        else if (error)
-            failed.push_back(failed_json(entry.id, *error));
+        if (std::optional<ApiError> error = settle_one(queue, entry))
+            failed.push_back({entry.id, std::move(*error)});
         else if (action.is_batch)
-            successful.push_back(json::object{{"Id", entry.id}});
+            successful.push_back(entry.id);
     }
-    if (action.is_batch) result = batch_json(std::move(successful), std::move(failed));
+    MakeAnswer result;
+    if (action.is_batch || failed.empty())
+        result = settled_answer(std::move(successful), std::move(failed));
+    else
+        result = [error = std::move(failed.back().error)]() -> Answer { return error; };
     queue.when_tasks_end(task_before, [&queue, replicates, done, result = std::move(result)] {
         // A delete does not wait for the disk, unless a failover could lose it.
-        if (std::is_same_v<Settles, DeleteMessages> && !replicates) return answer(done, result);
+        if (std::is_same_v<Settles, DeleteMessages> && !replicates) return done(result);
         const auto then = [done, result](bool safe) {
-            answer(done, safe ? result : Answer(stops()));
+            safe ? done(result) : answer(done, stops());
         };
         // An error waits too: a leader that stops has forgotten handles that the next one knows.
         replicates ? queue.when_committed(then) : queue.when_durable(then);

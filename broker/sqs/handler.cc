@@ -1,5 +1,7 @@
 #include "broker/sqs/handler.h"
 
+#include "broker/sqs/wire/digest.h"
+
 #include <fmt/format.h>
 
 #include <memory>
@@ -112,7 +114,7 @@ void Handler::handle(http::Request request, http::Respond respond) {
     if (call->signature && !call->signature->region().empty())
         call->caller.region = call->signature->region();
     call->caller.is_gone = parts_.watch(request.peer);
-    call->id = fmt::format("{:016x}{:016x}", random_.next(), random_.next());
+    call->id = hexadecimal_words({random_.next(), random_.next()});
     call->respond = std::move(respond);
     if (tap_) call->cut = parts_.make_cut(request.peer);
     parts_.post([this, call, bytes = request.body.size()] {

@@ -1,5 +1,6 @@
 #include "broker/sqs/queues/lease_book.h"
 
+#include "broker/sqs/wire/digest.h"
 #include "protocol/base/parse_number.h"
 
 #include <fmt/format.h>
@@ -30,7 +31,7 @@ std::optional<Receipt> Receipt::parse(ByteView text) {
     return Receipt{*book, *lease, *secret};
 }
 
-Bytes Receipt::text() const { return fmt::format("{:016x}{:016x}{:016x}", book, lease, secret); }
+Bytes Receipt::text() const { return hexadecimal_words({book, lease, secret}); }
 
 Receipt LeaseBook::add(const Lease& lease) {
     const Receipt receipt{id_, ++last_, random_.next()};

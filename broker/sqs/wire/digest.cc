@@ -1,9 +1,12 @@
 #include "broker/sqs/wire/digest.h"
 
 #include "protocol/base/assert.h"
+#include "protocol/base/byte_writer.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+
+#include <array>
 
 namespace lvt::sqs {
 
@@ -13,7 +16,7 @@ Bytes digest_of(ByteView bytes, const EVP_MD* kind) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     // The system's policy may forbid MD5. Clients that check the digest then report a mismatch.
-    if (!EVP_Digest(bytes.data(), bytes.size(), digest, &size, kind, nullptr)) return {};
+    if (!kind || !EVP_Digest(bytes.data(), bytes.size(), digest, &size, kind, nullptr)) return {};
     return hexadecimal({reinterpret_cast<const char*>(digest), size});
 }
 
@@ -28,17 +31,32 @@ void append_sized(Bytes& out, ByteView bytes) {
 
 Bytes hexadecimal(ByteView bytes) {
     constexpr char hex_digits[] = "0123456789abcdef";
-    Bytes out;
-    out.reserve(2 * bytes.size());
+    Bytes out(2 * bytes.size(), '\0');
+    char* at = out.data();
     for (const char c : bytes) {
         const auto byte = static_cast<unsigned char>(c);
-        out += hex_digits[byte >> 4];
-        out += hex_digits[byte & 15];
+        *at++ = hex_digits[byte >> 4];
+        *at++ = hex_digits[byte & 15];
     }
     return out;
 }
 
-Bytes md5_of(ByteView bytes) { return digest_of(bytes, EVP_md5()); }
+Bytes hexadecimal_words(std::initializer_list<std::uint64_t> words) {
+    std::array<char, 32> bytes{};
+    ASSERT(words.size() * sizeof(std::uint64_t) <= bytes.size());
+    std::size_t size = 0;
+    for (const std::uint64_t word : words) {
+        store_big_endian(bytes.data() + size, word);
+        size += sizeof word;
+    }
+    return hexadecimal({bytes.data(), size});
+}
+
+Bytes md5_of(ByteView bytes) {
+    // Looking the algorithm up costs more than the digest of a short message.
+    static const EVP_MD* const md5 = EVP_MD_fetch(nullptr, "MD5", nullptr);
+    return digest_of(bytes, md5);
+}
 
 Bytes md5_of(const std::vector<MessageAttribute>& attributes) {
     if (attributes.empty()) return {};
@@ -52,7 +70,10 @@ Bytes md5_of(const std::vector<MessageAttribute>& attributes) {
     return md5_of(text);
 }
 
-Bytes sha256_of(ByteView bytes) { return digest_of(bytes, EVP_sha256()); }
+Bytes sha256_of(ByteView bytes) {
+    static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+    return digest_of(bytes, sha256);
+}
 
 Bytes hmac_sha256(ByteView key, ByteView bytes) {
     unsigned char digest[EVP_MAX_MD_SIZE];

@@ -39,6 +39,7 @@ constexpr ByteView kSentMs = "timestamp_in_ms";
 /// This prefix escapes an attribute whose name has a meaning in AMQP.
 constexpr ByteView kEscape = "sqs.";
 constexpr std::int64_t kSecondMs = 1000;
+constexpr std::size_t kReceivedFieldsMax = 7;
 
 struct TextProperty {
     ByteView attribute;
@@ -234,9 +235,11 @@ std::int64_t sent_ms(const ReceivedMessage& delivery) {
 }
 
 json::object system_attributes(
-    const ReceivedMessage& delivery, const std::vector<Bytes>& wanted, ByteView region) {
+    const ReceivedMessage& delivery, const std::vector<Bytes>& wanted, ByteView region,
+    const json::storage_ptr& memory) {
     const broker::Message& message = *delivery.message;
-    json::object out;
+    json::object out(memory);
+    if (wanted.empty()) return out;
     const auto add = [&](const char* name, const Bytes& value) {
         if (!value.empty() && is_wanted(wanted, name) && is_message_text(value)) out[name] = value;
     };
@@ -325,35 +328,40 @@ broker::MessagePtr make_message(
 }
 
 json::object received_message(
-    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region) {
+    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region,
+    const json::storage_ptr& memory) {
     const broker::Message& message = *delivery.message;
-    std::vector<MessageAttribute> attributes = attributes_of(message);
-    Bytes body(message.body());
+    std::vector<MessageAttribute> attributes;
+    if (!wanted.attribute_names.empty()) attributes = attributes_of(message);
+    ByteView body = message.body();
+    Bytes encoded;
     if (!is_message_text(body)) {
-        body = base64_encoded(body);
+        encoded = base64_encoded(body);
+        body = encoded;
         attributes.push_back({"amqp.body_encoding", "String", "base64"});
     }
     std::ranges::sort(attributes, {}, &MessageAttribute::name);
     std::erase_if(attributes, [&](const MessageAttribute& one) {
         return !is_wanted(wanted.attribute_names, one.name);
     });
-    json::object out{
-        {"MessageId", message_id(delivery)},
-        {"ReceiptHandle", delivery.receipt_handle},
-        {"MD5OfBody", md5_of(body)},
-        {"Body", body}};
-    json::object system = system_attributes(delivery, wanted.system_attribute_names, region);
+    json::object out(kReceivedFieldsMax, memory);
+    out.emplace("MessageId", message_id(delivery));
+    out.emplace("ReceiptHandle", delivery.receipt_handle);
+    out.emplace("MD5OfBody", md5_of(body));
+    out.emplace("Body", body);
+    json::object system =
+        system_attributes(delivery, wanted.system_attribute_names, region, memory);
     if (!system.empty()) out["Attributes"] = std::move(system);
     if (attributes.empty()) return out;
     out["MD5OfMessageAttributes"] = md5_of(attributes);
     json::object& values = out["MessageAttributes"].emplace_object();
     for (const MessageAttribute& one : attributes) {
-        json::object value{{"DataType", one.type}};
+        json::object& value = values[one.name].emplace_object();
+        value["DataType"] = one.type;
         if (one.is_binary())
             value["BinaryValue"] = base64_encoded(one.value);
         else
             value["StringValue"] = one.value;
-        values[one.name] = std::move(value);
     }
     return out;
 }
@@ -413,14 +421,16 @@ broker::MessagePtr dead_letter_of(
 }
 
 Bytes uuid_of(const std::array<std::uint64_t, 2>& bits) {
-    const auto [high, low] = bits;
-    return fmt::format(
-        "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
-        high >> 32,
-        high >> 16 & 0xffff,
-        high & 0xfff,
-        (low >> 48 & 0x3fff) | 0x8000,
-        low & 0xffff'ffff'ffff);
+    constexpr std::uint64_t version_mask = 0xf000;
+    constexpr std::uint64_t version_4 = 0x4000;
+    constexpr std::uint64_t variant_bit = std::uint64_t{1} << 63;
+    const Bytes digits = hexadecimal_words(
+        {(bits[0] & ~version_mask) | version_4, (bits[1] & ~(variant_bit >> 1)) | variant_bit});
+    Bytes out = "00000000-0000-0000-0000-000000000000";
+    const char* next = digits.data();
+    for (char& c : out)
+        if (c != '-') c = *next++;
+    return out;
 }
 
 Bytes arn_of(ByteView queue, ByteView region) {

@@ -46,7 +46,8 @@ struct ReceivedMessage {
 };
 /// Returns an element of Messages. `region` is needed for ARNs.
 [[nodiscard]] boost::json::object received_message(
-    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region);
+    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region,
+    const boost::json::storage_ptr& memory);
 
 /// Returns the header x-sqs-group-id, or an empty string.
 [[nodiscard]] Bytes group_of(const broker::Message& message);

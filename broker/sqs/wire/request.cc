@@ -8,6 +8,7 @@
 #include "protocol/base/log_text.h"
 
 #include <boost/json/memory_resource.hpp>
+#include <boost/json/monotonic_resource.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/storage_ptr.hpp>
@@ -25,6 +26,8 @@ constexpr std::size_t kErrorTextMax = 1024;
 constexpr const char* kJsonType = "application/x-amz-json-1.0";
 /// Parsed JSON can take a hundred times the size of its text. One request is parsed at a time.
 constexpr std::size_t kTreeBytesMax = 32 * kMessageBytesMax;
+/// The JSON of a usual request or answer fits into this first block of an arena.
+constexpr std::size_t kArenaBytes = 8192;
 
 /// Limits the memory of parsed JSON. No allocation needs more than the default alignment of new.
 class CappedMemory final : public json::memory_resource {
@@ -49,7 +52,8 @@ ApiError malformed(std::string message) {
 }
 
 ApiResult<Action> read_json(ByteView name, ByteView body) {
-    CappedMemory memory;
+    CappedMemory capped;
+    json::monotonic_resource memory(kArenaBytes, &capped);
     try {
         boost::system::error_code error;
         const json::value fields =
@@ -101,6 +105,10 @@ std::string json_error(const ApiError& error) {
 }
 
 }  // namespace
+
+json::storage_ptr make_arena() {
+    return json::make_shared_resource<json::monotonic_resource>(kArenaBytes);
+}
 
 Protocol protocol_of(const http::Request& request) {
     if (!request.header("x-amz-target").empty()) return Protocol::json;
