@@ -16,6 +16,7 @@ leveret_library(leveret_net
         io/log_limit.cc
         io/name_resolver.cc
         io/socket_options.cc
+        peer/borrowed_links.cc
         peer/link_driver.cc
         peer/link_stream.cc
         peer/peer_inquiries.cc

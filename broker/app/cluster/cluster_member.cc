@@ -15,7 +15,8 @@ Result<std::unique_ptr<ClusterMember>> ClusterMember::bind(NodeParts& node) {
     Config& config = node.config;
     if (!wants_cluster(config)) return nullptr;
     confine_peer_port(config, node.log);
-    auto server = ClusterServer::open(config, node.clock, node.log, node.options.memory);
+    auto server =
+        ClusterServer::open(config, node.thread->loop(), node.clock, node.log, node.options.memory);
     if (server.has_value()) return std::make_unique<ClusterMember>(node, std::move(*server));
     // Several brokers with a cookie may share a machine, and only one of them gets the port.
     const bool optional = config.cluster_listener_is_implied &&
@@ -114,7 +115,11 @@ bool ClusterMember::may_open() {
 }
 
 void ClusterMember::call_core(std::function<void(Core&, Time)> action) {
-    thread_.call([this, action = std::move(action)](Core& core, Time now) {
+    thread_.loop().post([this, action = std::move(action)] { run_turn(action); });
+}
+
+void ClusterMember::run_turn(const std::function<void(Core&, Time)>& action) {
+    thread_.run_turn([this, &action](Core& core, Time now) {
         action(core, now);
         if (!clock_is_set_) check_message_clock();
         server_->require_level(core.topology().feature_level());
@@ -165,9 +170,8 @@ void ClusterMember::add_group_hooks(ClusterHooks& hooks) {
 
 void ClusterMember::add_stream_hooks(ClusterHooks& hooks) {
     hooks.on_group_message = [this](cluster::Message message) {
-        call_core([message = std::move(message)](Core& core, Time now) mutable {
-            core.on_group_message(std::move(message), now);
-        });
+        // After a long turn, a posted heartbeat would come behind the election timer.
+        run_turn([&](Core& core, Time now) { core.on_group_message(std::move(message), now); });
     };
     hooks.on_peer_named = [this](cluster::NodeId peer, const std::string& name) {
         call_core([peer, name](Core& core, Time) { core.name_peer(peer, name); });

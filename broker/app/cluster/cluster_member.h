@@ -67,6 +67,8 @@ private:
     void add_stream_hooks(ClusterHooks& hooks);
     /// Runs `action` as a turn of the core. Any thread may call it.
     void call_core(std::function<void(Core&, Time)> action);
+    /// Does the same at once. Only the core's thread may call it, between two turns.
+    void run_turn(const std::function<void(Core&, Time)>& action);
     void begin_run(std::vector<ClusterNode> alive);
     void forget_removed_nodes(const std::vector<cluster::NodeId>& members);
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);

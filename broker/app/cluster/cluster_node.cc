@@ -49,8 +49,10 @@ std::string cluster_name_of(const Config& config) {
 }  // namespace
 
 ClusterServer::Node::Node(
-    const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory)
+    const Config& config, EventLoop& core_loop, const Clock& clock, LogSink& log,
+    NodeMemory* memory)
     : config_(config),
+      core_loop_(core_loop),
       clock_(clock),
       log_(log),
       memory_(memory),
@@ -80,10 +82,13 @@ Result<void> ClusterServer::Node::store_state(ByteView encoded) {
 }
 
 void ClusterServer::Node::set_isolated(bool isolated) {
-    transport_->set_isolated(isolated);
-    if (isolated) return;
-    formation_->greet_soon(now_ms());
-    serve();
+    core_loop_.post([this, isolated] { queue_links_->set_isolated(isolated); });
+    loop_.post([this, isolated] {
+        transport_->set_isolated(isolated);
+        if (isolated) return;
+        formation_->greet_soon(now_ms());
+        serve();
+    });
 }
 
 Result<void> ClusterServer::Node::open() {
@@ -152,23 +157,22 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
                 if (end_join_check(link, ClusterOutcome::Kind::alone))
                     return transport_->drop(link, "the target of join_cluster has answered");
                 if (inquiries_->owns(link)) return inquiries_->on_open(link);
-                queue_links_->on_open(link);
+                queue_links_->take_opened(link);
             },
             [this](std::uint64_t link) {
                 if (end_join_check(link, ClusterOutcome::Kind::offline)) return;
                 if (inquiries_->owns(link)) return inquiries_->on_closed(link);
-                queue_links_->on_closed(link);
+                queue_links_->take_closed(link);
             },
             [this](const std::string& host, std::uint16_t port) {
-                queue_links_->on_refused(host, port);
+                queue_links_->note_refused(host, port);
                 if (formation_->on_refused(host, port)) {
                     // The leader learns at once that this node has lost the member too.
                     formation_->greet_soon(now_ms());
                     publish_status();
                 }
                 on_probe_refused(host, port);
-            },
-            [this](std::uint64_t link) { queue_links_->on_drained(link); }},
+            }},
         loop_,
         clock_,
         random_,
@@ -301,7 +305,10 @@ void ClusterServer::Node::stop() {
     // Posting the stop lets the core's last batches go out first.
     loop_.post([this] { loop_.stop(); });
     if (thread_.joinable()) thread_.join();
-    if (queue_links_) queue_links_->streams().say_farewell();
+    if (queue_links_) {
+        queue_links_->set_isolated(transport_->is_isolated());
+        queue_links_->streams().say_farewell();
+    }
     resolver_.reset();
 }
 

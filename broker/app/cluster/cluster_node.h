@@ -29,7 +29,9 @@ namespace lvt::broker {
 
 class ClusterServer::Node {
 public:
-    Node(const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory);
+    Node(
+        const Config& config, EventLoop& core_loop, const Clock& clock, LogSink& log,
+        NodeMemory* memory);
     ~Node();
 
     Result<void> open();
@@ -66,7 +68,7 @@ public:
     void set_facts(const std::string& facts, bool at_once);
     void require_level(FeatureLevel level) { versions_.require(level); }  // any thread
     void hand_leadership_to(cluster::NodeId heir);
-    void set_isolated(bool isolated);
+    void set_isolated(bool isolated);  // any thread
 
 private:
     Result<std::optional<cluster::NodeState>> load_state();
@@ -129,6 +131,7 @@ private:
     std::uint64_t now_ms() const;
 
     const Config& config_;
+    EventLoop& core_loop_;
     const Clock& clock_;
     LogSink& log_;
     /// It is null unless the node belongs to a test broker.
@@ -162,7 +165,7 @@ private:
     bool told_caught_up_ = false;
     std::uint64_t streams_by_ms_ = 0;
     bool alone_ = false;
-    /// Created by open().
+    /// open() creates them. They run on the core's loop.
     std::optional<QueueLinks> queue_links_;
     /// As they were told last; not before this node has caught up.
     std::vector<cluster::Peer> stream_peers_;

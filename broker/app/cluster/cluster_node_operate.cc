@@ -266,7 +266,7 @@ void ClusterServer::Node::on_removed() {
     const auto cluster = formation_->state().cluster;
     membership_.reset();
     inquiries_->give_up();
-    queue_links_->withdraw();
+    core_loop_.post([this] { queue_links_->withdraw(); });
     if (discovery_) discovery_->withdraw();
     departures_.answered(self, cluster::RemoveStatus::done);
     log_.log(

@@ -5,8 +5,9 @@
 namespace lvt::broker {
 
 Result<std::unique_ptr<ClusterServer>> ClusterServer::open(
-    const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory) {
-    auto node = std::make_unique<Node>(config, clock, log, memory);
+    const Config& config, EventLoop& core_loop, const Clock& clock, LogSink& log,
+    NodeMemory* memory) {
+    auto node = std::make_unique<Node>(config, core_loop, clock, log, memory);
     LVT_TRY(node->open());
     return std::unique_ptr<ClusterServer>(new ClusterServer(std::move(node)));
 }
@@ -89,8 +90,6 @@ void ClusterServer::require_level(FeatureLevel level) { node_->require_level(lev
 void ClusterServer::hand_over(cluster::NodeId heir) {
     node_->post([node = node_.get(), heir] { node->hand_leadership_to(heir); });
 }
-void ClusterServer::set_isolated(bool isolated) {
-    node_->post([node = node_.get(), isolated] { node->set_isolated(isolated); });
-}
+void ClusterServer::set_isolated(bool isolated) { node_->set_isolated(isolated); }
 
 }  // namespace lvt::broker

@@ -95,7 +95,8 @@ struct ClusterHooks {
     std::function<void(std::uint64_t index)> on_want_state;
     /// Each time this node comes to lead, or the members of the cluster that it leads (ascending) are others.
     std::function<void(std::vector<cluster::NodeId> members)> on_leading;
-    /// Delivers a Raft message that another node has sent to a shard.
+    /// Delivers a Raft message that another node has sent to a shard. This hook and the next four
+    /// run on the core's thread, between two turns.
     std::function<void(cluster::Message)> on_group_message;
     // The next four report on the streams to other nodes' cores. Stream numbers only grow.
     std::function<void(cluster::NodeId peer, const std::string& name)> on_peer_named;
@@ -134,9 +135,11 @@ public:
     static constexpr std::uint16_t kPeerPort = kDefaultPeerPort;
 
     /// Binds the listener and loads the node's state. An `invalid` error is the configuration's
-    /// fault. The arguments must outlive the server. `memory` replaces the data directory.
+    /// fault. The arguments must outlive the server. `memory` replaces the data directory. The
+    /// links of queues run on `core_loop`, which must have stopped before stop().
     [[nodiscard]] static Result<std::unique_ptr<ClusterServer>> open(
-        const Config& config, const Clock& clock, LogSink& log, NodeMemory* memory = nullptr);
+        const Config& config, EventLoop& core_loop, const Clock& clock, LogSink& log,
+        NodeMemory* memory = nullptr);
     /// As stop().
     ~ClusterServer();
     ClusterServer(const ClusterServer&) = delete;

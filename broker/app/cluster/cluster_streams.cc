@@ -37,9 +37,12 @@ void ClusterServer::Node::make_queue_links() {
         });
     };
     hooks.send_otherwise = [this](GroupMessage message) {
-        send(message.to, cluster::FrameType::group, std::move(message.bytes));
+        loop_.post([this, message = std::move(message)]() mutable {
+            send(message.to, cluster::FrameType::group, std::move(message.bytes));
+        });
     };
-    queue_links_.emplace(formation_->self(), loop_, *transport_, std::move(hooks), clock_, log_);
+    queue_links_.emplace(
+        formation_->self(), core_loop_, *transport_, std::move(hooks), clock_, log_);
 }
 
 void ClusterServer::Node::serve_streams() {
@@ -60,7 +63,7 @@ void ClusterServer::Node::serve_streams() {
     });
     if (peers == stream_peers_) return;
     stream_peers_ = peers;
-    queue_links_->set_peers(std::move(peers));
+    core_loop_.post([this, peers = std::move(peers)] { queue_links_->set_peers(peers); });
 }
 
 void ClusterServer::Node::tell_caught_up() {
@@ -93,21 +96,17 @@ std::vector<ClusterNode> ClusterServer::Node::alive() const {
 }
 
 void ClusterServer::Node::send(std::vector<StreamBatch> batches) {
-    loop_.post([this, batches = std::move(batches)]() mutable {
-        for (StreamBatch& one : batches)
-            queue_links_->streams().send(one.batch.peer, one.stream, std::move(one.batch.bytes));
-    });
+    for (StreamBatch& one : batches)
+        queue_links_->streams().send(one.batch.peer, one.stream, std::move(one.batch.bytes));
 }
 
 void ClusterServer::Node::send_to_groups(std::vector<GroupMessage> messages) {
-    loop_.post([this, messages = std::move(messages)]() mutable {
-        for (GroupMessage& one : messages) queue_links_->send_to_group(std::move(one));
-    });
+    for (GroupMessage& one : messages) queue_links_->send_to_group(std::move(one));
 }
 
 void ClusterServer::Node::end_stream(
     cluster::NodeId peer, std::uint64_t stream, std::string reason) {
-    loop_.post([this, peer, stream, reason = std::move(reason)] {
+    core_loop_.post([this, peer, stream, reason = std::move(reason)] {
         queue_links_->streams().end(peer, stream, reason);
     });
 }

@@ -16,13 +16,17 @@ constexpr std::size_t kUsualParts = 8;
 
 }  // namespace
 
-LinkDriver::LinkDriver(EventLoop& loop, int fd, LinkStream stream, cluster::PeerLink link)
-    : loop_(loop), socket_(loop, fd), stream_(std::move(stream)), link_(std::move(link)) {}
+LinkDriver::LinkDriver(EventLoop& loop, DetachedLink detached)
+    : loop_(loop),
+      socket_(loop, detached.socket.release()),
+      stream_(std::move(detached.stream)),
+      link_(std::move(detached.link)),
+      frames_(std::move(detached.frames)) {}
 
 void LinkDriver::run() {
     const auto self = shared_from_this();
     flush();
-    wait_for_input();
+    deliver_frames();
 }
 
 void LinkDriver::write(cluster::FrameType type, ByteView payload, ByteView rest) {
@@ -83,19 +87,25 @@ void LinkDriver::on_readable() {
     flush();
     if (is_closed()) return;
     if (link_.fault()) return on_lost(link_.fault_text());
+    for (cluster::LinkFrame& frame : link_.take_frames()) frames_.push_back(std::move(frame));
     if (link_.ready() && !was_ready) on_ready();
-    for (cluster::LinkFrame& frame : link_.take_frames()) {
-        if (is_closed()) return;
-        on_frame(std::move(frame));
-    }
-    wait_for_input();
+    deliver_frames();
 }
 
-void LinkDriver::wait_for_input() {
+void LinkDriver::deliver_frames() {
+    while (!is_closed() && !frames_.empty()) {
+        cluster::LinkFrame frame = std::move(frames_.front());
+        frames_.pop_front();
+        on_frame(std::move(frame));
+    }
     if (is_closed()) return;
     if (stream_.holds_input())
         return loop_.post([self = shared_from_this()] { self->on_readable(); });
     socket_.wait_readable(shared_from_this());
+}
+
+DetachedLink LinkDriver::detach() {
+    return {OwnedFd(socket_.release()), std::move(stream_), std::move(link_), std::move(frames_)};
 }
 
 void LinkDriver::close() {

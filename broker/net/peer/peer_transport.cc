@@ -2,6 +2,7 @@
 
 #include "broker/net/io/socket_address.h"
 #include "broker/net/peer/peer_socket.h"
+#include "protocol/base/assert.h"
 
 #include <sys/socket.h>
 
@@ -39,18 +40,12 @@ struct PeerTransport::Route {
 /// A link from its dial on, or from when it was accepted.
 struct PeerTransport::Connection final : LinkDriver {
     Connection(
-        PeerTransport& owner, std::uint64_t number, int fd, LinkStream::Side side,
-        std::shared_ptr<TlsContext> tls, std::string peer)
-        : LinkDriver(
-              owner.loop_, fd, LinkStream(fd, side, std::move(tls)),
-              PeerLink(
-                  {side == LinkStream::Side::dials,
-                   owner.options_.cluster_name,
-                   owner.options_.secret,
-                   owner.random_.bytes(PeerLink::kNonceBytes)})),
+        PeerTransport& owner, std::uint64_t number, DetachedLink detached, bool dialer,
+        std::string peer)
+        : LinkDriver(owner.loop_, std::move(detached)),
           transport(owner),
           number(number),
-          dialer(side == LinkStream::Side::dials),
+          dialer(dialer),
           peer(std::move(peer)) {}
 
     using LinkDriver::link;
@@ -176,6 +171,38 @@ bool PeerTransport::is_new(std::uint64_t link) const {
     return !connection.dialer && connection.frames == 1;
 }
 
+DetachedLink PeerTransport::new_link(
+    int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls) {
+    return {
+        OwnedFd(fd),
+        LinkStream(fd, side, std::move(tls)),
+        PeerLink(
+            {side == LinkStream::Side::dials,
+             options_.cluster_name,
+             options_.secret,
+             random_.bytes(PeerLink::kNonceBytes)})};
+}
+
+DetachedLink PeerTransport::detach(std::uint64_t link) {
+    const auto connection = links_.extract(link);
+    ASSERT(connection && (connection.mapped()->alone || !connection.mapped()->dialer));
+    return connection.mapped()->detach();
+}
+
+void PeerTransport::attach(DetachedLink detached) {
+    if (closed_ || isolated_) return;
+    const SocketEnd remote = remote_end(detached.socket.get());
+    const auto connection = std::make_shared<Connection>(
+        *this,
+        next_link_++,
+        std::move(detached),
+        false,
+        host_and_port(remote.address, remote.port));
+    links_[connection->number] = connection;
+    connection->opened = true;
+    connection->run();
+}
+
 void PeerTransport::adopt(int fd) {
     const SocketEnd remote = remote_end(fd);
     if (closed_ || isolated_) {
@@ -186,9 +213,8 @@ void PeerTransport::adopt(int fd) {
     auto connection = std::make_shared<Connection>(
         *this,
         next_link_++,
-        fd,
-        LinkStream::Side::accepts,
-        options_.tls.context,
+        new_link(fd, LinkStream::Side::accepts, options_.tls.context),
+        false,
         host_and_port(remote.address, remote.port));
     const Milliseconds now = clock_.now().monotonic;
     connection->due = now + options_.handshake_timeout;
@@ -299,9 +325,8 @@ std::shared_ptr<PeerTransport::Connection> PeerTransport::begin(
     auto connection = std::make_shared<Connection>(
         *this,
         number,
-        fd,
-        LinkStream::Side::dials,
-        encrypted ? options_.tls.context : nullptr,
+        new_link(fd, LinkStream::Side::dials, encrypted ? options_.tls.context : nullptr),
+        true,
         host_and_port(address.first, address.second));
     connection->connecting = true;
     connection->address = address;

@@ -74,14 +74,23 @@ public:
     /// While it is isolated, the node has no links, as behind a cut cable. A call with `false`
     /// also ends the waits between dials.
     void set_isolated(bool isolated);
+    bool is_isolated() const { return isolated_; }
 
     /// Within on_frame(): whether another node dialled the link and this is its first frame.
     bool is_new(std::uint64_t link) const;
+    /// Gives up a link for another loop, within on_open() or the on_frame() of an accepted link.
+    /// No hook is called for it afterwards.
+    [[nodiscard]] DetachedLink detach(std::uint64_t link);
+    /// Takes over an authenticated link, which counts as accepted and gets a new number.
+    void attach(DetachedLink detached);
+    /// Any thread may call it.
+    EventLoop& loop() { return loop_; }
 
 private:
     struct Connection;
     struct Route;
 
+    DetachedLink new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls);
     void dial(const Address& address, Route& route);
     void connect_to(const Address& address, Route& route);
     void open_to(const Address& address, std::uint64_t number, const std::string& host);

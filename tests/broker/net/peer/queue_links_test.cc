@@ -1,10 +1,12 @@
-// Tests QueueLinks with real sockets.
+// Tests QueueLinks with real sockets. The transports run on a second thread.
 #include "broker/net/peer/queue_links.h"
 
 #include "tests/broker/net/peer/peer_node.h"
 #include "tests/broker/net/tls/test_certificates.h"
 
 #include <gtest/gtest.h>
+
+#include <thread>
 
 namespace lvt::broker {
 namespace {
@@ -24,29 +26,28 @@ GroupMessage message_for(cluster::GroupId group, NodeId from, NodeId to, std::ui
 
 /// Wires a transport and its queue links as the application does.
 struct LinkedNode {
-    LinkedNode(EventLoop& loop, std::uint64_t id, LinkTls tls)
-        : listener(Listener::bind({"127.0.0.1", 0}, loop, clock, log).value()),
+    LinkedNode(EventLoop& cluster_loop, EventLoop& loop, std::uint64_t id, LinkTls tls)
+        : listener(Listener::bind({"127.0.0.1", 0}, cluster_loop, clock, log).value()),
           self{NodeId(id), "n" + std::to_string(id), "127.0.0.1", listener->port(), 1},
           transport(
-              {.cluster_name = "orders", .secret = "s", .tls = std::move(tls)}, transport_hooks(),
-              loop, clock, random, log),
+              {.cluster_name = "orders", .secret = "s", .tls = std::move(tls)},
+              transport_hooks(loop), cluster_loop, clock, random, log),
           links(self, loop, transport, queue_hooks(), clock, log) {
         listener->start([this](int fd) { transport.adopt(fd); });
     }
 
-    PeerTransport::Hooks transport_hooks() {
+    PeerTransport::Hooks transport_hooks(EventLoop& loop) {
         PeerTransport::Hooks hooks;
-        hooks.on_frame = [this](std::uint64_t link, LinkFrame frame) {
+        hooks.on_frame = [this, &loop](std::uint64_t link, LinkFrame frame) {
             if (links.take_frame(link, frame)) return;
             if (frame.payload == "question")
                 transport.reply(link, FrameType::formation, Bytes("answer"));
-            other_frames.push_back(frame.payload);
+            loop.post([this, frame] { other_frames.push_back(frame.payload); });
         };
-        hooks.on_open = [this](std::uint64_t link) { links.on_open(link); };
-        hooks.on_closed = [this](std::uint64_t link) { links.on_closed(link); };
-        hooks.on_drained = [this](std::uint64_t link) { links.on_drained(link); };
+        hooks.on_open = [this](std::uint64_t link) { links.take_opened(link); };
+        hooks.on_closed = [this](std::uint64_t link) { links.take_closed(link); };
         hooks.on_refused = [this](const std::string& host, std::uint16_t port) {
-            links.on_refused(host, port);
+            links.note_refused(host, port);
         };
         return hooks;
     }
@@ -102,7 +103,10 @@ protected:
     /// Both know each other, and `again` is called until `done`.
     void play(const std::function<bool()>& done, const std::function<void()>& again) {
         for (LinkedNode* const node : {&a, &b}) node->links.set_peers({a.self, b.self});
+        std::thread cluster([this] { cluster_loop.run(); });
         run_until(loop, done, again);
+        cluster_loop.stop();
+        cluster.join();
     }
     LinkFrame group_frame(cluster::GroupId group, std::uint64_t term) const {
         return {FrameType::group, message_for(group, b.self.id, a.self.id, term).bytes.join()};
@@ -111,9 +115,10 @@ protected:
     SystemClock clock;
     NullLogSink log;
     TestCertificates authority;
+    EventLoop cluster_loop;
     EventLoop loop;
-    LinkedNode a{loop, 1, tls("a")};
-    LinkedNode b{loop, 2, tls("b")};
+    LinkedNode a{cluster_loop, loop, 1, tls("a")};
+    LinkedNode b{cluster_loop, loop, 2, tls("b")};
 };
 
 TEST_P(QueueLinksTest, StreamsCarryBatchesOfAnySizeBothWays) {
@@ -161,7 +166,11 @@ TEST_P(QueueLinksTest, ALinkThatBeginsWithAShardMayCarryAnythingElse) {
          group_frame(kShard, 3),
          of_metadata,
          group_frame(kShard, 4)});
-    play([&] { return a.terms.size() == 4 && !b.other_frames.empty(); }, [] {});
+    play(
+        [&] {
+            return a.terms.size() == 4 && a.other_frames.size() == 2 && !b.other_frames.empty();
+        },
+        [] {});
     EXPECT_EQ(a.terms, (std::vector<std::uint64_t>{1, 2, 3, 4}));
     EXPECT_EQ(a.other_frames, (std::vector<Bytes>{"question", of_metadata.payload}));
     EXPECT_EQ(b.other_frames, std::vector<Bytes>{"answer"});
@@ -173,8 +182,10 @@ TEST_P(QueueLinksTest, NoticesThatNobodyListensAnyMore) {
         [&] { return a.peer_is_gone; },
         [&] {
             if (a.stream == 0 || b.stream == 0 || std::exchange(closed, true)) return;
-            b.listener->close();
-            b.links.streams().end(a.self.id, b.stream, "it is killed");
+            cluster_loop.post([&] {
+                b.listener->close();
+                loop.post([&] { b.links.streams().end(a.self.id, b.stream, "it is killed"); });
+            });
         });
     EXPECT_TRUE(closed);
 }
