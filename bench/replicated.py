@@ -5,7 +5,8 @@ Three nodes on this machine share a queue, and a single node is the reference.
 
 1. One message stays unacknowledged while 40,000 of 32 KB pass. The result is each node's disk use.
 2. `leveret bench` loads the queue at its leader. The results are the rate, the CPU time and the
-   bytes written per message by all nodes, and the latency of a confirm.
+   bytes written per message by all nodes, and the latency of a confirm. Then the idle nodes'
+   wake-ups are counted.
 3. A client at one follower publishes with a confirm for each message, and one at the other
    consumes, while the leader gets SIGKILL or SIGSTOP. The results are the longest wait for a
    confirm and the longest pause of deliveries.
@@ -38,7 +39,11 @@ CASES = {
          "--ack", "100", "--prefetch", "1000"],
     "24 B persistent, window 1":
         ["--size", "24", "--persistent", "--confirm", "1"],
+    "100 queues, ack every 100":
+        ["--size", "1024", "--persistent", "--confirm", "1000",
+         "--ack", "100", "--prefetch", "1000", "--queues", "100"],
 }
+IDLE_SECONDS = 5
 
 
 def cpu_s(pids: list[int]) -> float:
@@ -60,13 +65,29 @@ def written_bytes(pids: list[int]) -> int:
     return total
 
 
+def wake_ups(pids: list[int]) -> int:
+    """Returns the voluntary context switches of all threads."""
+    files = (file for pid in pids for file in Path(f"/proc/{pid}/task").glob("*/status"))
+    texts = (file.read_text(encoding="ascii") for file in files)
+    return sum(int(text.split("\nvoluntary_ctxt_switches:")[1].split()[0]) for text in texts)
+
+
+def idle(nodes: Any) -> None:
+    pids = nodes.pids()
+    before = wake_ups(pids)
+    time.sleep(IDLE_SECONDS)
+    rate = (wake_ups(pids) - before) / IDLE_SECONDS / len(pids)
+    print(f"{nodes.name:10} idle: {rate:.0f} wake-ups per node and second", flush=True)
+
+
 def bench(leveret: str, nodes: Any, options: list[str]) -> Any:
     """At the node that serves the queue."""
     port = nodes.ports()[nodes.server_of_queue()]
+    # With several queues, the tool declares and deletes its own.
+    queue = [] if "--queues" in options else ["--declare", "none", "--keep", "--queue-prefix", "q"]
     done = subprocess.run(
         [leveret, "bench", "--url", f"amqp://guest:guest@127.0.0.1:{port}",
-         "--json", "--declare", "none", "--keep", "--queue-prefix", "q",
-         "--drain", *options],
+         "--json", *queue, "--drain", *options],
         capture_output=True, text=True, check=True)
     return json.loads(done.stdout)
 
@@ -231,8 +252,12 @@ def main() -> None:
             for nodes in contenders:
                 nodes.start()
             hold_one(options.leveret, contenders[1])
-            for name in CASES:
-                compare(options, contenders, name)
+            # The tool's own queues would be classic ones at RabbitMQ.
+            leverets = contenders[:-1] if options.rabbitmq else contenders
+            for name, case in CASES.items():
+                compare(options, leverets if "--queues" in case else contenders, name)
+            for nodes in leverets[1:]:
+                idle(nodes)
             for how in (signal.SIGKILL, signal.SIGSTOP):
                 for nodes in contenders[1:]:
                     if options.rounds > 0:

@@ -15,6 +15,8 @@ constexpr std::uint8_t kMembershipVersion = 1;
 /// Of a command that is a proposal, and of a snapshot with what they have made.
 constexpr std::uint8_t kProposalVersion = 2;
 constexpr std::uint64_t kLookIntervalMs = 100;
+/// Heartbeats cause most wake-ups of an idle node. Five of these fit into the election timeout.
+constexpr unsigned kHeartbeatMs = 90;
 /// A command that has not come back is submitted again.
 constexpr std::uint64_t kSubmitIntervalMs = 3000;
 /// A standby that has not replied to heartbeats for this long counts as down.
@@ -25,6 +27,7 @@ RaftGroup::Options group_options(NodeId self, std::uint32_t seed, Term first_ter
     out.group = kMetadataGroup;
     out.self = self;
     out.seed = seed;
+    out.heartbeat_ms = kHeartbeatMs;
     out.first_term = first_term;
     return out;
 }

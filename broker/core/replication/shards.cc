@@ -20,6 +20,8 @@ namespace {
 constexpr std::size_t kPiecesAhead = 8;
 /// Members that saw the leader end stand for election at this interval, to avoid a split vote.
 constexpr Milliseconds kElectionStep{40};
+/// Heartbeats cause most wake-ups of an idle node. Three of these fit into the leader's lease.
+constexpr unsigned kShardHeartbeatMs = 80;
 
 /// A new leader has to scan at most this much of its journal before it can read messages from it.
 constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
@@ -82,6 +84,7 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     options.self = core_.node.id;
     options.log_bytes_max = core_.options.shard_log_bytes_max;
     options.trailing_bytes = trailing_bytes();
+    options.heartbeat_ms = kShardHeartbeatMs;
     options.lease = true;
     options.tells_commit = false;
     options.first_term = cluster::first_term_of(core_.node.starts);
