@@ -76,6 +76,7 @@ add_library(leveret_app STATIC
     services/link_service.cc
     services/login_service.cc
     services/management_server.cc
+    services/mqtt_service.cc
     services/prometheus_server.cc
     services/service.cc
     services/service_list.cc

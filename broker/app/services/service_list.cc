@@ -21,6 +21,11 @@ std::vector<ServiceKind> wanted_services([[maybe_unused]] const ApplicationOptio
         all.push_back({make_sqs_server, 1});
 #endif
     all.push_back({make_link_service});
+#ifndef LEVERET_WITHOUT_MQTT
+    // A member answers the claims of client IDs that others make, even without a port of its own.
+    if (!options.config.mqtt_ports.listeners.empty() || wants_cluster(options.config))
+        all.push_back({make_mqtt_service});
+#endif
 #ifndef LEVERET_WITHOUT_KIT
     // The kit comes last, because it observes the others.
     if (options.kit) all.push_back({make_kit_service});

@@ -20,6 +20,7 @@ std::unique_ptr<Service> make_prometheus_server(NodeContext& node);
 std::unique_ptr<Service> make_sqs_server(NodeContext& node);
 std::unique_ptr<Service> make_link_service(NodeContext& node);
 std::unique_ptr<Service> make_login_service(NodeContext& node);
+std::unique_ptr<Service> make_mqtt_service(NodeContext& node);
 std::unique_ptr<Service> make_kit_service(NodeContext& node);
 
 }  // namespace lvt::broker

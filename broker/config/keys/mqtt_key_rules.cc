@@ -26,10 +26,10 @@ Expected take_client_id_source(const std::string& value, MqttConfig& out) {
     return out.client_id_is_subject ? "" : "distinguished_name";
 }
 
-#define TAKE(expression)                                                           \
-    nullptr, [](Draft& draft, const std::string&, const std::string& value) {      \
-        MqttConfig& m = draft.mqtt;                                                \
-        return expression;                                                         \
+#define TAKE(expression)                                                      \
+    nullptr, [](Draft& draft, const std::string&, const std::string& value) { \
+        MqttConfig& m = draft.mqtt;                                           \
+        return expression;                                                    \
     }
 
 const KeyRule kMqttKeyRules[] = {

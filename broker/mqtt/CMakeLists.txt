@@ -1,0 +1,25 @@
+# MQTT without its socket: packets become commands for the core, and effects become packets.
+leveret_library(leveret_mqtt
+    SOURCES
+        client_registry.cc
+        mapping/message_mapping.cc
+        mapping/names.cc
+        session/context.cc
+        session/core_link.cc
+        session/flights.cc
+        session/inbox.cc
+        session/outbox.cc
+        session/retained_reads.cc
+        session/session.cc
+        session/session_connect.cc
+        session/session_queues.cc
+        session/session_queues_open.cc
+        session/stored_session.cc
+        session/subscriptions.cc
+        session/will.cc
+        wire/client_packets.cc
+        wire/packet.cc
+        wire/properties.cc
+        wire/server_packets.cc
+        wire/topic.cc
+    LIBRARIES leveret_session OpenSSL::Crypto)

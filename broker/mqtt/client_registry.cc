@@ -1,0 +1,109 @@
+#include "broker/mqtt/client_registry.h"
+
+#include "protocol/base/byte_reader.h"
+#include "protocol/base/byte_writer.h"
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+enum class RegistryMessage : std::uint8_t {
+    claim = 1,
+    /// The sender has seen the receiver's claim of this key, so its own is the later one.
+    later_claim = 2,
+    answer = 3,
+};
+
+Bytes registry_message(RegistryMessage kind, std::uint64_t number, ByteView key = {}) {
+    Bytes out{static_cast<char>(kRegistryService), static_cast<char>(kind)};
+    ByteWriter(out).u64(number);
+    return out.append(key);
+}
+
+}  // namespace
+
+void ClientRegistry::claim(
+    const Bytes& key, const ClientAddress& client, const std::vector<cluster::NodeId>& peers) {
+    Entry& entry = entries_[key];
+    evict_last(entry);
+    entry.claims.push_back({client, ++last_number_, peers});
+    if (!peers.empty()) asking_[last_number_] = key;
+    for (const cluster::NodeId peer : peers) {
+        const bool is_later = std::ranges::count(entry.debts, peer, &Debt::peer) > 0;
+        const auto kind = is_later ? RegistryMessage::later_claim : RegistryMessage::claim;
+        hooks_.relay(peer, registry_message(kind, last_number_, key));
+    }
+    advance(key);
+}
+
+void ClientRegistry::release(const Bytes& key, const ClientAddress& client) {
+    std::vector<Claim>& claims = entries_[key].claims;
+    if (const auto found = std::ranges::find(claims, client, &Claim::client);
+        found != claims.end()) {
+        asking_.erase(found->number);
+        claims.erase(found);
+    }
+    advance(key);
+}
+
+void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
+    if (relayed.kind != Relayed::Kind::message) {
+        for (const auto& [number, key] : std::map(asking_)) on_answer(number, relayed.peer);
+        return;
+    }
+    ByteReader in(relayed.bytes);
+    in.u8();
+    const auto kind = static_cast<RegistryMessage>(in.u8());
+    const std::uint64_t number = in.u64();
+    if (!in.ok()) return;
+    if (kind == RegistryMessage::answer) return on_answer(number, relayed.peer);
+    if (kind != RegistryMessage::claim && kind != RegistryMessage::later_claim) return;
+    const bool yields_conflict = kind == RegistryMessage::claim && relayed.peer < self;
+    on_peer_claim(Bytes(in.rest()), {relayed.peer, number, last_number_}, yields_conflict);
+}
+
+void ClientRegistry::on_peer_claim(const Bytes& key, const Debt& debt, bool yields_conflict) {
+    Entry& entry = entries_[key];
+    // Two claims have crossed if the peer made its own before it saw this node's. The node with the
+    // higher ID wins, and the other one evicts its client.
+    const bool have_crossed =
+        !entry.claims.empty() && std::ranges::count(entry.claims.back().awaited, debt.peer) > 0;
+    if (!have_crossed || !yields_conflict) evict_last(entry);
+    entry.debts.push_back(debt);
+    if (have_crossed && yields_conflict) entry.debts.back().after = entry.claims.back().number - 1;
+    advance(key);
+}
+
+void ClientRegistry::on_answer(std::uint64_t number, cluster::NodeId peer) {
+    const auto asking = asking_.find(number);
+    if (asking == asking_.end()) return;
+    const Bytes key = asking->second;
+    Claim& claim = *std::ranges::find(entries_[key].claims, number, &Claim::number);
+    std::erase(claim.awaited, peer);
+    if (claim.awaited.empty()) asking_.erase(asking);
+    advance(key);
+}
+
+void ClientRegistry::evict_last(Entry& entry) const {
+    if (!entry.claims.empty() && !std::exchange(entry.claims.back().is_evicted, true))
+        hooks_.evict(entry.claims.back().client);
+}
+
+void ClientRegistry::advance(const Bytes& key) {
+    Entry& entry = entries_[key];
+    std::erase_if(entry.debts, [&](const Debt& debt) {
+        if (!entry.claims.empty() && entry.claims.front().number <= debt.after) return false;
+        hooks_.relay(debt.peer, registry_message(RegistryMessage::answer, debt.number));
+        return true;
+    });
+    if (entry.claims.empty()) {
+        entries_.erase(key);
+        return;
+    }
+    Claim& first = entry.claims.front();
+    if (!first.is_evicted && first.awaited.empty() && !std::exchange(first.is_admitted, true))
+        hooks_.admit(first.client);
+}
+
+}  // namespace lvt::broker::mqtt

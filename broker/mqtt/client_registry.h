@@ -1,0 +1,76 @@
+// ClientRegistry gives each client ID of a virtual host to one connection in the whole cluster.
+// A new connection evicts the old ones, and is admitted once their sessions are closed in the core.
+// docs/internals/mqtt.md has the messages between nodes.
+#pragma once
+
+#include "broker/core/api/turn.h"
+
+#include <functional>
+#include <map>
+#include <vector>
+
+namespace lvt::broker::mqtt {
+
+/// The messages between the registries of two nodes start with this byte.
+inline constexpr std::uint8_t kRegistryService = 2;
+
+struct ClientAddress {
+    LaneIndex lane = 0;
+    SessionId session;
+
+    bool operator==(const ClientAddress&) const = default;
+};
+
+/// One thread uses it.
+class ClientRegistry {
+public:
+    /// None of these may call the registry.
+    struct Hooks {
+        std::function<void(const ClientAddress&)> admit;
+        std::function<void(const ClientAddress&)> evict;
+        std::function<void(cluster::NodeId, Bytes)> relay;
+    };
+
+    explicit ClientRegistry(Hooks hooks) : hooks_(std::move(hooks)) {}
+
+    /// `key` names the virtual host and the client ID. Every claim must be released.
+    void claim(
+        const Bytes& key, const ClientAddress& client, const std::vector<cluster::NodeId>& peers);
+    void release(const Bytes& key, const ClientAddress& client);
+    void on_relayed(const Relayed& relayed, cluster::NodeId self);
+
+private:
+    struct Claim {
+        ClientAddress client;
+        std::uint64_t number = 0;
+        /// These nodes have not answered yet.
+        std::vector<cluster::NodeId> awaited;
+        bool is_admitted = false;
+        bool is_evicted = false;
+    };
+    /// A peer's claim, which is answered when the local claims up to `after` are released.
+    struct Debt {
+        cluster::NodeId peer;
+        std::uint64_t number = 0;
+        std::uint64_t after = 0;
+    };
+    struct Entry {
+        /// The oldest comes first, and all but the last are evicted.
+        std::vector<Claim> claims;
+        std::vector<Debt> debts;
+    };
+
+    void on_peer_claim(const Bytes& key, const Debt& debt, bool yields_conflict);
+    void on_answer(std::uint64_t number, cluster::NodeId peer);
+    void evict_last(Entry& entry) const;
+    /// Admits and answers what has become possible, and erases an empty entry.
+    void advance(const Bytes& key);
+
+    Hooks hooks_;
+    std::map<Bytes, Entry> entries_;
+    /// This has the key of each claim that waits for a peer.
+    std::map<std::uint64_t, Bytes> asking_;
+    std::uint64_t last_number_ = 0;
+};
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,86 @@
+#include "broker/mqtt/mapping/names.h"
+
+#include "broker/core/api/mqtt_sessions.h"
+
+#include <fmt/format.h>
+#include <openssl/sha.h>
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// With `mqtt.sparkplug`, the topic "spBv1.0/a" has the routing key "spBv1___0.a".
+constexpr std::size_t kSparkplugDotAt = 5;
+constexpr ByteView kSparkplugDot = "___";
+
+bool is_sparkplug(ByteView text, ByteView dot) {
+    return (text.starts_with("spAv") || text.starts_with("spBv")) &&
+           text.size() > kSparkplugDotAt && text.substr(kSparkplugDotAt).starts_with(dot);
+}
+
+Bytes mqtt_queue_name(ByteView prefix, ByteView id, ByteView suffix) {
+    // The core removes line ends from a queue's name, which would give two clients one queue.
+    const bool fits = prefix.size() + id.size() + suffix.size() <= ShortView::kBytesMax &&
+                      id.find_first_of("\r\n") == ByteView::npos;
+    return fmt::format("{}{}{}", prefix, fits ? Bytes(id) : digest_of(id), suffix);
+}
+
+}  // namespace
+
+std::optional<ShortText> ShortText::key_of(ByteView topic, const MqttConfig& config) {
+    const bool escapes = config.sparkplug && is_sparkplug(topic, ".");
+    const std::size_t size = topic.size() + (escapes ? kSparkplugDot.size() - 1 : 0);
+    std::optional<ShortText> out;
+    if (size > ShortView::kBytesMax) return out;
+    out.emplace().size_ = static_cast<std::uint8_t>(size);
+    char* to = out->bytes_.data();
+    if (escapes) {
+        to = std::ranges::copy(topic.substr(0, kSparkplugDotAt), to).out;
+        to = std::ranges::copy(kSparkplugDot, to).out;
+        topic.remove_prefix(kSparkplugDotAt + 1);
+    }
+    const char dot = config.preserves_dots ? '/' : '.';
+    for (const char c : topic) *to++ = c == '/' ? '.' : c == '.' ? dot : c == '+' ? '*' : c;
+    return out;
+}
+
+ShortText ShortText::topic_of(ShortView key, const MqttConfig& config) {
+    ShortText out;
+    char* to = out.bytes_.data();
+    if (config.sparkplug && is_sparkplug(key, kSparkplugDot)) {
+        to = std::ranges::copy(key.substr(0, kSparkplugDotAt), to).out;
+        *to++ = '.';
+        key.remove_prefix(kSparkplugDotAt + kSparkplugDot.size());
+    }
+    const char slash = config.preserves_dots ? '.' : '/';
+    for (const char c : key) *to++ = c == '.' ? '/' : c == '/' ? slash : c;
+    out.size_ = static_cast<std::uint8_t>(to - out.bytes_.data());
+    return out;
+}
+
+Bytes canonical_filter(ByteView filter, const MqttConfig& config) {
+    Bytes out(filter);
+    if (config.preserves_dots) return out;
+    const bool keeps_first = config.sparkplug && is_sparkplug(filter, ".");
+    std::replace(out.begin() + (keeps_first ? kSparkplugDotAt + 1 : 0), out.end(), '.', '/');
+    return out;
+}
+
+Bytes digest_of(ByteView text) {
+    std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+    SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
+    return fmt::format("{:02x}", fmt::join(digest, ""));
+}
+
+Bytes session_queue_name(ByteView client_id, std::uint8_t qos) {
+    return mqtt_queue_name(kSessionQueuePrefix, client_id, qos == 0 ? "qos0" : "qos1");
+}
+
+Bytes shared_queue_name(ByteView group, ByteView filter) {
+    return mqtt_queue_name(kSessionQueuePrefix, fmt::format("{}/{}", group, filter), "-shared");
+}
+
+Bytes will_queue_name(ByteView client_id) { return mqtt_queue_name("mqtt-will-", client_id, ""); }
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,37 @@
+// Translates MQTT's topics to routing keys and back, and names the queues of sessions.
+#pragma once
+
+#include "broker/config/mqtt_config.h"
+#include "protocol/base/short_view.h"
+
+#include <array>
+
+namespace lvt::broker::mqtt {
+
+/// Holds a topic or a routing key without an allocation.
+class ShortText {
+public:
+    /// Returns the routing key of a topic, or the binding key of a filter, unless it is too long.
+    static std::optional<ShortText> key_of(ByteView topic, const MqttConfig& config);
+    /// Returns the topic that subscribers see. An AMQP client's key may give an invalid one.
+    static ShortText topic_of(ShortView key, const MqttConfig& config);
+
+    ShortView view() const { return ShortView::sized(bytes_.data(), size_); }
+
+private:
+    std::array<char, ShortView::kBytesMax> bytes_;
+    std::uint8_t size_ = 0;
+};
+
+/// Returns the filter in the form that matches the results of ShortText::topic_of().
+[[nodiscard]] Bytes canonical_filter(ByteView filter, const MqttConfig& config);
+
+/// Returns the SHA-256 of the text in hexadecimal.
+[[nodiscard]] Bytes digest_of(ByteView text);
+
+/// The queue of QoS 1 also has the messages of QoS 2.
+[[nodiscard]] Bytes session_queue_name(ByteView client_id, std::uint8_t qos);
+[[nodiscard]] Bytes shared_queue_name(ByteView group, ByteView filter);
+[[nodiscard]] Bytes will_queue_name(ByteView client_id);
+
+}  // namespace lvt::broker::mqtt

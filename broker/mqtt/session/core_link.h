@@ -1,0 +1,69 @@
+// CoreLink sends a session's commands to the core, and calls a function for each reply.
+#pragma once
+
+#include "broker/core/api/effect.h"
+#include "broker/session/protocol_session.h"
+
+#include <array>
+#include <functional>
+#include <map>
+
+namespace lvt::broker::mqtt {
+
+/// An error closes its channel, so each kind of work has its own. It is opened on first use.
+inline constexpr ChannelId kPublishChannel{1};
+inline constexpr ChannelId kTopologyChannel{2};
+/// It has the consumers, and writes the state of a session together with their acks.
+inline constexpr ChannelId kConsumeChannel{3};
+
+class CoreLink {
+public:
+    /// The argument is null after a success.
+    using Done = std::function<void(const amqp::AmqpError*)>;
+
+    /// `parts` must outlive the link.
+    explicit CoreLink(SessionParts& parts) : parts_(parts) {}
+
+    /// Opens the channel if necessary, and submits a command that has no reply.
+    void submit(ChannelId channel, LaneCommand command) {
+        if (!is_open_.at(channel.value())) open(channel);
+        parts_.commands.push_back(std::move(command));
+    }
+    /// Submits a command that has a reply. `done` may be null.
+    void request(ChannelId channel, LaneCommand command, Done done);
+    void perform(amqp::Method method, Done done, ChannelId channel = kTopologyChannel);
+    /// Asks whether the user may publish there, and publishes nothing.
+    void may_publish(ByteView exchange, ByteView key, std::function<void(bool)> done);
+    void acknowledge(ConsumerSlot slot, DeliveryIndex index);
+    /// Publishes on kConsumeChannel. `done` learns whether the message is stored.
+    void store(MessagePtr message, std::function<void(bool)> done);
+
+    /// Closes kTopologyChannel, whose memory an idle client should not hold.
+    void close_idle_channel() {
+        if (is_open_[kTopologyChannel.value()] && requests_.empty()) close_topology_channel();
+    }
+
+    void on_reply(const Reply& reply);
+    /// Requires a confirm of kConsumeChannel.
+    void on_confirm(const Confirm& confirm);
+    /// Forgets a failed channel. Returns the function of its first request, or null.
+    [[nodiscard]] Done on_failure(ChannelId channel);
+
+private:
+    struct Request {
+        ChannelId channel;
+        Done done;
+    };
+
+    void open(ChannelId channel);
+    void close_topology_channel();
+    Done take_request(ChannelId channel);
+
+    SessionParts& parts_;
+    std::array<bool, 4> is_open_{};
+    std::vector<Request> requests_;
+    std::uint64_t last_seqno_ = 0;
+    std::map<std::uint64_t, std::function<void(bool)>> stores_;
+};
+
+}  // namespace lvt::broker::mqtt

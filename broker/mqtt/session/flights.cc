@@ -1,0 +1,92 @@
+#include "broker/mqtt/session/flights.h"
+
+#include "broker/mqtt/mapping/message_mapping.h"
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+
+std::uint64_t fingerprint_of(const Message& message) {
+    if (const std::uint64_t id = traits_of(message).unique_id) return id;
+    // This is FNV-1a. Messages of QoS 1 that collide only swap their packet IDs.
+    std::uint64_t hash = 0xcbf29ce484222325;
+    for (const ByteView part : {ByteView(message.routing_key()), message.body().substr(0, 256)})
+        for (const char c : part) hash = (hash ^ static_cast<std::uint8_t>(c)) * 0x100000001b3;
+    return hash;
+}
+
+void Flights::restore(const std::vector<StoredDelivery>& deliveries) {
+    // After a crash, the entry of QoS 1 is older than those of QoS 2, which may reuse its IDs.
+    std::vector<bool> is_used(std::size_t{UINT16_MAX} + 1);
+    for (const int qos : {2, 1}) {
+        for (const StoredDelivery& one : deliveries) {
+            if (one.qos != qos || is_used[one.id]) continue;
+            is_used[one.id] = true;
+            earlier_.push_back(one);
+        }
+    }
+}
+
+std::optional<StoredDelivery> Flights::take_earlier(const Message& message) {
+    const auto found =
+        std::ranges::find(earlier_, fingerprint_of(message), &StoredDelivery::fingerprint);
+    if (found == earlier_.end()) return std::nullopt;
+    const StoredDelivery one = *found;
+    earlier_.erase(found);
+    return one;
+}
+
+std::vector<StoredDelivery> Flights::take_all_earlier() { return std::exchange(earlier_, {}); }
+
+bool Flights::is_earlier(PacketId id) const {
+    return std::ranges::count(earlier_, id, &StoredDelivery::id) > 0;
+}
+
+bool Flights::has_earlier_of(std::uint64_t fingerprint) const {
+    return std::ranges::count(earlier_, fingerprint, &StoredDelivery::fingerprint) > 0;
+}
+
+PacketId Flights::unused_id() {
+    while (next_id_ == unused_end_) {
+        if (next_id_ > UINT16_MAX) next_id_ = 1;
+        std::vector<std::uint32_t> used{std::uint32_t{UINT16_MAX} + 1};
+        for (std::size_t at = 0; at < ring_.size(); ++at) used.push_back(ring_[at].id);
+        for (const StoredDelivery& one : earlier_) used.push_back(one.id);
+        std::ranges::sort(used);
+        auto above = std::ranges::lower_bound(used, next_id_);
+        for (; *above <= next_id_ && *above <= UINT16_MAX; ++above) next_id_ = *above + 1;
+        unused_end_ = *above;
+    }
+    return static_cast<PacketId>(next_id_++);
+}
+
+std::size_t Flights::place_of(PacketId id) const {
+    std::size_t at = 0;
+    while (at < ring_.size() && ring_[at].id != id) ++at;
+    return at;
+}
+
+Flight* Flights::find(PacketId id) {
+    const std::size_t at = place_of(id);
+    return at < ring_.size() ? &ring_[at] : nullptr;
+}
+
+void Flights::erase(PacketId id) { ring_.take(place_of(id)); }
+
+bool Flights::has_slot(ConsumerSlot slot) const {
+    for (std::size_t at = 0; at < ring_.size(); ++at)
+        if (ring_[at].slot == slot) return true;
+    return false;
+}
+
+std::vector<StoredDelivery> Flights::unacknowledged() const {
+    std::vector<StoredDelivery> out;
+    for (std::size_t at = 0; at < ring_.size(); ++at)
+        if (const Flight& one = ring_[at]; one.qos == 1 && one.slot != 0)
+            out.push_back({one.id, 1, false, fingerprint_of(*one.message)});
+    for (const StoredDelivery& one : earlier_)
+        if (one.qos == 1) out.push_back(one);
+    return out;
+}
+
+}  // namespace lvt::broker::mqtt

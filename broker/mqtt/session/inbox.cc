@@ -1,0 +1,208 @@
+#include "broker/mqtt/session/inbox.h"
+
+#include "broker/core/api/tables.h"
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/session/stored_session.h"
+#include "broker/mqtt/wire/server_packets.h"
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// A connection remembers this many permitted routing keys, and then starts again.
+constexpr std::size_t kPermittedKeysMax = 256;
+
+}  // namespace
+
+KeptPublish::KeptPublish(const PublishPacket& from, PacketType type)
+    : packet(from), bytes_(Bytes(from.topic).append(from.payload).append(from.properties.bytes())) {
+    const ByteView all = bytes_;
+    packet.topic = all.substr(0, from.topic.size());
+    packet.payload = all.substr(from.topic.size(), from.payload.size());
+    packet.properties = Properties::of(all.substr(from.topic.size() + from.payload.size()), type)
+                            .value_or(Properties());
+}
+
+Inbox::Extras& Inbox::extras() {
+    if (!extras_) extras_ = std::make_unique<Extras>();
+    return *extras_;
+}
+
+void Inbox::restore(const std::vector<PacketId>& ids) {
+    if (!ids.empty()) extras().received.insert(ids.begin(), ids.end());
+}
+
+bool Inbox::resolve_alias(PublishPacket& packet) {
+    const auto alias = packet.properties.number(PropertyId::topic_alias);
+    if (!alias) return true;
+    if (*alias == 0 || *alias > context_.config.topic_aliases_max) {
+        context_.fail(Reason::topic_alias_invalid, "a topic alias is out of range");
+        return false;
+    }
+    Bytes& topic = extras().aliases[static_cast<std::uint16_t>(*alias)];
+    // A longer topic is refused anyway.
+    if (!packet.topic.empty()) topic = packet.topic.substr(0, ShortView::kBytesMax + 1);
+    if (topic.empty()) context_.fail(Reason::protocol_error, "a topic alias is unknown");
+    packet.topic = topic;
+    return !topic.empty();
+}
+
+void Inbox::on_publish(PublishPacket packet) {
+    if (!packet.properties.bytes().empty() && !resolve_alias(packet)) return;
+    const std::optional<ShortText> key = ShortText::key_of(packet.topic, context_.config);
+    if (!key) return context_.fail(Reason::topic_name_invalid, "a topic has more than 255 bytes");
+    if (packet.properties.bytes().size() > kPropertyBytesMax)
+        return context_.fail(Reason::packet_too_large, "the properties have more than 48 KiB");
+    if (context_.config.disconnects_unauthorized ||
+        extras().permitted_keys.contains(ByteView(key->view())))
+        return accept(packet, key->view());
+    check_permission(packet, key->view());
+}
+
+/// A denied publish would close the channel, and the publishes behind it would be lost.
+void Inbox::check_permission(const PublishPacket& packet, ShortView key) {
+    context_.is_busy = true;
+    auto kept = std::make_shared<KeptPublish>(packet, PacketType::publish);
+    context_.core.may_publish(
+        context_.config.exchange, key, [this, kept, key = Bytes(key)](bool may) {
+            context_.is_busy = false;
+            if (!may) return refuse(kept->packet, Reason::not_authorized);
+            auto& keys = extras().permitted_keys;
+            if (keys.size() == kPermittedKeysMax) keys.clear();
+            keys.insert(key);
+            accept(kept->packet, ShortView::asserted(key));
+        });
+}
+
+void Inbox::refuse(const PublishPacket& packet, Reason reason) {
+    if (packet.qos > 0) then(packet.qos == 1 ? Step::puback : Step::pubrec, packet.id, reason);
+}
+
+void Inbox::accept(const PublishPacket& packet, ShortView key) {
+    if (packet.qos < 2) {
+        publish(packet, key, packet.qos == 1);
+        if (packet.qos == 1) then(Step::puback, packet.id);
+        return;
+    }
+    std::set<PacketId>& received = extras().received;
+    if (context_.version == Version::v5 && received.size() >= kReceiveMax &&
+        !received.contains(packet.id))
+        return context_.fail(Reason::receive_maximum_exceeded, "too many publishes await PUBREL");
+    if (received.insert(packet.id).second) publish(packet, key, true);
+    if (context_.is_stored && is_clustered_) return then(Step::record, packet.id);
+    // A single node writes the ID in the message's commit.
+    if (context_.is_stored)
+        submit(
+            context_.entry(StoredSession::incoming_key(packet.id), StoredSession::kMarker), true);
+    then(Step::pubrec, packet.id);
+}
+
+void Inbox::on_release(PacketId id) {
+    if (extras().received.erase(id) == 0)
+        return then(Step::pubcomp, id, Reason::packet_id_not_found);
+    if (context_.is_stored) submit(context_.entry(StoredSession::incoming_key(id), {}), true);
+    then(Step::pubcomp, id);
+}
+
+void Inbox::publish_will(const PublishPacket& will) {
+    publish(will, ShortText::key_of(will.topic, context_.config)->view(), false);
+}
+
+MessagePtr Inbox::build(
+    const PublishPacket& packet, ShortView exchange, ShortView key, MappingOptions options) {
+    if (packet.qos == 2) options.unique_id = context_.parts.random.next() >> 1 | 1;
+    if (subscriptions_.has_no_local()) options.origin = context_.client_id;
+    const Bytes properties =
+        amqp_properties_of(packet, options, context_.config, context_.now.wall);
+    MessageParts parts{exchange, key, properties, packet.payload.size(), 0, packet.qos > 0};
+    if (!packet.properties.bytes().empty()) parts.expiration_ms = expiration_ms_of(packet);
+    return MessageBuilder::build(context_.parts.pool, parts, packet.payload);
+}
+
+void Inbox::publish(const PublishPacket& packet, ShortView key, bool is_confirmed) {
+    const bool is_mandatory = is_confirmed && context_.version == Version::v5;
+    const ShortView exchange = ShortView::asserted(context_.config.exchange);
+    submit(build(packet, exchange, key), is_confirmed, is_mandatory);
+    // The table checks no permission, but a denied publish closes the channel before this write.
+    if (packet.retain) submit(build(packet, kRetainedTable, key), is_confirmed);
+}
+
+void Inbox::submit(MessagePtr message, bool is_confirmed, bool is_mandatory) {
+    if (is_confirmed) awaited_.push_back({++last_seqno_, message.get()});
+    const std::uint64_t seqno = is_confirmed ? last_seqno_ : 0;
+    context_.core.submit(
+        kPublishChannel,
+        Publish{context_.parts.id, kPublishChannel, is_mandatory, seqno, std::move(message), {}});
+}
+
+void Inbox::then(Step step, PacketId id, Reason reason) {
+    if (awaited_.empty() || awaited_.back().step != Step::none)
+        awaited_.push_back({last_seqno_, nullptr, id, step, reason, true});
+    awaited_.back().step = step;
+    awaited_.back().id = id;
+    if (awaited_.front().is_done) send_answers();
+}
+
+void Inbox::on_return(const Message& message) {
+    std::size_t at = awaited_.find_place(
+        awaited_.size(), [&](const Awaited& one) { return one.seqno <= last_returned_; });
+    for (; at < awaited_.size(); ++at) {
+        Awaited& one = awaited_[at];
+        if (one.message != &message || one.is_done) continue;
+        one.reason = Reason::no_matching_subscribers;
+        last_returned_ = one.seqno;
+        return;
+    }
+}
+
+void Inbox::on_confirm(const Confirm& confirm) {
+    std::size_t at = awaited_.find_place(
+        awaited_.size(), [&](const Awaited& one) { return one.seqno < confirm.first; });
+    for (; at < awaited_.size() && awaited_[at].seqno <= confirm.last; ++at) {
+        Awaited& one = awaited_[at];
+        if (!std::exchange(one.is_done, true) && confirm.nack)
+            one.reason = Reason::implementation_specific_error;
+    }
+    send_answers();
+}
+
+void Inbox::send_answers() {
+    while (!awaited_.empty() && awaited_.front().is_done) {
+        const Awaited one = awaited_.pop_front();
+        outcome_ = std::max(outcome_, one.reason);
+        if (one.step != Step::none) answer(one, std::exchange(outcome_, Reason::success));
+    }
+}
+
+void Inbox::answer(const Awaited& one, Reason reason) {
+    constexpr Reason kRejected = Reason::implementation_specific_error;
+    PacketType type = one.step == Step::puback ? PacketType::puback : PacketType::pubcomp;
+    if (one.step == Step::record || one.step == Step::pubrec) {
+        type = PacketType::pubrec;
+        const Bytes key = StoredSession::incoming_key(one.id);
+        // If this packet repeats a publish that was rejected meanwhile, it is rejected too.
+        if (!is_failure(reason) && !extras().received.contains(one.id)) reason = kRejected;
+        if (reason == kRejected) {
+            extras().received.erase(one.id);
+            if (context_.is_stored) submit(context_.entry(key, {}), false);
+        } else if (one.step == Step::record) {
+            submit(context_.entry(key, StoredSession::kMarker), true);
+            awaited_.back() = {last_seqno_, nullptr, one.id, Step::pubrec, reason};
+            return;
+        }
+    }
+    // Only a closed connection makes the client send the packet again.
+    if (reason == kRejected && (context_.version != Version::v5 || type == PacketType::pubcomp))
+        return context_.fail(reason, "a queue or a table has rejected a message");
+    if (!context_.failure) context_.send(encode_ack(context_.version, type, one.id, reason));
+}
+
+bool Inbox::has_unrecorded_publishes() const {
+    if (!context_.is_stored) return false;
+    for (std::size_t at = 0; at < awaited_.size(); ++at)
+        if (awaited_[at].step == Step::record || awaited_[at].step == Step::pubrec) return true;
+    return false;
+}
+
+}  // namespace lvt::broker::mqtt

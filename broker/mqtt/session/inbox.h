@@ -1,0 +1,106 @@
+// Inbox publishes the messages of one client, and acknowledges them in the order of their arrival.
+#pragma once
+
+#include "broker/mqtt/mapping/message_mapping.h"
+#include "broker/mqtt/session/context.h"
+#include "broker/mqtt/session/subscriptions.h"
+#include "protocol/base/ring.h"
+
+#include <set>
+
+namespace lvt::broker::mqtt {
+
+/// A PUBLISH that outlives its input. It cannot be moved, because `packet` refers to its members.
+class KeptPublish {
+public:
+    explicit KeptPublish(const PublishPacket& from, PacketType type);
+    KeptPublish(const KeptPublish&) = delete;
+    KeptPublish& operator=(const KeptPublish&) = delete;
+
+    PublishPacket packet;
+
+private:
+    Bytes bytes_;
+};
+
+class Inbox {
+public:
+    /// A client of MQTT 5 may have this many publishes of QoS 2 that it has not released.
+    static constexpr std::uint16_t kReceiveMax = 4096;
+
+    /// Both arguments must outlive it. In a cluster, two publishes share no commit.
+    Inbox(Context& context, const Subscriptions& subscriptions, bool is_clustered)
+        : context_(context), subscriptions_(subscriptions), is_clustered_(is_clustered) {}
+
+    /// Restores the IDs of the publishes that wait for PUBREL.
+    void restore(const std::vector<PacketId>& ids);
+    void on_publish(PublishPacket packet);
+    void on_release(PacketId id);
+    /// Requires a topic that has a routing key. No reply follows.
+    void publish_will(const PublishPacket& will);
+    /// Returns a message for the exchange and key. `options` lack the unique ID and the origin.
+    MessagePtr build(
+        const PublishPacket& packet, ShortView exchange, ShortView key,
+        MappingOptions options = {});
+
+    void on_confirm(const Confirm& confirm);
+    void on_return(const Message& message);
+    /// The publishing channel has failed, so no confirm will come.
+    void abandon() { awaited_.clear(); }
+
+    bool is_full() const { return awaited_.size() > UINT16_MAX; }
+    /// Returns true if the stored IDs of QoS 2 depend on a confirm that has not come yet.
+    bool has_unrecorded_publishes() const;
+
+private:
+    enum class Step : std::uint8_t {
+        /// The next entry answers for this one too.
+        none,
+        puback,
+        /// The packet ID must be stored before PUBREC.
+        record,
+        pubrec,
+        pubcomp,
+    };
+    struct Awaited {
+        /// An entry without a command repeats the number of the entry before it.
+        std::uint64_t seqno = 0;
+        /// It recognises a returned message, and is never dereferenced.
+        const Message* message = nullptr;
+        PacketId id = 0;
+        Step step = Step::none;
+        Reason reason = Reason::success;
+        bool is_done = false;
+    };
+    /// A connection has these only once it uses them.
+    struct Extras {
+        std::map<std::uint16_t, Bytes> aliases;
+        /// These publishes of QoS 2 wait for PUBREL.
+        std::set<PacketId> received;
+        std::set<Bytes, std::less<>> permitted_keys;
+    };
+
+    Extras& extras();
+    bool resolve_alias(PublishPacket& packet);
+    void check_permission(const PublishPacket& packet, ShortView key);
+    void accept(const PublishPacket& packet, ShortView key);
+    void refuse(const PublishPacket& packet, Reason reason);
+    void publish(const PublishPacket& packet, ShortView key, bool is_confirmed);
+    void submit(MessagePtr message, bool is_confirmed, bool is_mandatory = false);
+    /// Adds a step that follows the confirms of all earlier commands.
+    void then(Step step, PacketId id, Reason reason = Reason::success);
+    void send_answers();
+    void answer(const Awaited& one, Reason reason);
+
+    Context& context_;
+    const Subscriptions& subscriptions_;
+    const bool is_clustered_;
+    /// This is the worst outcome of the entries before the next step.
+    Reason outcome_ = Reason::success;
+    std::uint64_t last_seqno_ = 0;
+    std::uint64_t last_returned_ = 0;
+    Ring<Awaited> awaited_;
+    std::unique_ptr<Extras> extras_;
+};
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,310 @@
+#include "broker/mqtt/session/outbox.h"
+
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/wire/topic.h"
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// This limit leaves packet IDs free, and bounds the search for an acknowledged one.
+constexpr std::uint32_t kWindowMax = 16'384;
+/// From this size on, a payload is sent from the memory of its message.
+constexpr std::size_t kSharedPayloadBytes = std::size_t{16} * 1024;
+
+Bytes consumer_tag_of(ConsumerSlot slot) {
+    return slot == kQos1Slot ? "mqtt" : "mqtt-" + std::to_string(slot);
+}
+
+/// A client must disconnect if it gets an invalid topic, which an AMQP publisher can cause.
+bool is_deliverable_topic(ByteView topic) {
+    bool is_ascii = true;
+    for (const char c : topic) {
+        if (c == '+' || c == '#' || c == '\0') return false;
+        is_ascii &= static_cast<std::uint8_t>(c) < 0x80;
+    }
+    return !topic.empty() && (is_ascii || is_valid_text(topic));
+}
+
+}  // namespace
+
+void Outbox::set_limits(const Properties& properties) {
+    const std::uint32_t prefetch = context_.config.prefetch;
+    window_ = static_cast<std::uint16_t>(std::min(
+        {kWindowMax,
+         prefetch == 0 ? kWindowMax : prefetch,
+         properties.number(PropertyId::receive_maximum).value_or(kWindowMax)}));
+    packet_bytes_max_ = properties.number(PropertyId::maximum_packet_size).value_or(UINT32_MAX);
+}
+
+void Outbox::restore(const std::vector<StoredDelivery>& deliveries) {
+    if (deliveries.empty()) return;
+    flights_.restore(deliveries);
+    for (const StoredDelivery& one : deliveries) {
+        has_stored_unacknowledged_ |= one.qos == 1;
+        if (!one.is_released) continue;
+        flights_.add({{}, 0, 0, one.id, 2, Flight::Phase::released});
+        context_.send(encode_ack(context_.version, PacketType::pubrel, one.id));
+    }
+}
+
+// Consumers.
+
+ConsumerSlot Outbox::unused_shared_slot() const {
+    ConsumerSlot slot = kFirstSharedSlot;
+    while (is_consuming(slot) || flights_.has_slot(slot)) ++slot;
+    return slot;
+}
+
+void Outbox::consume(ConsumerSlot slot, const Bytes& queue, CoreLink::Done done) {
+    if (slot != kQos0Slot && !std::exchange(has_prefetch_, true))
+        context_.core.perform(amqp::BasicQos{0, window_, false}, nullptr, kConsumeChannel);
+    if (consumers_.size() <= slot) consumers_.resize(slot + 1);
+    consumers_[slot] = {true, 0};
+    auto method = std::make_unique<amqp::BasicConsume>();
+    method->queue = queue;
+    method->consumer_tag = consumer_tag_of(slot);
+    method->no_ack = slot == kQos0Slot;
+    // Even if a takeover has failed, two connections never serve one session.
+    method->exclusive = slot == kQos1Slot && context_.is_stored;
+    context_.core.request(
+        kConsumeChannel,
+        Consume{context_.parts.id, kConsumeChannel, slot, std::move(method)},
+        std::move(done));
+}
+
+void Outbox::cancel(ConsumerSlot slot, CoreLink::Done done) {
+    consumers_[slot].is_active = false;
+    pending_.drop_slot(kConsumeChannel, slot);
+    is_stalled_ = false;
+    const DeliveryIndex encoded = consumers_[slot].encoded;
+    context_.core.request(
+        kConsumeChannel,
+        Cancel{context_.parts.id, kConsumeChannel, slot, encoded, consumer_tag_of(slot)},
+        std::move(done));
+}
+
+void Outbox::on_channel_failed() {
+    consumers_.clear();
+    pending_.drop_all();
+    has_prefetch_ = false;
+}
+
+// Deliveries.
+
+void Outbox::on_delivery(Deliver&& delivery) {
+    if (delivery.slot == kTableSlot || is_consuming(delivery.slot))
+        pending_.push(std::move(delivery));
+    else
+        pending_.count_taken(delivery);
+}
+
+bool Outbox::skip(const Deliver& delivery) {
+    if (!is_consuming(delivery.slot) || !pending_.empty()) return false;
+    drop(delivery);
+    pending_.count_taken(delivery);
+    return true;
+}
+
+void Outbox::drop(const Deliver& delivery) {
+    if (delivery.no_ack) return;
+    consumers_[delivery.slot].encoded = delivery.index + 1;
+    context_.core.acknowledge(delivery.slot, delivery.index);
+}
+
+bool Outbox::can_send() const {
+    return !pending_.empty() && !is_stalled_ && delayed_bytes_ < Context::kOutputAheadBytes;
+}
+
+void Outbox::send() {
+    while (can_send() && context_.output.size() < Context::kOutputAheadBytes) {
+        is_stalled_ = !handle(pending_.front());
+        if (!is_stalled_) pending_.count_taken(pending_.pop());
+    }
+}
+
+void Outbox::report_taken() {
+    if (pending_.taken_bytes() < kDeliveryWindowBytes / 4) return;
+    context_.parts.commands.emplace_back(
+        DeliveriesTaken{context_.parts.id, pending_.taken_bytes()});
+    pending_.reset_taken_bytes();
+}
+
+bool Outbox::handle(const Deliver& delivery) {
+    const bool is_retained = delivery.slot == kTableSlot;
+    const MessagePtr& message =
+        is_retained ? retained_.value_of(delivery.message) : delivery.message;
+    if (!message) return true;
+    const ShortText topic = ShortText::topic_of(message->routing_key(), context_.config);
+    const MessageTraits traits = traits_of(*message);
+    Grant grant = is_retained
+                      ? retained_.match(topic.view())
+                      : subscriptions_.match(
+                            delivery.slot, topic.view(), traits.origin == context_.client_id);
+    if (traits.retain && !is_retained) retained_.note_update(message);
+    PublishHead head{topic.view(), std::min(traits.qos, grant.qos)};
+    head.retain = is_retained || (traits.retain && grant.keeps_retain);
+    head.payload_size = message->body().size();
+    if (context_.version == Version::v5) {
+        append_mqtt_properties(grant.ids, *message, context_.config, context_.now.wall);
+        head.properties = grant.ids;
+    }
+    bool is_repeated = delivery.redelivered;
+    if (!is_repeated && delivery.slot == kQos1Slot && flights_.has_earlier()) {
+        // Exactly-once delivery must not depend on a flag that a failover can lose.
+        is_repeated = traits.unique_id != 0 && flights_.has_earlier_of(traits.unique_id);
+        if (!is_repeated) release_earlier();
+    }
+    const std::uint64_t size = head.packet_size(context_.version);
+    const bool is_sent =
+        grant.is_wanted && size <= packet_bytes_max_ && is_deliverable_topic(topic.view());
+    if (is_sent && head.qos > 0 && !flights_.has_room(window_)) return false;
+    if (is_sent && head.qos > 0)
+        head.id = is_repeated ? repeated_id(delivery, head) : flights_.unused_id();
+    if (head.id == 0) {
+        drop(delivery);
+    } else {
+        if (!delivery.no_ack) consumers_[delivery.slot].encoded = delivery.index + 1;
+        Flight flight{
+            message, delivery.index, delivery.no_ack ? 0 : delivery.slot, head.id, head.qos};
+        if (head.qos == 2 && context_.is_stored) {
+            flight.phase = Flight::Phase::recording;
+            record(flight, traits.unique_id);
+        }
+        // A retained message is not sent again, so it need not be kept.
+        if (is_retained) flight.message.reset();
+        flights_.add(std::move(flight));
+    }
+    if (is_sent && (head.qos == 0 || head.id != 0))
+        transmit(message, head, size - head.payload_size);
+    return true;
+}
+
+PacketId Outbox::repeated_id(const Deliver& delivery, PublishHead& head) {
+    const std::optional<StoredDelivery> earlier = flights_.take_earlier(*delivery.message);
+    if (earlier && earlier->is_released) return 0;
+    // For another member of a group, the message is new.
+    head.duplicate = earlier || delivery.slot < kFirstSharedSlot;
+    if (earlier && earlier->qos == head.qos) return earlier->id;
+    if (earlier && earlier->qos == 2) release_unsent(earlier->id);
+    return flights_.unused_id();
+}
+
+/// A queue delivers its returned messages first. So those that have not come by now are gone, and
+/// the client must forget their packet IDs.
+void Outbox::release_earlier() {
+    for (const StoredDelivery& one : flights_.take_all_earlier())
+        if (one.qos == 2 && !one.is_released) release_unsent(one.id);
+}
+
+void Outbox::release_unsent(PacketId id) {
+    flights_.add({{}, 0, 0, id, 2});
+    release(*flights_.find(id));
+}
+
+void Outbox::transmit(const MessagePtr& message, const PublishHead& head, std::size_t head_size) {
+    if (delayed_.empty() && (head.qos < 2 || !context_.is_stored)) {
+        head.put(context_.output.reserve(head_size), context_.version);
+        context_.output.commit(head_size);
+        return append_payload(message);
+    }
+    Delayed one{Bytes(head_size, '\0'), message, head.qos == 2 ? head.id : PacketId{0}};
+    head.put(one.head.data(), context_.version);
+    delayed_bytes_ += message->charge();
+    delayed_.push_back(std::move(one));
+}
+
+void Outbox::append_payload(const MessagePtr& message) {
+    const ByteView payload = message->body();
+    if (payload.size() >= kSharedPayloadBytes)
+        context_.output.append_shared(message, payload);
+    else
+        context_.output.append(payload);
+}
+
+void Outbox::send_delayed() {
+    while (!delayed_.empty()) {
+        const PacketId id = delayed_.front().id;
+        const Flight* const flight = id == 0 ? nullptr : flights_.find(id);
+        if (flight && flight->phase == Flight::Phase::recording) return;
+        const Delayed one = delayed_.pop_front();
+        delayed_bytes_ -= one.message->charge();
+        context_.output.append(one.head);
+        append_payload(one.message);
+    }
+}
+
+// Acknowledgements.
+
+/// Stores the phase that the flight is entering, and then sends the packet of that phase.
+void Outbox::record(const Flight& flight, std::uint64_t fingerprint) {
+    const bool is_released = flight.phase == Flight::Phase::releasing;
+    const StoredDelivery stored{flight.id, 2, is_released, fingerprint};
+    const auto on_stored = [this, id = flight.id, is_released] {
+        flights_.find(id)->phase = is_released ? Flight::Phase::released : Flight::Phase::published;
+        if (is_released) context_.send(encode_ack(context_.version, PacketType::pubrel, id));
+        send_delayed();
+    };
+    context_.store(
+        StoredSession::outgoing_key(flight.id), StoredSession::encode({&stored, 1}), on_stored);
+}
+
+void Outbox::on_ack(const AckPacket& ack) {
+    Flight* const flight = flights_.find(ack.id);
+    const auto is = [&](std::uint8_t qos, Flight::Phase phase) {
+        return flight && flight->qos == qos && flight->phase == phase;
+    };
+    if (ack.type == PacketType::puback) {
+        if (is(1, Flight::Phase::published)) complete(*flight);
+    } else if (ack.type == PacketType::pubcomp) {
+        if (is(2, Flight::Phase::released)) complete(*flight);
+    } else if (is(2, Flight::Phase::published)) {
+        is_failure(ack.reason) ? complete(*flight) : release(*flight);
+    } else if (is(2, Flight::Phase::released)) {
+        context_.send(encode_ack(context_.version, PacketType::pubrel, ack.id));
+    } else if (!flight && !is_failure(ack.reason) && !flights_.is_earlier(ack.id)) {
+        context_.send(
+            encode_ack(context_.version, PacketType::pubrel, ack.id, Reason::packet_id_not_found));
+    }
+}
+
+void Outbox::release(Flight& flight) {
+    const std::uint64_t fingerprint = flight.message ? fingerprint_of(*flight.message) : 0;
+    settle(flight);
+    flight.phase = context_.is_stored ? Flight::Phase::releasing : Flight::Phase::released;
+    if (context_.is_stored) return record(flight, fingerprint);
+    context_.send(encode_ack(context_.version, PacketType::pubrel, flight.id));
+}
+
+void Outbox::settle(Flight& flight) {
+    if (flight.slot != 0) context_.core.acknowledge(flight.slot, flight.index);
+    flight.slot = 0;
+    flight.message.reset();
+}
+
+void Outbox::complete(Flight& flight) {
+    settle(flight);
+    if (flight.qos == 2 && context_.is_stored)
+        context_.core.store(context_.entry(StoredSession::outgoing_key(flight.id), {}), nullptr);
+    flights_.erase(flight.id);
+    is_stalled_ = false;
+}
+
+std::vector<SlotProgress> Outbox::close() {
+    // Without this consumer, another connection may have the session.
+    if (context_.is_stored && is_consuming(kQos1Slot)) {
+        const std::vector<StoredDelivery> open = flights_.unacknowledged();
+        const Bytes value = open.empty() ? Bytes() : StoredSession::encode(open);
+        if (!open.empty() || has_stored_unacknowledged_)
+            context_.core.store(context_.entry(StoredSession::kUnacknowledgedKey, value), nullptr);
+    }
+    std::vector<SlotProgress> progress;
+    for (ConsumerSlot slot = kQos1Slot; slot < consumers_.size(); ++slot)
+        if (is_consuming(slot))
+            progress.push_back({kConsumeChannel, slot, consumers_[slot].encoded});
+    on_channel_failed();
+    return progress;
+}
+
+}  // namespace lvt::broker::mqtt

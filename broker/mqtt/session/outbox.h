@@ -1,0 +1,91 @@
+// Outbox sends the deliveries of one session's consumers, and follows their acknowledgements.
+#pragma once
+
+#include "broker/mqtt/mapping/message_mapping.h"
+#include "broker/mqtt/session/context.h"
+#include "broker/mqtt/session/flights.h"
+#include "broker/mqtt/session/retained_reads.h"
+#include "broker/mqtt/wire/server_packets.h"
+#include "broker/session/pending_deliveries.h"
+
+namespace lvt::broker::mqtt {
+
+class Outbox {
+public:
+    /// Both arguments must outlive it.
+    Outbox(Context& context, const Subscriptions& subscriptions)
+        : context_(context), subscriptions_(subscriptions), retained_(context, subscriptions) {}
+
+    /// Takes the client's limits from the properties of its CONNECT.
+    void set_limits(const Properties& properties);
+    /// Continues the deliveries of an earlier connection. CONNACK must have been sent.
+    void restore(const std::vector<StoredDelivery>& deliveries);
+    RetainedReads& retained() { return retained_; }
+
+    bool is_consuming(ConsumerSlot slot) const {
+        return slot < consumers_.size() && consumers_[slot].is_active;
+    }
+    ConsumerSlot unused_shared_slot() const;
+    /// A failure closes the channel, and so ends all consumers.
+    void consume(ConsumerSlot slot, const Bytes& queue, CoreLink::Done done);
+    void cancel(ConsumerSlot slot, CoreLink::Done done);
+    void on_channel_failed();
+
+    void on_delivery(Deliver&& delivery);
+    /// Counts a delivery that needs no ack and is handled elsewhere.
+    void count_taken(const Deliver& delivery) { pending_.count_taken(delivery); }
+    bool skip(const Deliver& delivery);
+    void on_ack(const AckPacket& ack);
+
+    bool can_send() const;
+    /// Encodes deliveries as far as the client's window and the output allow.
+    void send();
+    void report_taken();
+    /// Stores the packet IDs of QoS 1, and returns the progress for CloseSession.
+    std::vector<SlotProgress> close();
+
+private:
+    struct Consumer {
+        bool is_active = false;
+        DeliveryIndex encoded = 0;
+    };
+    /// An encoded PUBLISH that waits until its own packet ID, or an earlier one, is stored.
+    struct Delayed {
+        Bytes head;
+        MessagePtr message;
+        PacketId id = 0;
+    };
+
+    /// Returns false, and changes nothing, if the client's window has no room for the delivery.
+    bool handle(const Deliver& delivery);
+    /// Returns the packet ID and sets DUP, or returns 0 if the client has the message already.
+    PacketId repeated_id(const Deliver& delivery, PublishHead& head);
+    void release_earlier();
+    void release_unsent(PacketId id);
+    void transmit(const MessagePtr& message, const PublishHead& head, std::size_t head_size);
+    void append_payload(const MessagePtr& message);
+    void send_delayed();
+    void record(const Flight& flight, std::uint64_t fingerprint);
+    void release(Flight& flight);
+    void settle(Flight& flight);
+    void complete(Flight& flight);
+    void drop(const Deliver& delivery);
+
+    Context& context_;
+    const Subscriptions& subscriptions_;
+    RetainedReads retained_;
+    /// The index is the slot.
+    std::vector<Consumer> consumers_;
+    PendingDeliveries pending_;
+    Flights flights_;
+    Ring<Delayed> delayed_;
+    std::size_t delayed_bytes_ = 0;
+    std::uint32_t packet_bytes_max_ = UINT32_MAX;
+    std::uint16_t window_ = 1;
+    /// The first pending delivery waits for an acknowledgement.
+    bool is_stalled_ = false;
+    bool has_prefetch_ = false;
+    bool has_stored_unacknowledged_ = false;
+};
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,81 @@
+#include "broker/mqtt/session/retained_reads.h"
+
+#include "broker/core/api/tables.h"
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/wire/topic.h"
+
+namespace lvt::broker::mqtt {
+namespace {
+
+constexpr ByteView kTableConsumerTag = "mqtt-table";
+/// A client may wait for this many more reads than it has subscriptions.
+constexpr std::size_t kRepeatedReadsMax = 1024;
+constexpr std::size_t kUpdateBytesMax = std::size_t{256} * 1024;
+
+}  // namespace
+
+void begin_table_read(Context& context, ByteView table, ByteView pattern, ByteView owner) {
+    auto method = read_table(table, kTableConsumerTag, pattern, owner);
+    context.core.submit(
+        kConsumeChannel, Consume{context.parts.id, kConsumeChannel, kTableSlot, std::move(method)});
+}
+
+void end_table_read(Context& context, std::function<void()> done) {
+    context.core.request(
+        kConsumeChannel,
+        Cancel{context.parts.id, kConsumeChannel, kTableSlot, 0, Bytes(kTableConsumerTag)},
+        [&context, done = std::move(done)](const amqp::AmqpError* error) {
+            error ? context.fail(*error) : done();
+        });
+}
+
+void RetainedReads::add(const Bytes& filter) {
+    if (!reads_) reads_ = std::make_unique<Reads>();
+    if (reads_->filters.size() > subscriptions_.all().size() + kRepeatedReadsMax)
+        return context_.fail(
+            Reason::quota_exceeded, "too many subscriptions wait for retained messages");
+    reads_->filters.push_back(filter);
+    if (reads_->filters.size() == 1) begin();
+}
+
+void RetainedReads::begin() {
+    const auto key = ShortText::key_of(reads_->filters.front(), context_.config);
+    begin_table_read(context_, kRetainedTable, key->view());
+}
+
+const MessagePtr& RetainedReads::value_of(const MessagePtr& entry) {
+    // A failover can repeat a read that has ended.
+    if (!reads_ || reads_->is_ending) return nothing_;
+    if (!entry->body().empty()) {
+        const auto update = reads_->updates.find(ByteView(entry->routing_key()));
+        return update == reads_->updates.end() ? entry : update->second;
+    }
+    reads_->is_ending = true;
+    end_table_read(context_, [this] {
+        Reads next{std::move(reads_->filters), {}};
+        next.filters.pop_front();
+        *reads_ = std::move(next);
+        reads_->filters.empty() ? reads_.reset() : begin();
+    });
+    return nothing_;
+}
+
+Grant RetainedReads::match(ByteView topic) const {
+    Grant grant;
+    const Bytes& filter = reads_->filters.front();
+    const Subscription* const subscription = subscriptions_.find(filter);
+    if (subscription && matches(filter, topic)) grant.add(subscription->options);
+    return grant;
+}
+
+void RetainedReads::note_update(const MessagePtr& message) {
+    if (!reads_) return;
+    const Bytes key(message->routing_key());
+    reads_->update_bytes += message->charge();
+    if (reads_->update_bytes > kUpdateBytesMax)
+        reads_->updates.erase(key);
+    else
+        reads_->updates[key] = message->body().empty() ? nothing_ : message;
+}
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,235 @@
+// These parts of Session lead from CONNECT to CONNACK.
+#include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tls_peer.h"
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/session/session.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// After this time, a connection stops waiting for a node that does not answer its claim.
+constexpr Milliseconds kClaimTimeout{3'000};
+constexpr Milliseconds kLockedQueueRetry{200};
+/// The ID is part of each message of a client that uses No Local.
+constexpr std::size_t kClientIdBytesMax = 4096;
+
+ByteView protocol_name(Version version, bool is_websocket) {
+    const ByteView name = version == Version::v5     ? "Web MQTT 5-0"
+                          : version == Version::v3_1 ? "Web MQTT 3-1-0"
+                                                     : "Web MQTT 3-1-1";
+    return name.substr(is_websocket ? 0 : 4);
+}
+
+amqp::Table client_properties_of(ByteView client_id, const Properties& properties) {
+    amqp::Table user_properties;
+    properties.for_each([&](const Property& one) {
+        if (one.id == PropertyId::user_property)
+            user_properties.add_string(ShortView::cut(one.name), one.text);
+    });
+    amqp::Table out;
+    out.add_string(kClientIdProperty, client_id);
+    if (!user_properties.empty()) out.add_table("user_property", user_properties);
+    return out;
+}
+
+}  // namespace
+
+void Session::handle(const ConnectPacket& packet) {
+    const Properties& properties = packet.properties;
+    handshake_ = std::make_unique<Handshake>();
+    handshake_->deadline = deadline_;
+    handshake_->clean_start = packet.clean_start;
+    if (properties.text(PropertyId::authentication_method))
+        return context_.fail(
+            Reason::bad_authentication_method, "extended authentication is not supported");
+    if (!accept_client_id(packet)) return;
+    if (packet.will) {
+        if (!ShortText::key_of(packet.will->topic, context_.config))
+            return context_.fail(
+                Reason::topic_name_invalid, "the will's topic has more than 255 bytes");
+        if (packet.will->properties.bytes().size() > kPropertyBytesMax)
+            return context_.fail(
+                Reason::packet_too_large, "the will's properties have more than 48 KiB");
+        will_ = std::make_unique<Will>(*packet.will);
+    }
+    std::optional<LoginRequest> login = credentials_of(packet);
+    if (!login)
+        return context_.fail(Reason::bad_credentials, "the credentials are missing or incomplete");
+
+    const std::uint32_t v3_expiry_s = packet.clean_start ? 0 : MqttConfig::kNeverExpires;
+    handshake_->requested_expiry_s = context_.version == Version::v5
+                                         ? properties.number(PropertyId::session_expiry).value_or(0)
+                                         : v3_expiry_s;
+    is_transient_ = handshake_->requested_expiry_s == 0;
+    queues_.set_expiry_s(handshake_->requested_expiry_s);
+    outbox_.set_limits(properties);
+    is_bridge_ = packet.is_bridge;
+    keep_alive_s_ = packet.keep_alive_s;
+    handshake_->client_properties = client_properties_of(context_.client_id, properties);
+    handshake_->user = login->user;
+
+    PeerInfo& peer = context_.parts.peer;
+    Bytes().swap(peer.authorization);
+    login->peer = peer.address;
+    login->local = peer.local_address;
+    login->loopback = peer.loopback;
+    login->stats = stats_;
+    login->protocol = protocol_name(context_.version, peer.is_websocket);
+    context_.parts.commands.emplace_back(Login{context_.parts.id, std::move(*login)});
+    in_core_ = true;
+    state_ = State::logging_in;
+}
+
+bool Session::accept_client_id(const ConnectPacket& packet) {
+    const TlsPeer* const tls = context_.parts.peer.tls.get();
+    const char* problem = nullptr;
+    if (packet.client_id.size() > kClientIdBytesMax)
+        problem = "the client ID has more than 4096 bytes";
+    else if (packet.client_id.empty() && !packet.clean_start && context_.version != Version::v5)
+        problem = "a persistent session needs a client ID";
+    else if (context_.config.client_id_is_subject && tls && packet.client_id != tls->subject)
+        problem = "the client ID is not the subject of the certificate";
+    if (problem) {
+        context_.fail(Reason::client_id_not_valid, problem);
+        return false;
+    }
+    handshake_->has_generated_id = packet.client_id.empty();
+    context_.client_id =
+        packet.client_id.empty() ? context_.parts.random.name() : Bytes(packet.client_id);
+    return true;
+}
+
+/// It also chooses the virtual host.
+std::optional<LoginRequest> Session::credentials_of(const ConnectPacket& packet) {
+    const MqttConfig& config = context_.config;
+    const PeerInfo& peer = context_.parts.peer;
+    const SessionOptions& options = context_.parts.options;
+    LoginRequest login;
+    login.mechanism = "PLAIN";
+    if (packet.user && packet.password) {
+        login.user = *packet.user;
+        login.password = *packet.password;
+    } else if (packet.user || packet.password) {
+        return std::nullopt;
+    } else if (config.certificate_login && peer.tls && !peer.tls->login.empty()) {
+        login.user = peer.tls->login;
+        login.mechanism = "EXTERNAL";
+        login.by_certificate = true;
+    } else {
+        login.user = config.default_user.value_or(options.anonymous_user);
+        login.password = config.default_password.value_or(options.anonymous_password);
+        if (!config.allows_anonymous || login.user == "none") return std::nullopt;
+    }
+    const ByteView port = ByteView(peer.local_address).substr(peer.local_address.rfind(':') + 1);
+    std::optional<Bytes> vhost;
+    if (login.by_certificate) vhost = host_.mapped_vhost(kVhostsByCertificate, login.user);
+    if (!vhost) vhost = host_.mapped_vhost(kVhostsByPort, port);
+    const std::size_t colon = login.user.rfind(':');
+    if (colon != Bytes::npos && !(login.by_certificate && vhost)) {
+        vhost = login.user.substr(0, colon);
+        login.user.erase(0, colon + 1);
+    }
+    handshake_->vhost = vhost.value_or(config.vhost);
+    return login;
+}
+
+void Session::apply(const LoginDecided& decided) {
+    if (state_ != State::logging_in) return;
+    if (!decided.accepted) {
+        return context_.fail(
+            Reason::bad_credentials,
+            fmt::format("login of user '{}' refused: {}", handshake_->user, *decided.reason));
+    }
+    if (!decided.user->empty()) handshake_->user = *decided.user;
+    VhostRequest request;
+    request.vhost = handshake_->vhost;
+    request.client_properties = std::move(handshake_->client_properties);
+    request.heartbeat_s = keep_alive_s_;
+    request.tls = context_.parts.peer.tls;
+    context_.parts.commands.emplace_back(OpenVhost{context_.parts.id, std::move(request)});
+}
+
+void Session::refuse_vhost(const amqp::AmqpError& error) {
+    const ByteView text = error.text;
+    Reason reason = Reason::quota_exceeded;
+    if (error.code == amqp::ReplyCode::connection_forced)
+        reason = Reason::server_unavailable;
+    else if (text.ends_with("not found"))
+        reason = Reason::bad_credentials;
+    else if (text.find("limit") == ByteView::npos && text.find("refused") != ByteView::npos)
+        reason = Reason::not_authorized;
+    context_.fail(reason, error.reply_text());
+}
+
+void Session::apply(const VhostOpened& /*opened*/) {
+    if (state_ != State::logging_in) return;
+    log(LogLevel::info,
+        fmt::format("user '{}' opens vhost '{}'", handshake_->user, handshake_->vhost));
+    context_.parts.peer.admission.reset();
+    state_ = State::claiming;
+    // A client ID has no null character.
+    claimed_key_ = context_.client_id + '\0' + handshake_->vhost;
+    host_.claim(
+        claimed_key_, {context_.parts.lane, context_.parts.id}, handshake_->has_generated_id);
+    if (host_.is_clustered()) wait_at_most(kClaimTimeout);
+}
+
+void Session::wait_at_most(Milliseconds time) {
+    const Milliseconds at = context_.now.monotonic + time;
+    deadline_ = std::min(at, handshake_->deadline.value_or(at));
+}
+
+void Session::on_handshake_timer() {
+    if (state_ == State::claiming && deadline_ != handshake_->deadline) return open();
+    // A client that has sent nothing is a probe.
+    if (stats_->recv_oct == 0) return end();
+    if (state_ == State::connecting) {
+        log(LogLevel::warning, "the CONNECT has timed out");
+        return end();
+    }
+    context_.fail(Reason::server_unavailable, "the login or the session's start has timed out");
+}
+
+void Session::open() {
+    state_ = State::opening;
+    deadline_ = handshake_->deadline;
+    // A generated client ID has no earlier session.
+    const auto start = handshake_->has_generated_id ? SessionQueues::Start::first
+                       : handshake_->clean_start    ? SessionQueues::Start::clean
+                                                    : SessionQueues::Start::resumed;
+    queues_.open(start, [this](const StoredSession* stored) {
+        if (!stored) {
+            state_ = State::claiming;
+            return wait_at_most(kLockedQueueRetry);
+        }
+        if (!will_) return accept(*stored);
+        will_->prepare(context_, [this, kept = *stored] { accept(kept); });
+    });
+}
+
+void Session::accept(const StoredSession& stored) {
+    state_ = State::running;
+    Bytes properties;
+    if (handshake_->has_generated_id)
+        append_property(properties, {PropertyId::assigned_client_id, 0, context_.client_id});
+    if (queues_.expiry_s() != handshake_->requested_expiry_s)
+        append_property(properties, {PropertyId::session_expiry, queues_.expiry_s()});
+    if (const std::uint16_t aliases = context_.config.topic_aliases_max)
+        append_property(properties, {PropertyId::topic_alias_maximum, aliases});
+    append_property(properties, {PropertyId::receive_maximum, Inbox::kReceiveMax});
+    const auto bytes_max = static_cast<std::uint32_t>(packet_bytes_max());
+    append_property(properties, {PropertyId::maximum_packet_size, bytes_max});
+    context_.send(encode_connack(context_.version, Reason::success, stored.exists, properties));
+    inbox_.restore(stored.incoming);
+    outbox_.restore(stored.outgoing);
+    handshake_.reset();
+    deadline_.reset();
+    last_received_ = context_.now.monotonic;
+    if (keep_alive_s_ > 0) check_keep_alive();
+}
+
+}  // namespace lvt::broker::mqtt

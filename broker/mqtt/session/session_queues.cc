@@ -1,0 +1,213 @@
+// These parts of SessionQueues handle SUBSCRIBE and UNSUBSCRIBE.
+#include "broker/mqtt/session/session_queues.h"
+
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/wire/topic.h"
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+Bytes binding_key_of(ByteView filter, const MqttConfig& config) {
+    return Bytes(ShortText::key_of(parse_filter(filter)->filter, config)->view());
+}
+
+}  // namespace
+
+Bytes SessionQueues::canonical(ByteView filter) const {
+    const TopicFilter parts = *parse_filter(filter);
+    const ByteView prefix = filter.substr(0, filter.size() - parts.filter.size());
+    return Bytes(prefix) + canonical_filter(parts.filter, context_.config);
+}
+
+bool SessionQueues::has_binding_key(ByteView filter) const {
+    // A translation can make "$share.a" invalid, and the name of a group is limited like a topic.
+    const std::optional<TopicFilter> parts = parse_filter(filter);
+    return parts && ShortView::of(parts->group) &&
+           ShortText::key_of(parts->filter, context_.config);
+}
+
+amqp::QueueDeclare SessionQueues::declaration(
+    Bytes name, bool is_durable, std::uint32_t expiry_s) const {
+    amqp::QueueDeclare method;
+    method.queue = std::move(name);
+    method.durable = true;
+    method.exclusive = !is_durable;
+    if (!is_durable) return method;
+    method.arguments.add_string(
+        "x-queue-type", context_.config.uses_quorum_queues ? "quorum" : "classic");
+    // Reconnections must not move a message to the end of its queue.
+    method.arguments.add_int("x-poison-returns", 0);
+    if (expiry_s <= kExpirySecondsMax)
+        method.arguments.add_long("x-expires", std::int64_t{std::max(expiry_s, 1U)} * 1000);
+    return method;
+}
+
+amqp::QueueDeclare SessionQueues::own_declaration(ConsumerSlot slot) const {
+    const Bytes name = session_queue_name(context_.client_id, slot == kQos0Slot ? 0 : 1);
+    // A queue whose session ends with the connection must last until it has its consumer.
+    constexpr std::uint32_t kUntilDeletedSeconds = 10;
+    return declaration(name, context_.is_stored, expiry_s_ == 0 ? kUntilDeletedSeconds : expiry_s_);
+}
+
+void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
+    amqp::QueueDeclare passive;
+    passive.queue = method.queue;
+    passive.passive = true;
+    context_.core.perform(
+        std::move(method), [this, passive, done = std::move(done)](const amqp::AmqpError* error) {
+            if (!error || error->code != amqp::ReplyCode::precondition_failed) return done(error);
+            context_.core.perform(passive, [done, first = *error](const amqp::AmqpError* missing) {
+                done(missing ? &first : nullptr);
+            });
+        });
+}
+
+void SessionQueues::attach(const Bytes& filter, const SubscriptionOptions& options, Done done) {
+    Subscription one{options, options.qos == 0 ? kQos0Slot : kQos1Slot};
+    amqp::QueueDeclare queue;
+    if (const TopicFilter parts = *parse_filter(filter); parts.group.empty()) {
+        queue = own_declaration(one.slot);
+    } else {
+        const Subscription* const old = subscriptions_.find(filter);
+        one.slot = old ? old->slot : outbox_.unused_shared_slot();
+        const MqttConfig& config = context_.config;
+        constexpr std::uint32_t kSharedSecondsMin = 60;
+        queue = declaration(
+            shared_queue_name(parts.group, parts.filter),
+            true,
+            std::max(config.session_expiry_max_s, kSharedSecondsMin));
+        // The first member decides whether the group collects messages while nobody is connected.
+        queue.auto_delete = !context_.is_stored && !config.uses_quorum_queues;
+    }
+    const Bytes name = queue.queue;
+    if (outbox_.is_consuming(one.slot)) return bind_and_consume(filter, one, name, std::move(done));
+    declare(std::move(queue), [this, filter, one, name, done](const amqp::AmqpError* error) {
+        error ? done(error) : bind_and_consume(filter, one, name, done);
+    });
+}
+
+/// The binding comes first, because it checks the topic permissions for a shared queue.
+void SessionQueues::bind_and_consume(
+    const Bytes& filter, const Subscription& one, const Bytes& queue, Done done) {
+    amqp::QueueBind bind;
+    bind.queue = queue;
+    bind.exchange = context_.config.exchange;
+    bind.routing_key = binding_key_of(filter, context_.config);
+    context_.core.perform(
+        std::move(bind),
+        [this, filter, one, queue, done = std::move(done)](const amqp::AmqpError* error) {
+            if (error) return done(error);
+            subscriptions_.put(filter, one);
+            if (outbox_.is_consuming(one.slot)) return done(nullptr);
+            outbox_.consume(one.slot, queue, [this, done](const amqp::AmqpError* refused) {
+                if (refused) context_.fail(*refused);
+                done(refused);
+            });
+        });
+}
+
+void SessionQueues::detach(const Bytes& filter, ConsumerSlot slot, Done done) {
+    if (slot >= kFirstSharedSlot) return outbox_.cancel(slot, std::move(done));
+    amqp::QueueUnbind unbind;
+    unbind.queue = session_queue_name(context_.client_id, slot == kQos0Slot ? 0 : 1);
+    unbind.exchange = context_.config.exchange;
+    unbind.routing_key = binding_key_of(filter, context_.config);
+    // The filters "a/+" and "a/*" share one binding.
+    const auto needs_binding = [&](const Subscriptions::Map::value_type& other) {
+        return other.second.slot == slot &&
+               binding_key_of(other.first, context_.config) == unbind.routing_key;
+    };
+    const bool may_share = subscriptions_.has_asterisk() || filter.find('*') != Bytes::npos;
+    if (!may_share || std::ranges::none_of(subscriptions_.all(), needs_binding))
+        return context_.core.perform(std::move(unbind), std::move(done));
+    // A binding that exists is left as it is, and the reply comes later as for an unbind.
+    context_.core.perform(
+        amqp::QueueBind{0, unbind.queue, unbind.exchange, unbind.routing_key, false, {}},
+        std::move(done));
+}
+
+void SessionQueues::subscribe(const SubscribePacket& packet) {
+    change_ = std::make_unique<Change>(Change{PacketType::suback, packet.id});
+    for (const SubscribePacket::Entry& one : packet.entries)
+        change_->entries.push_back({canonical(one.filter), one.options, one.retain_handling});
+    context_.is_busy = true;
+    continue_change();
+}
+
+void SessionQueues::unsubscribe(const UnsubscribePacket& packet) {
+    change_ = std::make_unique<Change>(Change{PacketType::unsuback, packet.id});
+    for (const ByteView filter : packet.filters) change_->entries.push_back({canonical(filter)});
+    context_.is_busy = true;
+    continue_change();
+}
+
+void SessionQueues::continue_change() {
+    Change& change = *change_;
+    const Done finish = [this](const amqp::AmqpError* error) { finish_entry(error); };
+    while (change.codes.size() < change.entries.size()) {
+        Change::Entry& entry = change.entries[change.codes.size()];
+        const Subscription* const old = subscriptions_.find(entry.filter);
+        const ConsumerSlot old_slot = old ? old->slot : 0;
+        if (context_.failure) {
+            change.codes.push_back(context_.failure->reason);
+        } else if (change.answer == PacketType::unsuback && !old) {
+            change.codes.push_back(Reason::no_subscription_existed);
+        } else if (change.answer == PacketType::unsuback) {
+            subscriptions_.erase(entry.filter);
+            return detach(entry.filter, old_slot, finish);
+        } else if (!has_binding_key(entry.filter)) {
+            change.codes.push_back(Reason::topic_filter_invalid);
+        } else {
+            if (entry.filter.starts_with("$share/") ||
+                (old && entry.retain_handling == RetainHandling::if_new))
+                entry.retain_handling = RetainHandling::never;
+            const Bytes& filter = entry.filter;
+            return attach(
+                filter, entry.options, [this, filter, old_slot, finish](const auto* error) {
+                    if (error || old_slot == 0 || subscriptions_.find(filter)->slot == old_slot)
+                        return finish(error);
+                    detach(filter, old_slot, finish);
+                });
+        }
+    }
+    if (change.unconfirmed_writes == 0 || context_.failure) finish_change();
+}
+
+void SessionQueues::finish_entry(const amqp::AmqpError* error) {
+    Change& change = *change_;
+    const Change::Entry& entry = change.entries[change.codes.size()];
+    const bool adds = change.answer == PacketType::suback;
+    change.codes.push_back(error ? reason_of(*error) : static_cast<Reason>(entry.options.qos));
+    if (error) {
+        const bool is_denied = error->code == amqp::ReplyCode::access_refused;
+        if (!is_denied || !adds || context_.config.disconnects_unauthorized) context_.fail(*error);
+    } else if (context_.is_stored) {
+        ++change.unconfirmed_writes;
+        context_.store(
+            StoredSession::subscription_key(entry.filter),
+            adds ? StoredSession::encode(entry.filter, entry.options) : Bytes(),
+            [this] {
+                if (--change_->unconfirmed_writes == 0 &&
+                    change_->codes.size() == change_->entries.size())
+                    finish_change();
+            });
+    }
+    continue_change();
+}
+
+void SessionQueues::finish_change() {
+    Change& change = *change_;
+    context_.send(encode_filter_acks(context_.version, change.answer, change.id, change.codes));
+    if (context_.failure) return;
+    for (std::size_t at = 0; at < change.entries.size(); ++at) {
+        const Change::Entry& entry = change.entries[at];
+        if (!is_failure(change.codes[at]) && entry.retain_handling != RetainHandling::never)
+            outbox_.retained().add(entry.filter);
+    }
+    change_.reset();
+    context_.is_busy = false;
+}
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,95 @@
+// SessionQueues keeps the queues, bindings and stored entries of one session in line with its
+// subscriptions. It runs one operation at a time, during which Context::is_busy is set.
+#pragma once
+
+#include "broker/mqtt/session/outbox.h"
+
+namespace lvt::broker::mqtt {
+
+class SessionQueues {
+public:
+    /// `stored` is null if the session's queues are unavailable, or another connection holds them.
+    using Opened = std::function<void(const StoredSession* stored)>;
+
+    enum class Start : std::uint8_t { first, clean, resumed };
+
+    /// The arguments must outlive it.
+    SessionQueues(Context& context, Subscriptions& subscriptions, Outbox& outbox)
+        : context_(context), subscriptions_(subscriptions), outbox_(outbox) {}
+
+    /// Discards, creates or resumes the session. It may be called again after a null result.
+    void open(Start start, Opened done);
+    bool is_reading() const { return opening_ && opening_->is_reading; }
+    void on_entry(const Message& entry);
+
+    void subscribe(const SubscribePacket& packet);
+    void unsubscribe(const UnsubscribePacket& packet);
+
+    std::uint32_t expiry_s() const { return expiry_s_; }
+    /// Sets the expiry, up to the configured maximum. open() and close() apply it.
+    void set_expiry_s(std::uint32_t seconds);
+    /// Deletes or redeclares the queues if the expiry asks for it. No reply follows.
+    void close();
+
+private:
+    using Done = CoreLink::Done;
+    struct Opening {
+        Opened done;
+        StoredSession stored = {};
+        bool is_reading = false;
+        /// This many of the stored subscriptions are restored.
+        std::size_t restored = 0;
+    };
+    /// A SUBSCRIBE or UNSUBSCRIBE in progress.
+    struct Change {
+        struct Entry {
+            Bytes filter;
+            SubscriptionOptions options = {};
+            RetainHandling retain_handling = RetainHandling::never;
+        };
+        PacketType answer = PacketType::suback;
+        PacketId id = 0;
+        std::vector<Entry> entries = {};
+        std::vector<Reason> codes = {};
+        std::size_t unconfirmed_writes = 0;
+    };
+
+    // session_queues_open.cc
+    /// Deletes the queues in turn, and ignores missing permissions.
+    void remove_queues(std::vector<Bytes> names, std::function<void()> done);
+    void create();
+    /// Renews the queue's expiry, or starts again if it has expired since its entries were read.
+    void confirm_existence();
+    void resume();
+    void restore_next();
+    void finish_opening();
+    /// Returns true if there is an error, which ends or postpones the opening.
+    bool stops_opening(const amqp::AmqpError* error);
+
+    // session_queues.cc
+    Bytes canonical(ByteView filter) const;
+    bool has_binding_key(ByteView filter) const;
+    amqp::QueueDeclare declaration(Bytes name, bool is_durable, std::uint32_t expiry_s) const;
+    amqp::QueueDeclare own_declaration(ConsumerSlot slot) const;
+    /// Accepts an existing queue with other arguments.
+    void declare(amqp::QueueDeclare method, Done done);
+    /// Declares, binds and consumes as far as necessary, and notes the subscription.
+    void attach(const Bytes& filter, const SubscriptionOptions& options, Done done);
+    void bind_and_consume(
+        const Bytes& filter, const Subscription& one, const Bytes& queue, Done done);
+    /// Requires that the subscription has been erased or has moved to another slot.
+    void detach(const Bytes& filter, ConsumerSlot slot, Done done);
+    void continue_change();
+    void finish_entry(const amqp::AmqpError* error);
+    void finish_change();
+
+    Context& context_;
+    Subscriptions& subscriptions_;
+    Outbox& outbox_;
+    std::unique_ptr<Opening> opening_;
+    std::unique_ptr<Change> change_;
+    std::uint32_t expiry_s_ = 0;
+    std::uint32_t declared_expiry_s_ = 0;
+};
+
+}  // namespace lvt::broker::mqtt

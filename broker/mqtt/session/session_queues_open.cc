@@ -1,0 +1,159 @@
+// These parts of SessionQueues begin and end a session.
+#include "broker/core/api/tables.h"
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/session/session_queues.h"
+
+#include <algorithm>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+bool is_held_by_another(const amqp::AmqpError& error) {
+    return error.code == amqp::ReplyCode::resource_locked ||
+           (error.code == amqp::ReplyCode::access_refused && error.text.ends_with("exclusive use"));
+}
+
+}  // namespace
+
+void SessionQueues::set_expiry_s(std::uint32_t seconds) {
+    expiry_s_ = std::min(seconds, context_.config.session_expiry_max_s);
+}
+
+void SessionQueues::open(Start start, Opened done) {
+    opening_ = std::make_unique<Opening>(Opening{std::move(done)});
+    declared_expiry_s_ = expiry_s_;
+    context_.is_stored = false;
+    const Bytes& id = context_.client_id;
+    if (start == Start::first) return create();
+    if (start == Start::clean) {
+        return remove_queues(
+            {will_queue_name(id), session_queue_name(id, 0), session_queue_name(id, 1)},
+            [this] { create(); });
+    }
+    opening_->is_reading = true;
+    begin_table_read(context_, kSessionTable, "#", session_queue_name(id, 1));
+}
+
+void SessionQueues::on_entry(const Message& entry) {
+    if (!entry.body().empty()) return opening_->stored.add(entry.routing_key(), entry.body());
+    opening_->is_reading = false;
+    end_table_read(context_, [this] {
+        const Bytes& id = context_.client_id;
+        if (opening_->stored.exists)
+            return remove_queues({will_queue_name(id)}, [this] { confirm_existence(); });
+        opening_->stored = {};
+        std::vector<Bytes> stale{will_queue_name(id), session_queue_name(id, 0)};
+        // A persistent session adopts a queue that came with imported definitions.
+        if (expiry_s_ == 0) stale.push_back(session_queue_name(id, 1));
+        remove_queues(std::move(stale), [this] { create(); });
+    });
+}
+
+void SessionQueues::remove_queues(std::vector<Bytes> names, std::function<void()> done) {
+    if (names.empty()) return done();
+    amqp::QueueDelete method;
+    method.queue = std::move(names.back());
+    names.pop_back();
+    context_.core.perform(
+        std::move(method),
+        [this, names = std::move(names), done = std::move(done)](const amqp::AmqpError* error) {
+            const bool is_denied = error && error->code == amqp::ReplyCode::access_refused;
+            if (is_denied || !stops_opening(error)) remove_queues(names, done);
+        });
+}
+
+bool SessionQueues::stops_opening(const amqp::AmqpError* error) {
+    if (!error) return false;
+    if (is_held_by_another(*error))
+        std::exchange(opening_, nullptr)->done(nullptr);
+    else if (error->code == amqp::ReplyCode::not_found)
+        context_.fail(Reason::server_unavailable, error->reply_text());
+    else
+        context_.fail(*error);
+    return true;
+}
+
+void SessionQueues::create() {
+    if (expiry_s_ == 0) return finish_opening();
+    context_.is_stored = true;
+    declare(own_declaration(kQos1Slot), [this](const amqp::AmqpError* error) {
+        // A user who may only publish gets no stored session.
+        if (error && error->code == amqp::ReplyCode::access_refused) {
+            context_.is_stored = false;
+            expiry_s_ = 0;
+            return finish_opening();
+        }
+        if (stops_opening(error)) return;
+        const Bytes queue = session_queue_name(context_.client_id, 1);
+        outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
+            if (stops_opening(refused)) return;
+            context_.store(
+                StoredSession::kMarkerKey, StoredSession::kMarker, [this] { finish_opening(); });
+        });
+    });
+}
+
+void SessionQueues::confirm_existence() {
+    amqp::QueueDeclare passive;
+    passive.queue = session_queue_name(context_.client_id, 1);
+    passive.passive = true;
+    context_.core.perform(std::move(passive), [this](const amqp::AmqpError* error) {
+        if (error && error->code == amqp::ReplyCode::not_found)
+            std::exchange(opening_, nullptr)->done(nullptr);
+        else if (!stops_opening(error))
+            resume();
+    });
+}
+
+void SessionQueues::resume() {
+    context_.is_stored = true;
+    declare(own_declaration(kQos1Slot), [this](const amqp::AmqpError* error) {
+        if (stops_opening(error)) return;
+        const Bytes queue = session_queue_name(context_.client_id, 1);
+        outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
+            if (!stops_opening(refused)) restore_next();
+        });
+    });
+}
+
+void SessionQueues::restore_next() {
+    const auto& all = opening_->stored.subscriptions;
+    while (opening_->restored < all.size()) {
+        const auto& [filter, options] = all[opening_->restored++];
+        // A read repeats entries after a failover, and a changed configuration can lengthen a key.
+        if (subscriptions_.find(filter) || !has_binding_key(filter)) continue;
+        // The bindings of this queue last as long as the entries. Other queues may be gone.
+        if (options.qos > 0 && !filter.starts_with("$share/")) {
+            subscriptions_.put(filter, {options, kQos1Slot});
+            continue;
+        }
+        return attach(filter, options, [this, filter = filter](const amqp::AmqpError* error) {
+            if (error && error->code == amqp::ReplyCode::access_refused)
+                context_.store(StoredSession::subscription_key(filter), {}, nullptr);
+            else if (error)
+                context_.fail(Reason::server_unavailable, error->reply_text());
+            if (!context_.failure) restore_next();
+        });
+    }
+    finish_opening();
+}
+
+void SessionQueues::finish_opening() {
+    const std::unique_ptr<Opening> opening = std::move(opening_);
+    opening->done(&opening->stored);
+}
+
+void SessionQueues::close() {
+    if (!context_.is_stored || opening_ || (expiry_s_ > 0 && expiry_s_ == declared_expiry_s_))
+        return;
+    for (const ConsumerSlot slot : {kQos0Slot, kQos1Slot}) {
+        if (!outbox_.is_consuming(slot)) continue;
+        amqp::QueueDeclare declare = own_declaration(slot);
+        amqp::QueueDelete remove;
+        remove.queue = declare.queue;
+        context_.core.perform(
+            expiry_s_ > 0 ? amqp::Method(declare) : amqp::Method(remove), nullptr);
+    }
+}
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,57 @@
+#include "broker/mqtt/session/stored_session.h"
+
+#include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/wire/topic.h"
+#include "protocol/base/byte_writer.h"
+#include "protocol/base/parse_number.h"
+
+namespace lvt::broker::mqtt {
+
+Bytes StoredSession::subscription_key(ByteView filter) { return "sub." + digest_of(filter); }
+Bytes StoredSession::incoming_key(PacketId id) { return "in." + std::to_string(id); }
+Bytes StoredSession::outgoing_key(PacketId id) { return "out." + std::to_string(id); }
+
+Bytes StoredSession::encode(ByteView filter, const SubscriptionOptions& options) {
+    Bytes out(kMarker);
+    ByteWriter writer(out);
+    writer.u8(options.qos | (options.no_local ? 4 : 0) | (options.retain_as_published ? 8 : 0));
+    writer.u32(options.id);
+    return out.append(filter);
+}
+
+Bytes StoredSession::encode(std::span<const StoredDelivery> deliveries) {
+    Bytes out(kMarker);
+    ByteWriter writer(out);
+    for (const StoredDelivery& one : deliveries) {
+        writer.u16(one.id);
+        writer.u8(one.qos | (one.is_released ? 4 : 0));
+        writer.u64(one.fingerprint);
+    }
+    return out;
+}
+
+void StoredSession::add(ByteView key, ByteView value) {
+    if (!value.starts_with(kMarker)) return;
+    ByteReader in(value.substr(kMarker.size()));
+    if (key == kMarkerKey) {
+        exists = true;
+    } else if (key.starts_with("sub.")) {
+        const std::uint8_t bits = in.u8();
+        const SubscriptionOptions options{
+            static_cast<std::uint8_t>(bits & 3), (bits & 4) != 0, (bits & 8) != 0, in.u32()};
+        if (in.ok() && options.id <= kVarintMax && parse_filter(in.rest()))
+            subscriptions.emplace_back(in.rest(), options);
+    } else if (key.starts_with("in.")) {
+        if (const auto id = parse_number<PacketId>(key.substr(3))) incoming.push_back(*id);
+    } else if (key.starts_with("out.") || key == kUnacknowledgedKey) {
+        while (in.ok() && !in.rest().empty()) {
+            const PacketId id = in.u16();
+            const std::uint8_t bits = in.u8();
+            const StoredDelivery one{
+                id, static_cast<std::uint8_t>(bits & 3), (bits & 4) != 0, in.u64()};
+            if (in.ok() && id != 0) outgoing.push_back(one);
+        }
+    }
+}
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,43 @@
+// The entries of a session in the session table. docs/internals/mqtt.md has their layouts.
+#pragma once
+
+#include "broker/mqtt/wire/client_packets.h"
+
+#include <span>
+
+namespace lvt::broker::mqtt {
+
+/// A delivery that the client has not completed.
+struct StoredDelivery {
+    PacketId id = 0;
+    std::uint8_t qos = 0;
+    /// The client has sent PUBREC.
+    bool is_released = false;
+    /// It recognises the message when its queue delivers it again.
+    std::uint64_t fingerprint = 0;
+};
+
+struct StoredSession {
+    static constexpr ByteView kMarkerKey = "session";
+    /// This value has only the format's version.
+    static constexpr ByteView kMarker = "\1";
+    /// This entry has the deliveries of QoS 1 that were unacknowledged at the last disconnection.
+    static constexpr ByteView kUnacknowledgedKey = "unacknowledged";
+
+    static Bytes subscription_key(ByteView filter);
+    static Bytes incoming_key(PacketId id);
+    static Bytes outgoing_key(PacketId id);
+    static Bytes encode(ByteView filter, const SubscriptionOptions& options);
+    static Bytes encode(std::span<const StoredDelivery> deliveries);
+
+    /// Adds an entry, or ignores it if it is invalid or has an unknown version.
+    void add(ByteView key, ByteView value);
+
+    bool exists = false;
+    std::vector<std::pair<Bytes, SubscriptionOptions>> subscriptions;
+    /// These publishes of QoS 2 wait for PUBREL.
+    std::vector<PacketId> incoming;
+    std::vector<StoredDelivery> outgoing;
+};
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,450 @@
+"""MQTT with Mosquitto's and Paho's clients, beside AMQP and STOMP, and packet by packet."""
+
+import queue
+import ssl
+import subprocess
+import time
+from urllib.parse import quote, urlsplit
+
+import paho.mqtt.client as paho
+import pika
+from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.properties import Properties
+
+import mqtt_wire as wire
+from certificates import Authority
+from kit_case import LONG_MS, KitCase
+from leveret_broker import main, needs_own_broker
+from management_api import ManagementCase
+from mqtt_wire import HANGS_S, Message
+from raw_stomp import RawStomp
+
+LASTING = {"session-expiry": 3600}
+
+
+class Device:
+    """It has a Paho client, and a queue of what that receives."""
+
+    def __init__(self, port, version=paho.MQTTv5, web=False, context=None):
+        self.events = queue.Queue()
+        self.client = paho.Client(protocol=version, transport="websockets" if web else "tcp")
+        self.client.on_connect = lambda _, __, ___, code, *more: self.events.put(code)
+        self.client.on_subscribe = lambda *_: self.events.put("subscribed")
+        self.client.on_message = lambda _, __, message: self.events.put(message)
+        self.client.ws_set_options("/ws")
+        if context:
+            self.client.tls_set_context(context)
+        self.client.connect("127.0.0.1", port, keepalive=3600)
+        self.client.loop_start()
+        assert self.take() == 0
+
+    def close(self):
+        self.client.disconnect()
+        self.client.loop_stop()
+
+    def take(self):
+        return self.events.get(timeout=HANGS_S)
+
+    def subscribe(self, topic, qos):
+        self.client.subscribe(topic, qos)
+        assert self.take() == "subscribed"
+
+
+class MqttCase(ManagementCase):
+    durable = True
+    settings = ("management.tcp.port=0", "management.tcp.ip=127.0.0.1",
+                "mqtt.listeners.tcp.1=127.0.0.1:0", "web_mqtt.tcp.listener=127.0.0.1:0",
+                "stomp.listeners.tcp.1=127.0.0.1:0")
+
+    def port(self, protocol="mqtt"):
+        listeners = self.get("/overview")["listeners"]
+        return next(one["port"] for one in listeners if one["protocol"] == protocol)
+
+    def restart_with(self, *settings):
+        self.assertEqual(0, self.broker.stop())
+        self.broker.settings += settings
+        self.broker.start()
+
+    def device(self, protocol="mqtt", **options):
+        device = Device(self.port(protocol), web="web" in protocol, **options)
+        self.addCleanup(device.close)
+        return device
+
+    def open(self, level=5):
+        client = wire.Connection(self.port(), level)
+        self.addCleanup(client.close)
+        return client
+
+    def client(self, name, level=5, present=False, **options):
+        client = self.open(level)
+        self.assertEqual((present, 0), client.connect(name, **options))
+        return client
+
+    def publish(self, client, topic, payload="x", retain=False, properties=None):
+        """Publishes with QoS 1, and returns the reason code."""
+        client.send(client.publish_bytes(Message(topic, payload, 1, retain, 7, properties)))
+        return (client.expect(wire.PUBACK).body + b"\0")[2]
+
+    def receive(self, client, acknowledges=True):
+        message = client.message_of(client.expect(wire.PUBLISH))
+        if message.qos == 1 and acknowledges:
+            client.send(wire.acknowledgement(wire.PUBACK, message.packet_id))
+        return message
+
+    def is_closed(self, client, reason=None):
+        if reason is not None:
+            self.assertEqual(reason, client.expect(wire.DISCONNECT).body[0])
+        self.assertRaises(ConnectionError, client.read)
+
+    def disconnect(self, client, properties=None):
+        body = b"\0" + client.properties(properties) if properties else b""
+        client.send(wire.packet(wire.DISCONNECT, body))
+        self.is_closed(client)
+
+    def queues(self):
+        return {one["name"]: one for one in self.get("/queues") if one["name"].startswith("mqtt-")}
+
+    def eventually(self, condition):
+        deadline = time.monotonic() + HANGS_S
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.02)
+
+
+@needs_own_broker
+class Clients(MqttCase):
+    def test_mosquitto_s_clients_in_every_version(self):
+        def run(program, *arguments):
+            return subprocess.run([program, "-h", "127.0.0.1", "-p", str(port), *arguments],
+                                  check=True, timeout=HANGS_S, capture_output=True).stdout
+
+        port = self.port()
+        for version in ("31", "311", "5"):
+            session = ("-V", version, "-i", "reader" + version, "-c", "-q", "2", "-t", "live/#")
+            run("mosquitto_sub", *session, "-E")
+            for qos in "12":
+                run("mosquitto_pub", "-V", version, "-q", qos, "-t", "live/" + qos, "-m", version)
+            self.assertEqual(f"live/1 1 {version}\nlive/2 2 {version}\n".encode(),
+                             run("mosquitto_sub", *session, "-C", "2", "-F", "%t %q %p"))
+            run("mosquitto_pub", "-V", version, "-r", "-t", f"kept/{version}/a", "-m", "kept")
+            self.assertEqual(b"kept\n", run("mosquitto_sub", "-t", f"kept/{version}/+", "-C", "1"))
+
+    def test_paho_over_every_transport(self):
+        authority = Authority(self.directory)
+        certificate, key = authority.issue("server")
+        self.restart_with(
+            "mqtt.listeners.ssl.1=127.0.0.1:0", "web_mqtt.ssl.listener=127.0.0.1:0",
+            "mqtt.ssl_cert_login=true", "ssl_cert_login_from=common_name",
+            *(f"{prefix}.{setting}" for prefix in ("ssl_options", "web_mqtt.ssl") for setting in (
+                f"certfile={certificate}", f"keyfile={key}", f"cacertfile={authority.file}",
+                "verify=verify_peer")))
+        self.add_user("device")
+        context = ssl.create_default_context(cafile=authority.file)
+        context.load_cert_chain(*authority.issue("device"))
+        for number, (protocol, version, secure) in enumerate((
+                ("mqtt", paho.MQTTv31, None), ("mqtt/ssl", paho.MQTTv311, context),
+                ("http/web-mqtt", paho.MQTTv311, None), ("https/web-mqtt", paho.MQTTv5, context))):
+            device = self.device(protocol, version=version, context=secure)
+            device.subscribe(f"t/{number}", 2)
+            for qos, payload in enumerate((b"", bytes(range(256)) * 400, b"twice?")):
+                device.client.publish(f"t/{number}", payload, qos)
+                message = device.take()
+                self.assertEqual((qos, payload), (message.qos, message.payload))
+        self.assertEqual(
+            {("MQTT 3-1-0", "guest"), ("MQTT 3-1-1", "device"), ("Web MQTT 3-1-1", "guest"),
+             ("Web MQTT 5-0", "device")},
+            {(one["protocol"], one["user"]) for one in self.get("/connections")})
+
+    def test_a_message_keeps_its_body_and_properties_between_protocols(self):
+        device, channel = self.device(), self.connect().channel()
+        device.subscribe("a/#", 1)
+        channel.queue_declare("seen")
+        channel.queue_bind("seen", "amq.topic", "a.mqtt")
+        stomp = RawStomp(self.port("stomp"))
+        self.addCleanup(stomp.close)
+        stomp.login()
+        stomp.ask("SUBSCRIBE", {"destination": "/topic/a.mqtt", "id": "s"})
+        body = bytes(range(256)) * 100
+        sent = Properties(PacketTypes.PUBLISH)
+        sent.ContentType, sent.CorrelationData, sent.ResponseTopic = "a/b", b"17", "reply/here"
+        sent.UserProperty = [("colour", "red"), ("colour", "blue"), ("CC", "x")]
+        sent.PayloadFormatIndicator = 0
+        device.client.publish("a/mqtt", body, 1, properties=sent)
+        self.assertEqual(sent.json(), device.take().properties.json())
+        frame = stomp.read()
+        self.assertEqual((body, "a/b", "17", "red", "true"), (frame.body, *map(
+            frame.headers.get, ("content-type", "correlation-id", "colour", "persistent"))))
+        _, properties, got = channel.basic_get("seen", True)
+        self.assertEqual((body, "a/b", "17", 2, "red", "reply.here"), (
+            got, properties.content_type, properties.correlation_id, properties.delivery_mode,
+            properties.headers["colour"], properties.headers["x-reply-to-topic"]))
+
+        # A key that is no valid topic must not reach the client, which would have to disconnect.
+        channel.basic_publish("amq.topic", "a.+", b"invalid")
+        channel.basic_publish("amq.topic", "a.amqp", body, pika.BasicProperties(
+            "c/d", correlation_id="18", delivery_mode=2,
+            headers={"n": 5, "list": [1], "x-reply-to-topic": "r.s"}))
+        message = device.take()
+        self.assertEqual(("a/amqp", body, 1), (message.topic, message.payload, message.qos))
+        self.assertEqual(("c/d", b"18", "r/s", [("n", "5")]), (
+            message.properties.ContentType, message.properties.CorrelationData,
+            message.properties.ResponseTopic, message.properties.UserProperty))
+        stomp.send("SEND", {"destination": "/topic/a.stomp", "content-type": "e/f", "k": "v"}, body)
+        message = device.take()
+        self.assertEqual((body, 0, "e/f"),
+                         (message.payload, message.qos, message.properties.ContentType))
+        self.assertIn(("k", "v"), message.properties.UserProperty)
+
+
+@needs_own_broker
+class Topics(MqttCase):
+    def test_filters_follow_the_specification(self):
+        reader, writer = self.client("reader"), self.client("writer")
+        reader.subscribe({"+/star/*": 1, "+": 1, "/+/": 1, "end/#": 1})
+        for topic in ("a/star/b", "$own", "a/star/*", "//", "one", "end"):
+            self.publish(writer, topic)
+        self.assertEqual([b"a/star/*", b"//", b"one", b"end"],
+                         [self.receive(reader).topic for _ in range(4)])
+        self.assertEqual(0x10, self.publish(writer, "nobody/listens"))
+
+    def test_dots(self):
+        for settings, topic in (((), b"v1/0/a"), (("mqtt.preserve_dots=true",), b"v1.0/a")):
+            self.restart_with(*settings)
+            reader = self.client("reader")
+            reader.subscribe({"v1.0/+": 1})
+            self.publish(self.client("writer"), "v1.0/a")
+            self.assertEqual(topic, self.receive(reader).topic)
+
+    def test_retained_messages_match_wildcards_and_survive_a_restart(self):
+        writer = self.client("writer")
+        for topic, payload in (("h/1/c", "old"), ("h/1/c", "new"), ("h/2/c", "x"), ("h/2/c", ""),
+                               ("h/3/c", "three"), ("h/3/other", "x")):
+            self.publish(writer, topic, payload, retain=True)
+        self.restart_with()
+        reader = self.client("reader", properties={"receive-maximum": 1})
+        reader.subscribe({"h/+/c": 1})
+        self.assertEqual([(b"new", True), (b"three", True)],
+                         [(one.payload, one.retain) for one in map(self.receive, [reader] * 2)])
+        # These options ask for no retained messages, and for the flag as it was published.
+        reader.subscribe({"h/+/c": 0x29})
+        self.publish(self.client("writer"), "h/4/c", "live", retain=True)
+        self.assertEqual((b"h/4/c", b"live", 1, True), self.receive(reader)[:4])
+
+    def test_more_retained_messages_than_any_window(self):
+        writer = self.client("writer")
+        writer.send(b"".join(writer.publish_bytes(Message(f"t/{n}", "x" * 1000, 1, True, n + 1))
+                             for n in range(1500)))
+        self.assertEqual(list(range(1, 1501)),
+                         [writer.expect(wire.PUBACK).packet_id for _ in range(1500)])
+        reader = self.client("reader", level=4)
+        reader.subscribe({"t/#": 1})
+        self.assertEqual(1500, len({self.receive(reader).topic for _ in range(1500)}))
+
+    def test_a_group_shares_its_messages(self):
+        first, second = (self.client(name, properties={"receive-maximum": 1}) for name in "ab")
+        writer = self.client("writer")
+        for member in (first, second):
+            member.subscribe({"$share/g/jobs/+": 1})
+        for payload in "12":
+            self.publish(writer, "jobs/new", payload)
+        held, done = self.receive(first, acknowledges=False), self.receive(second)
+        self.assertEqual({b"1", b"2"}, {held.payload, done.payload})
+        self.disconnect(first)
+        self.assertEqual(held.payload, self.receive(second).payload)
+        second.send(wire.packet(wire.UNSUBSCRIBE, b"\0\1\0" + wire.text("$share/g/jobs/+")))
+        self.assertEqual(0, second.expect(wire.UNSUBACK).body[-1])
+        self.assertEqual({}, self.queues())
+
+    def test_no_local_identifiers_aliases_and_the_client_s_packet_size(self):
+        reader = self.client("reader", properties={"maximum-packet-size": 100})
+        writer = self.client("writer")
+        reader.send(reader.subscribe_bytes({"t": 0x05}, {"subscription-identifier": 300}))
+        reader.expect(wire.SUBACK)
+        self.publish(reader, "t", "own")
+        self.publish(writer, "t", "x" * 100, properties={"topic-alias": 1})
+        self.publish(writer, "", "fits", properties={"topic-alias": 1})
+        message = self.receive(reader)
+        self.assertEqual((b"fits", [(11, 300)]), (message.payload, message.properties))
+
+
+@needs_own_broker
+class Sessions(MqttCase):
+    def test_a_resumed_session_repeats_its_packets_with_their_ids(self):
+        reader = self.client("r", level=4, clean=False)
+        writer = self.client("w", properties=LASTING)
+        reader.subscribe({"t": 2})
+        for payload in ("done", "open"):
+            self.publish(writer, "t", payload)
+        exact = [writer.publish_bytes(Message("t", str(n), 2, False, n)) for n in (1, 2)]
+        for packet in exact:
+            writer.send(packet)
+            writer.expect(wire.PUBREC)
+        self.receive(reader)
+        unacknowledged, received, unreceived = (self.receive(reader, False) for _ in range(3))
+        reader.send(wire.acknowledgement(wire.PUBREC, received.packet_id))
+        reader.expect(wire.PUBREL)
+        self.disconnect(reader)
+        self.restart_with()
+
+        writer = self.client("w", present=True, clean=False, properties=LASTING)
+        writer.send(exact[0])
+        writer.expect(wire.PUBREC)
+        self.publish(writer, "t", "last")
+        reader = self.client("r", level=4, present=True, clean=False)
+        self.assertEqual(received.packet_id, reader.expect(wire.PUBREL).packet_id)
+        for earlier in (unacknowledged, unreceived):
+            packet = reader.expect(wire.PUBLISH)
+            self.assertEqual((earlier, 8), (reader.message_of(packet), packet.flags & 8))
+        self.assertEqual(b"last", self.receive(reader).payload)
+
+    def test_the_queues_follow_the_session_s_expiry(self):
+        client = self.client("c", properties=LASTING)
+        client.subscribe({"a": 0, "b": 1})
+        self.disconnect(client, {"session-expiry": 7200})
+        self.assertEqual({f"mqtt-subscription-cqos{qos}": 7_200_000 for qos in (0, 1)}, {
+            name: one["arguments"]["x-expires"] for name, one in self.queues().items()})
+        self.publish(self.client("writer"), "a", "kept")
+        client = self.client("c", present=True, clean=False)
+        self.assertEqual(b"kept", self.receive(client).payload)
+        self.disconnect(client)
+        self.assertEqual({}, self.queues())
+        self.disconnect(self.client("c", clean=False, properties=LASTING))
+        self.client("c", properties=LASTING)
+
+    def test_a_takeover_and_an_operator_cause_the_will(self):
+        watcher, will = self.client("watcher"), Message("gone", "first", 1)
+        watcher.subscribe({"gone": 1})
+        self.disconnect(self.client("polite", will=will._replace(payload="never")))
+        old = self.client("c", will=will)
+        old.subscribe({"t": 1})
+        new = self.client("c", will=will._replace(payload="second"))
+        new.subscribe({"t": 1})
+        self.is_closed(old, 0x8E)
+        self.assertEqual(b"first", self.receive(watcher).payload)
+        name, = (one["name"] for one in self.get("/connections")
+                 if one["client_properties"]["client_id"] == "c")
+        self.done(204, "DELETE", "/connections/" + quote(name))
+        self.is_closed(new, 0x98)
+        self.assertEqual(b"second", self.receive(watcher).payload)
+
+    def test_a_will_waits_for_its_delay_and_a_reconnection_cancels_it(self):
+        watcher = self.client("watcher")
+        watcher.subscribe({"gone": 1})
+        for payload, delay in (("cancelled", 3000), ("late", 1)):
+            will = Message("gone", payload, 1, properties={"will-delay": delay})
+            self.client("c", will=will, clean=False, present=delay == 1, properties=LASTING).close()
+        message = self.receive(watcher)
+        self.assertEqual((b"late", []), (message.payload, message.properties))
+
+    def test_a_silent_client_is_closed(self):
+        client = self.open()
+        client.send(wire.packet(wire.CONNECT, wire.text("MQTT") + b"\5\2\0\1\0" + wire.text("")))
+        self.assertEqual(0, client.expect(wire.CONNACK).body[1])
+        self.is_closed(client, 0x8D)
+
+
+@needs_own_broker
+class Refusals(MqttCase):
+    def test_logins_and_virtual_hosts(self):
+        for vhost in ("other", "closed"):
+            self.done(201, "PUT", "/vhosts/" + vhost)
+        self.done(204, "DELETE", "/permissions/closed/guest")
+        for login, old, new in ((("guest", "wrong"), 4, 0x86), (("none:guest", "guest"), 4, 0x86),
+                                (("closed:guest", "guest"), 5, 0x87)):
+            self.assertEqual([(False, old), (False, new)],
+                             [self.open(level).connect("c", login=login) for level in (4, 5)])
+        self.client("by name", login=("other:guest", "guest"))
+        self.done(201, "PUT", "/global-parameters/mqtt_port_to_vhost_mapping",
+                  {"value": {str(self.port()): "other"}})
+        self.client("by port")
+        self.assertEqual(2, len(self.get("/vhosts/other/connections")))
+
+    def test_anonymous_logins(self):
+        def code_from(source):
+            client = self.open(4)
+            client.send(f"PROXY TCP4 {source} 127.0.0.1 1 1883\r\n".encode())
+            client.send(wire.packet(wire.CONNECT, wire.text("MQTT") + b"\4\2\0\0" + wire.text("")))
+            return client.expect(wire.CONNACK).body[1]
+
+        self.restart_with("mqtt.proxy_protocol=true")
+        self.assertEqual([0, 4], [code_from("127.0.0.1"), code_from("192.0.2.1")])
+        self.restart_with("mqtt.allow_anonymous=false")
+        self.assertEqual(4, code_from("127.0.0.1"))
+
+    def test_topic_permissions(self):
+        self.done(201, "PUT", "/topic-permissions/%2F/guest", {
+            "exchange": "amq.topic", "write": "^{client_id}\\.", "read": "^{client_id}\\."})
+        client = self.client("me")
+        client.send(client.publish_bytes(Message("you/a", "x", 1, True, 1)))
+        self.is_closed(client, 0x87)
+        client = self.client("me")
+        client.send(client.subscribe_bytes({"me/a": 1, "#": 1, "me/b": 1}))
+        self.assertEqual(b"\1\x87\x87", client.expect(wire.SUBACK).body[-3:])
+        self.is_closed(client, 0x87)
+
+        self.restart_with("mqtt.disconnect_on_unauthorized=false")
+        client = self.client("me")
+        client.send(client.subscribe_bytes({"$share/g/#": 1, "me/#": 1}))
+        self.assertEqual(b"\x87\1", client.expect(wire.SUBACK).body[-2:])
+        self.assertEqual(0x87, self.publish(client, "you/a", retain=True))
+        owner = self.client("you")
+        owner.subscribe({"you/#": 1})
+        owner.send(owner.publish_bytes(Message("you/b", "first")))
+        self.assertEqual(b"first", self.receive(owner).payload)
+
+    def test_a_rejected_message_is_not_acknowledged(self):
+        channel = self.connect().channel()
+        channel.queue_declare("full", arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+        channel.queue_bind("full", "amq.topic", "t")
+        self.assertEqual(0x83, self.publish(self.client("new"), "t"))
+        old = self.client("old", level=4)
+        old.send(old.publish_bytes(Message("t", "x", 1, False, 1)))
+        self.is_closed(old)
+
+    def test_invalid_packets(self):
+        def publish(topic, **properties):
+            return client.publish_bytes(Message(topic, "x", properties=properties))
+
+        client = self.open()
+        for packet, reason in (
+                (b"\x30\xff\xff\xff\x7f", 0x95), (b"\x30\xff\xff\xff\xff\x01", 0x81),
+                (publish("a/+"), 0x90), (publish("a" * 256), 0x90), (publish(b"\xff"), 0x81),
+                (publish("", **{"topic-alias": 3}), 0x82),
+                (publish("a", **{"topic-alias": 17}), 0x94),
+                (client.subscribe_bytes({"a/#/b": 0}), 0x8F), (wire.packet(wire.CONNECT), 0x82)):
+            client = self.client("c")
+            client.send(packet)
+            self.is_closed(client, reason)
+        client = self.open(4)
+        client.send(wire.packet(wire.CONNECT, wire.text("MQTT") + b"\6\2\0\0" + wire.text("c")))
+        self.assertEqual(b"\0\1", client.expect(wire.CONNACK).body)
+
+    def test_limits_before_the_login(self):
+        large = self.open()
+        large.send(b"\x10" + wire.varint(65_536))
+        self.is_closed(large)
+        self.restart_with("mqtt.login_timeout=100")
+        self.is_closed(self.open())
+
+
+@needs_own_broker
+class Kit(KitCase):
+    def client(self, name, **options):
+        client = wire.Connection(urlsplit(self.kit["mqtt_url"]).port, 5)
+        self.addCleanup(client.close)
+        return client, client.connect(name, **options)
+
+    def test_the_clock_ends_a_session_and_a_fault_rejects_a_publish(self):
+        self.start()
+        client, _ = self.client("c", properties=LASTING)
+        self.post("/test/faults", do="nack", times=1)
+        client.send(client.publish_bytes(Message("t", "x", 1, False, 1)))
+        self.assertEqual(0x83, client.expect(wire.PUBACK).body[2])
+        client.send(wire.packet(wire.DISCONNECT))
+        self.assertRaises(ConnectionError, client.read)
+        self.post("/test/clock", advance_ms=3_601_000, timeout_ms=LONG_MS)
+        self.assertEqual((False, 0), self.client("c", clean=False)[1])
+
+
+if __name__ == "__main__":
+    main()
