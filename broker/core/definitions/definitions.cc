@@ -1,6 +1,7 @@
 #include "broker/core/definitions/definitions.h"
 
 #include "broker/auth/password_hash.h"
+#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/definition_check.h"
@@ -13,6 +14,17 @@
 #include "broker/core/topology/queue_arguments.h"
 
 namespace lvt::broker {
+
+namespace {
+
+bool changes_session_expiry(
+    const Topology& topology, const PutQueue& command, const QueueEntry& queue) {
+    return command.uid.value() == 0 && command.durable && !command.exclusive && queue.persistent &&
+           queue.name.starts_with(kSessionQueuePrefix) && topology.supports(FeatureLevel::v0_4) &&
+           changes_only_expiry(command.arguments, queue.arguments);
+}
+
+}  // namespace
 
 void Definitions::change(const MetadataCommand& command, bool durable) {
     if (const auto* const gone = std::get_if<DeleteExchange>(&command)) {
@@ -139,6 +151,11 @@ void Definitions::carry_out(PutQueue& command) {
     made_ = {};
     const VirtualHost& vhost = *core_.topology.find_vhost(command.vhost);
     if (QueueEntry* const found = vhost.find_queue(command.name)) {
+        if (changes_session_expiry(core_.topology, command, *found)) {
+            const amqp::Table arguments = std::move(command.arguments);
+            command = definition_of(*found);
+            command.arguments = arguments;
+        }
         if (found->uid == command.uid && replaces_arguments(command.arguments, found->arguments)) {
             change(command, found->persistent);
             queue_limits_.apply_settings(*found);

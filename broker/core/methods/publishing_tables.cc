@@ -20,7 +20,7 @@ MessagePtr with_owner(MessagePool& pool, const VirtualHost& vhost, const Message
         vhost.find_queue(amqp::Properties(message.properties()).reply_to().value_or(""));
     if (!owner) return {};
     const Bytes key = owner_prefix(owner->uid) + Bytes(message.routing_key());
-    properties.set_text(amqp::property::kReplyTo, {});
+    properties.clear(amqp::property::kReplyTo);
     const Bytes stored = properties.build();
     const MessageParts parts{
         message.exchange(),

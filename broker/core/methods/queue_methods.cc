@@ -199,6 +199,8 @@ Done QueueMethods::change_expiry(
     // Earlier versions ignore the new arguments of an existing queue.
     if (!core_.topology.supports(FeatureLevel::v0_4)) return answer(channel, method);
     PutQueue put = definition_of(queue);
+    // If the queue is deleted meanwhile, the command creates a new one.
+    put.uid = {};
     put.arguments = method.arguments;
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });

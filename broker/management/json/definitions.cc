@@ -1,5 +1,6 @@
 #include "broker/management/json/definitions.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/vhost_parameter.h"
@@ -365,6 +366,8 @@ private:
         command.vhost = vhost_of(item);
         command.name = item.text("name");
         if (command.name.empty()) throw Fault{item.where() + ": field 'name' is empty"};
+        if (is_table_name(command.name))
+            return ignore(fmt::format("queue '{}' is reserved for MQTT", command.name));
         command.durable = item.flag("durable", true);
         command.auto_delete = item.flag("auto_delete", false);
         command.arguments = item.table("arguments");

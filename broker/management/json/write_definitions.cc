@@ -1,5 +1,6 @@
 #include "broker/auth/password_hash.h"
 #include "broker/core/api/nested_json.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
@@ -100,6 +101,7 @@ public:
             {"arguments", json_of(c.arguments)}});
     }
     void operator()(const PutQueue& c) {
+        if (is_table_name(c.name)) return;
         const auto type = c.arguments.find("x-queue-type");
         const auto word = type ? type->string() : std::nullopt;
         // RabbitMQ's import ignores the field `type`, and would apply the virtual host's default.
@@ -115,6 +117,7 @@ public:
             {"arguments", json_of(arguments)}});
     }
     void operator()(const PutBinding& c) {
+        if (c.to_queue && is_table_name(c.destination)) return;
         bindings_.push_back(json::object{
             {"source", json_text(c.source)},
             {"vhost", json_text(c.vhost)},
