@@ -132,6 +132,12 @@ void Scrape::add_dead_letters() {
             "Total number of messages dead-lettered and confirmed by target queues"),
         core_.counters().deaths_arrived,
         surely);
+    out_.add(
+        out_.family(
+            "global_messages_deduplicated_total",
+            kGlobalCounter,
+            "Total number of messages that queues dropped as duplicates"),
+        core_.counters().duplicates_dropped);
     const auto& counts = core_.counters().dead_lettered;
     for (std::size_t reason = 0; reason < std::size(kReasons); ++reason) {
         const auto family = out_.family(

@@ -50,7 +50,7 @@ constexpr EventKind kEventKinds[] = {
      "connection=SQS protocol=sqs reason=delivery_limit"},
     {"drop",
      "vhost message queue reason",
-     "reason=rejected,expired,maxlen,delivery_limit,unavailable"},
+     "reason=rejected,expired,maxlen,delivery_limit,unavailable,duplicate"},
     {"delay_end", "vhost message queue"},
     {"declare", "client queue"},
     {"declare", "client exchange", "protocol=amqp,http,internal"},

@@ -13,6 +13,8 @@ namespace {
 
 constexpr const char* kDelayedRetryFeature = "delayed retry (x-delayed-retry-*)";
 constexpr const char* kPoisonFeature = "a limit of returns (x-poison-returns)";
+constexpr const char* kDeduplicationFeature = "deduplication (x-message-deduplication)";
+constexpr std::string_view kDeduplicationPlugin = "rabbitmq_message_deduplication";
 
 constexpr std::pair<std::string_view, std::string_view> kExchangePlugins[] = {
     {"x-consistent-hash", "rabbitmq_consistent_hash_exchange"},
@@ -51,6 +53,8 @@ Bytes FeatureGate::use_policy_key(ByteView key) const {
     if (key.starts_with("delayed-retry-")) return use(kDelayedRetryFeature);
     if (key.starts_with("federation-")) return use("federation", "rabbitmq_federation");
     if (key == "poison-returns") return use(kPoisonFeature);
+    if (key.ends_with("message-deduplication"))
+        return use(kDeduplicationFeature, kDeduplicationPlugin);
     if (key == "consumer-disconnected-timeout") return use(fmt::format("the policy key {}", key));
     return {};
 }
@@ -86,6 +90,8 @@ void FeatureGate::adjust(broker::QueueEntry& queue) const {
         settings.delayed_retry = broker::DelayedRetry::disabled;
     if (settings.poison_returns_max && !use(kPoisonFeature).empty())
         settings.poison_returns_max.reset();
+    if (settings.deduplicates && !use(kDeduplicationFeature, kDeduplicationPlugin).empty())
+        settings.deduplicates = false;
 }
 
 void FeatureGate::note_failover(const broker::QueueEntry& queue) const {

@@ -193,7 +193,8 @@ class ManualTest(unittest.TestCase):
         table = (ROOT / "broker/core/topology/queue_arguments.cc").read_text()
         names = set(re.findall(r'\{\.name = "([\w-]+)"', table))
         self.assertGreater(len(names), 20)
-        shown = in_backticks(DOCS / "queues-and-policies.md", DOCS / "streams.md")
+        shown = in_backticks(DOCS / "queues-and-policies.md", DOCS / "streams.md",
+                             DOCS / "deduplication.md")
         self.assertEqual(set(), {name for name in names - shown
                                  if not name.startswith("ha-")})
 

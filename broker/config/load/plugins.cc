@@ -23,6 +23,7 @@ constexpr BuiltInPlugin kCorePlugins[] = {
     {"rabbitmq_consistent_hash_exchange"},
     {"rabbitmq_delayed_message_exchange"},
     {"rabbitmq_event_exchange"},
+    {"rabbitmq_message_deduplication"},
     {"rabbitmq_random_exchange"},
 };
 

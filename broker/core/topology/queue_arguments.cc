@@ -63,16 +63,6 @@ void read_retry(QueueSettings& out, ByteView text) {
                                              : DelayedRetry::disabled;
 }
 
-/// Earlier versions ignored these arguments, so a redeclare may differ.
-constexpr QueueArgument deduplication_row(
-    ByteView name, ValueRule value, ByteView what, ArgumentEffect effect) {
-    return {
-        name,
-        {.value = value, .types = kNotStream, .compared = false},
-        {.value = value, .what = what, .types = kNotStream, .is_of_deduplication = true},
-        effect};
-}
-
 constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-queue-type",
      .argument =
@@ -268,20 +258,36 @@ constexpr QueueArgument kQueueArguments[] = {
           .types = kNotStream,
           .is_new = true},
      .effect = &QueueSettings::retry_max_ms},
-    deduplication_row(
-        "x-message-deduplication", kBoolean, "deduplication flag", &QueueSettings::deduplicates),
-    deduplication_row(
-        "x-deduplication-header", kText, "header name", &QueueSettings::deduplication_header),
-    deduplication_row("x-cache-size", kPositive, "cache size", &QueueSettings::cache_size),
-    deduplication_row(
-        "x-cache-ttl", in_range(1, kTimeMaxMs), "cache TTL", &QueueSettings::cache_ttl_ms),
-    // The IDs are as durable as their messages.
-    {.name = "x-cache-persistence",
+    // Earlier versions ignored the next four arguments, so a redeclare may differ.
+    {.name = "x-message-deduplication",
+     .argument = {.value = kBoolean, .types = kNotStream, .compared = false},
      .policy =
-         {.value = one_of({"disk", "memory"}),
-          .what = "cache persistence",
+         {.value = kBoolean,
+          .what = "deduplication flag",
+          .types = kNotStream,
           .is_of_deduplication = true},
-     .effect = kNoEffect},
+     .effect = &QueueSettings::deduplicates},
+    {.name = "x-deduplication-header",
+     .argument = {.value = kText, .types = kNotStream, .compared = false},
+     .policy =
+         {.value = kText, .what = "header name", .types = kNotStream, .is_of_deduplication = true},
+     .effect = &QueueSettings::deduplication_header},
+    {.name = "x-cache-size",
+     .argument = {.value = kPositive, .types = kNotStream, .compared = false},
+     .policy =
+         {.value = kPositive,
+          .what = "cache size",
+          .types = kNotStream,
+          .is_of_deduplication = true},
+     .effect = &QueueSettings::cache_size},
+    {.name = "x-cache-ttl",
+     .argument = {.value = in_range(1, kTimeMaxMs), .types = kNotStream, .compared = false},
+     .policy =
+         {.value = in_range(1, kTimeMaxMs),
+          .what = "cache TTL",
+          .types = kNotStream,
+          .is_of_deduplication = true},
+     .effect = &QueueSettings::cache_ttl_ms},
 
     // Only policies have the following keys.
     {.name = "target-group-size",
