@@ -11,7 +11,7 @@ option(LEVERET_PROGRAM "Build the executable, and what an installation needs" ${
 option(LEVERET_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(LEVERET_BENCH "Build the benchmarks" OFF)
 option(LEVERET_FUZZ "Build the fuzz targets with libFuzzer (clang)" OFF)
-option(LEVERET_SHARED "Build the shared library with the C interface" OFF)
+option(LEVERET_SHARED "Build the shared library with the C and C++ interfaces" OFF)
 option(LEVERET_GROUPS "Compile sources in groups: everything sooner, one changed file later" ON)
 
 # The optional parts. docs/install.md says what a broker does without each.

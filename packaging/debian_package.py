@@ -24,8 +24,8 @@ from manual import copy_manual, debian_changes
 DEBIAN = ROOT / "packaging/debian"
 NOBODY = "Local build", "nobody@leveret.example"
 # These files are in libleveret-dev, and so not in leveret-dev.
-C_FILES = ("usr/include/leveret/leveret.h", "usr/lib/libleveret.so",
-           "usr/lib/pkgconfig/leveret.pc")
+C_HEADERS = ("leveret/leveret.h",)
+C_FILES = ("usr/lib/libleveret.so", "usr/lib/pkgconfig/leveret.pc")
 BROKER = """\
 Section: net
 Depends: {libraries}, adduser
@@ -41,24 +41,27 @@ SHARED = """\
 Section: libs
 Depends: {libraries}
 Description: message broker for AMQP 0-9-1 - shared library
- A whole broker inside a program of any language that calls C.
+ A whole broker and its client inside a program in C++, or in any language that
+ calls C.
 """
 C_DEVELOPMENT = """\
 Section: libdevel
 Depends: {shared} (= {version})
 Replaces: leveret-dev (<< {version})
 Breaks: leveret-dev (<< {version})
-Description: message broker for AMQP 0-9-1 - header for C
- The header leveret/leveret.h and the pkg-config file of the shared library,
- which runs a broker or a test broker inside a program.
+Description: message broker for AMQP 0-9-1 - headers for C
+ The C headers and the pkg-config file of the shared library, which runs a
+ broker, a test broker or a client inside a program.
 """
 DEVELOPMENT = """\
 Section: libdevel
-Depends: libleveret-dev (= {version}), {libraries}
+Depends: libleveret-dev (= {version})
+Suggests: {libraries}
 Description: message broker for AMQP 0-9-1 - libraries for embedding
  A whole broker inside a program, for tests and for programs that bring their
- own. It has leveret/broker.h and leveret/testing.h for C++, which CMake finds
- with find_package(leveret CONFIG).
+ own. It has the C++ headers, which CMake finds with
+ find_package(leveret CONFIG). Only its static libraries need the suggested
+ packages.
 """
 
 
@@ -177,10 +180,11 @@ def pack_shared(build: Path, root: Path, output: Path) -> Path:
 
 
 def pack_c_development(build: Path, root: Path, output: Path) -> Path:
-    header, link, settings = (root / name for name in C_FILES)
-    header.parent.mkdir(parents=True)
+    link, settings = (root / name for name in C_FILES)
+    (root / "usr/include/leveret").mkdir(parents=True)
     settings.parent.mkdir(parents=True)
-    shutil.copy(ROOT / "broker/include/leveret/leveret.h", header)
+    for name in C_HEADERS:
+        shutil.copy(ROOT / "broker/include" / name, root / "usr/include" / name)
     shutil.copy(build / "leveret.pc", settings)
     link.symlink_to(f"libleveret.so.{interface()}")
     control = C_DEVELOPMENT.format(shared=f"libleveret{interface()}",
@@ -190,8 +194,11 @@ def pack_c_development(build: Path, root: Path, output: Path) -> Path:
 
 def pack_development(build: Path, root: Path, output: Path) -> Path:
     install(build, "development", root / "usr")
-    for name in C_FILES:
-        (root / name).unlink()
+    # The packages that this one depends on have these files.
+    for path in (*(root / name for name in C_FILES),
+                 *(root / "usr/include" / name for name in C_HEADERS),
+                 *root.glob("usr/lib/libleveret.so.*")):
+        path.unlink()
     (root / C_FILES[-1]).parent.rmdir()
     targets = next(root.rglob("leveret-targets.cmake"))
     text = targets.read_text()

@@ -164,7 +164,11 @@ private:
 class PosixLock final : public FileLock {
 public:
     explicit PosixLock(int descriptor) : descriptor_(descriptor) {}
-    ~PosixLock() override { ::close(descriptor_); }
+    ~PosixLock() override {
+        // A forked child shares the lock, and would keep it after the close.
+        ::flock(descriptor_, LOCK_UN);
+        ::close(descriptor_);
+    }
     PosixLock(const PosixLock&) = delete;
     PosixLock& operator=(const PosixLock&) = delete;
 

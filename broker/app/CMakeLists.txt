@@ -1,4 +1,4 @@
-# The whole broker as one library (leveret::leveret, for embedding), and the executable.
+# This folder builds the whole broker as a static library, as a shared one, and as the executable.
 add_library(leveret_app STATIC
     control/admin_control.cc
     application.cc
@@ -98,44 +98,65 @@ endif()
 if(TARGET leveret_http_server)
     target_sources(leveret_app PRIVATE services/http_service.cc)
 endif()
-foreach(library leveret_testkit leveret_sqs leveret_stomp leveret_mqtt leveret_websocket
-        leveret_http_server leveret_logins)
-    if(TARGET ${library})
-        list(APPEND optional_libraries ${library})
+# It links the library of each folder in ../CMakeLists.txt, so a new part needs no entry here.
+foreach(part IN LISTS folders ITEMS http_server)
+    if(TARGET leveret_${part} AND NOT part STREQUAL "load")
+        list(APPEND part_libraries leveret_${part})
     endif()
 endforeach()
-add_library(leveret::leveret ALIAS leveret_app)
+add_library(leveret::static ALIAS leveret_app)
 target_include_directories(leveret_app PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
     $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_compile_features(leveret_app PUBLIC cxx_std_20)
 # Private: whoever embeds the broker sees neither Boost nor RocksDB.
 target_link_libraries(leveret_app PRIVATE
-    ${optional_libraries} leveret_management leveret_metrics leveret_proxy leveret_net leveret_ctl leveret_config leveret_core
-    leveret_session leveret_cluster_node leveret_transport leveret_discovery
-    leveret_api leveret_transfer leveret_rocks_store leveret_warnings)
-set_target_properties(leveret_app PROPERTIES EXPORT_NAME leveret OUTPUT_NAME leveret)
+    ${part_libraries} leveret_proxy leveret_cluster_node leveret_transport leveret_discovery
+    leveret_rocks_store leveret_warnings)
+set_target_properties(leveret_app PROPERTIES EXPORT_NAME static OUTPUT_NAME leveret)
 target_precompile_headers(leveret_app REUSE_FROM leveret_core_headers)
 leveret_cold(leveret_app)
 
+# The C interface. The tests link it directly, so that it also runs under the sanitizers.
+add_library(leveret_c_interface OBJECT EXCLUDE_FROM_ALL
+    library/c_interface.cc)
+leveret_optional(leveret_c_interface KIT)
+leveret_optimise_less(leveret_c_interface)
+target_link_libraries(leveret_c_interface PRIVATE leveret_app leveret_config leveret_warnings)
+
 if(LEVERET_SHARED)
-    # leveret/leveret.h: the broker for programs in other languages.
-    add_library(leveret_c SHARED c_interface.cc wrapped_symbols.cc)
-    leveret_optional(leveret_c KIT)
-    target_link_libraries(leveret_c PRIVATE leveret_app leveret_config leveret_warnings)
+    # The library has its own hidden copy of Boost.JSON. The symbols of libboost_json carry no
+    # version, so the loader would replace them with those of a host that has another Boost.
+    file(CONFIGURE OUTPUT private_json.cc CONTENT "#include <boost/json/src.hpp>\n")
+    # libleveret.so shows only the C and C++ interfaces.
+    add_library(leveret_c SHARED
+        library/wrapped_symbols.cc ${CMAKE_CURRENT_BINARY_DIR}/private_json.cc)
+    add_library(leveret::leveret ALIAS leveret_c)
+    target_include_directories(leveret_c INTERFACE
+        $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
+        $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+    target_compile_features(leveret_c INTERFACE cxx_std_20)
+    target_compile_options(leveret_c PRIVATE $<$<CONFIG:Release>:-O2>)
+    target_link_libraries(leveret_c PRIVATE leveret_c_interface leveret_app leveret_config)
+    configure_file(library/exports.map.in exports.map @ONLY)
+    # The library is never unloaded, because it registers handlers for fork() and exit().
     target_link_options(leveret_c PRIVATE
-        LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/c_interface.map LINKER:--no-undefined
-        LINKER:--wrap=stderr LINKER:--wrap=__progname)
+        LINKER:--version-script=${CMAKE_CURRENT_BINARY_DIR}/exports.map LINKER:--no-undefined
+        LINKER:--as-needed LINKER:-z,nodelete LINKER:--wrap=stderr LINKER:--wrap=__progname)
     set_target_properties(leveret_c PROPERTIES
-        OUTPUT_NAME leveret VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}
-        LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/c_interface.map)
-    # Not there where the program alone was built.
-    install(TARGETS leveret_c
-        LIBRARY OPTIONAL COMPONENT library NAMELINK_COMPONENT development)
+        OUTPUT_NAME leveret EXPORT_NAME leveret UNITY_BUILD OFF
+        VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}
+        LINK_DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/exports.map)
+    # It is absent where only the program was built.
+    install(TARGETS leveret_c LIBRARY OPTIONAL COMPONENT library NAMELINK_SKIP)
+    # The component `development` is complete by itself, so it has the library too.
+    install(TARGETS leveret_c EXPORT leveret-shared LIBRARY OPTIONAL COMPONENT development)
     file(RELATIVE_PATH pkg_config_to_prefix /prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig /prefix)
     configure_file(cmake/leveret.pc.in ${PROJECT_BINARY_DIR}/leveret.pc @ONLY)
     install(FILES ${PROJECT_BINARY_DIR}/leveret.pc
         DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+else()
+    add_library(leveret::leveret ALIAS leveret_app)
 endif()
 
 if(NOT LEVERET_PROGRAM)
@@ -170,17 +191,14 @@ target_link_libraries(leveret PRIVATE
 
 # find_package(leveret CONFIG), from an install prefix and from this build tree.
 include(CMakePackageConfigHelpers)
+include(cmake/linked_targets.cmake)
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/leveret)
 configure_package_config_file(
     cmake/leveret-config.cmake.in ${PROJECT_BINARY_DIR}/leveret-config.cmake
     INSTALL_DESTINATION ${package_dir})
 write_basic_package_version_file(
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake COMPATIBILITY SameMinorVersion)
-set(exported
-    leveret_app ${optional_libraries} leveret_management leveret_local leveret_definitions leveret_metrics leveret_http
-    leveret_proxy leveret_net leveret_ctl leveret_command_lines leveret_drain leveret_api leveret_transfer leveret_client leveret_config leveret_auth leveret_core leveret_core_types
-    leveret_session leveret_cluster_node leveret_raft leveret_transport leveret_discovery leveret_rocks_store leveret_storage leveret_protocol
-    leveret_warnings)
+leveret_linked_targets(leveret_app exported)
 install(TARGETS leveret RUNTIME COMPONENT runtime)
 install(TARGETS ${exported} EXPORT leveret-targets ARCHIVE COMPONENT development)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/broker/include/ TYPE INCLUDE COMPONENT development)
@@ -191,3 +209,8 @@ install(FILES
     ${PROJECT_BINARY_DIR}/leveret-config-version.cmake
     DESTINATION ${package_dir} COMPONENT development)
 export(EXPORT leveret-targets NAMESPACE leveret:: FILE ${PROJECT_BINARY_DIR}/leveret-targets.cmake)
+if(LEVERET_SHARED)
+    install(EXPORT leveret-shared NAMESPACE leveret:: DESTINATION ${package_dir}
+        COMPONENT development)
+    export(EXPORT leveret-shared NAMESPACE leveret:: FILE ${PROJECT_BINARY_DIR}/leveret-shared.cmake)
+endif()

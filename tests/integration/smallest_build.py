@@ -2,6 +2,7 @@
 
 import ctypes
 import json
+import re
 import subprocess
 import tempfile
 import unittest
@@ -12,6 +13,7 @@ import pika
 from leveret_broker import LEVERET, Broker
 
 CONFIG_EXIT_CODE = 78
+LIBRARY = Path(LEVERET).parents[1] / "broker/app/libleveret.so"
 SHOVEL = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}
 
 
@@ -52,7 +54,8 @@ class Smallest(unittest.TestCase):
             "cluster.listener=127.0.0.1:0", "cluster.secret=the secret of this test")
 
     def test_it_needs_no_library_of_discovery(self):
-        self.assertNotRegex(Path(LEVERET).read_bytes(), rb"libcurl\.so|libcares\.so|libpugixml\.so")
+        for file in (Path(LEVERET), LIBRARY):
+            self.assertEqual([], re.findall(rb"lib(?:curl|cares|pugixml)\.so", file.read_bytes()))
 
     def test_a_key_of_a_missing_part_stops_the_start(self):
         for setting, option in [
@@ -83,7 +86,7 @@ class Smallest(unittest.TestCase):
         self.assertIn("LEVERET_KIT=OFF", run("test", "--", "true").stderr)
 
     def test_the_shared_library_starts_only_a_broker(self):
-        library = ctypes.CDLL(str(Path(LEVERET).parents[1] / "broker/app/libleveret.so"))
+        library = ctypes.CDLL(str(LIBRARY))
         library.leveret_start.restype = library.leveret_test_start.restype = ctypes.c_void_p
         error = ctypes.create_string_buffer(256)
         self.assertIsNone(library.leveret_test_start(b"", error, ctypes.c_size_t(256)))

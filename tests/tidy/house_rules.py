@@ -75,7 +75,7 @@ BANNED = [
     # Boost.Asio runs every event loop.
     ("a reactor's system call", re.compile(r"\b(epoll_|eventfd|timerfd|signalfd)"), ("bench/", "tests/")),
     ("an exit", re.compile(r"(?<![\w.>])(std::)?(abort|exit|_exit|quick_exit)\s*\("),
-     ("broker/app/process/main.cc", "storage/fork_exit.cc", "tests/", "bench/", "examples/")),
+     ("broker/app/process/main.cc", "storage/fork_exit.cc", "tests/", "bench/")),
 ]
 
 # The web page asks nobody but its own broker. The address of SVG is a name, nothing is fetched from it.

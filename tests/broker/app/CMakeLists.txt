@@ -85,6 +85,8 @@ leveret_python_test(embedding.symbols symbols_test
     TARGETS ${leveret_products}
     ENVIRONMENT LEVERET_BUILD=${PROJECT_BINARY_DIR})
 
+leveret_python_test(embedding.smallest smallest_test LABELS embedding integration)
+
 # The same from source; configured, not built.
 leveret_command_test(embedding.from_source
     COMMAND ${CMAKE_COMMAND}

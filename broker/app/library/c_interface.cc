@@ -1,4 +1,5 @@
 // Implements leveret/leveret.h with leveret::Broker and leveret::TestBroker.
+#include "broker/app/library/c_broker.h"
 #include "broker/config/keys/optional_parts.h"
 #include "broker/config/syntax/conf_file.h"
 #include "broker/config/values.h"
@@ -14,19 +15,6 @@
 #include <sstream>
 #include <string>
 #include <variant>
-
-struct leveret_broker {
-    template <class Started>
-    explicit leveret_broker(Started started)
-        : url(started.amqp_uri()), broker(std::move(started)) {}
-
-    std::string url;
-#ifdef LEVERET_WITHOUT_KIT
-    leveret::Broker broker;
-#else
-    std::variant<leveret::Broker, leveret::TestBroker> broker;
-#endif
-};
 
 namespace {
 
