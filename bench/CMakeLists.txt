@@ -19,5 +19,14 @@ leveret_micro_bench(micro/scaling_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/session_bench.cc LIBRARIES leveret_session)
 leveret_micro_bench(micro/storage_bench.cc LIBRARIES leveret_storage)
 
+# ZeroMQ and SQLite are only what this benchmark compares with, so the others build without them.
+find_library(ZMQ_LIBRARY zmq)
+find_package(SQLite3 QUIET)
+if(ZMQ_LIBRARY AND SQLite3_FOUND)
+    add_executable(embedded_bench micro/embedded_bench.cc)
+    target_link_libraries(embedded_bench PRIVATE
+        leveret_app ${ZMQ_LIBRARY} SQLite::SQLite3 benchmark::benchmark leveret_warnings)
+endif()
+
 add_executable(floor floor.cc)
 target_link_libraries(floor PRIVATE leveret_session leveret_warnings)

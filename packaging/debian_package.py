@@ -24,7 +24,7 @@ from manual import copy_manual, debian_changes
 DEBIAN = ROOT / "packaging/debian"
 NOBODY = "Local build", "nobody@leveret.example"
 # These files are in libleveret-dev, and so not in leveret-dev.
-C_HEADERS = ("leveret/leveret.h",)
+C_HEADERS = ("leveret/leveret.h", "leveret/leveret_client.h")
 C_FILES = ("usr/lib/libleveret.so", "usr/lib/pkgconfig/leveret.pc")
 BROKER = """\
 Section: net

@@ -119,7 +119,7 @@ leveret_cold(leveret_app)
 
 # The C interface. The tests link it directly, so that it also runs under the sanitizers.
 add_library(leveret_c_interface OBJECT EXCLUDE_FROM_ALL
-    library/c_interface.cc)
+    library/c_client.cc library/c_interface.cc library/c_values.cc)
 leveret_optional(leveret_c_interface KIT)
 leveret_optimise_less(leveret_c_interface)
 target_link_libraries(leveret_c_interface PRIVATE leveret_app leveret_config leveret_warnings)

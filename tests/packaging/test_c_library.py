@@ -115,6 +115,10 @@ class CLibraryTest(unittest.TestCase):
         self.assertRegex(self.run_c(program),
                          r"^amqp://guest:guest@127\.0\.0\.1:\d+/%2F\n$")
 
+    def test_the_example_of_the_client(self) -> None:
+        program, = blocks("A first program", "c", page="c-client.md")
+        self.assertEqual("job 17\n", self.run_c(program))
+
     def test_the_example_of_the_test_kit(self) -> None:
         page = (ROOT / "docs/testing.md").read_text()
         program, = re.findall(r"^```c\n(.*?)^```$", page, re.M | re.S)

@@ -1,5 +1,5 @@
 /* Runs a complete AMQP 0-9-1 broker inside this process, for any language that can call C.
- * C++ programs can use leveret/broker.h instead.
+ * leveret/leveret_client.h publishes and consumes. C++ programs can use leveret/broker.h instead.
  *
  *     char error[256];
  *     leveret_broker* broker = leveret_start(NULL, error, sizeof error);

@@ -33,6 +33,8 @@ leveret_test(repair_simulation_test
     LIBRARIES leveret_app leveret_management leveret_cluster_node
     SEEDED RepairSimulation.NoRepairMakesThingsWorseAndEveryRepairEnds)
 
+add_subdirectory(library)
+
 # A program of its own: it replaces operator new.
 leveret_test(leveret_allocation_test
     SOURCES allocation_test.cc

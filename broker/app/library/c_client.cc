@@ -1,0 +1,407 @@
+// Implements leveret/leveret_client.h with leveret::Client. No exception leaves these functions.
+#include "broker/app/library/c_broker.h"
+#include "broker/app/library/c_values.h"
+#include "leveret/client.h"
+#include "leveret/leveret_client.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstring>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+// The C header dictates these names.
+// NOLINTBEGIN(readability-identifier-naming)
+struct leveret_client {
+    leveret::Client client;
+};
+struct leveret_consumer {
+    leveret::Consumer consumer;
+};
+struct leveret_transaction {
+    leveret::Transaction transaction;
+};
+struct leveret_delivery {
+    explicit leveret_delivery(leveret::Delivery given) : delivery(std::move(given)) {}
+
+    leveret::Delivery delivery;
+    lvt::c_client::MessageView view{delivery};
+};
+// NOLINTEND(readability-identifier-naming)
+
+namespace lvt::c_client {
+namespace {
+
+using Outcome = leveret::Result<void>;
+
+/// It has a fixed size, so that reporting a lack of memory needs none.
+thread_local std::array<char, 1024> last_error{};
+
+template <std::size_t Size>
+void copy_text(std::string_view text, char* out) {
+    out[text.copy(out, Size - 1)] = '\0';
+}
+
+leveret_status status_of(leveret::ErrorCode code) {
+    using enum leveret::ErrorCode;
+    switch (code) {
+        case invalid:
+            return LEVERET_INVALID;
+        case not_found:
+            return LEVERET_NOT_FOUND;
+        case access_refused:
+            return LEVERET_ACCESS_REFUSED;
+        case unroutable:
+            return LEVERET_UNROUTABLE;
+        case nacked:
+            return LEVERET_NACKED;
+        case timeout:
+            return LEVERET_TIMEOUT;
+        case disconnected:
+            return LEVERET_DISCONNECTED;
+        case closed:
+            return LEVERET_CLOSED;
+        case other:
+            break;
+    }
+    return LEVERET_FAILED;
+}
+
+leveret_status report(leveret_status status, std::string_view reason) {
+    copy_text<sizeof last_error>(reason, last_error.data());
+    return status;
+}
+
+/// Runs `call`, which returns a leveret::Result, and turns its error or exception into a status.
+template <class Call>
+leveret_status attempt(const Call& call) {
+    try {
+        const auto result = call();
+        if (result) return LEVERET_OK;
+        return report(status_of(result.error().code), result.error().message);
+    } catch (const std::invalid_argument& failure) {
+        return report(LEVERET_INVALID, failure.what());
+    } catch (const std::exception& failure) {
+        return report(LEVERET_FAILED, failure.what());
+    }
+}
+
+template <class T>
+T& required(T* pointer, const char* what) {
+    if (pointer == nullptr) throw std::invalid_argument(std::string(what) + " is NULL");
+    return *pointer;
+}
+
+/// Returns the place for a new handle, which is NULL unless the call succeeds.
+template <class Handle>
+Handle*& cleared(Handle** out) {
+    return required(out, "the place for the result") = nullptr;
+}
+
+template <class Handle, class T>
+Outcome hand_out(leveret::Result<T> result, Handle*& out) {
+    if (!result) return result.error();
+    out = new Handle{std::move(result).value()};
+    return {};
+}
+
+leveret::Client& client_of(leveret_client* client) { return required(client, "the client").client; }
+
+leveret::Message required_message(const leveret_message* message) {
+    return message_from_c(required(message, "the message"));
+}
+
+void check_flags(unsigned flags, unsigned own) {
+    if ((flags & ~(own | LEVERET_TRANSIENT | LEVERET_AUTO_DELETE)) != 0)
+        throw std::invalid_argument("a flag does not apply to this kind of object");
+}
+
+leveret::ClientOptions client_options(const leveret_client_options* given) {
+    leveret::ClientOptions options;
+    if (given == nullptr) return options;
+    options.name = or_empty(given->name);
+    if (given->timeout_ms != 0) options.timeout = std::chrono::milliseconds(given->timeout_ms);
+    if (given->max_unconfirmed != 0) options.max_unconfirmed = given->max_unconfirmed;
+    if (given->max_unconfirmed_bytes != 0)
+        options.max_unconfirmed_bytes = given->max_unconfirmed_bytes;
+    options.reconnect = !given->no_reconnect;
+    if (given->on_error != nullptr) {
+        options.on_error = [call = given->on_error, context = given->context](const auto& error) {
+            call(context, status_of(error.code), error.message.c_str());
+        };
+    }
+    if (given->user != nullptr) options.user = given->user;
+    if (given->password != nullptr) options.password = given->password;
+    if (given->vhost != nullptr) options.vhost = given->vhost;
+    return options;
+}
+
+leveret::Result<leveret::Client> connect_to(
+    leveret_broker& broker, const leveret::ClientOptions& options) {
+    if (auto* const plain = std::get_if<leveret::Broker>(&broker.broker))
+        return plain->connect(options);
+    // The test kit injects its faults into sockets, and keeps its URL through a restart.
+    return leveret::Client::connect(broker.url, options);
+}
+
+leveret::ConsumeOptions consume_options(const leveret_consume_options* given) {
+    leveret::ConsumeOptions options;
+    if (given == nullptr) return options;
+    if (given->prefetch != 0) options.prefetch = given->prefetch;
+    if (given->offset.type != LEVERET_END) options.offset = value_from_c(given->offset);
+    options.exclusive = given->exclusive;
+    options.transactional = given->transactional;
+    if (given->retry_delay_ms != 0)
+        options.retry_delay = std::chrono::milliseconds(given->retry_delay_ms);
+    options.arguments = table_from_c(given->arguments);
+    return options;
+}
+
+leveret::Binding binding_from_c(const leveret_binding* binding) {
+    const leveret_binding& given = required(binding, "the binding");
+    return {
+        .exchange = or_empty(given.exchange),
+        .queue = or_empty(given.queue),
+        .to_exchange = or_empty(given.to_exchange),
+        .routing_key = or_empty(given.routing_key),
+        .arguments = table_from_c(given.arguments)};
+}
+
+Outcome store_info(const leveret::Result<leveret::QueueInfo>& result, leveret_queue* out) {
+    if (!result) return result.error();
+    if (out == nullptr) return {};
+    copy_text<sizeof out->name>(result.value().name, out->name);
+    out->messages = result.value().messages;
+    out->consumers = result.value().consumers;
+    return {};
+}
+
+Outcome store_count(const leveret::Result<std::uint32_t>& result, std::uint32_t* out) {
+    if (!result) return result.error();
+    if (out != nullptr) *out = result.value();
+    return {};
+}
+
+bool settle_and_free(leveret_delivery* delivery, bool (leveret::Delivery::*settle)()) {
+    const std::unique_ptr<leveret_delivery> owned(delivery);
+    return owned && attempt([&]() -> Outcome {
+                        if ((owned->delivery.*settle)()) return {};
+                        return leveret::Error{"the delivery's channel is lost"};
+                    }) == LEVERET_OK;
+}
+
+}  // namespace
+}  // namespace lvt::c_client
+
+namespace c = lvt::c_client;
+
+const char* leveret_last_error() { return c::last_error.data(); }
+
+const leveret_field* leveret_find_field(const leveret_field* fields, const char* name) {
+    for (; fields != nullptr && fields->type != LEVERET_END; ++fields)
+        if (std::strcmp(c::or_empty(fields->name), c::or_empty(name)) == 0) return fields;
+    return nullptr;
+}
+
+leveret_status leveret_connect(
+    leveret_broker* broker, const leveret_client_options* options, leveret_client** client) {
+    return c::attempt([&] {
+        leveret_client*& out = c::cleared(client);
+        return c::hand_out(
+            c::connect_to(c::required(broker, "the broker"), c::client_options(options)), out);
+    });
+}
+
+leveret_status leveret_connect_urls(
+    const char* const* urls, size_t count, const leveret_client_options* options,
+    leveret_client** client) {
+    return c::attempt([&] {
+        leveret_client*& out = c::cleared(client);
+        const char* const* const first = &c::required(urls, "the list of URLs");
+        std::vector<std::string> list(count);
+        std::transform(first, first + count, list.begin(), c::or_empty);
+        return c::hand_out(leveret::Client::connect_any(list, c::client_options(options)), out);
+    });
+}
+
+leveret_status leveret_close(leveret_client* client) {
+    const std::unique_ptr<leveret_client> owned(client);
+    return owned ? c::attempt([&] { return owned->client.close(); }) : LEVERET_OK;
+}
+
+leveret_status leveret_declare_queue(
+    leveret_client* client, const char* name, unsigned flags, const leveret_field* arguments,
+    leveret_queue* info) {
+    return c::attempt([&] {
+        c::check_flags(flags, LEVERET_EXCLUSIVE);
+        const leveret::QueueOptions options{
+            .durable = (flags & LEVERET_TRANSIENT) == 0,
+            .exclusive = (flags & LEVERET_EXCLUSIVE) != 0,
+            .auto_delete = (flags & LEVERET_AUTO_DELETE) != 0,
+            .arguments = c::table_from_c(arguments)};
+        return c::store_info(c::client_of(client).declare_queue(c::or_empty(name), options), info);
+    });
+}
+
+leveret_status leveret_queue_info(leveret_client* client, const char* name, leveret_queue* info) {
+    return c::attempt(
+        [&] { return c::store_info(c::client_of(client).queue_info(c::or_empty(name)), info); });
+}
+
+leveret_status leveret_purge_queue(leveret_client* client, const char* name, uint32_t* removed) {
+    return c::attempt([&] {
+        return c::store_count(c::client_of(client).purge_queue(c::or_empty(name)), removed);
+    });
+}
+
+leveret_status leveret_delete_queue(leveret_client* client, const char* name, uint32_t* removed) {
+    return c::attempt([&] {
+        return c::store_count(c::client_of(client).delete_queue(c::or_empty(name)), removed);
+    });
+}
+
+leveret_status leveret_declare_exchange(
+    leveret_client* client, const char* name, const char* type, unsigned flags,
+    const leveret_field* arguments) {
+    return c::attempt([&] {
+        c::check_flags(flags, LEVERET_INTERNAL);
+        const leveret::ExchangeOptions options{
+            .type = type != nullptr ? type : "direct",
+            .durable = (flags & LEVERET_TRANSIENT) == 0,
+            .auto_delete = (flags & LEVERET_AUTO_DELETE) != 0,
+            .internal = (flags & LEVERET_INTERNAL) != 0,
+            .arguments = c::table_from_c(arguments)};
+        return c::client_of(client).declare_exchange(c::or_empty(name), options);
+    });
+}
+
+leveret_status leveret_delete_exchange(leveret_client* client, const char* name) {
+    return c::attempt([&] { return c::client_of(client).delete_exchange(c::or_empty(name)); });
+}
+
+leveret_status leveret_bind(leveret_client* client, const leveret_binding* binding) {
+    return c::attempt([&] { return c::client_of(client).bind(c::binding_from_c(binding)); });
+}
+
+leveret_status leveret_unbind(leveret_client* client, const leveret_binding* binding) {
+    return c::attempt([&] { return c::client_of(client).unbind(c::binding_from_c(binding)); });
+}
+
+leveret_status leveret_publish(leveret_client* client, const leveret_message* message) {
+    return c::attempt([&] { return c::client_of(client).publish(c::required_message(message)); });
+}
+
+leveret_status leveret_publish_async(
+    leveret_client* client, const leveret_message* message, leveret_callback done, void* context) {
+    return c::attempt([&] {
+        leveret::Client::PublishCallback callback;
+        if (done != nullptr) {
+            callback = [done, context](const c::Outcome& result) {
+                if (result) return done(context, LEVERET_OK, "");
+                done(context, c::status_of(result.error().code), result.error().message.c_str());
+            };
+        }
+        c::client_of(client).publish(c::required_message(message), std::move(callback));
+        return c::Outcome();
+    });
+}
+
+leveret_status leveret_flush(leveret_client* client) {
+    return c::attempt([&] { return c::client_of(client).flush(); });
+}
+
+leveret_status leveret_consume(
+    leveret_client* client, const char* queue, const leveret_consume_options* options,
+    leveret_handler handler, void* context, leveret_consumer** consumer) {
+    return c::attempt([&] {
+        leveret_consumer*& out = c::cleared(consumer);
+        if (handler == nullptr) throw std::invalid_argument("the handler is NULL");
+        const auto pass_on = [handler, context](leveret::Delivery delivery) {
+            handler(context, new leveret_delivery(std::move(delivery)));
+        };
+        return c::hand_out(
+            c::client_of(client).consume(c::or_empty(queue), c::consume_options(options), pass_on),
+            out);
+    });
+}
+
+void leveret_cancel(leveret_consumer* consumer) { delete consumer; }
+
+leveret_status leveret_get(
+    leveret_client* client, const char* queue, uint32_t wait_ms, leveret_delivery** delivery) {
+    return c::attempt([&]() -> c::Outcome {
+        leveret_delivery*& out = c::cleared(delivery);
+        auto got = c::client_of(client).get(c::or_empty(queue), std::chrono::milliseconds(wait_ms));
+        if (!got) return got.error();
+        if (std::optional<leveret::Delivery>& one = *got)
+            out = new leveret_delivery(std::move(*one));
+        return {};
+    });
+}
+
+const leveret_message* leveret_delivery_message(const leveret_delivery* delivery) {
+    return &delivery->view.get();
+}
+
+bool leveret_delivery_redelivered(const leveret_delivery* delivery) {
+    return delivery->delivery.redelivered();
+}
+
+int64_t leveret_delivery_offset(const leveret_delivery* delivery) {
+    const std::optional<std::uint64_t> offset = delivery->delivery.offset();
+    return offset ? static_cast<int64_t>(*offset) : -1;
+}
+
+bool leveret_ack(leveret_delivery* delivery) {
+    return c::settle_and_free(delivery, &leveret::Delivery::ack);
+}
+
+bool leveret_reject(leveret_delivery* delivery) {
+    return c::settle_and_free(delivery, &leveret::Delivery::reject);
+}
+
+bool leveret_requeue(leveret_delivery* delivery) {
+    return c::settle_and_free(delivery, &leveret::Delivery::requeue);
+}
+
+void leveret_drop(leveret_delivery* delivery) { delete delivery; }
+
+leveret_status leveret_begin(leveret_client* client, leveret_transaction** transaction) {
+    return c::attempt([&] {
+        leveret_transaction*& out = c::cleared(transaction);
+        out = new leveret_transaction{c::client_of(client).transaction()};
+        return c::Outcome();
+    });
+}
+
+leveret_status leveret_transaction_publish(
+    leveret_transaction* transaction, const leveret_message* message) {
+    return c::attempt([&] {
+        c::required(transaction, "the transaction")
+            .transaction.publish(c::required_message(message));
+        return c::Outcome();
+    });
+}
+
+leveret_status leveret_transaction_ack(
+    leveret_transaction* transaction, leveret_delivery* delivery) {
+    const std::unique_ptr<leveret_delivery> owned(delivery);
+    return c::attempt([&] {
+        leveret::Transaction& open = c::required(transaction, "the transaction").transaction;
+        open.ack(std::move(c::required(delivery, "the delivery").delivery));
+        return c::Outcome();
+    });
+}
+
+leveret_status leveret_commit(leveret_transaction* transaction) {
+    const std::unique_ptr<leveret_transaction> owned(transaction);
+    return c::attempt(
+        [&] { return c::required(transaction, "the transaction").transaction.commit(); });
+}
+
+void leveret_rollback(leveret_transaction* transaction) { delete transaction; }
