@@ -33,6 +33,7 @@ leveret_library(leveret_config COLD
         keys/mqtt_key_rules.cc
         keys/nearest_key.cc
         network.cc
+        load/oauth_terms.cc
         keys/optional_parts.cc
         load/plugins.cc
         host/port_owner.cc

@@ -2,6 +2,7 @@
 
 #include "broker/auth/permissions.h"
 #include "broker/logins/http_user_service.h"
+#include "broker/logins/oauth2/oauth2_backend.h"
 #include "broker/logins/record_decider.h"
 #include "broker/logins/setting_reader.h"
 
@@ -141,8 +142,11 @@ private:
 
 Result<LoginChain::Backend> LoginChain::make_backend(const std::string& name) {
     if (name == "ldap") return Error{ErrorKind::invalid, "auth_backends: 'ldap' is not built"};
-    if (name == kTokenBackend)
-        return Error{ErrorKind::invalid, "auth_backends: 'oauth2' is not in this version"};
+    if (name == kTokenBackend) {
+        Result<std::shared_ptr<LoginBackend>> tokens = make_oauth2_backend(context_);
+        if (tokens.has_error()) return tokens.error();
+        return Backend{std::move(*tokens)};
+    }
     Result<UserService> service = make_http_user_service(context_);
     if (service.has_error()) return service.error();
     const Result<CacheSettings> cache = read_cache_settings(context_);

@@ -53,6 +53,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         views/unavailable_queues.cc
         controllers/user_controller.cc
         controllers/vhost_controller.cc
+        api/oauth_login.cc
         api/web_page.cc
     LIBRARIES leveret_definitions leveret_config leveret_local leveret_metrics leveret_http)
 target_compile_definitions(leveret_management PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")

@@ -3,9 +3,9 @@ import js from '@eslint/js';
 const browser = [
   'AbortController', 'Blob', 'Event', 'File', 'FormData', 'HTMLElement', 'HashChangeEvent',
   'ResizeObserver', 'TextDecoder', 'TextEncoder', 'URL', 'URLSearchParams', 'addEventListener',
-  'atob', 'btoa', 'clearTimeout', 'dispatchEvent', 'document', 'fetch', 'getComputedStyle',
-  'history', 'location', 'matchMedia', 'removeEventListener', 'scrollTo', 'sessionStorage',
-  'setTimeout',
+  'atob', 'btoa', 'clearTimeout', 'crypto', 'dispatchEvent', 'document', 'fetch',
+  'getComputedStyle', 'history', 'isSecureContext', 'location', 'matchMedia', 'removeEventListener',
+  'scrollTo', 'sessionStorage', 'setTimeout',
 ];
 const node = ['Buffer', 'URL', '__dirname', 'clearTimeout', 'console', 'process', 'setTimeout'];
 const globals = names => Object.fromEntries(names.map(name => [name, 'readonly']));

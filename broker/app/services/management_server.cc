@@ -5,6 +5,7 @@
 #include "broker/app/services/http_service.h"
 #include "broker/app/services/service_list.h"
 #include "broker/config/load/load_config.h"
+#include "broker/management/api/oauth_login.h"
 #include "broker/management/api/slice_queue.h"
 #include "broker/management/controllers/endpoints.h"
 
@@ -14,8 +15,12 @@ namespace lvt::broker {
 
 namespace {
 
-ApiOptions api_options(const Config& config, const PasswordRule& passwords) {
+ApiOptions api_options(const Config& config, const PasswordRule& passwords, LogSink& log) {
     ApiOptions options;
+    OAuthLogin oauth = oauth_login_of(config.logins);
+    for (const std::string& line : oauth.warnings) log.log(LogLevel::warning, "{}", line);
+    options.oauth_login = std::move(oauth.json);
+    options.oauth_sources = std::move(oauth.sources);
     options.node_name = config.node_name;
     options.cluster_name = config.server.cluster_name;
     options.product = config.server.product;
@@ -92,7 +97,7 @@ private:
         std::vector<std::span<const Endpoint>> routes = all_endpoints();
         routes.insert(routes.end(), node.routes.begin(), node.routes.end());
         api_ = std::make_unique<ManagementApi>(
-            Api{api_options(config, node.passwords),
+            Api{api_options(config, node.passwords, node.log),
                 *node.core,
                 node.message_clock,
                 node.log,

@@ -194,7 +194,7 @@ constexpr std::string_view kProtocols[] = {"stream.*", "amqp1_0.*"};
 
 constexpr LaterPart kLater[] = {
     {"trust in another form", "PEM files of ssl_options are read and nothing else", kTrust},
-    {"the rest of the HTTP API", "the web page has no OAuth 2 login", kManagement},
+    {"the rest of the HTTP API", "the web page lacks this feature", kManagement},
     {"the rest of clustering", "cluster_formation.* forms clusters", kClustering},
     {kOtherDefinitions, "only load_definitions is imported", kDefinitions},
     {"any other protocol", kAmqp10, kProtocols},

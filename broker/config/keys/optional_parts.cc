@@ -50,7 +50,9 @@ constexpr BuiltInPlugin kDiscoveryPlugins[] = {
 };
 
 constexpr BuiltInPlugin kLoginPlugins[] = {
-    {"rabbitmq_auth_backend_cache", {}, true}, {"rabbitmq_auth_backend_http", {}, true}};
+    {"rabbitmq_auth_backend_cache", {}, true},
+    {"rabbitmq_auth_backend_http", {}, true},
+    {"rabbitmq_auth_backend_oauth2", {}, true}};
 constexpr BuiltInPlugin kLdapPlugins[] = {{"rabbitmq_auth_backend_ldap", {}, true}};
 
 bool is_left_out(std::string_view option) {

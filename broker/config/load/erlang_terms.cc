@@ -1,6 +1,7 @@
 #include "broker/config/load/erlang_terms.h"
 
 #include "broker/config/keys/erlang_keys.h"
+#include "broker/config/load/oauth_terms.h"
 #include "broker/config/syntax/encrypted_value.h"
 #include "broker/config/syntax/erlang_parser.h"
 
@@ -341,7 +342,7 @@ void Translator::take(const std::string& path, const ErlangTerm& value) {
 }  // namespace
 
 void take_erlang_term(const std::string& path, const ErlangTerm& value, ErlangSettings& out) {
-    Translator{out}.take(path, value);
+    if (!take_oauth_term(path, value, out)) Translator{out}.take(path, value);
 }
 
 Result<ErlangSettings> read_erlang_config(std::string_view text) {

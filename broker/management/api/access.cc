@@ -66,7 +66,7 @@ void authenticate(const CallPtr& call, std::function<void()> proceed) {
         call->visitor = Visitor::of({member->user, member->rights}, topology);
         return proceed();
     }
-    if (call->api.options.no_passwords)
+    if (call->api.options.no_passwords && !bearer_token(call->request))
         return call->refuse("HTTP access denied: basic auth disabled");
     if (header.empty()) return ask_for_login(call);
     auto done = [call, &topology, proceed = std::move(proceed)](LoginResult login) {

@@ -1,20 +1,34 @@
 #include "broker/management/api/http_login.h"
 
+#include "broker/auth/token_text.h"
 #include "broker/http/path.h"
 #include "broker/management/api/call.h"
 #include "protocol/base/log_text.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 
 namespace lvt::broker {
 
+std::optional<std::string_view> bearer_token(const http::Request& request) {
+    constexpr std::string_view kScheme = "bearer ";
+    const std::string_view header = request.header("authorization");
+    if (!equal_ignoring_case(header.substr(0, kScheme.size()), kScheme)) return std::nullopt;
+    return trimmed(header.substr(kScheme.size()));
+}
+
 void log_in(
     Authenticator& authenticator, const http::Request& request, LogSink& log, LoginDone done) {
-    const auto credentials = http::basic_credentials(request.header("authorization"));
+    const std::optional<std::string_view> token = bearer_token(request);
+    const auto credentials = token ? http::Credentials{"", std::string(*token)}
+                                   : http::basic_credentials(request.header("authorization"));
     if (!credentials) return done({std::nullopt, "Login failed"});
+    LoginAttempt attempt{credentials->user, credentials->password, request.loopback};
+    attempt.is_token = token.has_value();
+    attempt.over_http = true;
+    const Bytes user(token ? "(a token)" : loggable_user(credentials->user));
     authenticator.check(
-        {credentials->user, credentials->password, request.loopback},
-        [&log, user = credentials->user, done = std::move(done)](LoginResult result) {
+        std::move(attempt), [&log, user, done = std::move(done)](LoginResult result) {
             if (result.principal) return done(std::move(result));
             if (result.refusal == kOnlyFromLoopback)
                 return done({std::nullopt, "User can only log in via localhost"});

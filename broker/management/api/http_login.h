@@ -10,6 +10,9 @@
 
 namespace lvt::broker {
 
+/// Returns the token of the header "Authorization: Bearer TOKEN".
+std::optional<std::string_view> bearer_token(const http::Request& request);
+
 class Topology;
 
 /// Requires an Authorization header. The refusal in the result may be shown to the client.

@@ -197,7 +197,8 @@ bool ManagementApi::show_page(const http::Request& request, const http::Respond&
     if (request.verb != http::Verb::get && request.verb != http::Verb::head) return false;
     if (!target.starts_with(api_.options.path_prefix)) return false;
     target.remove_prefix(api_.options.path_prefix.size());
-    auto page = answer_web_page(request, target.substr(0, target.find('?')));
+    auto page =
+        answer_web_page(request, target.substr(0, target.find('?')), api_.options.oauth_sources);
     if (!page) return false;
     respond([page = std::move(*page)] { return page; });
     return true;

@@ -23,6 +23,8 @@ struct WebFile {
 std::span<const WebFile> web_files();
 
 /// `path` is the part after the prefix, without a query. Returns nothing if it names no file.
-std::optional<http::Response> answer_web_page(const http::Request& request, std::string_view path);
+/// See ApiOptions::oauth_sources.
+std::optional<http::Response> answer_web_page(
+    const http::Request& request, std::string_view path, std::string_view oauth_sources = {});
 
 }  // namespace lvt::broker

@@ -398,6 +398,10 @@ void list_extensions(const CallPtr& call) {
 }
 
 void get_auth(const CallPtr& call) {
+    if (const std::string& oauth = call->api.options.oauth_login; !oauth.empty())
+        return call->respond([oauth] {
+            return http::Response{200, {}, "application/json", oauth};
+        });
     call->object({{"enable_uaa", false}, {"uaa_client_id", ""}, {"uaa_location", ""}});
 }
 

@@ -4,7 +4,8 @@ import {useEffect, useRef, useState} from './libraries.js';
 
 /** @typedef {{name: string, tags: string[]}} User */
 
-// A tab's own storage: the login outlives a reload, and ends with the tab.
+// A tab's own storage: the login outlives a reload, and ends with the tab. The value is that of
+// the header `authorization`.
 const KEY = 'leveret.login';
 
 /** What the broker, or the way to it, says no with. */
@@ -42,7 +43,7 @@ export async function ask(path, options = {}) {
     // Relative to the page: it may stand below any path.
     response = await fetch('api' + path, {
       method: options.method ?? 'GET',
-      headers: {authorization: `Basic ${login}`, ...options.headers},
+      headers: {authorization: login, ...options.headers},
       body: options.body === undefined ? undefined : JSON.stringify(options.body),
       credentials: 'omit',
       signal: options.signal,
@@ -67,7 +68,18 @@ export async function ask(path, options = {}) {
  */
 export async function logIn(name, password) {
   const octets = new TextEncoder().encode(`${name}:${password}`);
-  const login = btoa(Array.from(octets, octet => String.fromCharCode(octet)).join(''));
+  return adopt(`Basic ${btoa(Array.from(octets, octet => String.fromCharCode(octet)).join(''))}`);
+}
+
+/** @param {string} token */
+export const logInWithToken = token => adopt(`Bearer ${token}`);
+
+/**
+ * Keeps the login for all later requests, if the broker accepts it.
+ * @param {string} login
+ * @returns {Promise<User>}
+ */
+async function adopt(login) {
   const user = await ask('/whoami', {login});
   sessionStorage.setItem(KEY, login);
   return user;
@@ -80,6 +92,7 @@ export function logOut() {
 }
 
 export const hasLogin = () => sessionStorage.getItem(KEY) !== null;
+export const hasToken = () => sessionStorage.getItem(KEY)?.startsWith('Bearer ') ?? false;
 
 /**
  * @param {User} user

@@ -1,10 +1,10 @@
 // The frame around the screens: who is logged in, and which screen the address names.
 
 import {html, render, useEffect, useRef, useState} from './libraries.js';
-import {ask, hasLogin, logOut, may} from './api.js';
+import {ask, hasLogin, hasToken, logOut, may} from './api.js';
 import {path, read} from './address.js';
 import {Brand, LostMajority, useCluster} from './cluster.js';
-import {Login} from './login.js';
+import {Login, isReturning} from './login.js';
 import {Overview} from './overview.js';
 import {FILES, SETTINGS, TABS, placeOf, tabOf} from './screens.js';
 
@@ -63,6 +63,8 @@ const Tabs = ({tabs, current, label, kind}) => html`<nav class=${kind} aria-labe
   ${tabs.map(one => html`<a key=${one.name} href=${`#/${one.name}`}
     aria-current=${current === one.name ? 'page' : undefined}>${one.label}</a>`)}</nav>`;
 
+const endLogin = () => (hasToken() ? import('./oauth.js').then(one => one.endLogin()) : logOut());
+
 /** @param {{user: import('./api.js').User}} props */
 function Frame({user}) {
   const [address, setAddress] = useState(read(location.hash));
@@ -102,7 +104,7 @@ function Frame({user}) {
       <${Brand} cluster=${cluster}/>
       <${Tabs} tabs=${tabs} label="Screens" current=${isSetting ? settings[0].name : first}/>
       <span class="user clip">${user.name}</span>
-      <button class="quiet" onClick=${logOut}>Log out</button>
+      <button class="quiet" onClick=${endLogin}>Log out</button>
     </header>
     <main id="content" tabindex="-1" ref=${content}>
       ${cluster.isCutOff && html`<${LostMajority}/>`}
@@ -115,12 +117,14 @@ function Frame({user}) {
 }
 
 function App() {
+  const resumes = hasLogin() && !isReturning();
   const [user, setUser] = useState(/** @type {import('./api.js').User | null} */ (null));
-  const [asked, setAsked] = useState(!hasLogin());
+  const [asked, setAsked] = useState(!resumes);
   useEffect(() => {
     const leave = () => setUser(null);
     addEventListener('leveret-logout', leave);
-    if (hasLogin()) ask('/whoami').then(setUser, () => {}).finally(() => setAsked(true));
+    if (resumes && hasToken()) import('./oauth.js').then(one => one.keepFresh());
+    if (resumes) ask('/whoami').then(setUser, () => {}).finally(() => setAsked(true));
     return () => removeEventListener('leveret-logout', leave);
   }, []);
   if (user) return html`<${Frame} user=${user}/>`;

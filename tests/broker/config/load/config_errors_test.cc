@@ -223,13 +223,13 @@ TEST_F(ConfigErrors, BadValueOfTheEnvironment) {
 TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
     file(
         "mqtt.listeners.tcp.1 = 1883\nheartbeat = 7\nmqtt.vhost = /\n"
-        "management.oauth_enabled = true\n");
+        "management.theme.dark = true\n");
     const Config config = load();
     ASSERT_EQ(config.warnings.size(), 2u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/r.conf:4: management.oauth_enabled: the rest of the HTTP API comes with a later "
-        "version: the web page has no OAuth 2 login");
+        "DIR/r.conf:4: management.theme.dark: the rest of the HTTP API comes with a later "
+        "version: the web page lacks this feature");
     EXPECT_EQ(
         shown(config.warnings[1]),
         "DIR/r.conf:1: mqtt.listeners.tcp.1 (and 1 more): any other protocol comes with a later "
@@ -239,7 +239,7 @@ TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
 
 TEST_F(ConfigErrors, KeysOfEveryLaterPartAreKnown) {
     file(
-        "management.oauth_enabled = true\ntrust_store.directory = a\n"
+        "management.theme.dark = true\ntrust_store.directory = a\n"
         "definitions.https.url = h\nmqtt.listeners.tcp.1 = 1883\nauth_ldap.servers.1 = l\n");
     EXPECT_EQ(load().warnings.size(), 5u);
 }

@@ -1,0 +1,101 @@
+#include "broker/logins/oauth2/key_store.h"
+
+#include "broker/config/values.h"
+#include "broker/logins/oauth2/jwt.h"
+#include "protocol/base/json_fields.h"
+#include "protocol/base/log_text.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace lvt::broker {
+
+KeyStore::KeyStore(
+    const OAuthProvider& provider, Milliseconds max_age, const Clock& clock, LogSink& log,
+    Fetch fetch)
+    : provider_(provider), max_age_(max_age), clock_(clock), log_(log), fetch_(std::move(fetch)) {}
+
+void KeyStore::find(const Bytes& key_id, Found found) {
+    const bool has_key_set = !provider_.jwks_uri.empty() || !provider_.discovery_url.empty();
+    const bool is_known = fetched_.contains(key_id);
+    if (!has_key_set || provider_.keys.contains(key_id) ||
+        (is_known && clock_.now().monotonic - fetched_at_ < max_age_))
+        return reply(key_id, found);
+    const bool joins_late = is_fetching_;
+    if ((!joins_late && !start_fetch()) || (is_known && !failure_.empty()) ||
+        waiting_.size() >= kWaitingMax)
+        return reply(key_id, found);
+    waiting_.push_back({key_id, std::move(found), joins_late});
+}
+
+bool KeyStore::start_fetch() {
+    const Milliseconds now = clock_.now().monotonic;
+    if (rate_limit_at_ - now > (kFetchBurst - 1) * kFetchInterval) return false;
+    rate_limit_at_ = std::max(rate_limit_at_, now) + kFetchInterval;
+    is_fetching_ = true;
+    if (provider_.discovery_url.empty())
+        fetch_key_set(provider_.jwks_uri);
+    else
+        fetch_(provider_.discovery_url, [this](auto body) { on_discovery(std::move(body)); });
+    return true;
+}
+
+void KeyStore::on_discovery(Result<Bytes> body) {
+    const auto fail = [this](std::string_view why) {
+        finish_fetch(Error{
+            ErrorKind::io, fmt::format("{}: {}", without_passwords(provider_.discovery_url), why)});
+    };
+    if (body.has_error()) return fail(body.error().message);
+    const auto document = parse_json_object(*body);
+    const std::string url = document ? string_field(*document, "jwks_uri") : "";
+    if (url.empty()) return fail("the response has no jwks_uri");
+    if (provider_.discovery_url.starts_with("https:") ? !url.starts_with("https://")
+                                                      : !is_safe_key_url(url))
+        return fail("its jwks_uri is not an https:// URL");
+    discovered_issuer_ = string_field(*document, "issuer");
+    fetch_key_set(url);
+}
+
+void KeyStore::fetch_key_set(const std::string& url) {
+    fetch_(url, [this, shown = log_text(without_passwords(url))](const Result<Bytes>& body) {
+        Result<SigningKeys> keys = body.has_value() ? parse_key_set(*body) : body.error();
+        if (keys.has_value()) return finish_fetch(std::move(keys));
+        finish_fetch(Error{ErrorKind::io, fmt::format("{}: {}", shown, keys.error().message)});
+    });
+}
+
+void KeyStore::finish_fetch(Result<SigningKeys> keys) {
+    is_fetching_ = false;
+    if (keys.has_value()) {
+        if (!failure_.empty()) log_.log(LogLevel::info, "oauth2: the keys can be fetched again");
+        failure_.clear();
+        fetched_ = std::move(*keys);
+        fetched_at_ = clock_.now().monotonic;
+    } else {
+        if (failure_.empty())
+            log_.log(LogLevel::warning, "oauth2: cannot fetch keys: {}", keys.error().message);
+        failure_ = keys.error().message;
+    }
+    for (Waiting& one : std::exchange(waiting_, {})) {
+        const bool retries = one.joined_late && failure_.empty() && !fetched_.contains(one.key_id);
+        if (retries && (is_fetching_ || start_fetch()))
+            waiting_.push_back({std::move(one.key_id), std::move(one.found)});
+        else
+            reply(one.key_id, one.found);
+    }
+}
+
+void KeyStore::reply(const Bytes& key_id, const Found& found) const {
+    const SigningKeys& from = provider_.keys.contains(key_id) ? provider_.keys : fetched_;
+    std::vector<const SigningKey*> keys;
+    for (auto [at, end] = from.equal_range(key_id); at != end; ++at) keys.push_back(&at->second);
+    if (!keys.empty()) return found(std::move(keys));
+    std::string why = fmt::format("there is no key '{}'", log_text(key_id));
+    if (!failure_.empty())
+        why += ": cannot fetch keys: " + failure_;
+    else if (waiting_.size() >= kWaitingMax)
+        why += ": too many logins are waiting for the provider";
+    found(Error{ErrorKind::not_found, std::move(why)});
+}
+
+}  // namespace lvt::broker

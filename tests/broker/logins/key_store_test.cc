@@ -1,0 +1,107 @@
+#include "broker/logins/oauth2/key_store.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+
+namespace lvt::broker {
+namespace {
+
+using namespace std::chrono_literals;
+
+class KeyStoreTest : public testing::Test {
+protected:
+    /// Looks for the key, and adds "found" or the refusal to `results_` when the store replies.
+    void find(const Bytes& id) {
+        store_.find(id, [this](const auto& keys) {
+            results_.push_back(keys.has_value() ? "found" : keys.error().message);
+        });
+    }
+    void reply(Result<Bytes> body) {
+        ASSERT_FALSE(fetches_.empty());
+        const auto done = std::move(fetches_.front());
+        fetches_.pop_front();
+        done(std::move(body));
+    }
+    void publish(ByteView id) {
+        reply(fmt::format(
+            R"({{"keys":[{{"kid":"{}","kty":"OKP","crv":"Ed25519","x":"{}"}}]}})",
+            id,
+            Bytes(43, 'A')));
+    }
+
+    ManualClock clock_;
+    NullLogSink log_;
+    OAuthProvider provider_ = [] {
+        OAuthProvider provider;
+        provider.jwks_uri = "https://localhost/keys";
+        return provider;
+    }();
+    std::deque<std::function<void(Result<Bytes>)>> fetches_;
+    std::vector<Bytes> results_;
+    KeyStore store_{provider_, 300s, clock_, log_, [this](const std::string&, auto done) {
+                        fetches_.push_back(std::move(done));
+                    }};
+};
+
+TEST_F(KeyStoreTest, LoginsShareOneFetch) {
+    find("a");
+    find("a");
+    publish("a");
+    find("a");
+    EXPECT_EQ(results_, std::vector<Bytes>(3, "found"));
+    EXPECT_TRUE(fetches_.empty());
+}
+
+TEST_F(KeyStoreTest, FetchesAgainForAKeyThatIsNewerThanTheFetch) {
+    find("a");
+    find("b");
+    publish("a");
+    publish("b");
+    EXPECT_EQ(results_, std::vector<Bytes>(2, "found"));
+}
+
+TEST_F(KeyStoreTest, LimitsFetchesForUnknownKeys) {
+    for (int i = 0; i < KeyStore::kFetchBurst; ++i) {
+        find("b");
+        publish("a");
+    }
+    find("b");
+    EXPECT_TRUE(fetches_.empty());
+    EXPECT_EQ(results_.back(), "there is no key 'b'");
+    clock_.advance(KeyStore::kFetchInterval);
+    find("b");
+    publish("b");
+    EXPECT_EQ(results_.back(), "found");
+}
+
+TEST_F(KeyStoreTest, LimitsWaitingLogins) {
+    for (std::size_t i = 0; i <= KeyStore::kWaitingMax; ++i) find("a");
+    EXPECT_EQ(
+        results_,
+        std::vector<Bytes>{"there is no key 'a': too many logins are waiting for the provider"});
+}
+
+TEST_F(KeyStoreTest, DropsAWithdrawnKeyByTime) {
+    find("a");
+    publish("a");
+    clock_.advance(300s);
+    find("a");
+    publish("b");
+    EXPECT_EQ(results_, (std::vector<Bytes>{"found", "there is no key 'a'"}));
+}
+
+TEST_F(KeyStoreTest, KeepsKnownKeysWhileTheProviderIsDown) {
+    find("a");
+    publish("a");
+    clock_.advance(300s);
+    find("a");
+    reply(Bytes("<html>"));
+    // This login does not wait for the fetch that it starts.
+    find("a");
+    EXPECT_EQ(results_, std::vector<Bytes>(3, "found"));
+    EXPECT_EQ(fetches_.size(), 1U);
+}
+
+}  // namespace
+}  // namespace lvt::broker
