@@ -80,7 +80,8 @@ add_library(leveret_app STATIC
     services/prometheus_server.cc
     services/service.cc
     services/service_list.cc
-    services/sqs_server.cc)
+    services/sqs_server.cc
+    services/stomp_service.cc)
 leveret_optional(leveret_app HTTP_API "management_server")
 leveret_optional(leveret_app METRICS "prometheus_server")
 leveret_optional(leveret_app SQS "sqs_")

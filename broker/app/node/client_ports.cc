@@ -170,6 +170,15 @@ void ClientPorts::close_listeners() {
     for (const Port& port : ports_) port.listener->close();
 }
 
+/// Idle connections must not raise the alarm, because nothing would end it. A few are accepted in
+/// any case, so that consumers can drain the queues.
+bool ClientPorts::lacks_memory() const {
+    constexpr std::size_t kAlwaysAccepted = 100;
+    const std::uint64_t limit = node_.watch->memory_limit_bytes();
+    return limit > 0 && connection_count() >= kAlwaysAccepted &&
+           node_.watch->memory_used_bytes() > limit - limit / 10;
+}
+
 void ClientPorts::accept(const Port& port, int fd) {
     node_.watch->wake();
     const Listener& listener = *port.listener;
@@ -180,6 +189,16 @@ void ClientPorts::accept(const Port& port, int fd) {
         refusals_.write(
             LogLevel::warning,
             fmt::format("{} is no trusted proxy (proxy_protocol.trusted.N); it is closed", source),
+            node_.clock.now().monotonic);
+        return;
+    }
+    if (port.protocol.yields_memory && lacks_memory()) {
+        refusals_.write(
+            LogLevel::warning,
+            fmt::format(
+                "a {} connection from {} is refused: memory is near its limit",
+                port.protocol.name,
+                source),
             node_.clock.now().monotonic);
         return;
     }

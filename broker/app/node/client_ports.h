@@ -49,6 +49,8 @@ public:
         const TlsConfig* tls = nullptr;
         /// A port that is lost to another process stays closed, and the node goes on.
         bool is_optional = false;
+        /// Its clients come in great numbers, so new ones are refused while memory is short.
+        bool yields_memory = false;
     };
 
     explicit ClientPorts(NodeParts& node);
@@ -105,6 +107,7 @@ private:
     Result<void> check_opened(const Port& port, Result<void> opened);
     void accept_clients();
     void accept(const Port& port, int fd);
+    bool lacks_memory() const;
     /// Gives a connection to the next lane, or closes it if the node accepts no clients.
     void hand_over(Arrival&& arrival);
 

@@ -14,7 +14,8 @@ void listen_for_protocol(
         .keys = {},
         .make_session = make_session,
         .is_proxied = ports.proxy_protocol,
-        .is_optional = true};
+        .is_optional = true,
+        .yields_memory = true};
     const ClientPorts::Protocol wrapped{
         .name = name,
         .keys = {},
@@ -22,7 +23,8 @@ void listen_for_protocol(
         .is_proxied = ports.web_proxy_protocol,
         .is_web = true,
         .tls = &ports.web_tls,
-        .is_optional = true};
+        .is_optional = true,
+        .yields_memory = true};
     for (const ProtocolListener& one : ports.listeners) {
         const Result<void> bound =
             node.clients.listen({one.address}, one.tls, one.is_web ? wrapped : plain);

@@ -26,6 +26,9 @@ std::vector<ServiceKind> wanted_services([[maybe_unused]] const ApplicationOptio
     if (!options.config.mqtt_ports.listeners.empty() || wants_cluster(options.config))
         all.push_back({make_mqtt_service});
 #endif
+#ifndef LEVERET_WITHOUT_STOMP
+    if (!options.config.stomp_ports.listeners.empty()) all.push_back({make_stomp_service});
+#endif
 #ifndef LEVERET_WITHOUT_KIT
     // The kit comes last, because it observes the others.
     if (options.kit) all.push_back({make_kit_service});

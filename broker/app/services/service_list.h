@@ -18,6 +18,7 @@ struct ServiceKind {
 std::unique_ptr<Service> make_management_server(NodeContext& node);
 std::unique_ptr<Service> make_prometheus_server(NodeContext& node);
 std::unique_ptr<Service> make_sqs_server(NodeContext& node);
+std::unique_ptr<Service> make_stomp_service(NodeContext& node);
 std::unique_ptr<Service> make_link_service(NodeContext& node);
 std::unique_ptr<Service> make_login_service(NodeContext& node);
 std::unique_ptr<Service> make_mqtt_service(NodeContext& node);

@@ -176,6 +176,20 @@ private:
         return take_listeners("listeners.ssl", value);
     }
 
+    /// Translates a term such as rabbitmq_mqtt.tcp_listeners, and returns false for any other.
+    bool take_protocol_listeners(const std::string& path, const ErlangTerm& value) {
+        for (const char* const protocol : {"stomp", "mqtt"}) {
+            for (const char* const kind : {"tcp", "ssl"}) {
+                if (path != fmt::format("rabbitmq_{}.{}_listeners", protocol, kind)) continue;
+                const std::string key = fmt::format("{}.listeners.{}", protocol, kind);
+                // A wrong value of this key causes a warning, and keeps the listeners closed.
+                if (!take_listeners(key, value)) add(key, "...");
+                return true;
+            }
+        }
+        return false;
+    }
+
     /// Adds KEY.NAME = true for each name in the list.
     bool take_names(const std::string& key, const ErlangTerm& value) {
         if (value.kind != Kind::list || !std::ranges::all_of(value.items, &ErlangTerm::is_scalar))
@@ -336,7 +350,7 @@ void Translator::take(const std::string& path, const ErlangTerm& value) {
         if (!(this->*one.take)(value)) refuse(path);
         return;
     }
-    if (!take_plainly(path, value)) refuse(path);
+    if (!take_protocol_listeners(path, value) && !take_plainly(path, value)) refuse(path);
 }
 
 }  // namespace

@@ -308,9 +308,11 @@ TEST_F(OperateVerbs, PluginsThatAreNotHereAreSaid) {
             "rabbitmq-plugins"),
         0);
     EXPECT_EQ(err(), "Warning: rabbitmq_sharding is not in this broker: queues are not sharded\n");
-    EXPECT_EQ(run({"set", "rabbitmq_web_mqtt"}, "rabbitmq-plugins"), 0);
+    EXPECT_EQ(run({"set", "rabbitmq_stream"}, "rabbitmq-plugins"), 0);
     EXPECT_EQ(
-        err(), "Warning: rabbitmq_web_mqtt is not in this broker: clients speak only AMQP 0-9-1\n");
+        err(),
+        "Warning: rabbitmq_stream is not in this broker: no listener speaks AMQP 1.0 or the stream "
+        "protocol\n");
 }
 
 }  // namespace

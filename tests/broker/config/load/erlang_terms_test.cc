@@ -93,7 +93,7 @@ TEST_F(ErlangTerms, OtherApplicationsHaveNamesOfTheirOwn) {
         "management.rates_mode=basic\nprometheus.tcp.port=9419\n"
         "distribution.listener.interface=127.0.0.1\n"
         "cluster_formation.peer_discovery_backend=consul\ncluster_formation.consul.host=c\n"
-        "mqtt.tcp_listeners=...\n?kernel.error_logger\n?lager.handlers\n");
+        "mqtt.listeners.tcp.1=127.0.0.1:1883\n?kernel.error_logger\n?lager.handlers\n");
 }
 
 TEST_F(ErlangTerms, AFileOfThemIsReadInPlaceOfRabbitmqConf) {

@@ -91,14 +91,26 @@ TEST_F(ImpliedSettings, DurationsHaveUnits) {
     }
 }
 
+TEST_F(ImpliedSettings, OnlyANamedPluginOpensThePortsOfItsProtocol) {
+    EXPECT_TRUE(load().stomp_ports.listeners.empty());
+    const auto path = write("[rabbitmq_web_stomp].\n", "plugins");
+    environment("RABBITMQ_ENABLED_PLUGINS_FILE", path.string());
+    const Config config = load();
+    ASSERT_EQ(config.stomp_ports.listeners.size(), 2u);
+    EXPECT_EQ(config.stomp_ports.listeners[0].address.port, 61613);
+    EXPECT_EQ(config.stomp_ports.listeners[1].address.port, 15674);
+    EXPECT_TRUE(config.mqtt_ports.listeners.empty());
+}
+
 TEST_F(ImpliedSettings, EnabledPluginsThatAreMissingCauseAWarning) {
-    const auto path = write("[rabbitmq_management, rabbitmq_mqtt].\n", "plugins");
+    const auto path = write("[rabbitmq_management, rabbitmq_stream].\n", "plugins");
     environment("RABBITMQ_ENABLED_PLUGINS_FILE", path.string());
     const Config config = load();
     ASSERT_EQ(config.warnings.size(), 1u);
     EXPECT_EQ(
         shown(config.warnings[0]),
-        "DIR/plugins: rabbitmq_mqtt is not in this broker: clients speak only AMQP 0-9-1");
+        "DIR/plugins: rabbitmq_stream is not in this broker: no listener speaks AMQP 1.0 or the "
+        "stream protocol");
 }
 
 }  // namespace
