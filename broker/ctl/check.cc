@@ -252,7 +252,10 @@ bool names_protocol(std::string_view asked, const std::string& protocol) {
         return asked == "amqp/ssl" || asked == "amqps" || asked == "amqp091/ssl" ||
                asked == "amqp/tls";
     }
-    if (asked == "prometheus") return protocol == "http/prometheus";
+    if (asked == "prometheus" || asked.starts_with("web-"))
+        return protocol == fmt::format("http/{}", asked);
+    if (asked == "stomps" || asked == "mqtts")
+        return protocol == fmt::format("{}/ssl", asked.substr(0, asked.size() - 1));
     return asked == protocol || (protocol == "amqp" && asked == "amqp091");
 }
 

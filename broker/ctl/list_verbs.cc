@@ -3,6 +3,7 @@
 #include "broker/ctl/verb.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace lvt::broker {
 namespace {
@@ -29,6 +30,12 @@ constexpr std::string_view kConnectionColumns =
     "ssl_cipher ssl_hash peer_cert_subject peer_cert_issuer peer_cert_validity channels protocol "
     "auth_mechanism vhost timeout frame_max channel_max client_properties recv_oct recv_cnt "
     "send_oct send_cnt send_pend connected_at";
+constexpr std::string_view kStompColumns =
+    "session_id conn_name connection connection_state user vhost protocol auth_mechanism host port "
+    "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
+constexpr std::string_view kMqttColumns =
+    "client_id conn_name connection connection_state user vhost protocol auth_mechanism host port "
+    "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
 constexpr std::string_view kChannelColumns =
     "pid user consumer_count messages_unacknowledged connection name number vhost transactional "
     "confirm messages_uncommitted acks_uncommitted messages_unconfirmed prefetch_count "
@@ -49,6 +56,34 @@ int run_list_queues(VerbContext& context) {
 
 /// The queues of a broker that responds do so too.
 int run_list_unresponsive(VerbContext& context) { return context.print_table({}, {}); }
+
+/// Returns the column of list_connections that has the value of a column of STOMP or MQTT.
+std::string_view connection_column(std::string_view name) {
+    if (name == "session_id" || name == "client_id") return "client_properties";
+    if (name == "conn_name") return "name";
+    if (name == "connection") return "pid";
+    return name == "connection_state" ? "state" : name;
+}
+
+/// Lists the connections whose protocol's name contains `protocol`.
+int list_connections_of(VerbContext& context, std::string_view protocol) {
+    const std::vector<std::string> columns = columns_of(context.verb, context.options);
+    json::array asked{"protocol"};
+    for (const std::string& name : columns) asked.emplace_back(connection_column(name));
+    const ControlReply reply = context.ask("list_connections", {{"columns", std::move(asked)}});
+    if (reply.has_error()) return complain(context, reply.error());
+    json::array rows;
+    for (const json::value& one : reply->as_array()) {
+        if (cell_text(one.at("protocol")).find(protocol) == std::string::npos) continue;
+        json::object& row = rows.emplace_back(json::object()).get_object();
+        for (const std::string& name : columns) {
+            const json::value* value = &one.at(connection_column(name));
+            if (value->is_object()) value = value->get_object().if_contains(name);
+            row[name] = value ? *value : json::value("");
+        }
+    }
+    return context.print_table(rows, fmt::to_string(fmt::join(columns, " ")));
+}
 
 constexpr Verb kListVerbs[] = {
     {{"list_queues",
@@ -79,9 +114,27 @@ constexpr Verb kListVerbs[] = {
      "Listing bindings for vhost {vhost}...",
      {.sends = "vhost", .run = run_listing, .columns = kBindingColumns}},
     {{"list_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists AMQP 0.9.1 connections for the node",
+     "Lists the connections of AMQP, STOMP and MQTT",
      "Listing connections ...",
      {.sends = "vhost", .run = run_listing, .columns = kConnectionColumns, .columns_shown = 4}},
+    {{"list_stomp_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+     "Lists STOMP connections",
+     "Listing STOMP connections ...",
+     {.run = [](VerbContext& context) { return list_connections_of(context, "STOMP"); },
+      .columns = kStompColumns,
+      .columns_shown = 2}},
+    {{"list_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+     "Lists MQTT connections",
+     "Listing MQTT connections ...",
+     {.run = [](VerbContext& context) { return list_connections_of(context, "MQTT"); },
+      .columns = kMqttColumns,
+      .columns_shown = 2}},
+    {{"list_web_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+     "Lists Web MQTT connections",
+     "Listing Web MQTT connections ...",
+     {.run = [](VerbContext& context) { return list_connections_of(context, "Web MQTT"); },
+      .columns = kMqttColumns,
+      .columns_shown = 2}},
     {{"list_channels", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
      "Lists all channels in the node",
      "Listing channels ...",

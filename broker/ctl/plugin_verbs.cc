@@ -1,5 +1,6 @@
-// Built-in plugins always work. These commands only record which of them a tool has asked for, so
-// that its next run finds nothing to change. A plugin that the broker lacks is never listed.
+// These commands record which built-in plugins a tool has asked for, so that its next run finds
+// nothing to change. Those of STOMP and MQTT decide about ports at the next start, and all others
+// always work. A plugin that the broker lacks is never listed.
 #include "broker/ctl/plugin_verbs.h"
 
 #include "broker/auth/regex.h"
@@ -115,7 +116,8 @@ public:
             if (!options_.no_banner()) out_ << "Plugin configuration unchanged.\n";
             return 0;
         }
-        // The broker does the same either way, so a read-only file does not stop a script.
+        warn_of_restart(wanted);
+        // Most plugins work either way, so a read-only file does not stop a script.
         if (const auto written = write_enabled_plugins(options_.plugins_file, wanted);
             written.has_error())
             err_ << "Warning: " << written.error().message << '\n';
@@ -167,10 +169,18 @@ private:
             const auto is_asked = [&asked](const std::string& one) { return asked.contains(one); };
             if (!is_asked(name) && std::ranges::none_of(with_dependencies({name}), is_asked))
                 wanted.insert(name);
-            else if (find_built_in_plugin(name))
+            else if (const auto* const one = find_built_in_plugin(name); one && !one->opens_port)
                 err_ << fmt::format("Warning: {} is built in, and keeps working\n", name);
         }
         return wanted;
+    }
+
+    void warn_of_restart(const PluginNames& wanted) {
+        if (broker_status(options_).empty()) return;
+        for (const BuiltInPlugin& one : built_in_plugins())
+            if (one.opens_port && wanted.contains(one.name) != named_.contains(one.name))
+                err_ << fmt::format(
+                    "Warning: the change of {} takes effect at the next start\n", one.name);
     }
 
     /// In RabbitMQ these two plugins open a port. Here the configuration does.
@@ -181,7 +191,8 @@ private:
         const auto warn_unless = [&](const char* part, bool metrics) {
             const bool open = std::ranges::any_of(listeners->get_array(), [&](const auto& one) {
                 const std::string protocol = cell_text(one.at("protocol"));
-                return protocol.starts_with("http") && protocol.ends_with("prometheus") == metrics;
+                return metrics ? protocol.ends_with("/prometheus")
+                               : protocol == "http" || protocol == "https";
             });
             if (!open && asked.contains(fmt::format("rabbitmq_{}", part)))
                 err_ << fmt::format(

@@ -173,9 +173,8 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"activate_stream_consumer list_stream_connections list_stream_consumers "
      "list_stream_publishers list_stream_consumer_groups list_stream_group_consumers",
      "there is no stream protocol: 'list_consumers' has the columns offset and offset_lag"},
-    {"list_amqp10_connections list_mqtt_connections list_web_mqtt_connections "
-     "list_stomp_connections decommission_mqtt_node",
-     "clients speak only AMQP 0-9-1"},
+    {"list_amqp10_connections", "no listener speaks AMQP 1.0"},
+    {"decommission_mqtt_node", "MQTT has no members of its own: use 'forget_cluster_node'"},
     {"consistent_hash_exchange_ring_state", "'route' shows where a routing key leads"},
 };
 

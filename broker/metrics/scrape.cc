@@ -1,5 +1,6 @@
 #include "broker/metrics/scrape.h"
 
+#include "broker/core/api/protocol_family.h"
 #include "broker/metrics/object_metrics.h"
 #include "broker/metrics/raft_metrics.h"
 #include "protocol/base/assert.h"
@@ -26,6 +27,17 @@ constexpr auto kUntyped = MetricType::untyped;
 constexpr std::string_view kRaftGroup = "ra_metrics";
 
 std::string protocol_label() { return label("protocol", "amqp091"); }
+
+/// Each protocol has a count, so that its series goes to 0 instead of ending.
+std::map<ByteView, std::uint64_t> connections_by_protocol(const Core& core) {
+    std::map<ByteView, std::uint64_t> counts{{"amqp091", 0}, {"mqtt", 0}, {"stomp", 0}};
+    for (const auto& lane : core.sessions())
+        for (const auto& session : lane)
+            if (session && session->vhost && !session->internal)
+                if (const ByteView family = protocol_family(session->protocol); !family.empty())
+                    ++counts[family == "amqp" ? "amqp091" : family];
+    return counts;
+}
 
 const char* endpoint_name(ScrapeRequest::Kind kind) {
     switch (kind) {
@@ -359,6 +371,10 @@ void Scrape::add_alarms() {
 void Scrape::add_totals() {
     const ObjectTotals totals = core_.object_totals();
     out_.single("connections", kScrapeGauge, "Connections currently open", totals.connections);
+    const auto by_protocol = out_.family(
+        "protocol_connections", kScrapeGauge, "Connections currently open, by protocol");
+    for (const auto& [protocol, count] : connections_by_protocol(core_))
+        out_.add(by_protocol, count, label("protocol", protocol));
     out_.single("channels", kScrapeGauge, "Channels currently open", totals.channels);
     out_.single("consumers", kScrapeGauge, "Consumers currently connected", totals.consumers);
     out_.single("queues", kScrapeGauge, "Queues available", totals.queues);

@@ -121,7 +121,10 @@ struct Client {
     std::map<broker::ChannelId, amqp::AmqpError> errors;
     std::map<broker::ChannelId, ClientChannel> channels;
 
-    bool is_amqp() const { return protocol == "amqp"; }
+    /// STOMP and MQTT send the same commands as AMQP, so the kit treats all three alike.
+    bool has_socket() const {
+        return protocol == "amqp" || protocol == "stomp" || protocol == "mqtt";
+    }
     bool is_link() const {
         return name.starts_with("Shovel ") || name.starts_with("Federation link ");
     }

@@ -87,7 +87,7 @@ std::vector<std::string_view> values_in_kind(const EventKind& kind, std::string_
         if (limit.substr(0, sign) == key) return words_of(limit.substr(sign + 1), ',');
     }
     if (key == "kind") return {kind.name};
-    if (key == "protocol") return words_of("amqp sqs http internal");
+    if (key == "protocol") return words_of("amqp stomp mqtt sqs http internal");
     if (key == "scope") return words_of("channel connection");
     if (key == "code") return words_of(kEventCodes);
     if (key != "action") return {};
@@ -215,15 +215,18 @@ EventFilter::EventFilter(Request& request, std::size_t nodes) {
     }
     // Each condition narrows the kinds that are left for the following ones.
     EventKinds kinds = all_event_kinds();
-    bool may_be_amqp = true;
+    bool may_have_channel = true;
     for (const auto& condition : conditions_) {
         const std::string_view key = condition.first;
         const json::array& values = condition.second;
         if (Bytes problem = narrow_kinds(kinds, key, values); !problem.empty())
             request.reject(std::move(problem));
-        if (key == "protocol") may_be_amqp = is_among(values, "amqp");
-        if (!may_be_amqp && (key == "channel" || key == "consumer_tag"))
-            request.reject(fmt::format("no event can match: only AMQP has a '{}'", key));
+        if (key == "protocol")
+            may_have_channel =
+                is_among(values, "amqp") || is_among(values, "stomp") || is_among(values, "mqtt");
+        if (!may_have_channel && (key == "channel" || key == "consumer_tag"))
+            request.reject(
+                fmt::format("no event can match: only AMQP, STOMP and MQTT have a '{}'", key));
         const auto is_node = [nodes](const json::value& one) {
             return one.is_int64() && static_cast<std::uint64_t>(one.get_int64()) < nodes;
         };

@@ -1,4 +1,5 @@
 // FaultInjector: which rule fires, and for whom.
+#include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
@@ -15,8 +16,11 @@ std::string_view trigger_name(const broker::LaneCommand& command) {
         return settle->outcome == broker::Outcome::ack ? "basic.ack" : "basic.reject";
     if (const auto* const perform = std::get_if<broker::Perform>(&command))
         return amqp::method_name(*perform->method);
-    if (std::holds_alternative<broker::Publish>(command)) return "basic.publish";
-    if (std::holds_alternative<broker::Consume>(command)) return "basic.consume";
+    // MQTT's use of its tables is no action of the client.
+    if (const auto* const publish = std::get_if<broker::Publish>(&command))
+        return broker::is_table_name(publish->message->exchange()) ? "" : "basic.publish";
+    if (const auto* const consume = std::get_if<broker::Consume>(&command))
+        return broker::is_table_name(consume->method->queue) ? "" : "basic.consume";
     if (std::holds_alternative<broker::Cancel>(command)) return "basic.cancel";
     return std::holds_alternative<broker::OpenVhost>(command) ? "connection.open" : "";
 }
@@ -104,7 +108,11 @@ void FaultInjector::describe(
         trigger.queues.push_back(channel.resolve(consume->method->queue));
     } else if (const auto* const cancel = std::get_if<broker::Cancel>(&command)) {
         const auto found = channel.consumers.find(cancel->slot);
-        if (found == channel.consumers.end()) return;
+        if (found == channel.consumers.end()) {
+            // MQTT ends the read of a table with a cancel.
+            if (client.protocol == "mqtt") trigger.on = {};
+            return;
+        }
         trigger.queues.push_back(found->second.queue);
         // The client has not sent this cancel.
         if (found->second.is_faulted) trigger.on = {};
@@ -131,7 +139,7 @@ std::optional<Fault> FaultInjector::fire(const broker::Deliver& deliver, Target&
 
 void FaultInjector::fire_now(const Fault& fault) {
     for (auto& [key, client] : recorder_.clients())
-        if (client.is_amqp() && client.is_open) fire_now(client, fault);
+        if (client.has_socket() && client.is_open) fire_now(client, fault);
 }
 
 void FaultInjector::fire_now(Client& client, const Fault& rule) {

@@ -52,7 +52,7 @@ bool NodeProbe::has_begun(const QueueBrowse& browse) const {
 std::size_t NodeProbe::count_consumers(ByteView vhost, ByteView queue) {
     std::size_t count = 0;
     for (const auto& [key, client] : recorder_.clients()) {
-        if (!client.is_amqp() || client.vhost != vhost) continue;
+        if (!client.has_socket() || client.vhost != vhost) continue;
         for (const auto& [id, channel] : client.channels) {
             for (const auto& [slot, consumer] : channel.consumers)
                 if (!channel.is_closing && consumer.is_serving() && consumer.queue == queue)

@@ -1,5 +1,6 @@
 #include "broker/testkit/recorder.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/core/context/session_state.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
@@ -60,7 +61,7 @@ void Recorder::forget_deliveries() {
 }
 
 void Recorder::note_lost(const Client& client, const ClientChannel& channel) {
-    if (!client.is_amqp() || channel.is_closing) return;
+    if (!client.has_socket() || channel.is_closing) return;
     for (const auto& [key, delivery] : channel.unacked) note_lost(client, delivery);
     for (const auto& [slot, consumer] : channel.consumers)
         if (consumer.is_active) note_lost(client, Delivery{consumer.queue, consumer.tag, {}});
@@ -113,7 +114,7 @@ json::object& Recorder::add(
         fields["connection"] = json_text(client->name);
         fields["protocol"] = client->protocol;
         fields["vhost"] = json_text(client->vhost);
-        if (client->is_amqp() && channel.value() != 0) fields["channel"] = channel.value();
+        if (client->has_socket() && channel.value() != 0) fields["channel"] = channel.value();
     }
     if (message) {
         // Clients of SQS know nothing of the exchange that delays their messages.
@@ -135,7 +136,7 @@ json::object& Recorder::add_of_queue(
 
 json::object& Recorder::add_of_delivery(
     std::string_view kind, const Place& place, const Delivery& delivery) {
-    const bool is_poll = !place.client.is_amqp() || delivery.tag.empty();
+    const bool is_poll = !place.client.has_socket() || delivery.tag.empty();
     if (kind == "deliver" && is_poll && delivery.message) {
         kit_.lost_consumers.note_poll(place.client.vhost, delivery.queue, *delivery.message);
     } else if ((kind == "deliver" || kind == "consume") && place.channel.has_active(delivery.tag)) {
@@ -144,7 +145,7 @@ json::object& Recorder::add_of_delivery(
     }
     json::object& fields = add(kind, &place.client, place.id, delivery.message);
     fields["queue"] = json_text(delivery.queue);
-    if (place.client.is_amqp() && !delivery.tag.empty())
+    if (place.client.has_socket() && !delivery.tag.empty())
         fields["consumer_tag"] = json_text(delivery.tag);
     return fields;
 }
@@ -164,7 +165,7 @@ void Recorder::add_close(
     const Client& client, broker::ChannelId channel, const std::optional<amqp::AmqpError>& error,
     bool by_client) {
     // The broker's own sessions end after each request, which is of no interest unless it fails.
-    if (!client.is_amqp() && (!error || client.is_sqs())) return;
+    if (!client.has_socket() && (!error || client.is_sqs())) return;
     json::object& fields = add("close", &client, channel);
     fields["scope"] = channel.value() == 0 ? "connection" : "channel";
     fields["by"] = error ? "broker" : by_client ? "client" : "network";
@@ -173,7 +174,7 @@ void Recorder::add_close(
 }
 
 void Recorder::add_cancel(const Place& place, const Subscription& consumer, bool by_client) {
-    if (!place.client.is_amqp()) return;
+    if (!place.client.has_socket()) return;
     if (consumer.is_faulted || place.client.lacks_channel)
         note_lost(place.client, Delivery{consumer.queue, consumer.tag, {}});
     add_of_delivery("cancel", place, {consumer.queue, consumer.tag, {}})["by"] =
@@ -187,7 +188,7 @@ void Recorder::add_method(const Place& place, const ClientChannel::Awaited& done
         Subscription& consumer = place.channel.consumers[done.slot];
         consumer.queue = place.channel.resolve(consumer.queue);
         consumer.is_accepted = true;
-        if (!place.client.is_amqp()) return;
+        if (!place.client.has_socket()) return;
         add_of_delivery(kind, place, {consumer.queue, consumer.tag, {}})["auto_ack"] =
             consumer.no_ack;
         return;
@@ -214,7 +215,7 @@ void Recorder::on_published(
     const broker::ChannelState& channel, const broker::Message& message,
     const broker::Route& route) {
     const Client* const client = find(channel.session->lane, channel.session->id);
-    if (!client) return;
+    if (!client || broker::is_table_name(message.exchange())) return;
     // The core may have rewritten the message's headers, so it is not the same object.
     const auto redriven = std::ranges::find_if(redriven_, [&](const broker::MessagePtr& one) {
         return client->is_sqs() && one->route() == message.route() && one->body() == message.body();

@@ -1,4 +1,6 @@
 // Recorder: the commands of clients.
+#include "broker/core/api/protocol_family.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "broker/testkit/recorder.h"
 
@@ -28,7 +30,8 @@ void Recorder::on_command(broker::LaneIndex lane, const broker::LaneCommand& any
     const broker::ChannelId id = channel_of(any);
     if (const auto* const open = std::get_if<broker::OpenVhost>(&any)) {
         client->vhost = open->request->vhost;
-        const auto name = open->request->client_properties.find("connection_name");
+        const char* const key = client->protocol == "mqtt" ? "client_id" : "connection_name";
+        const auto name = open->request->client_properties.find(key);
         if (const auto text = name ? name->string() : std::nullopt) client->name = *text;
     } else if (std::holds_alternative<broker::CloseSession>(any)) {
         add_close(*client, id, client->take_error(id), by_client);
@@ -68,7 +71,8 @@ void Recorder::add_client(broker::LaneIndex lane, const broker::Login& login) {
     client.id = login.session;
     client.user = request.user;
     client.name = request.peer.empty() ? "HTTP API" : request.peer;
-    client.protocol = lane == kSocketLane     ? "amqp"
+    const ByteView family = broker::protocol_family(request.protocol);
+    client.protocol = lane == kSocketLane     ? (family.empty() ? "amqp" : family)
                       : request.peer == "SQS" ? "sqs"
                       : request.peer.empty()  ? "http"
                                               : "internal";
@@ -81,7 +85,8 @@ void Recorder::on_error(
 }
 
 void Recorder::take(const Place& place, const broker::Publish& command) {
-    if (command.publish_seqno != 0 && place.client.is_amqp())
+    if (broker::is_table_name(command.message->exchange())) return;
+    if (command.publish_seqno != 0 && place.client.has_socket())
         place.channel.unconfirmed[command.publish_seqno] = copy_for_record(*command.message);
 }
 
@@ -127,6 +132,9 @@ void Recorder::await(const Place& place, ClientChannel::Awaited method) {
 void Recorder::take(const Place& place, const broker::Consume& command) {
     const amqp::BasicConsume& method = *command.method;
     forget_from(place.channel, command.slot, 0);
+    // MQTT's reads of its tables are no subscriptions of the client.
+    place.channel.consumers.erase(command.slot);
+    if (broker::is_table_name(method.queue)) return;
     place.channel.consumers[command.slot] = {method.queue, method.consumer_tag, method.no_ack};
     await(place, {names_of(method), command.slot});
 }

@@ -39,7 +39,7 @@ void Recorder::on_effect(broker::LaneIndex lane, const broker::LaneEffect& any) 
     }
     if (std::holds_alternative<broker::VhostOpened>(any)) {
         client->is_open = true;
-        if (client->is_amqp()) add("connect", client)["user"] = broker::json_text(client->user);
+        if (client->has_socket()) add("connect", client)["user"] = broker::json_text(client->user);
     }
     const auto channel = client->channels.find(channel_of(any));
     if (channel == client->channels.end()) return;
@@ -67,7 +67,7 @@ void Recorder::give(const Place& place, const broker::Deliver& effect) {
     const auto found = place.channel.consumers.find(effect.slot);
     if (found == place.channel.consumers.end() || found->second.drops) return;
     const Subscription& consumer = found->second;
-    if (effect.no_ack && place.client.is_amqp() &&
+    if (effect.no_ack && place.client.has_socket() &&
         !is_celery_housekeeping(consumer.queue, *effect.message)) {
         record_.note_auto_ack(
             fmt::format("{} on queue '{}'", place.client.describe(consumer.tag), consumer.queue));
@@ -94,7 +94,7 @@ void Recorder::give(const Place& place, const broker::Confirm& effect) {
 
 void Recorder::give(const Place& place, const broker::ReturnMessage& effect) {
     // The broker's own sessions set `mandatory` only to learn whether a message was routed.
-    if (!place.client.is_amqp()) return;
+    if (!place.client.has_socket()) return;
     add("return", &place.client, place.id, effect.message)["code"] = static_cast<int>(effect.code);
 }
 

@@ -36,6 +36,11 @@ type Broker struct {
 	HTTPURL string `json:"http_url"`
 	Token   string `json:"token"`
 	Vhost   string `json:"vhost"`
+	// A URL of STOMP or MQTT is empty if the options turn its listener off.
+	STOMPURL    string `json:"stomp_url"`
+	WebSTOMPURL string `json:"web_stomp_url"`
+	MQTTURL     string `json:"mqtt_url"`
+	WebMQTTURL  string `json:"web_mqtt_url"`
 	// CAFile is empty without Options.TLS.
 	CAFile string  `json:"ca_file"`
 	Nodes  []*Node `json:"nodes"`
@@ -51,6 +56,11 @@ type Node struct {
 	URL    string `json:"amqp_url"`
 	SQSURL string `json:"sqs_url"`
 	CtlDir string `json:"ctl_dir"`
+	// A URL of STOMP or MQTT is empty if the options turn its listener off.
+	STOMPURL    string `json:"stomp_url"`
+	WebSTOMPURL string `json:"web_stomp_url"`
+	MQTTURL     string `json:"mqtt_url"`
+	WebMQTTURL  string `json:"web_mqtt_url"`
 
 	broker *Broker
 }

@@ -215,6 +215,10 @@ export interface Node {
     readonly name: string;
     readonly url: string;
     readonly sqsUrl: string;
+    readonly stompUrl: string;
+    readonly webStompUrl: string;
+    readonly mqttUrl: string;
+    readonly webMqttUrl: string;
     readonly managementUrl: string;
     /** `leveret ctl --data-dir` takes this path. */
     readonly ctlDir?: string;
@@ -235,6 +239,10 @@ export interface TestBroker {
     readonly urls: string[];
     readonly httpUrl: string;
     readonly sqsUrl: string;
+    readonly stompUrl: string;
+    readonly webStompUrl: string;
+    readonly mqttUrl: string;
+    readonly webMqttUrl: string;
     readonly token: string;
     /** It is set with the option `tls`. */
     readonly caFile?: string;

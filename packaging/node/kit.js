@@ -34,11 +34,13 @@ const PROPERTIES = [
  */
 function makeNode(kit, fields) {
     const { index, name, amqpUrl: url, sqsUrl, managementUrl, ctlDir } = fromProtocol(fields);
+    const { stompUrl, webStompUrl, mqttUrl, webMqttUrl } = fromProtocol(fields);
     const action = (/** @type {string} */ verb) => async () => {
         await kit.call('POST', `/test/nodes/${index}`, { do: verb });
     };
     return {
         index, name, url, sqsUrl, managementUrl, ctlDir, ctl: (...words) => runCtl(ctlDir, words),
+        stompUrl, webStompUrl, mqttUrl, webMqttUrl,
         stop: action('stop'), crash: action('crash'), start: action('start'),
         isolate: action('isolate'),
     };
@@ -58,6 +60,10 @@ class TestBroker {
         this.url = description.amqp_url;
         this.httpUrl = description.http_url;
         this.sqsUrl = description.sqs_url;
+        this.stompUrl = description.stomp_url;
+        this.webStompUrl = description.web_stomp_url;
+        this.mqttUrl = description.mqtt_url;
+        this.webMqttUrl = description.web_mqtt_url;
         this.token = description.token;
         this.caFile = description.ca_file;
         this.nodes = /** @type {any[]} */ (description.nodes).map(one => makeNode(kit, one));

@@ -81,6 +81,10 @@ std::vector<std::string> command_environment(const json::object& facts) {
          {std::pair("AMQP_URL", "amqp_url"),
           std::pair("LEVERET_HTTP_URL", "http_url"),
           std::pair("LEVERET_SQS_URL", "sqs_url"),
+          std::pair("LEVERET_STOMP_URL", "stomp_url"),
+          std::pair("LEVERET_WEB_STOMP_URL", "web_stomp_url"),
+          std::pair("LEVERET_MQTT_URL", "mqtt_url"),
+          std::pair("LEVERET_WEB_MQTT_URL", "web_mqtt_url"),
           std::pair("LEVERET_TOKEN", "token")})
         added[variable] = facts.at(key).as_string();
     if (const json::value* const file = facts.if_contains("ca_file"))

@@ -176,6 +176,10 @@ TestBroker::~TestBroker() = default;
 
 std::string TestBroker::amqp_uri() const { return text_at(running_->facts, "amqp_url"); }
 std::string TestBroker::sqs_url() const { return text_at(running_->facts, "sqs_url"); }
+std::string TestBroker::stomp_url() const { return text_at(running_->facts, "stomp_url"); }
+std::string TestBroker::web_stomp_url() const { return text_at(running_->facts, "web_stomp_url"); }
+std::string TestBroker::mqtt_url() const { return text_at(running_->facts, "mqtt_url"); }
+std::string TestBroker::web_mqtt_url() const { return text_at(running_->facts, "web_mqtt_url"); }
 std::string TestBroker::http_url() const { return text_at(running_->facts, "http_url"); }
 std::string TestBroker::token() const { return text_at(running_->facts, "token"); }
 std::string TestBroker::ca_file() const { return text_at(running_->facts, "ca_file"); }
@@ -283,6 +287,22 @@ Outcome TestBroker::all_faults_fired() {
 
 std::string TestBroker::Node::amqp_uri() const {
     return text_at(running_->facts.at("nodes").at(index_).as_object(), "amqp_url");
+}
+
+std::string TestBroker::Node::stomp_url() const {
+    return text_at(running_->facts.at("nodes").at(index_).as_object(), "stomp_url");
+}
+
+std::string TestBroker::Node::web_stomp_url() const {
+    return text_at(running_->facts.at("nodes").at(index_).as_object(), "web_stomp_url");
+}
+
+std::string TestBroker::Node::mqtt_url() const {
+    return text_at(running_->facts.at("nodes").at(index_).as_object(), "mqtt_url");
+}
+
+std::string TestBroker::Node::web_mqtt_url() const {
+    return text_at(running_->facts.at("nodes").at(index_).as_object(), "web_mqtt_url");
 }
 
 std::string TestBroker::Node::ctl_dir() const {

@@ -26,12 +26,28 @@ std::string local_http_url(const ListenAddress& address) {
     return "http://" + local_authority(address.host, address.port);
 }
 
-/// Makes all AMQP listeners use TLS, so that no test passes without it.
+/// Returns the URL of the first listener of this kind, or an empty string.
+std::string protocol_url(const ProtocolPorts& ports, std::string_view name, bool is_web) {
+    const auto one = std::ranges::find(ports.listeners, is_web, &ProtocolListener::is_web);
+    if (one == ports.listeners.end()) return {};
+    return fmt::format(
+        "{}{}://{}{}",
+        is_web ? "ws" : name,
+        one->tls ? "s" : "",
+        local_authority(one->address.host, one->address.port),
+        is_web ? ports.web_path : "");
+}
+
+/// Makes all listeners of AMQP, STOMP and MQTT use TLS, so that no test passes without it.
 void use_tls(Config& config, const TestFiles& files) {
     for (ListenAddress& address : std::exchange(config.listeners, {}))
         config.tls_listeners.push_back(std::move(address));
     config.tls.identity = {};
     config.tls.identity.certfile = files.server_file();
+    for (ProtocolPorts* const ports : {&config.stomp_ports, &config.mqtt_ports}) {
+        ports->web_tls = config.tls;
+        for (ProtocolListener& one : ports->listeners) one.tls = true;
+    }
 }
 
 }  // namespace
@@ -87,6 +103,11 @@ Result<void> TestNodes::open(
             LVT_TRY(reserve(node, *address));
         node.status.management_url = local_http_url(*node.config.management.listener);
         node.status.sqs_url = local_http_url(*node.config.sqs.listener);
+        node.status.protocol_urls = {
+            {"stomp_url", protocol_url(node.config.stomp_ports, "stomp", false)},
+            {"web_stomp_url", protocol_url(node.config.stomp_ports, "stomp", true)},
+            {"mqtt_url", protocol_url(node.config.mqtt_ports, "mqtt", false)},
+            {"web_mqtt_url", protocol_url(node.config.mqtt_ports, "mqtt", true)}};
     }
     for (const std::string& line : config().warnings) log_.write(LogLevel::warning, line);
     for (unsigned i = 0; i < size(); ++i) LVT_TRY(launch(i));

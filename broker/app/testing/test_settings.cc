@@ -85,6 +85,20 @@ Result<void> check_confinement(const Config& config) {
         config.cluster_formation.begin()->first);
 }
 
+/// Gives a protocol a listener with WebSocket and one without, unless the settings prevent them.
+void add_listeners(
+    const testkit::Profile& profile, const Config& config, const std::string& name,
+    ProtocolPorts& ports) {
+    const auto enabled = std::ranges::find(config.settings, name + ".enabled", &Setting::key);
+    if (enabled != config.settings.end() && enabled->value == "false") return;
+    for (const bool is_web : {false, true}) {
+        const std::string plugin = (is_web ? "rabbitmq_web_" : "rabbitmq_") + name;
+        if (find_built_in_plugin(plugin) && (!profile.is_strict || profile.has_plugin(plugin)) &&
+            std::ranges::count(ports.listeners, is_web, &ProtocolListener::is_web) == 0)
+            ports.listeners.push_back({plugin, {kTestHost, 0}, false, is_web});
+    }
+}
+
 /// Moves all listeners to `host`. Only the first node gets the ports that the settings name.
 Result<void> place_listeners(Config& config, const std::string& host, unsigned node) {
     if (config.listeners.empty() && config.tls_listeners.empty())
@@ -158,7 +172,10 @@ Result<Config> test_node_config(
     config->keeps_default_user = true;
     config->features.timeout_closes_channel = settings.like != "leveret";
     if (!settings.listen.empty() && !config->sqs.keys_only) config->sqs.accepts_any_key = true;
-    restrict_to(test_profile(settings, *config), *config);
+    const testkit::Profile profile = test_profile(settings, *config);
+    restrict_to(profile, *config);
+    add_listeners(profile, *config, "stomp", config->stomp_ports);
+    add_listeners(profile, *config, "mqtt", config->mqtt_ports);
     LVT_TRY(place_listeners(*config, host, node));
     return config;
 }
@@ -175,6 +192,8 @@ std::vector<ListenAddress*> client_addresses(Config& config) {
           &config.prometheus.listener,
           &config.prometheus.tls_listener})
         if (*address) out.push_back(&**address);
+    for (ProtocolPorts* const ports : {&config.stomp_ports, &config.mqtt_ports})
+        for (ProtocolListener& one : ports->listeners) out.push_back(&one.address);
     return out;
 }
 

@@ -171,6 +171,10 @@ public:
     public:
         unsigned index() const { return index_; }
         std::string amqp_uri() const;
+        std::string stomp_url() const;
+        std::string web_stomp_url() const;
+        std::string mqtt_url() const;
+        std::string web_mqtt_url() const;
         /// `leveret ctl --data-dir` takes this path.
         std::string ctl_dir() const;
         void stop() const { change("stop"); }
@@ -197,6 +201,11 @@ public:
     /// The URLs of AMQP and SQS are those of node 0. None changes in a restart.
     std::string amqp_uri() const;
     std::string sqs_url() const;
+    /// These are also those of node 0. One is empty if the options turn its listener off.
+    std::string stomp_url() const;
+    std::string web_stomp_url() const;
+    std::string mqtt_url() const;
+    std::string web_mqtt_url() const;
     /// Other processes reach the kit at this URL, with the token.
     std::string http_url() const;
     std::string token() const;

@@ -100,6 +100,8 @@ void check_protocol(const CallPtr& call) {
     std::string wanted = call->names[0];
     if (wanted == "amqp091" || wanted == "amqp0.9.1" || wanted == "amqp0-9-1") wanted = "amqp";
     if (wanted == "amqps" || wanted == "tls" || wanted == "ssl") wanted = "amqp/ssl";
+    if (wanted == "stomps" || wanted == "mqtts") wanted.replace(wanted.size() - 1, 1, "/ssl");
+    if (wanted.starts_with("web-")) wanted.insert(0, "http/");
     json::array protocols;
     for (const ListeningAt& one : call->api.node_facts().listeners) {
         if (one.protocol == wanted) return pass(call, {{"protocol", wanted}});

@@ -66,7 +66,8 @@ void add_listeners(json::array& out, const std::string& node, const NodeFacts& f
 void add_contexts(
     json::array& out, const std::string& node, const NodeFacts& facts, bool with_node) {
     for (const ListeningAt& one : facts.listeners) {
-        if (!one.protocol.starts_with("http")) continue;
+        if (!one.protocol.starts_with("http") || one.protocol.find("/web-") != std::string::npos)
+            continue;
         json::object context;
         if (with_node) {
             context["ssl_opts"] = json::array();

@@ -16,16 +16,17 @@ import {Facts, Trouble, VhostTag, act} from './parts.js';
 const CONSUMING = 20;
 const COLUMNS = [
   'name', 'user_provided_name', 'client_properties.product', 'client_properties.version', 'user',
-  'vhost', 'state', 'channels', 'consumers', 'peer_host', 'connected_at', 'ssl',
-  'recv_oct_details.rate', 'send_oct_details.rate',
+  'vhost', 'state', 'channels', 'consumers', 'peer_host', 'connected_at', 'ssl', 'protocol',
+  'client_properties.client_id', 'recv_oct_details.rate', 'send_oct_details.rate',
 ].join();
 
 /**
  * The name that the client gave itself, else what it runs on.
  * @param {Api.Connection} connection
  */
-function nameOf({user_provided_name: own, client_properties: {product, version} = {}, name}) {
-  return own || (product ? `${product} ${version ?? ''}` : name);
+function nameOf({user_provided_name: own, client_properties: properties = {}, name}) {
+  const {client_id: id, product, version} = properties;
+  return own || id || (product ? `${product} ${version ?? ''}` : name);
 }
 
 /** @param {number | undefined} octets a second */
@@ -35,6 +36,7 @@ const pace = octets => (octets && octets >= 1 ? `${bytes(octets)}/s` : '');
 const Row = ({connection}) => html`<tr>
   <th scope="row"><a href=${link('connections', connection.name)}>${nameOf(connection)}</a>
     <${VhostTag} vhost=${connection.vhost}/>
+    ${connection.protocol !== 'AMQP 0-9-1' && html`<span class="tag">${connection.protocol}</span>`}
     ${connection.state !== 'running' && html`<span class="tag bad">${connection.state}</span>`}</th>
   <td class="text wide">${connection.peer_host}${connection.ssl && html`
     <span class="tag">TLS</span>`}</td>
@@ -105,11 +107,12 @@ const factsOf = connection => ({
   'User': connection.user,
   'Virtual host': connection.vhost,
   'State': connection.state,
+  'Protocol': connection.protocol,
   'Connected since': new Date(connection.connected_at).toLocaleString(),
   'Node': connection.node,
   'TLS': connection.ssl ? `${connection.ssl_protocol}, ${connection.ssl_cipher}` : '',
   'Heartbeat': connection.timeout ? duration(connection.timeout) : 'none',
-  'Largest frame': bytes(connection.frame_max),
+  'Largest frame': connection.frame_max ? bytes(connection.frame_max) : '',
   'Received': bytes(connection.recv_oct),
   'Sent': bytes(connection.send_oct),
   'Library': connection.client_properties.product,

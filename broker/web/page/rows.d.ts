@@ -55,10 +55,10 @@ export type DeprecatedFeature = {
 
 export type Connection = {
   name: string, user_provided_name?: string, user: string, vhost: string, node: string,
-  client_properties: {product?: string, version?: string, platform?: string},
+  client_properties: {product?: string, version?: string, platform?: string, client_id?: string},
   state: string, channels: number, consumers: number, peer_host: string, connected_at: number,
   ssl: boolean, ssl_protocol?: string | null, ssl_cipher?: string | null,
-  timeout: number, frame_max: number,
+  protocol: string, timeout: number, frame_max: number,
   recv_oct: number, recv_oct_details?: Details, send_oct: number, send_oct_details?: Details,
 };
 

@@ -31,6 +31,22 @@ public final class Node {
         return (String) fields.get("sqs_url");
     }
 
+    public String stompUrl() {
+        return (String) fields.get("stomp_url");
+    }
+
+    public String webStompUrl() {
+        return (String) fields.get("web_stomp_url");
+    }
+
+    public String mqttUrl() {
+        return (String) fields.get("mqtt_url");
+    }
+
+    public String webMqttUrl() {
+        return (String) fields.get("web_mqtt_url");
+    }
+
     public String managementUrl() {
         return (String) fields.get("management_url");
     }

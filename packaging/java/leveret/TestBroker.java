@@ -52,6 +52,22 @@ public class TestBroker implements AutoCloseable {
         return describe("sqs_url");
     }
 
+    public String stompUrl() {
+        return describe("stomp_url");
+    }
+
+    public String webStompUrl() {
+        return describe("web_stomp_url");
+    }
+
+    public String mqttUrl() {
+        return describe("mqtt_url");
+    }
+
+    public String webMqttUrl() {
+        return describe("web_mqtt_url");
+    }
+
     public String token() {
         return describe("token");
     }

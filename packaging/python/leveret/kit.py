@@ -108,6 +108,10 @@ class Node:
         self.name: str = fields["name"]
         self.url: str = fields["amqp_url"]
         self.sqs_url: str = fields["sqs_url"]
+        self.stomp_url: str = fields["stomp_url"]
+        self.web_stomp_url: str = fields["web_stomp_url"]
+        self.mqtt_url: str = fields["mqtt_url"]
+        self.web_mqtt_url: str = fields["web_mqtt_url"]
         self.management_url: str = fields["management_url"]
         self.ctl_dir: str | None = fields.get("ctl_dir")
 
@@ -182,6 +186,10 @@ class TestBroker:
         self.url: str = description["amqp_url"]
         self.http_url: str = description["http_url"]
         self.sqs_url: str = description["sqs_url"]
+        self.stomp_url: str = description["stomp_url"]
+        self.web_stomp_url: str = description["web_stomp_url"]
+        self.mqtt_url: str = description["mqtt_url"]
+        self.web_mqtt_url: str = description["web_mqtt_url"]
         self.token: str = description["token"]
         self.ca_file: str | None = description.get("ca_file")
         self.nodes = [Node(self, fields) for fields in description["nodes"]]
