@@ -5,6 +5,7 @@ import ctl_operations
 import edges
 import http_operations
 import sqs_operations
+import stomp_operations
 import tables
 from http_client import path_of
 from values import PASSWORD
@@ -52,6 +53,7 @@ class Steps:
             "verbs": (0.5, ctl_operations.perform, verbs),
             "verbs with arguments": (2, ctl_operations.perform, changes),
             "actions": (2, sqs_operations.perform, list(tables.sqs_actions())),
+            "frames": (2, stomp_operations.perform, stomp_operations.ROWS),
             "parameters": (1, http_operations.perform, [r for r in routes if "PUT /param" in r]),
             "policies": (1, http_operations.perform, [r for r in routes if "PUT /polic" in r]),
         }

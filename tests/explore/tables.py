@@ -178,6 +178,16 @@ def headers():
 
 
 @functools.cache
+def stomp_headers():
+    """Returns the headers that describe a message, a queue or a consumer."""
+    properties = words(array(source("broker/stomp/message_headers.cc"), "kPropertyHeaders"))
+    others = words(source("broker/stomp/queue_headers.cc"),
+                   r'(?:"(?=x-)|flag\(")([\w-]+)"')
+    return checked("STOMP headers", sorted({*properties, *others, "prefetch-count"}),
+                   "priority", "x-expires", "durable")
+
+
+@functools.cache
 def header_fields():
     """Returns the keys inside the tables of headers such as x-death."""
     text = source("broker/core/message/death_headers.cc", "broker/transfer/*/hops.cc")

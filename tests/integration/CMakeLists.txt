@@ -36,6 +36,7 @@ set(quick
     test_scale.Scale.test_failed_message_comes_back
     test_sqs.BesideAmqp.test_from_boto3_to_pika
     test_sqs.Boto3.test_messages
+    test_stomp.Clients.test_stomp_py_in_every_version
     test_streams.Clients.test_offsets_and_filters_are_exact_after_a_burst
     test_test_broker.Guards.test_serve_has_no_kit
     test_tls.Tls.test_messages_of_all_sizes_go_both_ways)
@@ -54,7 +55,7 @@ set(docs_files "docs|manual")
 set(kit_files "kit|test_broker")
 set(management_files "definitions|http|link_api|long_names|management|queue_messages")
 set(metrics_files "prometheus")
-set(net_files "access|connection|doors|tls")
+set(net_files "access|connection|doors|stomp|tls")
 set(sqs_files "sqs")
 set(storage_files "backup|crash|damage|disk|released|restore")
 set(web_files "web_page")
@@ -63,8 +64,8 @@ set(web_files "web_page")
 # files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
 # label `batched`. The other files have cases that take long, or that may be skipped.
 set(short_files access ctl ctl_admin definitions doctor federation kit_faults kit_record kombu
-    management management_keys pika prometheus queue_messages queue_tools rabbitmq_4 sqs test_broker
-    tls tls_offers)
+    management management_keys pika prometheus queue_messages queue_tools rabbitmq_4 sqs stomp
+    stomp_ports test_broker tls tls_offers)
 set(batch_size 10)
 
 set(environment LEVERET=$<TARGET_FILE:leveret>)

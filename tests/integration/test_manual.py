@@ -186,7 +186,7 @@ class ManualTest(unittest.TestCase):
         keys = manual_reference.keys()
         self.assertGreater(len(keys), 120)
         shown = {re.sub(r"\.(NAME|TAG|USER)$", ".N", words)
-                 for words in in_backticks(DOCS / "configuration.md")}
+                 for words in in_backticks(*DOCS.glob("*.md"))}
         self.assertEqual(set(), keys - shown)
 
     def test_every_queue_argument_is_there(self):
