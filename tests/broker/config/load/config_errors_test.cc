@@ -222,7 +222,7 @@ TEST_F(ConfigErrors, BadValueOfTheEnvironment) {
 
 TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
     file(
-        "mqtt.listeners.tcp.1 = 1883\nheartbeat = 7\nmqtt.vhost = /\n"
+        "stream.listeners.tcp.1 = 5552\nheartbeat = 7\nstream.heartbeat = 1\n"
         "management.theme.dark = true\n");
     const Config config = load();
     ASSERT_EQ(config.warnings.size(), 2u);
@@ -232,15 +232,15 @@ TEST_F(ConfigErrors, KeysOfALaterPartAreOneWarning) {
         "version: the web page lacks this feature");
     EXPECT_EQ(
         shown(config.warnings[1]),
-        "DIR/r.conf:1: mqtt.listeners.tcp.1 (and 1 more): any other protocol comes with a later "
-        "version: listeners speak only AMQP 0-9-1");
+        "DIR/r.conf:1: stream.listeners.tcp.1 (and 1 more): any other protocol comes with a later "
+        "version: no listener speaks AMQP 1.0 or the stream protocol");
     EXPECT_EQ(config.heartbeat_s, 7);
 }
 
 TEST_F(ConfigErrors, KeysOfEveryLaterPartAreKnown) {
     file(
         "management.theme.dark = true\ntrust_store.directory = a\n"
-        "definitions.https.url = h\nmqtt.listeners.tcp.1 = 1883\nauth_ldap.servers.1 = l\n");
+        "definitions.https.url = h\nstream.listeners.tcp.1 = 5552\nauth_ldap.servers.1 = l\n");
     EXPECT_EQ(load().warnings.size(), 5u);
 }
 
