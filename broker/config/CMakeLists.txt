@@ -20,6 +20,7 @@ leveret_library(leveret_config COLD
         load/erlang_arguments.cc
         keys/erlang_keys.cc
         syntax/erlang_parser.cc
+        syntax/erlang_writer.cc
         load/erlang_terms.cc
         load/file_settings.cc
         load/image.cc

@@ -165,7 +165,6 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"consume_event_stream", "bind a queue to the exchange amq.rabbitmq.event"},
     {"reset_stats_db", "there is no statistics database: the figures are exact"},
     {"autocomplete", "the package installs completions for bash and zsh"},
-    {"clear_auth_backend_cache", "users are those of the broker itself"},
     {"add_uaa_key add_signing_key", "keys come from auth_oauth2.issuer, jwks_uri or signing_keys"},
     {"coordinator_status",
      "streams need no coordinator: 'stream_status' and 'quorum_status' show a stream's replicas"},

@@ -4,6 +4,13 @@ find_package(CURL REQUIRED)
 leveret_library(leveret_logins COLD
     SOURCES
         http_user_service.cc
+        ldap/ldap_connection.cc
+        ldap/ldap_library.cc
+        ldap/ldap_query.cc
+        ldap/ldap_settings.cc
+        ldap/ldap_text.cc
+        ldap/ldap_user_service.cc
+        ldap/query_evaluator.cc
         login_chain.cc
         oauth2/jwt.cc
         oauth2/key_store.cc
@@ -21,3 +28,9 @@ leveret_library(leveret_logins COLD
     LIBRARIES leveret_net leveret_core leveret_auth leveret_config leveret_discovery Boost::json
         OpenSSL::Crypto)
 target_include_directories(leveret_logins SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+leveret_optional(leveret_logins LDAP "^ldap/")
+if(LEVERET_LDAP)
+    # libldap is loaded when it is first needed, so only its headers are used here.
+    find_path(LDAP_INCLUDE_DIR openldap.h REQUIRED)
+    target_include_directories(leveret_logins SYSTEM PRIVATE ${LDAP_INCLUDE_DIR})
+endif()

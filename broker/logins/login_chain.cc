@@ -2,6 +2,7 @@
 
 #include "broker/auth/permissions.h"
 #include "broker/logins/http_user_service.h"
+#include "broker/logins/ldap/ldap_user_service.h"
 #include "broker/logins/oauth2/oauth2_backend.h"
 #include "broker/logins/record_decider.h"
 #include "broker/logins/setting_reader.h"
@@ -32,6 +33,15 @@ Result<CacheSettings> read_cache_settings(const BackendContext& context) {
     cache.keeps_refusals = reader.flag("cache_refusals", false);
     LVT_TRY(reader.finish(context.log));
     return cache;
+}
+
+/// The configuration has left out the entries with backends that the build lacks.
+Result<UserService> make_user_service(
+    [[maybe_unused]] ByteView name, const BackendContext& context) {
+#ifndef LEVERET_WITHOUT_LDAP
+    if (name == "ldap") return make_ldap_user_service(context);
+#endif
+    return make_http_user_service(context);
 }
 
 std::shared_ptr<const Rights> rights_with_tags(Rights rights, std::vector<Bytes> tags) {
@@ -119,9 +129,11 @@ private:
         const std::vector<Bytes> tags = tags_of(proved, granted);
         if (authz_.service) {
             principal.rights = rights_with_tags({}, tags);
-            principal.decider = authz_.service->make_decider(
-                {granted.account.user, attempt.password, tags, granted.account.dn},
-                names_.caches_authz);
+            Account account = granted.account;
+            account.password = attempt.password;
+            account.tags = tags;
+            principal.decider =
+                authz_.service->make_decider(std::move(account), names_.caches_authz);
         } else if (granted.principal->rights) {
             principal.rights = rights_with_tags(*granted.principal->rights, tags);
             if (!principal.expires_at) principal.expires_at = granted.principal->expires_at;
@@ -141,13 +153,12 @@ private:
 };
 
 Result<LoginChain::Backend> LoginChain::make_backend(const std::string& name) {
-    if (name == "ldap") return Error{ErrorKind::invalid, "auth_backends: 'ldap' is not built"};
     if (name == kTokenBackend) {
         Result<std::shared_ptr<LoginBackend>> tokens = make_oauth2_backend(context_);
         if (tokens.has_error()) return tokens.error();
         return Backend{std::move(*tokens)};
     }
-    Result<UserService> service = make_http_user_service(context_);
+    Result<UserService> service = make_user_service(name, context_);
     if (service.has_error()) return service.error();
     const Result<CacheSettings> cache = read_cache_settings(context_);
     if (cache.has_error()) return cache.error();

@@ -5,7 +5,8 @@ namespace lvt::broker {
 std::size_t ReplyCache::Entry::size() const {
     constexpr std::size_t kNodeBytes = 96;
     std::size_t bytes = sizeof(Entry) + kNodeBytes + key.capacity() + reply.reason.size() +
-                        reply.account.user.size() + reply.account.dn.size();
+                        reply.account.user.size() + reply.account.dn.size() +
+                        reply.account.bind_name.size();
     for (const Bytes& tag : reply.account.tags) bytes += sizeof(Bytes) + tag.size();
     return bytes;
 }

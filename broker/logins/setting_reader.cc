@@ -89,6 +89,13 @@ void SettingReader::reject(const std::string& name, const std::string& why) {
     mistake_ = fmt::format("{}{}{}: {}", source, prefix_, name, why);
 }
 
+void SettingReader::reject_unread(std::string_view word) {
+    for (const auto& [key, setting] : settings_) {
+        if (key.starts_with(prefix_) && !read_.contains(key) && key.find(word) != std::string::npos)
+            reject(key.substr(prefix_.size()), "unknown key");
+    }
+}
+
 Result<void> SettingReader::finish(LogSink& log) const {
     if (!mistake_.empty()) return Error{ErrorKind::invalid, mistake_};
     for (const auto& [key, setting] : settings_) {

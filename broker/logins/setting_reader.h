@@ -32,6 +32,8 @@ public:
 
     /// Records a mistake. `why` must not contain a secret.
     void reject(const std::string& name, const std::string& why);
+    /// Records a mistake if a key whose name contains `word` has not been read.
+    void reject_unread(std::string_view word);
     /// Returns the first mistake as `invalid`. Otherwise it warns of the keys that were not read.
     [[nodiscard]] Result<void> finish(LogSink& log) const;
 

@@ -24,6 +24,8 @@ struct Account {
     std::vector<Bytes> tags = {};
     /// This is the user's entry in LDAP.
     Bytes dn = {};
+    /// LDAP has accepted the password with this name.
+    Bytes bind_name = {};
 };
 
 struct ServiceReply {

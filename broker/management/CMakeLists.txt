@@ -12,6 +12,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         views/api_stats.cc
         controllers/binding_controller.cc
         api/call.cc
+        api/decided_rights.cc
         api/counted_json.cc
         controllers/definitions_controller.cc
         controllers/deprecated_controller.cc

@@ -5,8 +5,7 @@ namespace lvt::broker {
 std::vector<ServiceKind> wanted_services([[maybe_unused]] const ApplicationOptions& options) {
     std::vector<ServiceKind> all;
 #ifndef LEVERET_WITHOUT_LOGINS
-    const LoginConfig& logins = options.config.logins;
-    if (!logins.chain.empty() || !logins.http_chain.empty()) all.push_back({make_login_service});
+    all.push_back({make_login_service});
 #endif
 #ifndef LEVERET_WITHOUT_HTTP_API
     // Without a port, the HTTP API still serves the control socket and other members.

@@ -4,6 +4,7 @@
 #include "broker/config/load/oauth_terms.h"
 #include "broker/config/syntax/encrypted_value.h"
 #include "broker/config/syntax/erlang_parser.h"
+#include "broker/config/syntax/erlang_writer.h"
 
 #include <fmt/format.h>
 
@@ -127,8 +128,23 @@ private:
         out_.keys.push_back({std::move(key), std::move(value), line_});
     }
 
+    /// Translates the terms of login backends that are neither scalars nor lists of scalars.
+    bool take_login_term(const std::string& key, const ErlangTerm& value) {
+        if (key.starts_with("auth_ldap.queries.")) return add(key, erlang_text(value)), true;
+        const bool is_bind = key == "auth_ldap.dn_lookup_bind" || key == "auth_ldap.other_bind";
+        if (!is_bind && key != "auth_cache.cached_backend") return false;
+        if (value.kind != Kind::tuple || value.items.size() != 2) return false;
+        const std::optional<std::string> first = value_text(value.items[0]);
+        const std::optional<std::string> second = value_text(value.items[1]);
+        if (!first || !second) return false;
+        add(key + (is_bind ? ".user_dn" : ".authn"), *first);
+        add(key + (is_bind ? ".password" : ".authz"), *second);
+        return true;
+    }
+
     bool take_plainly(const std::string& path, const ErlangTerm& value) {
         const std::string key = key_of_term(path);
+        if (take_login_term(key, value)) return true;
         if (has_properties(value)) {
             for (const ErlangTerm& item : value.items) {
                 const ErlangTerm is_true{Kind::atom, "true", {}, item.line};

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace lvt::broker {
 namespace {
 
@@ -84,6 +86,26 @@ std::string shown(std::string_view line) {
     return std::string{line.substr(0, length)} + (length < line.size() ? "..." : "");
 }
 
+/// An LDAP query may stand on the lines between two marks of three quotes, as in RabbitMQ 4.1.
+/// This joins such lines of `text`, except comments, as the value, and returns their number.
+unsigned take_block(std::string_view& text, ConfLine& line) {
+    constexpr std::string_view kMark = "'''";
+    if (line.value != kMark || !line.key.starts_with("auth_ldap.queries.")) return 0;
+    const std::size_t end = text.find(kMark);
+    if (end == std::string_view::npos) return 0;
+    const std::string_view block = text.substr(0, end);
+    std::string joined;
+    for (std::string_view rest = block; !rest.empty();) {
+        const std::string_view one = rest.substr(0, rest.find('\n'));
+        rest.remove_prefix(std::min(one.size() + 1, rest.size()));
+        if (!trimmed(one).starts_with('%')) joined.append(trimmed(one)).append(" ");
+    }
+    if (trimmed(joined).empty()) return 0;
+    line.value = trimmed(joined);
+    text.remove_prefix(end + kMark.size());
+    return static_cast<unsigned>(std::ranges::count(block, '\n'));
+}
+
 }  // namespace
 
 Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view file) {
@@ -108,8 +130,9 @@ Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view
                     file,
                     number,
                     shown(text.substr(0, end)))};
-        if (!line.key.empty()) lines.push_back(std::move(line));
         text.remove_prefix(std::min(end + 1, text.size()));
+        number += take_block(text, line);
+        if (!line.key.empty()) lines.push_back(std::move(line));
     }
     return lines;
 }

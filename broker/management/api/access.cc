@@ -1,6 +1,7 @@
 // Who may ask what: logins, tags, and pages of other origins.
 #include "broker/core/topology/topology.h"
 #include "broker/http/path.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/http_login.h"
 #include "broker/management/api/management_api.h"
 #include "protocol/base/base64.h"
@@ -78,7 +79,7 @@ void authenticate(const CallPtr& call, std::function<void()> proceed) {
             return call->refuse_login(login.refusal);
         }
         call->visitor = Visitor::of(*login.principal, topology);
-        proceed();
+        ask_for_vhosts(call, proceed);
     };
     log_in(call->api.authenticator, call->request, call->api.log, std::move(done));
 }

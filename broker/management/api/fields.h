@@ -123,7 +123,9 @@ inline ColumnContext column_context(const Call& call) {
 /// For ColumnContext::may, as long as the call lives.
 inline auto rights_of(const Call& call) {
     return [&call](const VirtualHost& vhost, Right right, ByteView name) {
-        return call.may(vhost, right, name);
+        // A listing does not ask a backend about each row, so it rules nothing out.
+        const std::shared_ptr<const Rights>& rights = call.visitor.rights;
+        return (rights && rights->is_partial) || call.may(vhost, right, name);
     };
 }
 

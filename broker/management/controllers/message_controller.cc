@@ -6,6 +6,7 @@
 #include "broker/core/message/message_preview.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/topology_errors.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
 
@@ -230,13 +231,40 @@ void forget_offset(const CallPtr& call) {
         [call](const AdminReply&) { call->done(204); });
 }
 
+/// Returns the questions about the call's queue, and about the queues that a move may reach.
+std::vector<AccessQuestion> questions_about(const Call& call, Right right) {
+    const auto about = [&call](ByteView queue, Right wanted) {
+        return AccessQuestion{AccessQuestion::Kind::queue, call.vhost, Bytes(queue), wanted};
+    };
+    std::vector<AccessQuestion> questions{about(call.names[1], right)};
+    if (const auto to = call.text_field("to"); to && call.find_vhost()->find_queue(*to))
+        questions.push_back(about(*to, Right::write));
+    if (!call.flag_field("where_it_died").value_or(false)) return questions;
+    for (const auto& [name, queue] : call.find_vhost()->queues())
+        if (queue->settings.dead_letter_exchange) questions.push_back(about(name, Right::write));
+    return questions;
+}
+
+/// Runs the controller when an external backend, if there is one, has decided the permissions.
+template <Right kRight, void (*kController)(const CallPtr&)>
+void decided(const CallPtr& call) {
+    if (!call->visitor.decider || !call->find_vhost()->find_queue(call->names[1]))
+        return kController(call);
+    ask_decider(call, questions_about(*call, kRight), [call] {
+        call->find_vhost() ? kController(call) : call->not_found();
+    });
+}
+
 constexpr Endpoint kMessageEndpoints[] = {
-    {Verb::post, "/queues/{vhost}/{queue}/peek", Access::vhost, peek},
-    {Verb::post, "/queues/{vhost}/{queue}/move", Access::vhost, move},
-    {Verb::put, "/queues/{vhost}/{queue}/pause", Access::vhost, pause},
-    {Verb::del, "/queues/{vhost}/{queue}/pause", Access::vhost, resume},
-    {Verb::get, "/queues/{vhost}/{queue}/tail", Access::vhost, tail},
-    {Verb::del, "/queues/{vhost}/{queue}/offsets/{name}", Access::vhost, forget_offset},
+    {Verb::post, "/queues/{vhost}/{queue}/peek", Access::vhost, decided<Right::read, peek>},
+    {Verb::post, "/queues/{vhost}/{queue}/move", Access::vhost, decided<Right::read, move>},
+    {Verb::put, "/queues/{vhost}/{queue}/pause", Access::vhost, decided<Right::configure, pause>},
+    {Verb::del, "/queues/{vhost}/{queue}/pause", Access::vhost, decided<Right::configure, resume>},
+    {Verb::get, "/queues/{vhost}/{queue}/tail", Access::vhost, decided<Right::read, tail>},
+    {Verb::del,
+     "/queues/{vhost}/{queue}/offsets/{name}",
+     Access::vhost,
+     decided<Right::read, forget_offset>},
 };
 
 }  // namespace

@@ -18,13 +18,18 @@ constexpr const char* kNotForYou = "User not authorised to access object";
 const SessionState& session_of(const SessionState& session) { return session; }
 const SessionState& session_of(const ChannelState& channel) { return *channel.session; }
 
+/// An external user and an internal one of the same name do not own each other's connections.
+bool is_own(const Principal& user, const SessionState& session) {
+    return session.user == user.user && !session.rights == !user.rights;
+}
+
 /// Who does not watch the broker sees what is its own.
 template <class Row>
 std::function<bool(const Row&)> visible(const CallPtr& call) {
-    return [monitor = call->visitor.monitor, user = call->visitor.name, vhost = call->vhost](
+    return [monitor = call->visitor.monitor, user = call->visitor.principal(), vhost = call->vhost](
                const Row& row) {
         const SessionState& session = session_of(row);
-        return (monitor || session.user == user) &&
+        return (monitor || is_own(user, session)) &&
                (vhost.empty() || session.vhost->name() == vhost);
     };
 }
@@ -65,7 +70,8 @@ const SessionState* find_session(const CallPtr& call) {
         for (const auto& session : lane) {
             if (!session || !session->vhost || session->internal) continue;
             if (connection_name(*session) != call->names[0]) continue;
-            if (call->visitor.monitor || session->user == call->visitor.name) return session.get();
+            if (call->visitor.monitor || is_own(call->visitor.principal(), *session))
+                return session.get();
             call->refuse(kNotForYou);
             return nullptr;
         }
@@ -91,7 +97,7 @@ void close(const CallPtr& call, std::vector<std::uint64_t> numbers, std::functio
 
 void delete_connection(const CallPtr& call) {
     if (const SessionState* const session = find_session(call)) {
-        if (!call->visitor.administrator && session->user != call->visitor.name)
+        if (!call->visitor.administrator && !is_own(call->visitor.principal(), *session))
             return call->refuse(kNotForYou);
         close(call, {session->number}, [call] { call->done(204); });
     }
@@ -102,8 +108,11 @@ void delete_connections_of_user(const CallPtr& call) {
         return call->refuse(kNotForYou);
     std::vector<std::uint64_t> numbers;
     for (const auto& lane : call->api.core.sessions())
-        for (const auto& session : lane)
-            if (session && session->user == call->names[0]) numbers.push_back(session->number);
+        for (const auto& session : lane) {
+            if (!session || session->user != call->names[0]) continue;
+            if (call->visitor.administrator || is_own(call->visitor.principal(), *session))
+                numbers.push_back(session->number);
+        }
     close(call, std::move(numbers), [call] {
         if (!call->is_of_all()) return call->done(204);
         call->ask_members(
@@ -192,8 +201,8 @@ void list_consumers(const CallPtr& call) {
     answer_rows_of<ConsumerSource>(
         call,
         std::move(vhosts),
-        [monitor = call->visitor.monitor, user = call->visitor.name](const ConsumerRow& row) {
-            return monitor || row.consumer.channel->session->user == user;
+        [monitor = call->visitor.monitor, user = call->visitor.principal()](const auto& row) {
+            return monitor || is_own(user, *row.consumer.channel->session);
         });
 }
 

@@ -54,6 +54,7 @@ json::value rights_json(const Rights& rights) {
     json::object out{
         {"tags", json::value_from(rights.tags)}, {"permissions", permissions}, {"topics", topics}};
     if (rights.grants) out["grants"] = grants_json(*rights.grants);
+    if (rights.is_partial) out["partial"] = true;
     return out;
 }
 
@@ -76,6 +77,7 @@ std::shared_ptr<const Rights> rights_from_json(const json::value& value) {
                 write, read, pattern(write), pattern(read)};
         if (const json::value* const grants = value.as_object().if_contains("grants"))
             rights->grants = grants_from_json(*grants);
+        rights->is_partial = value.as_object().contains("partial");
     } catch (const std::exception&) {
         return nullptr;
     }
