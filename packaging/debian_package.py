@@ -29,7 +29,7 @@ C_FILES = ("usr/lib/libleveret.so", "usr/lib/pkgconfig/leveret.pc")
 BROKER = """\
 Section: net
 Depends: {libraries}, adduser
-Suggests: amqp-tools, libcurl4
+Suggests: amqp-tools, libcurl4, libldap-2.5-0
 Description: message broker for AMQP 0-9-1
  Leveret speaks AMQP 0-9-1 as RabbitMQ does, reads RabbitMQ's configuration and
  answers rabbitmqctl's verbs. It keeps durable queues on disk.

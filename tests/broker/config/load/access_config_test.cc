@@ -77,6 +77,23 @@ TEST_F(AccessConfig, ResolvesTheCacheAndHidesTheSecretsOfBackends) {
     EXPECT_EQ(format_settings(config, false).find("s3cret"), std::string::npos);
 }
 
+TEST_F(AccessConfig, ReadsLdapQueriesFromBlocksAndTerms) {
+    file(
+        "auth_ldap.queries.tags = '''\n[{a,\n% why\n {constant, true}}]\n'''\n"
+        "auth_backends.1 = ldap\n");
+    file(
+        R"([{rabbitmq_auth_backend_ldap, [{other_bind, {"cn=a", <<"p">>}},
+            {vhost_access_query, {'not', {exists, "a\\,\"\n"}}}]}].)",
+        "a.config");
+    const Config config = load();
+    const LoginSettings& given = config.logins.settings;
+    EXPECT_EQ(given.at("auth_ldap.queries.tags").value, "[{a, {constant, true}}]");
+    EXPECT_EQ(setting(config, "auth_backends.1"), "ldap from DIR/r.conf:6");
+    EXPECT_EQ(given.at("auth_ldap.other_bind.password").value, "p");
+    EXPECT_EQ(
+        given.at("auth_ldap.queries.vhost_access").value, R"({not, {exists, "a\\,\"\012"}})");
+}
+
 TEST_F(AccessConfig, PasswordsAreDemandedAsByRabbitmqsValidators) {
     set("credential_validator.min_length", "8");
     EXPECT_EQ(load().password_demand.bytes_min, 8u);
