@@ -153,6 +153,8 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     request.loopback = peer_.loopback;
     request.owner = peer_.owner && !direct_user;
     request.by_certificate = external || direct_user;
+    // No backend is asked for a link, because one might know another user of the same name.
+    if (direct_user) request.principal = Principal{request.user};
     request.renounces_impersonator = renounces(kImpersonatorTag);
     request.renounces_monitoring = renounces(kMonitoringTag);
     request.stats = session_.stats;

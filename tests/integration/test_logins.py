@@ -282,6 +282,17 @@ class SameName(LoginCase):
                            **self.external)
         self.assertIn("must have a user and a password", answer.text)
 
+    def test_a_link_of_the_record_does_not_ask_the_service(self):
+        self.start(*self.http_service(), "auth_backends.1=http", "auth_backends.2=internal",
+                   "links.limit_to_author=true")
+        self.add_user("inner", "policymaker")
+        self.service.answer = lambda kind, fields: "deny" if "password" in fields else "allow"
+        shovel = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}
+        self.done(201, "PUT", "/parameters/shovel/%2F/s", {"value": shovel}, user="inner",
+                  password="pw")
+        await_true(lambda: len(self.get("/queues")) == 2, self.broker.log_text)
+        self.assertEqual([], [one for one in self.service.requests if "password" not in one[2]])
+
     def test_an_sqs_key_has_only_the_rights_of_the_record(self):
         port = PortHolder()
         self.addCleanup(port.socket.close)
