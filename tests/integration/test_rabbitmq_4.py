@@ -103,6 +103,14 @@ class Keys(Case):
                          {one["name"] for one in self.get("/queues") if one["type"] == "quorum"})
         self.assertEqual("quorum", self.get("/overview")["default_queue_type"])
 
+    def test_a_virtual_host_without_a_default_type_can_be_written_back(self):
+        self.done(201, "PUT", "/vhosts/v", {})
+        read = self.get("/vhosts/v?columns=description,tags,default_queue_type")
+        self.done(204, "PUT", "/vhosts/v", read)
+        self.done(201, "PUT", "/queues/v/a", {"durable": True})
+        self.ctl("update_vhost_metadata", "v", "--default-queue-type", read["default_queue_type"])
+        self.done(201, "PUT", "/queues/v/b", {"durable": True})
+
     def test_compatibility_sets_defaults_that_other_keys_override(self):
         for settings, version, timeout in (
                 ((), "3.13.7", 0), (("rabbitmq_compatibility=4.2",), "4.2.5", 1800000),

@@ -129,7 +129,8 @@ void authenticate_user(const ControlRequest& request) {
 void store_vhost(bool adds, const ControlRequest& request) {
     DescribeVhost about = current_description(request.topology(), request.word(0));
     if (const auto given = request.option("description")) about.description = *given;
-    if (const auto given = request.option("default-queue-type")) about.default_queue_type = *given;
+    if (const auto given = request.option("default-queue-type"))
+        set_default_queue_type(about, *given);
     if (const auto given = request.option("tags")) about.tags = parse_tags(json::value(*given));
     if (adds) return commit_changes(request, {PutVhost{request.word(0)}, std::move(about)});
     commit_changes(request, {std::move(about)});

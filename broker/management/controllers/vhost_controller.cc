@@ -128,7 +128,8 @@ void put_vhost(const CallPtr& call) {
     const bool existed = call->api.core.topology().find_vhost(name) != nullptr;
     DescribeVhost about = current_description(call->api.core.topology(), name);
     if (const auto text = call->text_field("description")) about.description = *text;
-    if (const auto text = call->text_field("default_queue_type")) about.default_queue_type = *text;
+    if (const auto text = call->text_field("default_queue_type"))
+        set_default_queue_type(about, *text);
     if (const json::value* const tags = call->body.if_contains("tags"); tags && !tags->is_null())
         about.tags = parse_tags(*tags);
     const auto tracing = call->flag_field("tracing");

@@ -43,6 +43,10 @@ DescribeVhost current_description(const Topology& topology, const Bytes& vhost) 
     return {vhost, known.description, known.tags, known.default_queue_type};
 }
 
+void set_default_queue_type(DescribeVhost& about, ByteView type) {
+    about.default_queue_type = type == "undefined" ? ByteView() : type;
+}
+
 amqp::Table limits_without(const amqp::Table& limits, ByteView name) {
     amqp::Table others;
     for (const auto& [key, value] : limits.view())

@@ -29,6 +29,8 @@ inline constexpr ByteView kVhostLimitsComponent = "vhost-limits";
 
 /// Returns the present description of a virtual host, to which the caller applies its changes.
 [[nodiscard]] DescribeVhost current_description(const Topology& topology, const Bytes& vhost);
+/// Accepts "undefined", which listings report for a virtual host without a default type.
+void set_default_queue_type(DescribeVhost& about, ByteView type);
 [[nodiscard]] amqp::Table limits_without(const amqp::Table& limits, ByteView name);
 
 [[nodiscard]] Result<PutGlobalParameter> make_global_parameter(
