@@ -87,6 +87,9 @@ class Overview(PageCase):
             self.sentences(queues=[tasks], consumers=[held]))
         held["unacknowledged_ms"] = 5000
         self.assertEqual([], self.sentences(queues=[tasks], consumers=[held]))
+        self.assertEqual("2 queues have 1 of 3 replicas and no leader.", self.sentences(
+            nodes=[{"name": "a", "running": True}, {"name": "b"}, {"name": "c"}],
+            replicas=[{"queues": 2, "has_leader": False, "online": 2, "replicas": 3}])[-1])
         tasks["messages_details"] = {"avg_rate": 3.5}
         self.assertEqual(
             ["tasks grows by 3.5/s: its 2 consumers do not keep up. "
@@ -459,6 +462,9 @@ class Settings(PageCase):
         self.open("#/definitions")
         page = self.browser
         for text, reads in (("{", "is not JSON"), ("[]", "no definitions"),
+                            ('{"queues": [null]}', '"queues" is not a list of objects'),
+                            ('{"name": "x"}', "no definitions"),
+                            ('{"users": 5}', '"users" is not a list of objects'),
                             (json.dumps(file), "30 new queues")):
             path = self.directory / f"{len(text)}.json"
             path.write_text(text)

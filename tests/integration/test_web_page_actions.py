@@ -280,7 +280,106 @@ class Links(PageCase):
         self.has_no_errors()
 
 
+class Forms(PageCase):
+    """Forms send exactly what was entered, and screens show exactly what is stored."""
+
+    def test_numbers_keep_all_64_bits(self):
+        large = 2**63 - 1
+        page = self.browser
+        self.open("#/queues")
+        page.click("New queue")
+        page.fill("name", "q", "details")
+        page.fill("arguments", json.dumps({"x-max-length": large}))
+        page.click("Create")
+        page.reads(f"x-max-length\n{large}")
+
+        page.click("Publish a message")
+        page.fill("payload", f'{{"id":{large},"b":[1.10,{{}}],"2":"\\",:[","2":0}}')
+        page.fill("headers", json.dumps({"id": large - 2}))
+        page.click("Publish")
+        page.reads("The message is in the queue.")
+        page.click("Browse")
+        page.first(".messages summary").click()
+        page.reads(f"id\n{large - 2}")
+        self.assertEqual(
+            ["{", f'  "id": {large},', '  "b": [', "    1.10,", "    {}", "  ],",
+             '  "2": "\\",:[",', '  "2": 0', "}"], page.first("pre").text.splitlines())
+        self.assertEqual({"id": large - 2}, self.channel.basic_get("q")[1].headers)
+
+        file = self.directory / "definitions.json"
+        file.write_text(json.dumps({"queues": [
+            {"vhost": "/", "name": name, "durable": True, "arguments": {"x-max-length": large - 1}}
+            for name in ("q", "new")]}))
+        self.go("#/definitions")
+        page.first("[type=file]").send_keys(str(file))
+        page.reads("q (arguments)")
+        page.click("Import", "form")
+        page.reads("The definitions are imported")
+        self.assertEqual(large - 1, self.get("/queues/%2F/new")["arguments"]["x-max-length"])
+        self.has_no_errors()
+
+    def test_names_that_differ_in_spaces_stay_apart(self):
+        for vhost, queue in (("a", "b  c"), ("a b", " c"), ("a  b", "d")):
+            self.done(201, "PUT", f"/vhosts/{quoted(vhost)}", {})
+            self.done(201, "PUT", f"/queues/{quoted(vhost, queue)}", {})
+        page = self.browser
+        self.open("#/queues?name=c")
+        page.until(lambda: len(page.all("tbody input")) == 2, "two queues")
+        for box in page.all("tbody input"):
+            box.click()
+        page.click("Delete")
+        page.reads("Delete 2 queues?")
+        page.click("Keep", "dialog")
+
+        self.go("#/users")
+        page.click("New user")
+        page.fill("name", "eve")
+        page.select("vhost", "a  b")
+        page.click("Create")
+        page.reads("Topic permissions")
+        self.assertEqual(["a  b"], [one["vhost"] for one in self.get("/users/eve/permissions")])
+
+        # The user has no password yet, so "No password" is ticked.
+        page.fill("password", "pw")
+        page.first("[value=management]").click()
+        page.click("Save")
+        page.reads("eve is changed.")
+        self.assertEqual(200, self.ask("GET", "/whoami", user="eve", password="pw").status)
+        page.until(lambda: not page.all("[name=none]:checked"), "a password")
+        self.has_no_errors()
+
+    def test_a_default_queue_type_applies_unless_another_is_chosen(self):
+        self.done(201, "PUT", "/vhosts/v", {"default_queue_type": "quorum"})
+        page = self.browser
+        self.open()
+        for chosen, expected in (("", "quorum"), ("classic", "classic")):
+            self.go("#/queues/v")
+            page.click("New queue")
+            page.fill("name", expected, "details")
+            page.select("type", chosen)
+            page.click("Create")
+            page.reads(f"Type\n{expected}")
+
+        self.go("#/vhosts/%2F")
+        page.fill("description", "changed")
+        page.click("Save")
+        page.reads("/ is changed.")
+        self.assertEqual("undefined", self.get("/vhosts/%2F")["default_queue_type"])
+        self.has_no_errors()
+
+
 class Frame(PageCase):
+    def test_names_the_tag_that_an_address_needs(self):
+        self.add_user("eve", "management", permissions=False)
+        self.open("#/queues", "eve", "pw")
+        self.browser.reads("You have access to no virtual host.")
+        for address, tags in (("log", '"administrator"'), ("nodes", '"monitoring"'),
+                              ("vhosts/%2F", '"administrator"'),
+                              ("dynamic-shovels/%2F/s", '"monitoring" or "policymaker"')):
+            self.go(f"#/{address}")
+            self.browser.reads(f"You need the tag {tags} for this.")
+        self.has_no_errors()
+
     def test_shows_the_version_and_the_name_of_the_cluster(self):
         version = subprocess.check_output([leveret_broker.LEVERET, "--version"], text=True).split()
         self.open("#/cluster-name")

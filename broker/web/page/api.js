@@ -1,6 +1,7 @@
 // The HTTP API, in the name of the user who has logged in.
 
 import {useEffect, useRef, useState} from './libraries.js';
+import {parse} from './json.js';
 
 /** @typedef {{name: string, tags: string[]}} User */
 
@@ -54,7 +55,7 @@ export async function ask(path, options = {}) {
   }
   const text = await response.text();
   const isJson = response.headers.get('content-type')?.includes('json');
-  const value = text && isJson ? JSON.parse(text) : null;
+  const value = text && isJson ? parse(text) : null;
   if (response.ok) return value;
   if (response.status === 401 && value?.error === 'not_authorized' && !options.login) logOut();
   if (response.status === 404 && options.missing) throw new Refusal(404, options.missing);

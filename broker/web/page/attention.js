@@ -42,9 +42,12 @@ function ofNode(node) {
 /**
  * Describes replicated queues that lack replicas or a leader.
  * @param {Api.ReplicaGroup} group
+ * @param {Api.ClusterNode[]} nodes This is empty for a user who may not list them.
  * @returns {Sentence[]}
  */
-function ofReplicas({queues, has_leader: hasLeader, online, replicas}) {
+function ofReplicas({queues, has_leader: hasLeader, online: reported, replicas}, nodes) {
+  // The broker still counts a hung node's replicas for a while after it lists the node as down.
+  const online = Math.min(reported, nodes.filter(one => one.running).length || reported);
   if (hasLeader && online === replicas) return [];
   const has = ` ${queues === 1 ? 'has' : 'have'} ${online} of ${counted(replicas, 'replica')}`;
   const are = queues === 1 ? 'is' : 'are';
@@ -143,7 +146,7 @@ export function sentencesOf(facts) {
   const ready = new Map(queues.map(one => [path(one.vhost, one.name), one.messages_ready]));
   const all = [
     ...nodes.flatMap(ofNode),
-    ...replicas.flatMap(ofReplicas),
+    ...replicas.flatMap(one => ofReplicas(one, nodes)),
     ...ofUnavailable(Math.max(unavailable, down.length), down),
     ...links.flatMap(ofLink),
     ...consumers.flatMap(one =>

@@ -1,5 +1,7 @@
 // What an import of definitions would change, by comparing its file with what there is.
 
+import {isObject} from './json.js';
+
 /**
  * One kind of definitions: its list in the file, what one is called, and what one is known by.
  * `stays`: the broker leaves those alone that exist.
@@ -60,6 +62,19 @@ function shownName({list, by}, one, ofVhost) {
     return `${one.source} → ${one.destination} (${one.routing_key})${vhost}`;
   const names = by.filter(field => field !== 'vhost').map(field => one[field]);
   return names.join(' ') + (list.endsWith('permissions') ? ` in ${one.vhost}` : vhost);
+}
+
+/**
+ * Says why `changesOf` cannot read a file's content, or returns nothing if it can.
+ * @param {unknown} file
+ */
+export function faultOf(file) {
+  if (!isObject(file) || !KINDS.some(({list}) => list in file)) return 'holds no definitions';
+  const wrong = KINDS.find(({list}) => {
+    const entries = file[list] ?? [];
+    return !Array.isArray(entries) || !entries.every(isObject);
+  });
+  return wrong && `is invalid: "${wrong.list}" is not a list of objects`;
 }
 
 /**

@@ -32,6 +32,7 @@ export const Brand = ({cluster}) => html`<div class="brand">
 
 export const LostMajority = () => html`<section class="card outage" role="alert">
   <h2>This node does not reach a majority of its cluster.</h2>
-  <p>Replicated queues are unavailable here, and definitions cannot be changed. The messages of
-    these queues stay on disk, but their number is unknown. Lists omit the clients of unreachable
-    nodes. Start the missing nodes, or repair the network between them.</p></section>`;
+  <p>Replicated queues are unavailable here. Their messages stay on disk, but their number is
+    unknown. Changes of definitions fail, but can still take effect when the majority returns.
+    Lists omit the clients of unreachable nodes. Start the missing nodes, or repair the network
+    between them.</p></section>`;

@@ -3,8 +3,9 @@
 import {html, useState} from './libraries.js';
 import {Refusal, ask, usePolled} from './api.js';
 import {path} from './address.js';
-import {changesOf} from './changes.js';
+import {changesOf, faultOf} from './changes.js';
 import {counted, number} from './format.js';
+import {parse} from './json.js';
 import {act} from './parts.js';
 
 /** @import {EventAt, OnForm, OnInput, OnSelect} from './events.js' */
@@ -37,12 +38,12 @@ async function save(vhost) {
 async function previewImport(file, vhost) {
   let content;
   try {
-    content = JSON.parse(await file.text());
+    content = parse(await file.text());
   } catch (error) {
     throw new Refusal(0, `${file.name} is not JSON: ${/** @type {Error} */ (error).message}`);
   }
-  if (!content || typeof content !== 'object' || Array.isArray(content))
-    throw new Refusal(0, `${file.name} holds no definitions.`);
+  const fault = faultOf(content);
+  if (fault) throw new Refusal(0, `${file.name} ${fault}.`);
   return {content, changes: changesOf(content, await ask(placeOf(vhost)), vhost !== '')};
 }
 
@@ -123,7 +124,8 @@ export function Definitions() {
       <div class="row"><label>Of <select value=${vhost}
           onChange=${(/** @type {OnSelect} */ event) => setVhost(event.currentTarget.value)}>
           <option value="">the whole broker</option>
-          ${vhosts?.map(({name}) => html`<option key=${name}>${name}</option>`)}</select></label>
+          ${vhosts?.map(({name}) => html`<option key=${name} value=${name}>${name}</option>`)}
+        </select></label>
         <button onClick=${() => act(() => save(vhost))}>Save as a file</button></div></section>
     <${Import} key=${vhost} vhost=${vhost}/>`;
 }

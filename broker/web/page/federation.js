@@ -36,8 +36,7 @@ function Status({names: [vhost, name], cluster}) {
 
 /** @param {ScreenProps} props */
 export const Federation = props => html`
-  ${(may(props.user, 'monitoring') || !may(props.user, 'policymaker')) && html`
-    <${Status} ...${props}/>`}
+  ${may(props.user, 'monitoring') && html`<${Status} ...${props}/>`}
   ${may(props.user, 'policymaker') && html`
     <${Parameters} component=${UPSTREAM} title="Upstreams"/>
     <${NewParameter} component=${UPSTREAM} valueOf=${upstreamOf}><div class="row">

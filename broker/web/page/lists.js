@@ -4,7 +4,7 @@ import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {change} from './address.js';
 import {number} from './format.js';
-import {Head, Pages, Search, orderBy} from './parts.js';
+import {Head, Pages, Search, optionsOf, orderBy} from './parts.js';
 
 /** @import {Polled} from './api.js' */
 /** @import * as Api from './rows.js' */
@@ -56,6 +56,5 @@ export function useVhosts() {
 }
 
 /** @param {{vhosts: string[], chosen?: string}} props */
-export const VhostField = ({vhosts, chosen}) => html`<label>Virtual host <select name="vhost">
-  ${vhosts.map(one => html`<option key=${one} value=${one}
-    defaultSelected=${one === chosen}>${one}</option>`)}</select></label>`;
+export const VhostField = ({vhosts, chosen}) => html`<label>Virtual host
+  <select name="vhost" required>${optionsOf(vhosts, chosen)}</select></label>`;

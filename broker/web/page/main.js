@@ -6,7 +6,7 @@ import {path, read} from './address.js';
 import {Brand, LostMajority, useCluster} from './cluster.js';
 import {Login, isReturning} from './login.js';
 import {Overview} from './overview.js';
-import {FILES, SETTINGS, TABS, placeOf, tabOf} from './screens.js';
+import {FILES, SETTINGS, TABS, placeOf, tabOf, tagsFor} from './screens.js';
 
 /** @import {Place, Tab} from './screens.js' */
 
@@ -44,6 +44,10 @@ function Loaded({place: [file, part], ...props}) {
 const Missing = () => html`<section class="card"><h1>There is no such page</h1>
   <p>The <a href="api/">HTTP API</a> and <code>leveret ctl</code> can do more than this page.</p>
   </section>`;
+
+/** @param {{tags: string[]}} props */
+const Forbidden = ({tags}) => html`<section class="card"><h1>You may not open this screen</h1>
+  <p>You need the tag ${tags.map(tag => `"${tag}"`).join(' or ')} for this.</p></section>`;
 
 /** @param {KeyboardEvent} event */
 function followKey(event) {
@@ -87,8 +91,10 @@ function Frame({user}) {
   useEffect(() => {
     scrollTo(0, 0);
   }, [key]);
+  /** @param {string[] | undefined} tags */
+  const hasOne = tags => tags?.some(tag => may(user, tag)) ?? true;
   /** @param {Tab[]} tabs */
-  const forUser = tabs => tabs.filter(({tags}) => tags?.some(tag => may(user, tag)) ?? true);
+  const forUser = tabs => tabs.filter(({tags}) => hasOne(tags));
   const settings = forUser(SETTINGS);
   const first = tabOf(names);
   const isSetting = SETTINGS.some(one => one.name === first);
@@ -111,6 +117,7 @@ function Frame({user}) {
       ${isSetting && html`<${Tabs} tabs=${settings} label="Settings" current=${first}
         kind="below"/>`}
       ${!names.length ? html`<${Overview} ...${props}/>`
+        : !hasOne(tagsFor(names)) ? html`<${Forbidden} tags=${tagsFor(names)}/>`
         : place ? html`<${Loaded} key=${key} place=${place} ...${props}/>`
         : html`<${Missing}/>`}
     </main>`;

@@ -3,6 +3,7 @@
 import {html, useState} from './libraries.js';
 import {Refusal, ask} from './api.js';
 import {clock, counted, duration, moment} from './format.js';
+import {indented} from './json.js';
 import {Entries, Facts, act} from './parts.js';
 
 /** @import {OnDetails, OnInput} from './events.js' */
@@ -22,18 +23,6 @@ function bodyOf({payload, payload_encoding: encoding}) {
   if (encoding !== 'base64')
     return {text: payload, isText: true, size: new TextEncoder().encode(payload).length};
   return {text: payload, isText: false, size: atob(payload).length};
-}
-
-/**
- * JSON with its lines; any other text as it is.
- * @param {string} text
- */
-function inLines(text) {
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return text;
-  }
 }
 
 /**
@@ -65,7 +54,7 @@ function Body({at, message, onLonger}) {
     onLonger(found);
     return `${counted(Math.min(truncate, found.payload_bytes), 'byte')} are shown.`;
   });
-  return html`<pre tabindex="0" aria-label="Body">${isText && !isCut ? inLines(text) : text}</pre>
+  return html`<pre tabindex="0" aria-label="Body">${isText && !isCut ? indented(text) : text}</pre>
     ${!isText && html`<p class="dim">The body is binary. It is shown as base64.</p>`}
     ${isCut && html`<p class="dim">These are the first ${counted(size, 'byte')} of
       ${' '}${counted(message.payload_bytes, 'byte')}.

@@ -4,6 +4,7 @@ import {html, render, useEffect, useRef, useState} from './libraries.js';
 import {Refusal} from './api.js';
 import {change, link} from './address.js';
 import {clock, number} from './format.js';
+import {isObject, parse} from './json.js';
 
 /** @import {OnForm, OnInput} from './events.js' */
 
@@ -21,6 +22,14 @@ export const QueueName = ({queue}) => html`
   ${queue.state === 'down' && html`<span class="tag bad">down</span>`}
   <${VhostTag} vhost=${queue.vhost}/>
   ${queue.type && queue.type !== 'classic' && html`<span class="tag">${queue.type}</span>`}`;
+
+/**
+ * An option without a value would submit its text with the white space collapsed.
+ * @param {string[]} names
+ * @param {string} [chosen]
+ */
+export const optionsOf = (names, chosen) => names.map(name => html`
+  <option key=${name} value=${name} defaultSelected=${name === chosen}>${name}</option>`);
 
 /** @typedef {{by: string, reverse: boolean}} Order of rows, by a column of the HTTP API */
 
@@ -202,8 +211,8 @@ export function Search({label, value, onChange}) {
 function objectOf(text) {
   if (!text.trim()) return {};
   try {
-    const value = JSON.parse(text);
-    return value && typeof value === 'object' && !Array.isArray(value) ? value : null;
+    const value = parse(text);
+    return isObject(value) ? value : null;
   } catch {
     return null;
   }

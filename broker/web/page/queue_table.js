@@ -1,6 +1,7 @@
 // Queues as rows.
 
 import {html} from './libraries.js';
+import {path} from './address.js';
 import {UNKNOWN, duration, number, rate} from './format.js';
 import {Head, QueueName} from './parts.js';
 
@@ -77,7 +78,7 @@ function Row({queue, replicas, chosen, onChoose}) {
 }
 
 /** @param {Api.Queue} queue */
-export const keyOf = queue => `${queue.vhost} ${queue.name}`;
+export const keyOf = queue => path(queue.vhost, queue.name);
 
 /**
  * `rows`: room is kept for so many. With `onOrder` and `onChoose` the user may order and choose.

@@ -6,10 +6,12 @@ import {change, link, path} from './address.js';
 import {counted, number} from './format.js';
 import {VhostField, useVhosts} from './lists.js';
 import {COLUMNS, QueueTable, RECENT, keyOf} from './queue_table.js';
-import {Pages, Search, Trouble, act, confirmed, lack, orderBy} from './parts.js';
+import {
+  JsonField, Pages, Search, Trouble, act, confirmed, lack, orderBy, useJsonForm,
+} from './parts.js';
 
 /** @import {Polled} from './api.js' */
-/** @import {OnForm, OnInput} from './events.js' */
+/** @import {OnInput} from './events.js' */
 /** @import * as Api from './rows.js' */
 
 const PAGE = 50;
@@ -38,15 +40,13 @@ async function deleteEach(queues, below, done) {
 
 /** @param {{vhosts: string[], vhost?: string}} props */
 function NewQueue({vhosts, vhost: chosen}) {
-  const [type, setType] = useState('classic');
-  /** @param {OnForm} event */
-  const submit = async event => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget);
+  const [type, setType] = useState('');
+  const {isWrong, submit} = useJsonForm('arguments', async (form, args) => {
     const [name, vhost, age, size] =
       ['name', 'vhost', 'age', 'size'].map(field => String(form.get(field) ?? ''));
     const body = {durable: true, arguments: {
-      ...type !== 'classic' && {'x-queue-type': type},
+      ...args,
+      ...type && {'x-queue-type': type},
       ...age && {'x-max-age': age},
       ...size && {'x-max-length-bytes': Math.round(Number(size) * 1e6)},
     }};
@@ -55,18 +55,21 @@ function NewQueue({vhosts, vhost: chosen}) {
       return `${name} is ready for messages.`;
     });
     if (made) location.hash = link('queues', vhost, name);
-  };
+  });
   return html`<details class="card"><summary>New queue</summary>
     <form class="row" onSubmit=${submit}>
       <label>Name <input name="name" required/></label>
       <${VhostField} vhosts=${vhosts} chosen=${chosen}/>
       <label>Type <select name="type"
         onChange=${(/** @type {OnInput} */ event) => setType(event.currentTarget.value)}>
+        <option value="">the virtual host's default</option>
         <option>classic</option><option>quorum</option><option>stream</option></select></label>
       ${type === 'stream' && html`
         <label>Maximum age <input name="age" placeholder="7D" pattern="[1-9][0-9]*[YMDhms]"
           title="A number and one of Y, M, D, h, m and s"/></label>
         <label>Maximum size in MB <input name="size" type="number" min="1" step="any"/></label>`}
+      <${JsonField} label="Arguments" name="arguments" isWrong=${isWrong}
+        example=${{'x-message-ttl': 60000}}/>
       <button class="main">Create</button></form></details>`;
 }
 
@@ -141,7 +144,8 @@ export function Queues({names: [vhost], query}) {
         onOrder=${(/** @type {string} */ by) => orderBy(order, by)}
         chosen=${chosen} onChoose=${choose}/>
       ${value?.items.length === 0 && html`<p class="dim">
-        ${name ? 'No queue has this in its name.' : 'There are no queues yet.'}</p>`}
+        ${name ? 'No queue has this in its name.' : vhosts?.length === 0
+          ? 'You have access to no virtual host.' : 'There are no queues yet.'}</p>`}
       <${Pages} page=${page} pages=${value?.page_count}/>
     </section>
     ${vhosts && html`<${NewQueue} vhosts=${vhosts} vhost=${vhost}/>`}`;

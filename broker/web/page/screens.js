@@ -38,6 +38,16 @@ const ALIASES = new Map([
 /** @param {string[]} names The parts of an address. */
 export const tabOf = ([first = '']) => ALIASES.get(first) ?? first;
 
+/**
+ * Returns the tags of which a user needs one to open an address, or nothing if all users may.
+ * @param {string[]} address
+ */
+export function tagsFor(address) {
+  const name = tabOf(address);
+  if (name === 'vhosts' && address.length > 1) return ['administrator'];
+  return [...TABS, ...SETTINGS].find(one => one.name === name)?.tags;
+}
+
 // All but the first screen are loaded when they are first opened.
 export const FILES = {
   channels: () => import('./channels.js'),

@@ -65,7 +65,7 @@ function Status({names: [vhost, name], cluster}) {
 
 /** @param {ScreenProps} props */
 export const Shovels = props => html`
-  ${may(props.user, 'monitoring') || !may(props.user, 'policymaker')
+  ${may(props.user, 'monitoring')
     ? html`<${Status} ...${props}/>` : html`<${Parameters} component=${SHOVEL} title="Shovels"/>`}
   ${may(props.user, 'policymaker') && html`
     <${NewParameter} component=${SHOVEL} valueOf=${shovelOf}>

@@ -4,6 +4,7 @@ import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {path} from './address.js';
 import {Limits} from './limits.js';
+import {VhostField} from './lists.js';
 import {Trouble, act, confirmed} from './parts.js';
 import {TagFields, tagsOf} from './users.js';
 
@@ -22,9 +23,9 @@ function Login({at, known, onSet}) {
     const form = new FormData(fields);
     const password = String(form.get('password'));
     const {password_hash, hashing_algorithm} = known;
-    // Without any of these it would lose its password.
-    const same = password ? {password} : {password_hash, hashing_algorithm};
-    const login = form.has('none') ? {} : same;
+    // A request without a password or a hash clears the password.
+    const kept = form.has('none') ? {} : {password_hash, hashing_algorithm};
+    const login = password ? {password} : kept;
     const done = await act(async () => {
       await ask(at, {method: 'PUT', body: {tags: tagsOf(form), ...login}});
       return `${known.name} is changed.`;
@@ -33,7 +34,7 @@ function Login({at, known, onSet}) {
     onSet();
   };
   return html`<section class="card"><h2>Login</h2>
-    <form key=${known.tags.join()} onSubmit=${submit}>
+    <form key=${`${known.tags} ${known.password_hash}`} onSubmit=${submit}>
     <input hidden readonly name="name" autocomplete="username" value=${known.name}/>
     <div class="row"><label>New password <input name="password" type="password"
         autocomplete="new-password" placeholder=${known.password_hash ? 'as it is' : 'none'}/>
@@ -68,15 +69,14 @@ function Permissions({title, about, rows, vhosts, fields, onPut, onRemove, refre
     ${rows.length > 0 && html`<table><thead><tr><th scope="col">Virtual host</th>
         ${fields.map(([, label]) => html`<th scope="col" class="text" key=${label}>${label}</th>`)}
         <th><span class="unseen">Remove</span></th></tr></thead>
-      <tbody>${rows.map(row => html`<tr key=${`${row.vhost} ${row.exchange}`}>
+      <tbody>${rows.map(row => html`<tr key=${path(row.vhost, row.exchange)}>
         <th scope="row">${row.vhost}</th>
         ${fields.map(([name]) => html`<td class="text loose" key=${name}>
           ${row[name] ? html`<code>${row[name]}</code>` : html`<span class="dim">none</span>`}
         </td>`)}
         <td><button class="quiet" aria-label=${`Remove ${row.vhost} ${row.exchange ?? ''}`}
           onClick=${() => remove(row)}>Remove</button></td></tr>`)}</tbody></table>`}
-    <form class="row" onSubmit=${submit}><label>Virtual host <select name="vhost">
-      ${vhosts.map(one => html`<option key=${one}>${one}</option>`)}</select></label>
+    <form class="row" onSubmit=${submit}><${VhostField} vhosts=${vhosts}/>
       ${fields.map(([name, label, usual]) => html`<label key=${name}>${label}
         <input name=${name} size="12" defaultValue=${usual}/></label>`)}
       <button>Set</button></form></section>`;

@@ -4,7 +4,7 @@ import {html} from './libraries.js';
 import {Refusal, ask, usePolled} from './api.js';
 import {change, link, only, path} from './address.js';
 import {number} from './format.js';
-import {Head, Pages, Search, Trouble, act, orderBy} from './parts.js';
+import {Head, Pages, Search, Trouble, act, optionsOf, orderBy} from './parts.js';
 
 /** @import {Polled} from './api.js' */
 /** @import {OnForm} from './events.js' */
@@ -70,7 +70,7 @@ function NewUser({vhosts}) {
       <label>Password <input name="password" type="password" autocomplete="new-password"
         placeholder="none: certificates only"/></label>
       <label>May do everything in <select name="vhost">
-        ${vhosts.map(one => html`<option key=${one}>${one}</option>`)}
+        ${optionsOf(vhosts)}
         <option value="">no virtual host yet</option></select></label></div>
     <${TagFields} tags=${[]}/>
     <button class="main">Create</button></form></details>`;

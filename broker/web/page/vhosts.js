@@ -6,7 +6,7 @@ import {link, path} from './address.js';
 import {atLeast, counted, number} from './format.js';
 import {Limits} from './limits.js';
 import {useList, useVhosts} from './lists.js';
-import {Trouble, act, confirmed} from './parts.js';
+import {Trouble, act, confirmed, optionsOf} from './parts.js';
 
 /** @import {OnForm} from './events.js' */
 /** @import * as Api from './rows.js' */
@@ -20,8 +20,8 @@ const TYPES = ['classic', 'quorum', 'stream'];
 const Fields = ({about = {}}) => html`
   <label>Description <input name="description" defaultValue=${about.description ?? ''}/></label>
   <label>Type of new queues <select name="default_queue_type">
-    ${TYPES.map(type => html`<option key=${type}
-      selected=${type === about.default_queue_type}>${type}</option>`)}</select></label>`;
+    <option value="">the node's default</option>
+    ${optionsOf(TYPES, about.default_queue_type)}</select></label>`;
 
 /** @param {{known: string[]}} props */
 function NewVhost({known}) {
