@@ -12,7 +12,8 @@ namespace {
 Bytes properties_of(const PublishFramesOptions& options) {
     amqp::PropertiesBuilder properties;
     if (options.persistent) properties.set_delivery_mode(2);
-    if (options.wants_reply) properties.set_text(amqp::property::kReplyTo, kReplyQueue);
+    if (options.wants_reply)
+        properties.set_text(amqp::property::kReplyTo, ShortView::asserted(kReplyQueue));
     return properties.build();
 }
 
