@@ -94,7 +94,8 @@ Result<void> LdapConnection::open(const std::string& host, Milliseconds timeout)
     const timeval limit = as_timeval(timeout);
     library_.set_option(handle_, LDAP_OPT_PROTOCOL_VERSION, &version);
     library_.set_option(handle_, LDAP_OPT_REFERRALS, LDAP_OPT_OFF);
-    library_.set_option(handle_, LDAP_OPT_RESTART, LDAP_OPT_ON);
+    // Any other address than null turns an option on. LDAP_OPT_ON would need a link to liblber.
+    library_.set_option(handle_, LDAP_OPT_RESTART, &library_);
     library_.set_option(handle_, LDAP_OPT_TIMEOUT, &limit);
     return settings_.security == LdapSettings::Security::none ? Result<void>() : start_tls();
 }
