@@ -1,11 +1,10 @@
 // The embedding API over Application.
 #include "leveret/broker.h"
 
-#include "broker/api/client_state.h"
-#include "broker/api/local_host.h"
 #include "broker/app/application.h"
 #include "broker/app/embedding.h"
 #include "broker/config/load/load_config.h"
+#include "leveret/client.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -117,23 +116,7 @@ Result<Client> Broker::connect() { return connect({}); }
 Result<Client> Broker::connect(const ClientOptions& options) {
     if (!running_->owner.is_current())
         return Error{"the broker belongs to the parent process", ErrorCode::closed};
-    lvt::broker::Application& application = *running_->application;
-    const lvt::broker::DefaultUser& fallback = application.config().default_user;
-    lvt::api::LocalAccount account{
-        options.name,
-        options.vhost.value_or(fallback.vhost),
-        options.user.value_or(fallback.name),
-        options.password};
-    // The default user needs no password, so the program keeps working when that is changed.
-    if (options.user && !options.password) account.password = fallback.password;
-    lvt::broker::ClientPorts& ports = application.clients();
-    lvt::api::LocalBroker local{
-        *ports.lanes().front(),
-        application.core_thread().loop(),
-        [&ports](lvt::broker::SessionFactory make) {
-            return ports.serve_in_process(std::move(make));
-        }};
-    return lvt::api::start_client(make_local_host(std::move(local), std::move(account)), options);
+    return lvt::broker::connect_in_process(*running_->application, options);
 }
 
 void Broker::stop() {

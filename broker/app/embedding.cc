@@ -1,5 +1,7 @@
 #include "broker/app/embedding.h"
 
+#include "broker/api/client_state.h"
+#include "broker/api/local_host.h"
 #include "broker/net/io/socket_address.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/text.h"
@@ -31,6 +33,24 @@ std::string local_amqp_url(const Application& application) {
         percent_encoded(user.password, "~"),
         local_authority(std::string(trimmed(host, "[]")), listener.port()),
         percent_encoded(user.vhost, "~"));
+}
+
+leveret::Result<leveret::Client> connect_in_process(
+    Application& application, const leveret::ClientOptions& options) {
+    const DefaultUser& fallback = application.config().default_user;
+    api::LocalAccount account{
+        options.name,
+        options.vhost.value_or(fallback.vhost),
+        options.user.value_or(fallback.name),
+        options.password};
+    // The default user needs no password, so the program keeps working when that is changed.
+    if (options.user && !options.password) account.password = fallback.password;
+    ClientPorts& ports = application.clients();
+    api::LocalBroker local{
+        *ports.lanes().front(), application.core_thread().loop(), [&ports](SessionFactory make) {
+            return ports.serve_in_process(std::move(make));
+        }};
+    return api::start_client(make_local_host(std::move(local), std::move(account)), options);
 }
 
 }  // namespace lvt::broker

@@ -47,4 +47,8 @@ private:
 /// string if there is no listener.
 [[nodiscard]] std::string local_amqp_url(const Application& application);
 
+/// The application must outlive the call, but not the client.
+leveret::Result<leveret::Client> connect_in_process(
+    Application& application, const leveret::ClientOptions& options);
+
 }  // namespace lvt::broker

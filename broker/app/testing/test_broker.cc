@@ -3,6 +3,7 @@
 #include "broker/app/testing/api_relay.h"
 #include "broker/app/testing/test_server.h"
 #include "broker/testkit/fault_rules.h"
+#include "leveret/client.h"
 #include "leveret/testing.h"
 #include "protocol/base/base64.h"
 #include "protocol/base/text.h"
@@ -183,6 +184,12 @@ std::string TestBroker::web_mqtt_url() const { return text_at(running_->facts, "
 std::string TestBroker::http_url() const { return text_at(running_->facts, "http_url"); }
 std::string TestBroker::token() const { return text_at(running_->facts, "token"); }
 std::string TestBroker::ca_file() const { return text_at(running_->facts, "ca_file"); }
+
+Result<Client> TestBroker::connect() { return connect({}); }
+
+Result<Client> TestBroker::connect(const ClientOptions& options) {
+    return running_->server->nodes().connect(options);
+}
 
 Reply TestBroker::call(std::string_view method, std::string_view path, std::string_view json) {
     return running_->call(method, path, json);

@@ -7,6 +7,7 @@
 #include "broker/core/topology/topology.h"
 #include "broker/testkit/kit.h"
 #include "broker/testkit/kit_state.h"
+#include "leveret/client.h"
 #include "protocol/base/random.h"
 
 #include <fmt/format.h>
@@ -190,6 +191,13 @@ void TestNodes::halt(Node& node, bool crash) {
     if (application && crash) application->crash();
     application.reset();
     for (const ReservedPort& port : node.ports) port.set_shared(false);
+}
+
+leveret::Result<leveret::Client> TestNodes::connect(const leveret::ClientOptions& options) {
+    const std::lock_guard changing(change_mutex_);
+    Application* const application = nodes_.front()->application.get();
+    if (!application) return leveret::Error{"the node is stopped", leveret::ErrorCode::closed};
+    return connect_in_process(*application, options);
 }
 
 void TestNodes::stop(unsigned index, bool crash) {

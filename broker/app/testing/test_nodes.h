@@ -4,6 +4,7 @@
 
 #include "broker/app/testing/test_files.h"
 #include "broker/app/testing/test_settings.h"
+#include "leveret/broker.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/owned_fd.h"
@@ -59,6 +60,9 @@ public:
     unsigned size() const { return static_cast<unsigned>(nodes_.size()); }
     const Config& config() const;
     TestNodeStatus status(unsigned index) const;
+
+    /// Returns a client inside the first node.
+    leveret::Result<leveret::Client> connect(const leveret::ClientOptions& options);
 
     void stop(unsigned index, bool crash);
     /// Waits until clients can connect, unless the node has no majority to join.

@@ -95,6 +95,7 @@ public:
         return {};
     }
 
+    TestNodes& nodes() { return nodes_; }
     TestDispatcher& dispatcher() { return *dispatcher_; }
 
     void admit(http::Request head, std::function<void()> proceed, http::Respond refuse) override {
@@ -175,5 +176,7 @@ TestServer::TestServer(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) 
 TestServer::~TestServer() = default;
 
 TestDispatcher& TestServer::dispatcher() { return parts_->dispatcher(); }
+
+TestNodes& TestServer::nodes() { return parts_->nodes(); }
 
 }  // namespace lvt::broker

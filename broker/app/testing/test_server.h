@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/app/testing/test_dispatcher.h"
+#include "broker/app/testing/test_nodes.h"
 #include "broker/app/testing/test_settings.h"
 #include "broker/http/message.h"
 #include "protocol/base/log_sink.h"
@@ -23,6 +24,7 @@ public:
     TestServer& operator=(const TestServer&) = delete;
 
     TestDispatcher& dispatcher();
+    TestNodes& nodes();
 
 private:
     class Parts;

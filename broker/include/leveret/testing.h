@@ -212,6 +212,11 @@ public:
     /// It is empty without TestOptions::tls.
     std::string ca_file() const;
 
+    /// Works like Broker::connect(), in node 0. The client is closed when that node stops, so a test
+    /// of restarts needs amqp_uri().
+    Result<Client> connect();
+    Result<Client> connect(const ClientOptions& options);
+
     /// Makes any call of docs/testing-protocol.md, or of the HTTP API. It throws for no status.
     Reply call(std::string_view method, std::string_view path, std::string_view json = {});
 
