@@ -1,10 +1,9 @@
 #include "broker/net/peer/peer_transport.h"
 
 #include "broker/net/io/socket_address.h"
+#include "broker/net/peer/peer_connection.h"
 #include "broker/net/peer/peer_socket.h"
 #include "protocol/base/assert.h"
-
-#include <sys/socket.h>
 
 #include <cerrno>
 #include <cstring>
@@ -35,110 +34,6 @@ struct PeerTransport::Route {
     Milliseconds not_before{0};
     Milliseconds wait{0};
     std::string complaint;
-};
-
-/// A link from its dial on, or from when it was accepted.
-struct PeerTransport::Connection final : LinkDriver {
-    Connection(
-        PeerTransport& owner, std::uint64_t number, DetachedLink detached, bool dialer,
-        std::string peer)
-        : LinkDriver(owner.loop_, std::move(detached)),
-          transport(owner),
-          number(number),
-          dialer(dialer),
-          peer(std::move(peer)) {}
-
-    using LinkDriver::link;
-    std::shared_ptr<Connection> self() {
-        return std::static_pointer_cast<Connection>(shared_from_this());
-    }
-
-    void start() { connecting ? socket().wait_writable(self()) : open(); }
-    /// Whether there is TLS, and its handshake.
-    void open() {
-        switch (stream().open()) {
-            case LinkStream::Opening::wants_read:
-                return socket().wait_readable(self());
-            case LinkStream::Opening::wants_write:
-                return socket().wait_writable(self());
-            case LinkStream::Opening::failed:
-                return on_lost({});
-            case LinkStream::Opening::done:
-                break;
-        }
-        opened = true;
-        if (stream().encrypted())
-            link().bind(stream().binding());
-        else if (!dialer && transport.options_.tls.mode == LinkTlsMode::required)
-            link().demand_encryption();
-        run();
-    }
-    void on_writable() override {
-        if (opened) return LinkDriver::on_writable();
-        if (is_closed()) return;
-        if (connecting) {
-            int error = 0;
-            socklen_t size = sizeof error;
-            ::getsockopt(socket().fd(), SOL_SOCKET, SO_ERROR, &error, &size);
-            if (error != 0) {
-                end(std::strerror(error));
-                return transport.note_failure(address, error);
-            }
-            // A spurious wake-up can come while the connection is still being made.
-            if (remote_end(socket().fd()).port == 0) return socket().wait_writable(self());
-            connecting = false;
-        }
-        open();
-    }
-    void on_readable() override {
-        if (opened) return LinkDriver::on_readable();
-        if (!is_closed()) open();
-    }
-    void on_ready() override { transport.on_ready(self()); }
-    void on_drained() override {
-        if (transport.hooks_.on_drained) transport.hooks_.on_drained(number);
-    }
-    void on_frame(cluster::LinkFrame frame) override {
-        ++frames;
-        transport.hooks_.on_frame(number, std::move(frame));
-    }
-    void on_lost(const std::string& reason) override {
-        if (is_closed()) return;
-        if (link().fault()) return end(link().fault_text());
-        const std::string failure = link().ready() ? std::string() : stream().failure();
-        const std::string& cause = failure.empty() ? reason : failure;
-        if (may_fall_back()) return transport.fall_back(self(), cause);
-        if (!failure.empty()) link().fail(LinkFault::encryption, failure);
-        end(cause);
-    }
-    /// Where TLS is optional and this link was to have it.
-    bool may_fall_back() {
-        return dialer && !connecting && stream().encrypted() && !link().ready() &&
-               transport.options_.tls.mode == LinkTlsMode::optional;
-    }
-    void end(const std::string& reason) {
-        close();
-        transport.on_closed(self(), reason);
-    }
-
-    PeerTransport& transport;
-    const std::uint64_t number;
-    const bool dialer;
-    /// "127.0.0.1:25672"
-    const std::string peer;
-    bool connecting = false;
-    /// open() is done.
-    bool opened = false;
-    /// Made by open().
-    bool alone = false;
-    /// Those that were told.
-    std::uint64_t frames = 0;
-    Address address;
-    /// Numeric: what was dialled for `address`.
-    std::string host;
-    /// Of a link that was to be encrypted and is not.
-    std::string plain_because;
-    Milliseconds due{0};
 };
 
 PeerTransport::PeerTransport(
