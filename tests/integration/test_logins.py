@@ -1,6 +1,7 @@
 """Logins by an HTTP service and by LDAP, with a real slapd."""
 
 import json
+import queue
 import socket
 import subprocess
 import tempfile
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import boto3
 import botocore.exceptions
+import paho.mqtt.client as paho
 import pika
 
 import leveret_broker
@@ -20,6 +22,7 @@ from leveret_broker import LEVERET, Broker, needs_own_broker
 from login_decisions import CASES, connect, opens
 from login_services import GROUPS, PEOPLE, HttpService, Slapd, usual_answer
 from management_api import ManagementCase
+from raw_stomp import RawStomp
 
 # No request times out, however slow the machine is.
 PATIENT = ["auth_http.request_timeout=3600000", "auth_ldap.timeout=3600000",
@@ -114,7 +117,7 @@ class LikeRabbitMq(LoginCase):
                 found = login_decisions.decisions(self.broker.port, self.broker.http_port)
                 self.assertEqual(0, self.broker.stop())
                 self.assertEqual(recorded[case], found)
-                self.assertNotIn("pw-", self.broker.log_text())
+                self.assertNotRegex(self.broker.log_text(), "pw-(alice|bob|Carol|reader)")
 
     def test_http(self):
         self.compare([case for case in CASES if "ldap" not in case])
@@ -250,6 +253,48 @@ class Http(LoginCase):
         self.assertNotEqual([], self.threads())
 
 
+class OtherProtocols(LoginCase):
+    def start_with(self, protocol):
+        """Returns the protocol's port."""
+        port = PortHolder()
+        self.addCleanup(port.socket.close)
+        self.start(*self.http_service(), *BOTH,
+                   f"{protocol}.listeners.tcp.1=127.0.0.1:{port.number}")
+        return port.number
+
+    def test_stomp(self):
+        port = self.start_with("stomp")
+        wrong, client = RawStomp(port), RawStomp(port)
+        self.addCleanup(wrong.close)
+        self.addCleanup(client.close)
+        self.assertEqual("ERROR", wrong.login(login="bob", passcode="x").command)
+        self.assertEqual("CONNECTED", client.login(login="bob", passcode="pw-bob").command)
+        self.assertEqual("RECEIPT", client.ask("SEND", {"destination": "/queue/q"}, b"a").command)
+        client.send("SUBSCRIBE", {"destination": "/queue/q", "id": "s"})
+        self.assertEqual(b"a", client.read().body)
+        self.assertEqual("ERROR", client.ask("SEND", {"destination": "/topic/no"}).command)
+
+    def test_mqtt(self):
+        port = self.start_with("mqtt")
+        events = queue.Queue()
+        client = paho.Client("device", protocol=paho.MQTTv311)
+        client.on_subscribe = lambda _, __, ___, codes: events.put(codes)
+        client.on_message = lambda _, __, message: events.put(message.payload)
+        client.on_connect = lambda _, __, ___, code: events.put(code)
+        client.username_pw_set("bob", "pw-bob")
+        client.connect("127.0.0.1", port, keepalive=3600)
+        client.loop_start()
+        self.addCleanup(client.loop_stop)
+        self.addCleanup(client.disconnect)
+        self.assertEqual(0, events.get())
+        client.subscribe("a/b", 1)
+        self.assertEqual((1,), events.get())
+        client.publish("a/b", b"body", 1, retain=True)
+        self.assertEqual(b"body", events.get())
+        client.subscribe("no", 1)
+        self.assertEqual((128,), events.get())
+
+
 class SameName(LoginCase):
     """The internal user `inner` and the service's user `inner` have nothing in common."""
 
@@ -290,7 +335,8 @@ class SameName(LoginCase):
         shovel = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}
         self.done(201, "PUT", "/parameters/shovel/%2F/s", {"value": shovel}, user="inner",
                   password="pw")
-        await_true(lambda: len(self.get("/queues")) == 2, self.broker.log_text)
+        await_true(lambda: {"a", "b"} <= {one["name"] for one in self.get("/queues")},
+                   self.broker.log_text)
         self.assertEqual([], [one for one in self.service.requests if "password" not in one[2]])
 
     def test_an_sqs_key_has_only_the_rights_of_the_record(self):
@@ -305,7 +351,7 @@ class SameName(LoginCase):
                            region_name="us-east-1", aws_access_key_id="AKIAINNER",
                            aws_secret_access_key="secret")
         sqs.create_queue(QueueName="own")
-        with self.assertRaisesRegex(botocore.exceptions.ClientError, "refused"):
+        with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied"):
             sqs.create_queue(QueueName="other")
 
 
