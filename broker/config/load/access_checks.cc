@@ -1,6 +1,5 @@
 #include "broker/config/load/access_checks.h"
 
-#include "broker/config/load/login_chains.h"
 #include "protocol/base/assert.h"
 
 #include <fmt/format.h>
@@ -43,8 +42,7 @@ std::vector<Assignment> management_over_tls(
     return out;
 }
 
-Result<void> check_logins(Draft& draft, const SettingMap& settings) {
-    LVT_TRY(resolve_login_chains(draft, settings));
+void finish_passwords(Draft& draft, const SettingMap& settings) {
     draft.config.password_demand = password_demand(draft);
     const DefaultUser& user = draft.config.default_user;
     if (user.password.empty())
@@ -52,7 +50,6 @@ Result<void> check_logins(Draft& draft, const SettingMap& settings) {
             "{}: default_pass is empty: '{}' cannot log in with a password",
             source_of(settings, "default_pass"),
             user.name));
-    return {};
 }
 
 Result<std::optional<Assignment>> links_listener(

@@ -25,8 +25,8 @@ using SettingMap = std::map<std::string, Setting>;
 [[nodiscard]] std::vector<Assignment> management_over_tls(
     const std::vector<Assignment>& given, const EnvironmentSettings& environment);
 
-/// Completes the login backends and the password rule. Adds warnings to the draft.
-[[nodiscard]] Result<void> check_logins(Draft& draft, const SettingMap& settings);
+/// Completes the rule for passwords, and warns of an empty default_pass.
+void finish_passwords(Draft& draft, const SettingMap& settings);
 
 /// Returns the cluster.listener that distribution.listener.interface implies, if any. Fails if the
 /// variable `encrypted_by` asks for encrypted links and they are not configured.

@@ -52,7 +52,8 @@ public:
         if (links.has_error()) return links.error();
         if (*links) LVT_TRY(assign(**links));
         LVT_TRY(advertise());
-        LVT_TRY(check_logins(draft_, settings_));
+        LVT_TRY(resolve_login_chains(draft_, settings_));
+        finish_passwords(draft_, settings_);
         report_later_parts();
         LVT_TRY(finish_security());
         finish();

@@ -90,8 +90,7 @@ TEST_F(AccessConfig, ReadsLdapQueriesFromBlocksAndTerms) {
     EXPECT_EQ(given.at("auth_ldap.queries.tags").value, "[{a, {constant, true}}]");
     EXPECT_EQ(setting(config, "auth_backends.1"), "ldap from DIR/r.conf:6");
     EXPECT_EQ(given.at("auth_ldap.other_bind.password").value, "p");
-    EXPECT_EQ(
-        given.at("auth_ldap.queries.vhost_access").value, R"({not, {exists, "a\\,\"\012"}})");
+    EXPECT_EQ(given.at("auth_ldap.queries.vhost_access").value, R"({not, {exists, "a\\,\"\012"}})");
 }
 
 TEST_F(AccessConfig, PasswordsAreDemandedAsByRabbitmqsValidators) {
