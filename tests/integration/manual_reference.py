@@ -103,8 +103,9 @@ def idle_keys():
     for name, keys in re.findall(
             r"std::string_view (\w+)\[\] = \{(.*?)\}", text, re.S):
         part = re.search(
-            r'\{(?:"[^"]*"|\w+), "([^"]*)", ' + name + r"\}", text)
-        reasons.setdefault(part[1], []).extend(re.findall(r'"([^"]+)"', keys))
+            r'\{(?:"[^"]*"|\w+), ("[^"]*"|\w+), ' + name + r"\}", text)
+        reason = names.get(part[1], part[1].strip('"'))
+        reasons.setdefault(reason, []).extend(re.findall(r'"([^"]+)"', keys))
     return reasons
 
 
@@ -151,11 +152,12 @@ def discovery_keys():
 
 def variables():
     """Page -> the environment's variables that it must have."""
-    # The names in optional_parts.cc are CMake's options.
-    texts = [file.read_text() for file in
-             (ROOT / "broker/config").rglob("*.cc") if file.name != "optional_parts.cc"]
+    texts = [file.read_text() for file in (ROOT / "broker/config").rglob("*.cc")]
     found = {DOCS / "configuration.md": set(re.findall(
         r'"((?:RABBITMQ|LEVERET)_[A-Z0-9_]*[A-Z0-9])"', "".join(texts)))}
+    # The names in optional_parts.cc are CMake's options.
+    found[DOCS / "configuration.md"] -= set(re.findall(
+        r'"(LEVERET_\w+)"', (ROOT / "broker/config/keys/optional_parts.cc").read_text()))
     for page in discovery_keys():
         source = {"k8s": "kubernetes", "discovery": "registry"}.get(
             page.stem, page.stem)

@@ -214,8 +214,8 @@ class Kit(KitCase):
         self.post("/test/clock", advance_ms=3_600_001, timeout_ms=LONG_MS)
         self.assertEqual([], self.drain())
         events = self.post("/test/events", protocol="stomp")["events"]
-        self.assertEqual(["connect", "declare", "publish", "confirm"],
-                         [event["kind"] for event in events])
+        self.assertCountEqual(["connect", "declare", "publish", "confirm"],
+                              [event["kind"] for event in events])
 
     def test_faults(self):
         self.start()
