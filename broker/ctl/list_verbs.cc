@@ -65,6 +65,13 @@ std::string_view connection_column(std::string_view name) {
     return name == "connection_state" ? "state" : name;
 }
 
+/// Finds a value in a table, which the broker sends as a list of [name, type, value].
+json::value client_property(const json::value& table, std::string_view name) {
+    for (const json::value& entry : table.as_array())
+        if (entry.at(0).as_string() == name) return entry.at(2);
+    return "";
+}
+
 /// Lists the connections whose protocol's name contains `protocol`.
 int list_connections_of(VerbContext& context, std::string_view protocol) {
     const std::vector<std::string> columns = columns_of(context.verb, context.options);
@@ -77,9 +84,8 @@ int list_connections_of(VerbContext& context, std::string_view protocol) {
         if (cell_text(one.at("protocol")).find(protocol) == std::string::npos) continue;
         json::object& row = rows.emplace_back(json::object()).get_object();
         for (const std::string& name : columns) {
-            const json::value* value = &one.at(connection_column(name));
-            if (value->is_object()) value = value->get_object().if_contains(name);
-            row[name] = value ? *value : json::value("");
+            const json::value& value = one.at(connection_column(name));
+            row[name] = name.ends_with("_id") ? client_property(value, name) : value;
         }
     }
     return context.print_table(rows, fmt::to_string(fmt::join(columns, " ")));

@@ -15,6 +15,8 @@ constexpr std::size_t kUpgradeBytesMax = std::size_t{16} * 1024;
 constexpr std::size_t kUnmaskedBytes = std::size_t{16} * 1024;
 /// The inner session keeps its output while this much waits for the socket.
 constexpr std::size_t kFramedBytesMax = std::size_t{64} * 1024;
+/// A client gets this long to answer a close frame that has been sent.
+constexpr Milliseconds kCloseAnswerTimeout{2'000};
 
 /// All connections of a protocol share it.
 struct Endpoint {
@@ -44,13 +46,18 @@ public:
         if (handshake_) read_upgrade(input, now);
         // NOLINTNEXTLINE(*-member-init): the reader writes the bytes that it returns.
         std::array<char, kUnmaskedBytes> scratch;
-        while (!input.empty() && !is_closed_) {
+        while (!input.empty() && (!is_closed_ || awaits_close_)) {
             using Kind = FrameReader::Step::Kind;
             const FrameReader::Step step = reader_.next(input, scratch);
+            const bool is_last = step.kind == Kind::close || step.kind == Kind::error;
+            if (awaits_close_) {
+                awaits_close_ = !is_last;
+                continue;
+            }
             if (step.kind == Kind::data) inner_->on_bytes(step.payload, now);
             // RFC 6455 permits answering only the latest ping.
             if (step.kind == Kind::ping) pong_ = std::make_unique<Bytes>(step.payload);
-            if (step.kind == Kind::close || step.kind == Kind::error) close(step.code, now);
+            if (is_last) close(step.code, now);
         }
     }
     std::size_t on_effects(std::span<LaneEffect> effects, Time now) override {
@@ -61,7 +68,9 @@ public:
         inner_->end_of_turn(now);
         if (is_closed_) return;
         frame_output(now);
-        if (inner_->done() && inner_->output_buffer().empty()) close(CloseCode::normal, now);
+        if (!inner_->done() || !inner_->output_buffer().empty()) return;
+        close(CloseCode::normal, now);
+        awaits_close_ = true;
     }
     void on_timer(Time now) override {
         if (deadline_ && *deadline_ <= now.monotonic) return on_socket_closed(now);
@@ -69,6 +78,7 @@ public:
     }
     void on_socket_closed(Time now) override {
         end(now);
+        awaits_close_ = false;
         output_.clear();
         deadline_.reset();
     }
@@ -78,12 +88,20 @@ public:
         if (!inner_ || is_closed_) return false;
         return pong_ || !inner_->output_buffer().empty() || inner_->has_more_output();
     }
-    void consume_output(std::size_t size, Time /*now*/) override { output_.consume(size); }
+    void consume_output(std::size_t size, Time now) override {
+        output_.consume(size);
+        if (awaits_close_ && output_.empty()) deadline_ = now.monotonic + kCloseAnswerTimeout;
+    }
 
-    bool wants_read() override { return !is_closed_ && (!inner_ || inner_->wants_read()); }
-    bool done() const override { return is_closed_ && (!inner_ || inner_->done()); }
+    bool wants_read() override {
+        return is_closed_ ? awaits_close_ : !inner_ || inner_->wants_read();
+    }
+    bool done() const override {
+        return is_closed_ && !awaits_close_ && (!inner_ || inner_->done());
+    }
     bool is_lingering() const override {
-        return !inner_ || (inner_->is_lingering() && inner_->output_buffer().empty());
+        if (!inner_ || awaits_close_) return true;
+        return inner_->is_lingering() && inner_->output_buffer().empty();
     }
     std::optional<Milliseconds> next_deadline() const override {
         const auto inner = inner_ ? inner_->next_deadline() : std::nullopt;
@@ -222,6 +240,9 @@ private:
     std::unique_ptr<Bytes> pong_;
     std::optional<Milliseconds> deadline_;
     bool is_closed_ = false;
+    /// The socket stays open for the client's close frame. Otherwise that frame would cause a
+    /// reset, which a browser reports as an abnormal end.
+    bool awaits_close_ = false;
 };
 
 }  // namespace

@@ -1,18 +1,20 @@
 """STOMP's frames: with stomp.py, beside pika, over WebSocket, in a cluster and in the test kit."""
 
 import queue
+import subprocess
 import tempfile
 import unittest
 from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import paho.mqtt.client
 import stomp
 from websocket import ABNF
 
 from cluster_nodes import Cluster, await_true
 from kit_case import LONG_MS, KitCase, request
-from leveret_broker import main, needs_own_broker
+from leveret_broker import LEVERET, main, needs_own_broker
 from management_api import basic
 from raw_stomp import HANGS_S, RawStomp, encode
 from stomp_case import LISTENERS, StompCase
@@ -225,6 +227,26 @@ class Kit(KitCase):
         client = self.client("web_stomp_url")
         self.post("/test/faults", do="cut")
         self.assertIsNone(client.read())
+
+    def test_mqtt_reaches_stomp_and_is_recorded_without_its_tables(self):
+        self.start()
+        client = self.client("stomp_url")
+        client.ask("SUBSCRIBE", {"destination": "/topic/room.*", "id": "s"})
+        for key, transport in (("mqtt_url", "tcp"), ("web_mqtt_url", "websockets")):
+            device = paho.mqtt.client.Client(key, transport=transport)
+            device.ws_set_options("/ws")
+            device.connect("127.0.0.1", urlsplit(self.kit[key]).port)
+            device.loop_start()
+            self.addCleanup(device.loop_stop)
+            self.addCleanup(device.disconnect)
+            device.publish("room/1", b"warm", qos=1, retain=True).wait_for_publish(HANGS_S)
+            self.assertEqual(b"warm", client.read().body)
+            events = self.post("/test/events", protocol="mqtt", connection=key, kind="publish")
+            self.assertEqual(["amq.topic"], [event["exchange"] for event in events["events"]])
+        listing = subprocess.run(
+            [LEVERET, "ctl", "--data-dir", self.kit["nodes"][0]["ctl_dir"], "--silent",
+             "list_web_mqtt_connections", "client_id"], capture_output=True, text=True, check=True)
+        self.assertEqual("web_mqtt_url\n", listing.stdout)
 
     def test_urls(self):
         self.start("--set", "mqtt.enabled=false", "--tls")
