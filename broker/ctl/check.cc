@@ -317,8 +317,13 @@ int check_certificate_expiration(VerbContext& context) {
 }
 
 int list_listeners(VerbContext& context) {
+    std::vector<Endpoint> listed = endpoints(context);
+    for (Endpoint& one : endpoints(context, "other_listeners"))
+        if (one.protocol.find("stomp") != std::string::npos ||
+            one.protocol.find("mqtt") != std::string::npos)
+            listed.push_back(std::move(one));
     json::array rows;
-    for (const Endpoint& endpoint : endpoints(context))
+    for (const Endpoint& endpoint : listed)
         rows.push_back(
             {{"interface", endpoint.host},
              {"node", context.node},
@@ -326,7 +331,7 @@ int list_listeners(VerbContext& context) {
              {"protocol", endpoint.protocol},
              {"purpose", listener_purpose(endpoint.protocol)}});
     if (context.wants_json()) return print_named(context, "listeners", rows);
-    for (const Endpoint& endpoint : endpoints(context))
+    for (const Endpoint& endpoint : listed)
         context.out << fmt::format(
             "Interface: {}, port: {}, protocol: {}, purpose: {}\n",
             endpoint.host,
