@@ -88,7 +88,8 @@ void FeatureGate::adjust(broker::QueueEntry& queue) const {
     if (settings.delayed_retry != broker::DelayedRetry::disabled &&
         !use(kDelayedRetryFeature).empty())
         settings.delayed_retry = broker::DelayedRetry::disabled;
-    if (settings.poison_returns_max && !use(kPoisonFeature).empty())
+    // A limit of 0 is none, as in RabbitMQ. The queues of MQTT sessions have it.
+    if (settings.poison_returns_max.value_or(0) > 0 && !use(kPoisonFeature).empty())
         settings.poison_returns_max.reset();
     if (settings.deduplicates && !use(kDeduplicationFeature, kDeduplicationPlugin).empty())
         settings.deduplicates = false;
