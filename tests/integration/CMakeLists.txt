@@ -22,6 +22,7 @@ set(quick
     test_manual.ManualTest.test_every_key_is_there
     test_manual.ManualTest.test_every_verb_is_there
     test_manual.ManualTest.test_generated_tables
+    test_mqtt.Clients.test_paho_over_every_transport
     test_pika.Blocking.test_confirms
     test_pika.Blocking.test_large_and_empty_bodies
     test_pika.Blocking.test_transactions
@@ -55,7 +56,7 @@ set(docs_files "docs|manual")
 set(kit_files "kit|test_broker")
 set(management_files "definitions|http|link_api|long_names|management|queue_messages")
 set(metrics_files "prometheus")
-set(net_files "access|connection|doors|logins|stomp|tls")
+set(net_files "access|connection|doors|logins|mqtt|stomp|tls")
 set(sqs_files "sqs")
 set(storage_files "backup|crash|damage|disk|released|restore")
 set(web_files "web_page")
@@ -64,7 +65,7 @@ set(web_files "web_page")
 # files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
 # label `batched`. The other files have cases that take long, or that may be skipped.
 set(short_files access ctl ctl_admin definitions doctor federation kit_faults kit_record kombu
-    management management_keys pika prometheus queue_messages queue_tools rabbitmq_4 sqs stomp
+    management management_keys mqtt pika prometheus queue_messages queue_tools rabbitmq_4 sqs stomp
     stomp_ports test_broker tls tls_offers)
 set(batch_size 10)
 

@@ -336,6 +336,22 @@ class Sessions(MqttCase):
         message = self.receive(watcher)
         self.assertEqual((b"late", []), (message.payload, message.properties))
 
+    def test_quorum_queues_another_exchange_and_a_deleted_queue(self):
+        self.done(201, "PUT", "/exchanges/%2F/devices", {"type": "topic", "durable": True})
+        self.disconnect(self.client("classic", properties=LASTING))
+        self.restart_with("mqtt.durable_queue_type=quorum", "default_queue_type=quorum",
+                          "mqtt.exchange=devices", "mqtt.sparkplug=true", "io_threads=2")
+        clients = [self.client("classic", present=True, clean=False, properties=LASTING),
+                   self.client("quorum", properties=LASTING), self.client("transient")]
+        for client in clients:
+            client.subscribe({"spBv1.0/#": 1, "other": 0, "$share/g/jobs": 1})
+        self.connect().channel().basic_publish("devices", "spBv1___0.a", b"x")
+        self.assertEqual([b"spBv1.0/a"] * 3, [self.receive(client).topic for client in clients])
+        self.assertEqual("quorum", self.queues()["mqtt-subscription-quorumqos1"]["type"])
+        self.done(204, "DELETE", "/queues/%2F/mqtt-subscription-quorumqos1")
+        self.is_closed(clients[1], 0x80)
+        self.client("quorum", clean=False)
+
     def test_a_silent_client_is_closed(self):
         client = self.open()
         client.send(wire.packet(wire.CONNECT, wire.text("MQTT") + b"\5\2\0\1\0" + wire.text("")))
