@@ -14,7 +14,7 @@ class Symbols(unittest.TestCase):
         symbols = subprocess.run(["nm", "--extern-only", "--demangle", *libraries],
                                  check=True, capture_output=True, text=True).stdout
         self.assertIn("boost::leveret_asio::", symbols)
-        self.assertEqual([], re.findall(r".*boost::(?:asio|beast)::.*", symbols)[:5])
+        self.assertEqual([], re.findall(r"boost::(?:asio|beast)::.*", symbols)[:5])
 
     def dynamic_symbols(self, *options):
         library = Path(os.environ["LEVERET_BUILD"], "broker/app/libleveret.so")
