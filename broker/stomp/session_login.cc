@@ -1,4 +1,5 @@
 // Session: from CONNECT to CONNECTED.
+#include "broker/auth/token_text.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/stomp/message_headers.h"
 #include "broker/stomp/session.h"
@@ -97,7 +98,8 @@ LoginRequest Session::credentials_of(const Frame& frame) const {
 void Session::apply(const LoginDecided& decided) {
     if (state_ != State::logging_in) return;
     if (!decided.accepted)
-        return refuse_login(fmt::format("Access refused for user '{}'", user_), *decided.reason);
+        return refuse_login(
+            fmt::format("Access refused for user '{}'", loggable_user(user_)), *decided.reason);
     if (!decided.user->empty()) user_ = *decided.user;
     is_impersonator_ = decided.impersonator;
     name_ = "session-" + parts_.random.name();
@@ -136,7 +138,8 @@ void Session::apply(const VhostOpened& /*opened*/) {
 
 /// A connection gets one attempt, and holds its admission for the delay, as in AMQP.
 void Session::refuse_login(Bytes detail, ByteView reason) {
-    log(LogLevel::warning, fmt::format("login of user '{}' refused: {}", user_, reason));
+    log(LogLevel::warning,
+        fmt::format("login of user '{}' refused: {}", loggable_user(user_), reason));
     send_error({"Bad CONNECT", std::move(detail)});
     end(parts_.options.login_failure_delay);
 }

@@ -21,7 +21,8 @@ void check(std::string_view text) {
     std::string again;
     bool quotable = true;
     for (const ConfLine& line : *lines) {
-        ASSERT(!line.key.empty() && !line.value.empty() && line.line > 0);
+        ASSERT(!line.key.empty() && line.line > 0);
+        ASSERT(!line.value.empty() || line.key.ends_with(".scope_prefix"));
         ASSERT(line.value.find('\n') == std::string::npos);
         quotable = quotable && line.value.find('\'') == std::string::npos;
         again += line.key + " = '" + line.value + "'\n";

@@ -1,5 +1,6 @@
 // Reads the input as a token, as a token's claims, as a key and as a key set. No token may pass the
 // signature check, and no refusal may be unfit for the log.
+#include "broker/auth/permissions.h"
 #include "broker/logins/oauth2/token_checks.h"
 #include "protocol/base/assert.h"
 #include "protocol/base/log_text.h"

@@ -1,5 +1,6 @@
 #include "broker/config/load/oauth_terms.h"
 
+#include "broker/config/syntax/encrypted_value.h"
 #include "broker/config/syntax/erlang_parser.h"
 
 #include <boost/json/object.hpp>
@@ -35,6 +36,8 @@ std::string key_below(std::string key, std::string_view word) {
 bool take_signing_key(const std::string& key, const ErlangTerm& value, ErlangSettings& out) {
     if (!value.is_pair()) return false;
     const ErlangTerm& content = value.items[1];
+    // This is no key, and as a setting it would stop the start for lack of a passphrase.
+    if (content.text.starts_with(kEncryptedPrefix)) return false;
     boost::json::object fields;
     for (const ErlangTerm& field : content.items) {
         if (!is_named_term(field)) return false;

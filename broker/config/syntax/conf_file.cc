@@ -73,8 +73,12 @@ bool parse_line(std::string_view text, ConfLine& out) {
     const std::string_view rest = without_spaces(text.substr(length));
     if (length == 0 || rest.empty() || rest.front() != '=') return false;
     const std::string_view value = value_of(rest.substr(1));
-    if (value.empty()) return false;
-    out.key = text.substr(0, length);
+    const std::string_view key = text.substr(0, length);
+    // An empty prefix of OAuth 2 scopes is written as ''.
+    const bool may_be_empty =
+        key.ends_with(".scope_prefix") && without_spaces(rest.substr(1)).starts_with("''");
+    if (value.empty() && !may_be_empty) return false;
+    out.key = key;
     out.value = value;
     return true;
 }

@@ -1,4 +1,5 @@
 // These parts of Session lead from CONNECT to CONNACK.
+#include "broker/auth/token_text.h"
 #include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/mqtt/mapping/names.h"
@@ -142,7 +143,10 @@ void Session::apply(const LoginDecided& decided) {
     if (!decided.accepted) {
         return context_.fail(
             Reason::bad_credentials,
-            fmt::format("login of user '{}' refused: {}", handshake_->user, *decided.reason));
+            fmt::format(
+                "login of user '{}' refused: {}",
+                loggable_user(handshake_->user),
+                *decided.reason));
     }
     if (!decided.user->empty()) handshake_->user = *decided.user;
     VhostRequest request;
