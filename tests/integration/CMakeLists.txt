@@ -56,7 +56,7 @@ set(docs_files "docs|manual")
 set(kit_files "kit|test_broker")
 set(management_files "definitions|http|link_api|long_names|management|queue_messages")
 set(metrics_files "prometheus")
-set(net_files "access|connection|doors|logins|mqtt|stomp|tls")
+set(net_files "access|connection|doors|oauth2|logins|mqtt|stomp|tls")
 set(sqs_files "sqs")
 set(storage_files "backup|crash|damage|disk|released|restore")
 set(web_files "web_page")
@@ -65,8 +65,8 @@ set(web_files "web_page")
 # files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
 # label `batched`. The other files have cases that take long, or that may be skipped.
 set(short_files access ctl ctl_admin definitions doctor federation kit_faults kit_record kombu
-    management management_keys mqtt pika prometheus queue_messages queue_tools rabbitmq_4 sqs stomp
-    stomp_ports test_broker tls tls_offers)
+    management management_keys mqtt oauth2 pika prometheus queue_messages queue_tools rabbitmq_4 sqs
+    stomp stomp_ports test_broker tls tls_offers)
 set(batch_size 10)
 
 set(environment LEVERET=$<TARGET_FILE:leveret>)
