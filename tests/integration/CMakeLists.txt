@@ -47,7 +47,7 @@ set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_mess
 
 # A case belongs to each area whose pattern matches the name of its file, or else to `other`.
 set(areas amqp cluster config ctl docs kit management metrics net sqs storage web)
-set(amqp_files "amqp|celery|federation|kombu|overrun|pika|scale|streams")
+set(amqp_files "amqp|celery|deduplication|federation|kombu|overrun|pika|scale|streams")
 set(cluster_files
     "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
 set(config_files "clock|deployment|doctor|image|memory|process_limits|standalone|start|stop")

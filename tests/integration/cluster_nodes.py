@@ -262,6 +262,19 @@ class OperateCase(unittest.TestCase):
         told = cluster.nodes[0].status()["leveret"]["leader"]
         return next(node for node in cluster.nodes if self.name(node) == told)
 
+    def queue_leader(self, cluster, queue):
+        """Waits until the queue has three replicas, and returns its leader."""
+        roles = {}
+
+        def is_complete():
+            rows = json.loads(
+                self.ctl(cluster.nodes[0], "-q", "quorum_status", queue, "--formatter", "json"))
+            roles.update({row["Node Name"]: row["Raft State"] for row in rows})
+            return sorted(map(str, roles.values())) == ["follower", "follower", "leader"]
+
+        await_true(is_complete, lambda: str(roles))
+        return next(node for node in cluster.nodes if roles[self.name(node)] == "leader")
+
     def follower(self, cluster):
         return next(node for node in cluster.nodes if node is not self.leader(cluster))
 

@@ -1,0 +1,89 @@
+"""MQTT in a cluster: sessions and retained messages through a failover, takeovers and wills."""
+
+import subprocess
+
+import leveret_broker
+from cluster_nodes import Cluster, OperateCase, PortHolder, await_true
+from leveret_broker import needs_own_broker
+from mqtt_devices import Fleet, read_retained
+from mqtt_wire import DISCONNECT, PUBACK, PUBLISH, Connection, Message
+
+SESSION_TAKEN_OVER = 0x8E
+
+
+@needs_own_broker
+class ClusterMqtt(OperateCase):
+    def setUp(self):
+        super().setUp()
+        self.members = Cluster(self.directory, 3, 3, replicate=None)
+        self.addCleanup(self.members.close)
+        self.nodes, self.ports = self.members.nodes, {}
+        for node in self.nodes:
+            holder = PortHolder()
+            self.addCleanup(holder.socket.close)
+            self.ports[node] = holder.number
+            node.settings += [f"mqtt.listeners.tcp.1=127.0.0.1:{holder.number}", "journal.size=4MB"]
+        self.members.start()
+        self.members.await_ready()
+        self.members.await_streams()
+
+    def connect(self, node, client_id, **options):
+        """Returns the connection, and whether its session was present."""
+        connection = Connection(self.ports[node], level=5)
+        self.addCleanup(connection.close)
+        present, code = connection.connect(client_id, **options)
+        self.assertEqual(0, code)
+        return connection, present
+
+    def test_nothing_acknowledged_is_lost_with_a_leader(self):
+        fleet = Fleet(self, self.ports[self.nodes[0]], self.ports[self.nodes[1]])
+        for _ in range(3):
+            fleet.burst()
+            fleet.drop()
+        fleet.check_nothing_is_lost(self.ports[self.nodes[2]])
+        fleet.check_qos_2_came_once()
+        for queue in ("amq.mqtt.retained", "mqtt-subscription-receiverqos1"):
+            self.queue_leader(self.members, "amq.mqtt.sessions")
+            victim = self.queue_leader(self.members, queue)
+            survivors = self.others(self.members, victim)
+            for device in fleet.devices:
+                device.port = self.ports[survivors[device is fleet.receiver]]
+            fleet.burst()
+            victim.broker.kill()
+            fleet.check_nothing_is_lost(self.ports[survivors[1]])
+            self.members.start([victim])
+            victim.await_ready()
+
+    def test_a_takeover_at_another_node_publishes_the_will_and_keeps_the_session(self):
+        first, second, third = self.nodes
+        watcher, _ = self.connect(third, "watcher")
+        watcher.subscribe({"wills/+": 0})
+        for client_id, expiry_s in (("clean", 0), ("persistent", 600)):
+            options = {"clean": not expiry_s, "properties": {"session-expiry": expiry_s}}
+            old, _ = self.connect(first, client_id, will=Message("wills/1", client_id), **options)
+            old.subscribe({"commands": 1})
+            new, present = self.connect(second, client_id, **options)
+            self.assertEqual(bool(expiry_s), present)
+            self.assertEqual(SESSION_TAKEN_OVER, old.expect(DISCONNECT).body[0])
+            self.assertEqual(client_id.encode(), watcher.message_of(watcher.read()).payload)
+        watcher.send(watcher.publish_bytes(Message("commands", "go", qos=1, packet_id=1)))
+        watcher.expect(PUBACK)
+        self.assertEqual(b"go", new.message_of(new.expect(PUBLISH)).payload)
+
+    def test_the_retained_will_of_a_stopped_node_s_client_reaches_the_others(self):
+        first, second, third = self.nodes
+        self.connect(first, "device", will=Message("status/device", "offline", qos=1, retain=True))
+        subprocess.run(["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.ports[second]), "-q",
+                        "1", "-r", "-t", "status/device", "-m", "online"], check=True)
+        self.queue_leader(self.members, "amq.mqtt.retained")
+        watcher, _ = self.connect(third, "watcher")
+        watcher.subscribe({"status/+": 0})
+        self.assertEqual(b"online", watcher.message_of(watcher.read()).payload)
+        self.assertEqual(0, first.stop())
+        self.assertEqual(b"offline", watcher.message_of(watcher.read()).payload)
+        await_true(lambda: read_retained(self.ports[second], "status/#", 1) ==
+                   {"status/device": "offline"}, second.log)
+
+
+if __name__ == "__main__":
+    leveret_broker.main()

@@ -1,0 +1,105 @@
+"""Queues with x-message-deduplication, through pika, the HTTP API, a backup and an upgrade."""
+
+import subprocess
+import urllib.request
+
+import pika
+
+import leveret_broker
+import released
+from cluster_nodes import OperateCase, connect, hang_up
+from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
+
+CACHING = {"x-message-deduplication": True, "x-cache-size": 100}
+
+
+def publish(channel, *ids):
+    for one in ids:
+        channel.basic_publish("", "q", one, pika.BasicProperties(
+            delivery_mode=2, headers={"x-deduplication-header": one}))
+
+
+def take_all(channel):
+    bodies = []
+    while (body := channel.basic_get("q", auto_ack=True)[2]) is not None:
+        bodies.append(body.decode())
+    return bodies
+
+
+def confirming(case, connection):
+    case.addCleanup(hang_up, connection)
+    channel = connection.channel()
+    channel.confirm_delivery()
+    return channel
+
+
+@needs_own_broker
+class OneNode(BrokerCase):
+    durable = True
+    settings = ("prometheus.tcp.port=0", "prometheus.tcp.ip=127.0.0.1")
+
+    def channel(self, broker=None):
+        url = (broker or self.broker).url
+        return confirming(self, pika.BlockingConnection(pika.URLParameters(url)))
+
+    def ctl(self, *words):
+        subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, *words], check=True,
+                       capture_output=True)
+
+    def test_the_ids_of_a_policy_survive_a_kill_and_are_in_a_backup(self):
+        self.ctl("set_policy", "once", "^q$", '{"message-deduplication": true, "cache-size": 9}')
+        channel = self.channel()
+        channel.queue_declare("q", durable=True)
+        publish(channel, "a", "b", "a")
+        url = f"http://127.0.0.1:{self.broker.ports['prometheus']}/metrics"
+        with urllib.request.urlopen(url) as reply:
+            self.assertIn(b"\nrabbitmq_global_messages_deduplicated_total 1\n", reply.read())
+        self.ctl("backup", self.directory / "backup")
+        self.broker.kill()
+        copy = Broker(self.directory / "backup")
+        self.addCleanup(self.end_broker, copy)
+        for broker in (self.broker, copy):
+            channel = self.channel(broker.start())
+            publish(channel, "b", "c")
+            self.assertEqual(["a", "b", "c"], take_all(channel))
+
+    def test_a_queue_that_version_0_3_0_declared_with_invalid_arguments_opens(self):
+        binary = released.Release("ca987cf").binary(self.directory)
+        if not binary:
+            self.skipTest("this machine cannot run the released binary")
+        arguments = {"x-message-deduplication": True, "x-cache-size": "many", "x-cache-ttl": -1}
+        broker = Broker(self.directory / "old")
+        self.addCleanup(self.end_broker, broker)
+        broker.binary = str(binary)
+        channel = self.channel(broker.start())
+        channel.queue_declare("q", durable=True, arguments=arguments)
+        publish(channel, "old", "old")
+        self.assertEqual(0, broker.stop())
+        broker.binary = LEVERET
+        channel = self.channel(broker.start())
+        channel.queue_declare("q", durable=True, arguments=arguments)
+        publish(channel, "new", "new")
+        self.assertEqual(["old", "old", "new"], take_all(channel))
+        with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "406.*x-cache-"):
+            channel.queue_declare("other", durable=True, arguments=arguments)
+
+
+@needs_own_broker
+class ThreeNodes(OperateCase):
+    settings = ("journal.size=4194304",)
+
+    def test_the_next_leader_knows_the_ids(self):
+        cluster = self.cluster(replicate=None)
+        first = cluster.nodes[0]
+        confirming(self, connect(first)).queue_declare("q", durable=True, arguments=CACHING)
+        leader = self.queue_leader(cluster, "q")
+        channel = confirming(self, connect(self.others(cluster, leader)[0]))
+        publish(channel, "a", "b", "a")
+        leader.broker.kill()
+        channel = confirming(self, connect(self.others(cluster, leader)[1]))
+        publish(channel, "b", "c")
+        self.assertEqual(["a", "b", "c"], take_all(channel))
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
