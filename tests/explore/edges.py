@@ -12,7 +12,7 @@ LONG_TEXTS = ["a" * 255, "b" * 256, "c" * 300, "d" * 65_536, "é" * 127, "é" * 
 TEXTS = [*LONG_TEXTS, *LONG_TEXTS[:4] * 3, "", " ", "\0", "a\0b", "a\udcff\udcfe", "\udcc3",
          "\udced\udca0\udc80", "🐇 ", "a\r\nb", '"\\<&\'', "{}{0}%s%n", "a/b", "%2F", "#.*.#", "(",
          "amq.x", "amq.rabbitmq.reply-to", "amq.rabbitmq.reply-to.x", "18446744073709551616",
-         "null"]
+         "amq.mqtt.retained", "amq.mqtt.sessions", "null"]
 INTEGERS = [-1, 0, 1, 255, 256, 65_535, 65_536, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 53,
             2 ** 63 - 1, 2 ** 63 - 1, 2 ** 63, 2 ** 64 - 1, -2 ** 63]
 

@@ -21,7 +21,9 @@ SETTINGS = ("total_memory_available_override_value=256MiB", "journal.size=32MB",
 LISTENERS = {"amqp": "listeners.tcp.default=127.0.0.1:{}", "http": "management.tcp.port={}",
              "sqs": "sqs.tcp.port={}", "prometheus": "prometheus.tcp.port={}",
              "stomp": "stomp.listeners.tcp.1=127.0.0.1:{}",
-             "web-stomp": "web_stomp.tcp.listener=127.0.0.1:{}"}
+             "web-stomp": "web_stomp.tcp.listener=127.0.0.1:{}",
+             "mqtt": "mqtt.listeners.tcp.1=127.0.0.1:{}",
+             "web-mqtt": "web_mqtt.tcp.listener=127.0.0.1:{}"}
 
 
 def enter_own_network():

@@ -4,6 +4,7 @@ import amqp_operations
 import ctl_operations
 import edges
 import http_operations
+import mqtt_operations
 import sqs_operations
 import stomp_operations
 import tables
@@ -54,6 +55,7 @@ class Steps:
             "verbs with arguments": (2, ctl_operations.perform, changes),
             "actions": (2, sqs_operations.perform, list(tables.sqs_actions())),
             "frames": (2, stomp_operations.perform, stomp_operations.ROWS),
+            "packets": (2, mqtt_operations.perform, mqtt_operations.ROWS),
             "parameters": (1, http_operations.perform, [r for r in routes if "PUT /param" in r]),
             "policies": (1, http_operations.perform, [r for r in routes if "PUT /polic" in r]),
         }

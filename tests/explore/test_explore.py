@@ -13,6 +13,7 @@ import bystander
 import ctl_operations
 import finding
 import http_operations
+import mqtt_operations
 import nodes
 import released
 import tables
@@ -51,6 +52,17 @@ class Sample(ExploreCase):
 
     def test_three_nodes(self):
         self.play(4, 3)
+
+    def test_every_row_of_mqtt_is_accepted(self):
+        run = self.new_run()
+        nodes.start(run.nodes)
+        furnish(run)
+        for step, row in enumerate(mqtt_operations.ROWS * 15):
+            run.values.begin(step)
+            mqtt_operations.perform(run, row)
+        run.nodes[0].stop(kill=False)
+        self.assertEqual([], [row for row in mqtt_operations.ROWS
+                              if not run.counts["mqtt " + row, True]])
 
     def test_finds_a_crash_of_version_0_3_0(self):
         binary = released.Release("ca987cf").binary(self.directory())
