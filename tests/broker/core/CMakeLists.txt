@@ -44,6 +44,8 @@ leveret_test(core_memory_test
 leveret_test(core_cluster_test
     SOURCES
         definitions/cluster_changes_test.cc
+        delivery/deduplication_test.cc
+        delivery/table_test.cc
         remote/cluster_limits_test.cc
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
@@ -53,6 +55,7 @@ leveret_test(core_cluster_test
         failover/shard_failover_test.cc
         methods/large_transaction_test.cc
         methods/logins_test.cc
+        methods/mqtt_sessions_test.cc
         replication/replicate_policy_test.cc
         replication/shard_delay_test.cc
         replication/shard_large_message_test.cc

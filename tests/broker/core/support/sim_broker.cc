@@ -321,6 +321,7 @@ void SimBroker::end_lane_turn(Lane& lane, SimClient& client) {
         if (out.empty()) break;
     } while (true);
     if (connection.done()) client.closed_ = true;
+    if (client.mqtt_client_id_) client.pose_as_mqtt(lane.commands);
     if (!lane.commands.empty()) {
         lane.to_core.push_back(std::move(lane.commands));
         lane.commands.clear();

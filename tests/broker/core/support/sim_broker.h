@@ -100,12 +100,14 @@ public:
 private:
     friend class SimBroker;
     void on_bytes(ByteView bytes);
+    void pose_as_mqtt(CommandBatch& commands) const;
     void send_login(ByteView user, ByteView password);
 
     SimBroker& broker_;
     std::size_t lane_;
     std::unique_ptr<Connection> connection_;
     Bytes to_broker_;
+    std::optional<Bytes> mqtt_client_id_;
     bool dropped_ = false;
     bool drop_seen_ = false;
     bool closed_ = false;
@@ -128,6 +130,8 @@ public:
     SimClient& begin_login(ByteView user, ByteView password);
     /// To "/", through the control socket.
     SimClient& connect_owner();
+    /// Returns a connection with channel 1 that speaks AMQP, but that the core takes for MQTT.
+    SimClient& connect_as_mqtt(ByteView client_id = "device");
     /// Until nobody has anything to do. The store syncs by itself unless told otherwise.
     void run();
     /// At most so many things happen.

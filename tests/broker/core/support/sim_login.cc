@@ -1,4 +1,5 @@
 // Logs the clients of a simulated broker in.
+#include "broker/core/api/mqtt_sessions.h"
 #include "tests/broker/core/support/sim_broker.h"
 
 namespace lvt::broker {
@@ -43,6 +44,23 @@ SimClient& SimBroker::begin_login(ByteView user, ByteView password) {
     clients_.push_back(std::make_unique<SimClient>(*this, lane, slot, ++last_epoch_));
     clients_.back()->send_login(user, password);
     return *clients_.back();
+}
+
+SimClient& SimBroker::connect_as_mqtt(ByteView client_id) {
+    SimClient& client = begin_login("guest", "guest");
+    client.mqtt_client_id_ = Bytes(client_id);
+    client.open_vhost("/");
+    client.open_channel(1);
+    return client;
+}
+
+void SimClient::pose_as_mqtt(CommandBatch& commands) const {
+    for (LaneCommand& command : commands) {
+        if (auto* const login = std::get_if<Login>(&command))
+            login->request->protocol = "MQTT 5-0";
+        else if (auto* const open = std::get_if<OpenVhost>(&command))
+            open->request->client_properties.add_string(kClientIdProperty, *mqtt_client_id_);
+    }
 }
 
 void SimBroker::check_login(LoginCheck check) {

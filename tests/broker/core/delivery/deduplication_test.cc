@@ -1,0 +1,354 @@
+// Queues with x-message-deduplication, on one node and through failovers.
+#include "broker/core/topology/topology.h"
+#include "protocol/amqp/properties.h"
+#include "tests/broker/core/support/remote_queue_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+using IdList = std::vector<Bytes>;
+
+amqp::Table deduplicating() { return amqp::Table().add_bool("x-message-deduplication", true); }
+
+void declare_q(SimClient& client, const amqp::Table& arguments, bool durable = true) {
+    amqp::QueueDeclare method;
+    method.queue = "q";
+    method.durable = durable;
+    method.arguments = arguments;
+    client.call<amqp::QueueDeclareOk>(1, method);
+}
+
+SimClient& confirming_client(SimBroker& broker) {
+    SimClient& client = broker.connect();
+    client.open_channel(1);
+    client.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
+    return client;
+}
+
+void send_with_headers(
+    SimClient& client, const amqp::Table& headers, ByteView body, bool persistent = true) {
+    amqp::PropertiesBuilder properties;
+    properties.set_headers(headers);
+    properties.set_delivery_mode(persistent ? 2 : 1);
+    client.publish_with(1, "", "q", properties.build(), body);
+}
+
+void send_id(SimClient& client, ByteView id, bool persistent = true) {
+    send_with_headers(
+        client, amqp::Table().add_string("x-deduplication-header", id), id, persistent);
+}
+
+/// Publishes one message for each ID, with the ID as its body, and expects the confirms.
+void publish_ids(SimClient& client, const IdList& ids, bool persistent = true) {
+    for (const Bytes& id : ids) {
+        send_id(client, id, persistent);
+        client.expect<amqp::BasicAck>();
+    }
+}
+
+IdList take_q(SimClient& client) {
+    IdList out;
+    while (const auto got = client.get(1, "q")) out.push_back(got->body);
+    return out;
+}
+
+TEST(Deduplication, AnIdLastsWhileItsMessageIsReadyOrUnacknowledged) {
+    for (const bool durable : {true, false}) {
+        SimBroker broker;
+        SimClient& client = confirming_client(broker);
+        declare_q(client, deduplicating(), durable);
+        publish_ids(client, {"a", "b", "a"});
+        ASSERT_TRUE(client.get(1, "q", false));
+        publish_ids(client, {"a"});
+        EXPECT_EQ(broker.queue("q").messages_ready, 1u);
+        client.ack(1, 1);
+        publish_ids(client, {"a", "b"});
+        EXPECT_EQ(take_q(client), (IdList{"b", "a"}));
+        EXPECT_EQ(broker.core().counters().duplicates_dropped, 3u);
+    }
+}
+
+TEST(Deduplication, EveryWayOutOfTheQueueFreesTheId) {
+    const std::vector<std::function<void(SimBroker&, SimClient&)>> ways = {
+        [](SimBroker& broker, SimClient&) { broker.advance(Milliseconds(1100)); },
+        [](SimBroker&, SimClient& client) {
+            client.call<amqp::QueuePurgeOk>(1, amqp::QueuePurge{.queue = "q"});
+        },
+        [](SimBroker&, SimClient& client) {
+            ASSERT_TRUE(client.get(1, "q", false));
+            client.nack(1, 1, false, false);
+        },
+        [](SimBroker&, SimClient& client) {
+            client.consume(1, "q", true);
+            EXPECT_EQ(client.take_bodies(), IdList{"a"});
+            client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+        },
+        [](SimBroker&, SimClient& client) {
+            publish_ids(client, {"b"});
+            EXPECT_EQ(take_q(client), IdList{"b"});
+        }};
+    for (const auto& way : ways) {
+        for (const bool persistent : {true, false}) {
+            SimBroker broker;
+            SimClient& client = confirming_client(broker);
+            declare_q(
+                client, deduplicating().add_int("x-message-ttl", 1000).add_int("x-max-length", 1));
+            publish_ids(client, {"a"}, persistent);
+            way(broker, client);
+            publish_ids(client, {"a"}, persistent);
+            EXPECT_EQ(take_q(client), IdList{"a"});
+        }
+    }
+}
+
+TEST(Deduplication, AnIdFollowsItsMessageToTheTail) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating().add_int("x-poison-returns", 1));
+    publish_ids(client, {"a", "b"});
+    ASSERT_TRUE(client.get(1, "q", false));
+    client.nack(1, 1, false, true);
+    publish_ids(client, {"a"});
+    broker.crash();
+    SimClient& again = confirming_client(broker);
+    publish_ids(again, {"a"});
+    EXPECT_EQ(take_q(again), (IdList{"b", "a"}));
+}
+
+TEST(Deduplication, TheCacheKeepsTheNewestIdsAfterTheirMessages) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating().add_int("x-cache-size", 2));
+    publish_ids(client, {"a", "b", "c"});
+    EXPECT_EQ(take_q(client), (IdList{"a", "b", "c"}));
+    publish_ids(client, {"b", "c", "a"});
+    EXPECT_EQ(take_q(client), IdList{"a"});
+}
+
+TEST(Deduplication, ACachedIdExpiresByTheQueuesOrTheMessagesTtl) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating().add_int("x-cache-ttl", 1000));
+    const auto brief = amqp::Table().add_string("x-deduplication-header", "b");
+    publish_ids(client, {"a"});
+    send_with_headers(client, amqp::Table(brief).add_int("x-cache-ttl", 100), "b");
+    client.expect<amqp::BasicAck>();
+    EXPECT_EQ(take_q(client), (IdList{"a", "b"}));
+    broker.advance(Milliseconds(990));
+    publish_ids(client, {"a", "b"});
+    EXPECT_EQ(take_q(client), IdList{"b"});
+    broker.advance(Milliseconds(10));
+    publish_ids(client, {"a", "b"});
+    EXPECT_EQ(take_q(client), IdList{"a"});
+    broker.advance(Milliseconds(4000));
+    const Queue& queue = *broker.core().topology().find_vhost("/")->find_queue("q")->here;
+    EXPECT_TRUE(queue.record.deduplication().cached_ids().empty());
+}
+
+TEST(Deduplication, TheIdIsTheValueOfTheNamedHeaderWhateverItsWidth) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating().add_string("x-deduplication-header", "order"));
+    send_with_headers(client, amqp::Table().add_int("order", 7), "int");
+    send_with_headers(client, amqp::Table().add_long("order", 7), "long");
+    send_with_headers(client, amqp::Table().add_string("order", "7"), "string");
+    send_id(client, "other header");
+    send_id(client, "other header");
+    (void)client.take_all();
+    EXPECT_EQ(take_q(client), (IdList{"int", "string", "other header", "other header"}));
+}
+
+TEST(Deduplication, TheConfirmOfADuplicateWaitsForTheCommitOfItsOriginal) {
+    SimBroker broker;
+    SimClient& first = confirming_client(broker);
+    SimClient& second = confirming_client(broker);
+    declare_q(first, deduplicating());
+    broker.set_auto_sync(false);
+    send_id(first, "a");
+    broker.run();
+    send_id(second, "a");
+    EXPECT_TRUE(second.take_all().empty());
+    broker.set_auto_sync(true);
+    second.expect<amqp::BasicAck>();
+}
+
+TEST(Deduplication, IdsSurviveACrashFromTheJournalAndFromASnapshot) {
+    for (const bool retires : {false, true}) {
+        for (const bool caches : {false, true}) {
+            SimBroker broker;
+            SimClient& client = confirming_client(broker);
+            declare_q(
+                client, caches ? deduplicating().add_int("x-cache-size", 3) : deduplicating());
+            publish_ids(client, {"evicted", "taken", "kept", "also kept"});
+            ASSERT_TRUE(client.get(1, "q") && client.get(1, "q"));
+            broker.advance(Milliseconds(300));
+            if (retires) broker.store().retire_early();
+            broker.advance(Milliseconds(300));
+            broker.crash();
+            SimClient& again = confirming_client(broker);
+            publish_ids(again, {"kept", "taken", "evicted"});
+            const IdList cached{"kept", "also kept", "evicted"};
+            const IdList uncached{"kept", "also kept", "taken", "evicted"};
+            EXPECT_EQ(take_q(again), caches ? cached : uncached) << retires;
+        }
+    }
+}
+
+TEST(Deduplication, AMessageThatACrashHasLostCanBeRepeated) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating().add_int("x-cache-size", 10));
+    publish_ids(client, {"transient"}, false);
+    publish_ids(client, {"stored"});
+    broker.set_auto_sync(false);
+    send_id(client, "unsynced");
+    broker.run();
+    broker.crash();
+    broker.set_auto_sync(true);
+    SimClient& again = confirming_client(broker);
+    publish_ids(again, {"transient", "stored", "unsynced"});
+    EXPECT_EQ(take_q(again), (IdList{"stored", "transient", "unsynced"}));
+}
+
+TEST(Deduplication, ARejectedMessageLeavesNoId) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(
+        client,
+        deduplicating()
+            .add_int("x-cache-size", 10)
+            .add_int("x-max-length", 1)
+            .add_string("x-overflow", "reject-publish"));
+    publish_ids(client, {"a"});
+    send_id(client, "b");
+    client.expect<amqp::BasicNack>();
+    EXPECT_EQ(take_q(client), IdList{"a"});
+    publish_ids(client, {"b"});
+    EXPECT_EQ(take_q(client), IdList{"b"});
+}
+
+TEST(Deduplication, ADeadLetterReturnsToItsQueue) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    declare_q(
+        client,
+        deduplicating().add_int("x-cache-size", 10).add_string("x-dead-letter-exchange", ""));
+    publish_ids(client, {"a"});
+    ASSERT_TRUE(client.get(1, "q", false));
+    client.nack(1, 1, false, false);
+    EXPECT_EQ(take_q(client), IdList{"a"});
+}
+
+TEST(Deduplication, APolicyTurnsItOnAndOffWithEitherSpelling) {
+    for (const ShortView key :
+         {ShortView("message-deduplication"), ShortView("x-message-deduplication")}) {
+        SimBroker broker;
+        SimClient& client = confirming_client(broker);
+        declare_q(client, {});
+        const PutPolicy policy{"/", "p", false, "", "all", 0, amqp::Table().add_bool(key, true)};
+        ASSERT_EQ(broker.administer(ChangeDefinitions{{policy}, {}}).outcome, AdminOutcome::done);
+        publish_ids(client, {"a", "a"});
+        broker.administer(ChangeDefinitions{{DeletePolicy{"/", "p", false}}, {}});
+        publish_ids(client, {"a"});
+        EXPECT_EQ(take_q(client), (IdList{"a", "a"}));
+    }
+}
+
+TEST(Deduplication, AQueueWithArgumentsThatAnEarlierVersionIgnoredOpens) {
+    const amqp::Table arguments = deduplicating()
+                                      .add_int("x-deduplication-header", 1)
+                                      .add_int("x-cache-size", -1)
+                                      .add_string("x-cache-ttl", "soon");
+    SimBroker broker;
+    const PutQueue stored{"/", "q", {}, true, false, false, arguments, {}};
+    ASSERT_EQ(broker.administer(ChangeDefinitions{{stored}, {}}).outcome, AdminOutcome::done);
+    broker.restart();
+    SimClient& client = confirming_client(broker);
+    declare_q(client, arguments);
+    declare_q(client, {});
+    publish_ids(client, {"a", "a"});
+    EXPECT_EQ(take_q(client), IdList{"a"});
+}
+
+SimOptions with_little_memory_for_ids() {
+    SimOptions options;
+    options.core.pinned_bytes_max = 256 * 1024;
+    return options;
+}
+
+TEST(Deduplication, ANewIdIsNackedWhileTheIdsOfQueuedMessagesFillTheBudget) {
+    SimBroker broker(with_little_memory_for_ids());
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating());
+    publish_ids(client, numbers(0, 512));
+    send_id(client, "new");
+    client.expect<amqp::BasicNack>();
+    publish_ids(client, {"0"});
+    ASSERT_TRUE(client.get(1, "q"));
+    publish_ids(client, {"new"});
+    EXPECT_EQ(broker.queue("q").messages_ready, 512u);
+}
+
+TEST(Deduplication, ACacheEvictsEarlyWhenTheBudgetIsFull) {
+    SimBroker broker(with_little_memory_for_ids());
+    SimClient& client = confirming_client(broker);
+    declare_q(client, deduplicating().add_int("x-cache-size", 1'000'000));
+    publish_ids(client, numbers(0, 600));
+    EXPECT_EQ(take_q(client).size(), 600u);
+    publish_ids(client, {"599", "100", "0"});
+    EXPECT_EQ(take_q(client), IdList{"0"});
+}
+
+class ReplicatedDeduplicationTest : public RemoteQueueTest {
+protected:
+    void upgrade() {
+        nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+        nodes.run();
+    }
+    void publish_at(std::size_t node, const IdList& ids) {
+        SimClient& client = confirming_client(nodes.node(node));
+        for (const Bytes& id : ids) send_id(client, id);
+        nodes.advance(Milliseconds{100});
+        EXPECT_EQ(confirms(client).first, ids.size());
+    }
+
+    SimCluster nodes{replicating_options()};
+};
+
+INSTANTIATE_TEST_SUITE_P(
+    Modes, ReplicatedDeduplicationTest, testing::Values(RemoteMode{0, 1}, RemoteMode{3, 5, 20}),
+    name_of_mode);
+
+TEST_P(ReplicatedDeduplicationTest, TheNextLeaderKnowsTheIdsOfQueuedMessages) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    publish_at(1, {"taken", "kept", "kept"});
+    ASSERT_TRUE(nodes.client(0).get(1, "q"));
+    nodes.advance(Milliseconds{500});
+    nodes.crash(0);
+    nodes.advance(Milliseconds{4000});
+    publish_at(2, {"kept", "taken"});
+    EXPECT_EQ(take_q(nodes.client(1)), (IdList{"kept", "taken"}));
+}
+
+TEST_P(ReplicatedDeduplicationTest, TheNextLeaderKnowsTheCacheRightAfterAConfirm) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating().add_int("x-cache-size", 2));
+    publish_at(0, {"a", "b", "c"});
+    nodes.crash(0);
+    nodes.advance(Milliseconds{4000});
+    EXPECT_EQ(take_q(nodes.client(1)), (IdList{"a", "b", "c"}));
+    publish_at(2, {"b", "c", "d"});
+    EXPECT_EQ(take_q(nodes.client(1)), IdList{"d"});
+}
+
+TEST_P(ReplicatedDeduplicationTest, ItBeginsWhenAllMembersSupportIt) {
+    declare_q(nodes.client(0), deduplicating());
+    publish_at(1, {"a", "a"});
+    upgrade();
+    publish_at(1, {"b", "b"});
+    EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "a", "b"}));
+}
+
+}  // namespace
+}  // namespace lvt::broker
