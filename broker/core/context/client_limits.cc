@@ -1,5 +1,6 @@
 #include "broker/core/context/client_limits.h"
 
+#include "broker/core/context/client_sizes.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 
@@ -122,7 +123,7 @@ Done ClientLimits::check_connection(const SessionState& session, const VirtualHo
 
 Done ClientLimits::check_channel(const SessionState& session) {
     if (!sessions_.is_always_admitted(session)) {
-        if (const Done fits = core_.pinned.check_client(channel_size()); fits.has_error())
+        if (const Done fits = core_.pinned.check_client(channel_size(session)); fits.has_error())
             return AmqpError{
                 ReplyCode::not_allowed, "channel refused: " + fits.error().text, 0, 0, true};
     }

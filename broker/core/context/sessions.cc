@@ -2,6 +2,7 @@
 
 #include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/access_waits.h"
+#include "broker/core/context/client_sizes.h"
 #include "broker/core/context/session_events.h"
 
 #include <algorithm>
@@ -31,7 +32,7 @@ ChannelState& Sessions::add_channel(SessionState& session, ChannelId id) {
         session.internal ? internal_channels_ : core_.stats.channels, got_bytes_);
     channel->session = &session;
     channel->id = id;
-    core_.pinned.charge_client(channel->memory, channel_size());
+    core_.pinned.charge_client(channel->memory, channel_size(session));
     channel->incarnation = ++last_incarnation_;
     session.last_channel = nullptr;
     if (session.vhost) log_channel_event(core_.events, *channel, true);

@@ -2,6 +2,7 @@
 
 #include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/api/tables.h"
+#include "broker/core/context/client_sizes.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
@@ -49,8 +50,7 @@ Done charge_consumer(
     if (channel.consumer_memory.size() <= command.slot)
         channel.consumer_memory.resize(command.slot + 1);
     MemoryShare& share = channel.consumer_memory[command.slot];
-    const std::uint64_t size =
-        consumer_size(command.method->consumer_tag, command.method->arguments);
+    const std::uint64_t size = consumer_size(*channel.session, *command.method);
     if (size <= share.bytes()) return {};
     if (!sessions.is_always_admitted(*channel.session)) {
         if (Done fits = pinned.check_client(size - share.bytes()); fits.has_error()) return fits;
