@@ -168,7 +168,7 @@ public:
         db_.reset(opened);
         files_->set_opened();
         if (!db_) return answer(status);
-        fork_exit_.emplace();
+        let_forked_children_exit();
         memtables_ = db_->GetDBOptions().write_buffer_manager;
         return answer(status);
     }
@@ -275,7 +275,6 @@ private:
     std::shared_ptr<PatientFiles> files_;
     std::unique_ptr<rocksdb::Env> env_;
     std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
-    std::optional<ForkExit> fork_exit_;
     std::unique_ptr<rocksdb::DB> db_;
     std::vector<rocksdb::ColumnFamilyHandle*> families_;
 };

@@ -12,13 +12,10 @@
 namespace lvt::storage {
 namespace {
 
-constinit std::atomic<int> open_databases{0};
-/// This process is a child that was forked while a database was open.
+/// This process is a child that was forked after a database had been opened.
 constinit std::atomic<bool> lacks_rocks_threads{false};
 
-void note_fork() {
-    if (open_databases > 0) lacks_rocks_threads = true;
-}
+void note_fork() { lacks_rocks_threads = true; }
 
 void end_forked_child(int status, void* /*unused*/) {
     if (!lacks_rocks_threads) return;
@@ -29,16 +26,13 @@ void end_forked_child(int status, void* /*unused*/) {
 
 }  // namespace
 
-ForkExit::ForkExit() {
+void let_forked_children_exit() {
     static std::once_flag registered;
     std::call_once(registered, [] {
         ::pthread_atfork(nullptr, nullptr, note_fork);
         // Handlers run in reverse order, so this one precedes the destructors of RocksDB's statics.
         ::on_exit(end_forked_child, nullptr);
     });
-    ++open_databases;
 }
-
-ForkExit::~ForkExit() { --open_databases; }
 
 }  // namespace lvt::storage

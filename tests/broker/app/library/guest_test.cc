@@ -121,6 +121,22 @@ TEST_F(Guest, AForkedChildDestroysEverythingAndExits) {
     EXPECT_TRUE(client.publish({.routing_key = "jobs"}));
 }
 
+TEST_F(Guest, AChildThatIsForkedAfterTheStopExits) {
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    GTEST_SKIP() << "a child may inherit a locked allocator of the sanitizer";
+#endif
+    start_with_rocksdb().stop();
+
+    const pid_t child = ::fork();
+    if (child == 0) {
+        ::alarm(120);
+        std::exit(17);
+    }
+    int status = 0;
+    ASSERT_EQ(::waitpid(child, &status, 0), child);
+    EXPECT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) == 17) << status;
+}
+
 TEST_F(Guest, AForkedChildDoesNotKeepAStoppedBrokersDirectory) {
     const leveret::BrokerOptions options{.data_dir = directory, .listen = false};
     auto broker = leveret::Broker::start(options).value();
