@@ -33,6 +33,7 @@ TEST(EmbeddedClient, HasItsUsersPermissions) {
 }
 
 TEST(EmbeddedClient, TimesOutDuringAnAlarmAndStillAnswersCalls) {
+    if (!kMayUseDisk) GTEST_SKIP() << "the alarm needs a data directory";
     Site site(Place::in_process, {{"disk_free_limit.absolute", "1000000GB"}});
     Client patient = site.connect();
     patient.declare_queue("jobs").value();

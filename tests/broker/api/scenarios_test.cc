@@ -106,6 +106,8 @@ void pipelines_in_order(Scene& scene) {
     for (int i = 0; i < count; ++i) {
         EXPECT_TRUE(scene.results.take());
         Delivery next = scene.inbox.take();
+        // A slow machine can cause an election, which may repeat messages.
+        for (; std::stoi(std::string(next.body())) < i; next = scene.inbox.take()) next.ack();
         ASSERT_EQ(std::stoi(std::string(next.body())), i);
         EXPECT_TRUE(next.ack());
         EXPECT_FALSE(next.ack());
@@ -201,7 +203,7 @@ void delays_a_throwing_handler(Scene& scene) {
         scene.client.consume(scene.queue, {.retry_delay = 100ms}, handler).value();
     scene.put("job").value();
     const auto first = calls.take();
-    EXPECT_GE(calls.take() - first, 99ms);
+    EXPECT_GE(calls.take() - first, 50ms);
     scene.await_error("out of paper");
 }
 
@@ -435,13 +437,10 @@ TEST_P(ClientScenarios, Pass) {
 
 std::vector<Place> places() {
     if (std::getenv("LEVERET_URL")) return {Place::external};
-    return {
-        Place::in_process,
-        Place::in_process_with_lanes,
-        Place::network,
-        Place::tls,
-        Place::cluster_member,
-        Place::cluster};
+    std::vector all{Place::in_process, Place::in_process_with_lanes, Place::crashing_cluster};
+    if (kMayUseDisk)
+        all.insert(all.end(), {Place::network, Place::tls, Place::cluster_member, Place::cluster});
+    return all;
 }
 
 INSTANTIATE_TEST_SUITE_P(

@@ -20,6 +20,7 @@ std::string name_of(Place place) {
         "tls",
         "cluster_member",
         "cluster",
+        "crashing_cluster",
         "external"};
     return names.at(static_cast<std::size_t>(place));
 }
@@ -27,6 +28,14 @@ std::string name_of(Place place) {
 Site::Site(Place place, const std::map<std::string, std::string>& settings) : place_(place) {
     if (place == Place::external) {
         urls_ = {std::getenv("LEVERET_URL")};
+        return;
+    }
+    if (place == Place::crashing_cluster) {
+        TestOptions options;
+        options.like = "leveret";
+        options.nodes = 3;
+        kit_ = TestBroker::start(std::move(options)).value();
+        for (unsigned i = 0; i < 3; ++i) urls_.push_back(kit_->node(i).amqp_uri());
         return;
     }
     auto common = settings;
@@ -78,7 +87,8 @@ void Site::add_node(std::map<std::string, std::string> settings) {
     }
     options.listen = settings.contains("listeners.tcp.default");
     options.settings = std::move(settings);
-    options.data_dir = files_.directory() / std::to_string(nodes_.size());
+    if (kMayUseDisk && place_ != Place::in_process_with_lanes)
+        options.data_dir = files_.directory() / std::to_string(nodes_.size());
     nodes_.push_back({std::move(options), std::nullopt});
 }
 
@@ -97,6 +107,10 @@ void Site::disturb(const std::function<void(Client&)>& meanwhile) {
         // NOLINTNEXTLINE(cert-env33-c): whoever runs the test has given this command.
         if (std::system(std::getenv("LEVERET_DISCONNECT")) != 0)
             throw std::runtime_error("LEVERET_DISCONNECT has failed");
+    }
+    for (unsigned i = 0; kit_ && i < urls_.size(); ++i) {
+        kit_->node(i).crash();
+        kit_->node(i).start();
     }
     const bool is_alone = nodes_.size() == 1 && !urls_.empty();
     if (meanwhile && is_alone) {

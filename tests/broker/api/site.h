@@ -3,6 +3,7 @@
 
 #include "broker/app/testing/reserved_port.h"
 #include "leveret/client.h"
+#include "leveret/testing.h"
 #include "tests/broker/net/tls/test_certificates.h"
 
 #include <condition_variable>
@@ -14,9 +15,16 @@ namespace leveret::test {
 /// No wait of a test that passes comes near it.
 inline constexpr std::chrono::seconds kPatience{120};
 
+/// TSan cannot see the synchronisation inside RocksDB, so it gets only brokers in memory.
+#ifdef __SANITIZE_THREAD__
+inline constexpr bool kMayUseDisk = false;
+#else
+inline constexpr bool kMayUseDisk = true;
+#endif
+
 enum class Place : std::uint8_t {
     in_process,
-    /// The client runs on a lane with a thread of its own.
+    /// The client runs on a lane with a thread of its own, in a broker without files.
     in_process_with_lanes,
     network,
     tls,
@@ -24,6 +32,8 @@ enum class Place : std::uint8_t {
     cluster_member,
     /// The client has the URLs of three nodes, which restart in turn.
     cluster,
+    /// The same with the test kit's three nodes, which live in memory and crash in turn.
+    crashing_cluster,
     /// LEVERET_URL names another broker, such as RabbitMQ. LEVERET_DISCONNECT may name a command
     /// that closes all its connections.
     external,
@@ -60,6 +70,7 @@ private:
     const lvt::broker::TestCertificates files_;
     std::vector<lvt::broker::ReservedPort> ports_;
     std::vector<Node> nodes_;
+    std::optional<TestBroker> kit_;
     std::vector<std::string> urls_;
 };
 
