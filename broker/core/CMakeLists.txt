@@ -66,7 +66,7 @@ leveret_library(leveret_core CORE_HEADERS
         peer/peer_item.cc
         peer/remote_unacked.cc
         queue/cold_messages.cc
-        queue/deduplication_record.cc
+        record/deduplication_record.cc
         queue/delayed_messages.cc
         queue/duplicate_filter.cc
         queue/key_table.cc
@@ -74,10 +74,10 @@ leveret_library(leveret_core CORE_HEADERS
         queue/page_codec.cc
         queue/paged_ring.cc
         queue/queue.cc
-        queue/queue_record.cc
-        queue/seq_set.cc
+        record/queue_record.cc
+        record/seq_set.cc
         queue/stream_log.cc
-        queue/stream_record.cc
+        record/stream_record.cc
         queue/ttl_history.cc
         remote/consumer_failover.cc
         remote/forwarded_publishes.cc
@@ -95,10 +95,10 @@ leveret_library(leveret_core CORE_HEADERS
         replication/unused_shards.cc
         stream/retention.cc
         topology/configured_rules.cc
-        topology/consistent_hash.cc
+        matching/consistent_hash.cc
         topology/exchange.cc
-        topology/header_index.cc
-        topology/topic_trie.cc
+        matching/header_index.cc
+        matching/topic_trie.cc
     COLD_SOURCES
         admin/administration.cc
         admin/discard_job.cc
@@ -169,7 +169,7 @@ leveret_library(leveret_core CORE_HEADERS
         stream/stream_arguments.cc
         topology/argument_check.cc
         topology/argument_rules.cc
-        topology/argument_text.cc
+        matching/argument_text.cc
         topology/definition_size.cc
         message/message_stamps.cc
         topology/delay_placement.cc

@@ -17,8 +17,8 @@ from house_rules import files_below, without_comments_and_strings
 
 # The lowest layer comes first. "." stands for the files of the folder itself.
 LAYERS = {
-    "broker/core": "message api queue topology commit peer context delivery stream replication "
-                   "remote definitions methods failover admin .",
+    "broker/core": "message api record queue matching topology commit peer context delivery "
+                   "stream replication remote definitions methods failover admin .",
     "broker/app": "node cluster control services . testing library process",
     "broker/config": "host . syntax keys load",
     "broker/management": "json views api controllers",
@@ -41,7 +41,7 @@ MUTUAL = [{f"broker/core/topology/{name}" for name in
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 DECLARED = re.compile(r"^(?:class|struct) (\w+);", re.M)
 DEFINED = re.compile(r"^(?:class|struct) (\w+)(?: final)?\s*(:[^{;:][^{;]*)?\{", re.M)
-NESTED = re.compile(r"^class (\w+)::\w+ \{", re.M)
+NESTED = re.compile(r"^(?:class|struct) (\w+)::\w+ [^;{]*\{", re.M)
 
 
 def module_of(path):

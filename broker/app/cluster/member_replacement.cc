@@ -2,7 +2,7 @@
 
 #include "broker/app/node/queue_rescue.h"
 #include "broker/config/host/machine.h"
-#include "broker/core/queue/queue_record.h"
+#include "broker/core/record/queue_record.h"
 #include "broker/core/topology/topology.h"
 #include "storage/named_thread.h"
 

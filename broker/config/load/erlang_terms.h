@@ -7,6 +7,7 @@
 // erlang_keys has the keys' names. erlang_arguments reads the same terms from Erlang's arguments.
 #pragma once
 
+#include "broker/config/load/erlang_settings.h"
 #include "protocol/base/result.h"
 
 #include <string>
@@ -14,30 +15,6 @@
 #include <vector>
 
 namespace lvt::broker {
-
-struct ErlangTerm;
-
-/// A term in the form of a line of rabbitmq.conf.
-struct ErlangSetting {
-    std::string key;
-    std::string value;
-    /// The term's line number starts at 1.
-    unsigned line = 0;
-};
-
-/// A term that has no meaning here.
-struct IdleTerm {
-    /// An example is "rabbit.trace_vhosts".
-    std::string name;
-    unsigned line = 0;
-    /// The term restricts access, so ignoring it could admit unwanted clients.
-    bool about_access = false;
-};
-
-struct ErlangSettings {
-    std::vector<ErlangSetting> keys;
-    std::vector<IdleTerm> idle;
-};
 
 /// Reads a whole file. An `invalid` error reads "LINE: what was expected", and never quotes the
 /// file.

@@ -5,7 +5,8 @@
 //   {signing_keys, #{<<"K">> => {pem, <<"PEM">>}}}       auth_oauth2.signing_keys.K.secret = PEM
 #pragma once
 
-#include "broker/config/load/erlang_terms.h"
+#include "broker/config/load/erlang_settings.h"
+#include "broker/config/syntax/erlang_parser.h"
 
 namespace lvt::broker {
 

@@ -2,7 +2,7 @@
 // reads such entries from the journal, and replicas read them from a shard's log.
 #pragma once
 
-#include "broker/core/queue/queue_record.h"
+#include "broker/core/record/queue_record.h"
 #include "protocol/base/result.h"
 
 #include <unordered_map>

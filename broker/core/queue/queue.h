@@ -16,10 +16,10 @@
 #include "broker/core/queue/queue_changes.h"
 #include "broker/core/queue/queue_entry.h"
 #include "broker/core/queue/queue_order.h"
-#include "broker/core/queue/queue_record.h"
 #include "broker/core/queue/reserved_messages.h"
 #include "broker/core/queue/stream_log.h"
 #include "broker/core/queue/ttl_history.h"
+#include "broker/core/record/queue_record.h"
 
 #include <algorithm>
 #include <memory>

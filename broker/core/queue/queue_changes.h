@@ -2,8 +2,8 @@
 // not in its record.
 #pragma once
 
-#include "broker/core/queue/queue_record.h"
-#include "broker/core/queue/seq_set.h"
+#include "broker/core/record/queue_record.h"
+#include "broker/core/record/seq_set.h"
 
 #include <algorithm>
 #include <utility>

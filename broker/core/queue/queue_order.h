@@ -16,7 +16,7 @@
 #include "broker/core/queue/cold_messages.h"
 #include "broker/core/queue/priority_rings.h"
 #include "broker/core/queue/resident_bytes.h"
-#include "broker/core/queue/seq_set.h"
+#include "broker/core/record/seq_set.h"
 
 #include <algorithm>
 #include <memory>

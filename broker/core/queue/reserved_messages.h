@@ -5,7 +5,7 @@
 
 #include "broker/core/queue/consumer.h"
 #include "broker/core/queue/memory_share.h"
-#include "broker/core/queue/queue_record.h"
+#include "broker/core/record/queue_record.h"
 
 #include <map>
 #include <memory>

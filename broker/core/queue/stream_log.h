@@ -10,7 +10,7 @@
 #include "broker/core/queue/memory_share.h"
 #include "broker/core/queue/page_codec.h"
 #include "broker/core/queue/resident_bytes.h"
-#include "broker/core/queue/stream_record.h"
+#include "broker/core/record/stream_record.h"
 #include "protocol/base/ring.h"
 
 #include <algorithm>

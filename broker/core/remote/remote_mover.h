@@ -6,7 +6,7 @@
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 #include "broker/core/delivery/dead_letters.h"
-#include "broker/core/queue/seq_set.h"
+#include "broker/core/record/seq_set.h"
 
 #include <deque>
 #include <map>

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/core/commit/commit_builder.h"
-#include "broker/core/queue/queue_record.h"
+#include "broker/core/record/queue_record.h"
 #include "cluster/raft/types.h"
 #include "protocol/base/clock.h"
 

@@ -1,8 +1,8 @@
 #include "broker/core/stream/stream_arguments.h"
 
+#include "broker/core/matching/argument_text.h"
 #include "broker/core/message/stream_offset.h"
 #include "broker/core/topology/argument_rules.h"
-#include "broker/core/topology/argument_text.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/virtual_host.h"
 

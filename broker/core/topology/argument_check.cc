@@ -1,6 +1,6 @@
 #include "broker/core/topology/argument_check.h"
 
-#include "broker/core/topology/argument_text.h"
+#include "broker/core/matching/argument_text.h"
 #include "broker/core/topology/queue_arguments.h"
 
 #include <fmt/format.h>

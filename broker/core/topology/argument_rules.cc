@@ -1,7 +1,7 @@
 #include "broker/core/topology/argument_rules.h"
 
-#include "broker/core/topology/argument_text.h"
-#include "broker/core/topology/consistent_hash.h"
+#include "broker/core/matching/argument_text.h"
+#include "broker/core/matching/consistent_hash.h"
 #include "broker/core/topology/exchange.h"
 #include "broker/core/topology/queue_arguments.h"
 

@@ -1,8 +1,8 @@
 #include "broker/core/topology/definition_size.h"
 
+#include "broker/core/matching/consistent_hash.h"
+#include "broker/core/matching/header_index.h"
 #include "broker/core/queue/heap_size.h"
-#include "broker/core/topology/consistent_hash.h"
-#include "broker/core/topology/header_index.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"

@@ -1,10 +1,10 @@
 #include "broker/core/topology/exchange.h"
 
+#include "broker/core/matching/argument_text.h"
+#include "broker/core/matching/consistent_hash.h"
+#include "broker/core/matching/header_index.h"
 #include "broker/core/queue/queue.h"
-#include "broker/core/topology/argument_text.h"
-#include "broker/core/topology/consistent_hash.h"
 #include "broker/core/topology/definition_size.h"
-#include "broker/core/topology/header_index.h"
 #include "protocol/amqp/properties.h"
 
 #include <fmt/format.h>

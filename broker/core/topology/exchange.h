@@ -2,10 +2,10 @@
 #pragma once
 
 #include "broker/core/api/stats_history.h"
+#include "broker/core/matching/destination.h"
+#include "broker/core/matching/topic_trie.h"
 #include "broker/core/message/message.h"
 #include "broker/core/queue/memory_share.h"
-#include "broker/core/topology/destination.h"
-#include "broker/core/topology/topic_trie.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/string_hash.h"
 

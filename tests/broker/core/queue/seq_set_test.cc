@@ -1,4 +1,4 @@
-#include "broker/core/queue/seq_set.h"
+#include "broker/core/record/seq_set.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/core/topology/header_index.h"
+#include "broker/core/matching/header_index.h"
 
 #include "protocol/base/random.h"
 

@@ -1,4 +1,4 @@
-#include "broker/core/topology/topic_trie.h"
+#include "broker/core/matching/topic_trie.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 // Words are what stands between dots; the empty key has no word at all, "a." has two, the second of them empty (as in RabbitMQ).
 #pragma once
 
-#include "broker/core/topology/destination.h"
+#include "broker/core/matching/destination.h"
 #include "protocol/base/bytes.h"
 
 #include <cstdint>

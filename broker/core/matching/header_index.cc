@@ -1,6 +1,6 @@
-#include "broker/core/topology/header_index.h"
+#include "broker/core/matching/header_index.h"
 
-#include "broker/core/topology/consistent_hash.h"
+#include "broker/core/matching/consistent_hash.h"
 #include "protocol/base/byte_reader.h"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "broker/core/queue/deduplication_record.h"
+#include "broker/core/record/deduplication_record.h"
 
 #include <algorithm>
 

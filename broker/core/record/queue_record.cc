@@ -1,4 +1,4 @@
-#include "broker/core/queue/queue_record.h"
+#include "broker/core/record/queue_record.h"
 
 #include "broker/core/message/message.h"
 

@@ -1,6 +1,6 @@
-#include "broker/core/topology/consistent_hash.h"
+#include "broker/core/matching/consistent_hash.h"
 
-#include "broker/core/topology/argument_text.h"
+#include "broker/core/matching/argument_text.h"
 #include "protocol/amqp/properties.h"
 
 #include <fmt/format.h>

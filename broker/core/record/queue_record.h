@@ -2,10 +2,10 @@
 // A running queue, a recovery and a replica apply the same entries, so they reach the same state.
 #pragma once
 
-#include "broker/core/queue/deduplication_record.h"
-#include "broker/core/queue/lease_record.h"
-#include "broker/core/queue/seq_set.h"
-#include "broker/core/queue/stream_record.h"
+#include "broker/core/record/deduplication_record.h"
+#include "broker/core/record/lease_record.h"
+#include "broker/core/record/seq_set.h"
+#include "broker/core/record/stream_record.h"
 #include "storage/durable_store.h"
 #include "storage/record.h"
 

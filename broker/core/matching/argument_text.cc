@@ -1,4 +1,4 @@
-#include "broker/core/topology/argument_text.h"
+#include "broker/core/matching/argument_text.h"
 
 #include "protocol/base/byte_reader.h"
 

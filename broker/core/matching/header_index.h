@@ -2,7 +2,7 @@
 // is not compared with all of them.
 #pragma once
 
-#include "broker/core/topology/destination.h"
+#include "broker/core/matching/destination.h"
 #include "protocol/amqp/table.h"
 
 #include <set>

@@ -1,4 +1,4 @@
-#include "broker/core/queue/stream_record.h"
+#include "broker/core/record/stream_record.h"
 
 #include "protocol/base/byte_reader.h"
 
