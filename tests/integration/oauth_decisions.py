@@ -1,5 +1,5 @@
-"""The decisions of a broker about OAuth 2 tokens. oauth_decisions.json has Leveret's, which
-test_oauth2.py checks. This script starts RabbitMQ 4.2.5, and prints where it decides otherwise:
+"""The decisions of a broker about OAuth 2 tokens. oauth_decisions.json has those of RabbitMQ
+4.2.5, with which test_oauth2.py compares Leveret's. This script records them again:
 
     /usr/bin/python3 -B tests/integration/oauth_decisions.py
 """
@@ -20,7 +20,16 @@ from management_api import basic
 from oauth_provider import (
     ALL, Key, Provider, Renewing, ask_api, base64url, claims_with, connect, login_code, unsigned)
 
-EXPECTED = Path(__file__).with_suffix(".json")
+RECORDED = Path(__file__).with_suffix(".json")
+# Leveret decides these cases otherwise on purpose. docs/oauth2.md lists the differences.
+DIFFERENCES = {
+    "expired with a fraction": "/ 403, shop 403, http 401",
+    "not yet valid": "/ 403, shop 403, http 401",
+    "another issuer": "/ 403, shop 403, http 401",
+    "static: no preferred name": "/ 200, shop 200, http ann management, get ann-1, get a.b",
+    "renewal: expired": "connection 530 NOT_ALLOWED",
+    "renewal: no access to the vhost": "connection 530 NOT_ALLOWED",
+}
 CHAIN = ["auth_backends.1=rabbit_auth_backend_oauth2", "auth_backends.2=internal"]
 MANAGER = f"{ALL} rabbitmq.tag:management"
 
@@ -217,7 +226,4 @@ def of_rabbitmq():
 
 
 if __name__ == "__main__":
-    expected = json.loads(EXPECTED.read_text())
-    for case, theirs in of_rabbitmq().items():
-        if theirs != expected[case]:
-            print(f"{case}\n  RabbitMQ: {theirs}\n  Leveret:  {expected[case]}")
+    RECORDED.write_text(json.dumps(of_rabbitmq(), indent=1) + "\n")

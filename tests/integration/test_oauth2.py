@@ -413,7 +413,7 @@ class Decisions(TokenCase):
         self.addCleanup(provider.close)
         self.serve(*settings, *PATIENT, "rabbitmq_compatibility=4.2")
         self.assertEqual(
-            json.loads(oauth_decisions.EXPECTED.read_text()),
+            json.loads(oauth_decisions.RECORDED.read_text()) | oauth_decisions.DIFFERENCES,
             oauth_decisions.decisions(self.broker.port, self.broker.http_port, tokens, renewals))
 
 
