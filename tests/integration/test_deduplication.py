@@ -80,8 +80,7 @@ class OneNode(BrokerCase):
         channel.queue_declare("q", durable=True, arguments=arguments)
         publish(channel, "new", "new")
         self.assertEqual(["old", "old", "new"], take_all(channel))
-        with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "406.*x-cache-"):
-            channel.queue_declare("other", durable=True, arguments=arguments)
+        channel.queue_declare("other", durable=True, arguments=arguments)
 
 
 @needs_own_broker

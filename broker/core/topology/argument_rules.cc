@@ -90,7 +90,8 @@ AmqpResult<void> check_queue_arguments(
     for (const QueueArgument& row : queue_arguments()) {
         const ArgumentRule& rule = row.argument;
         const auto value = rule.value.exists() ? arguments.find(row.name) : std::nullopt;
-        if (!value) continue;
+        // A declare that earlier versions accepted must not fail.
+        if (!value || !rule.compared) continue;
         if (!contains(rule.types, type)) {
             if (!misplaced) misplaced = &row;
         } else if (const Complaint wrong = complaint(rule, *value, arguments)) {

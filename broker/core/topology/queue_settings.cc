@@ -73,6 +73,10 @@ QueueSettings make_queue_settings(
             of_policies ? policy.find(row.policy_key()) : std::nullopt};
         if (!write.policy && row.policy.is_of_deduplication) write.policy = policy.find(row.name);
         if (is_stream && write.policy) write.argument.reset();
+        // No declare has checked such an argument.
+        if (!row.argument.compared && write.argument &&
+            (is_stream || !row.argument.value.allows(*write.argument)))
+            write.argument.reset();
         std::visit(write, row.effect);
     }
     for (auto* const time : {&out.message_ttl_ms, &out.expires_ms, &out.consumer_timeout_ms})
