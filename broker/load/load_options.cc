@@ -74,6 +74,7 @@ std::optional<ByteView> contradiction(const LoadOptions& options) {
         return "--ack above --prefetch would wait for ever";
     }
     if (options.streams && options.get) return "a stream cannot be read with --get";
+    if (options.rpc && options.consumers == 0) return "--rpc needs a consumer that replies";
     if (options.rpc && options.confirm > 0) return "--rpc waits for replies, not for confirms";
     if (options.rpc && (options.broadcast() || options.readers() > 1)) {
         return "--rpc needs one reader for each message";

@@ -24,8 +24,9 @@ void ConsumerRound::remove(Consumer& consumer) {
         priorities_ = outranked_ = false;
         return;
     }
-    if (consumers_.front()->state == ConsumerState::waiting) activate(*consumers_.front());
-    if (active_by_priority_ && priorities_) (void)yield_to_priority();
+    const bool was_active = consumers_.front()->state == ConsumerState::waiting;
+    if (was_active) activate(*consumers_.front());
+    if (active_by_priority_ && priorities_ && (was_active || outranked_)) (void)yield_to_priority();
 }
 
 void ConsumerRound::withdraw(Consumer& consumer, ConsumerState state) {

@@ -150,8 +150,12 @@ std::size_t Exchange::match(
 const std::vector<Exchange::Choice>& Exchange::choices() const {
     if (!choices_.empty()) return choices_;
     choices_.reserve(bindings_.size());
-    for (const auto& [key, destination] : bindings_)
-        choices_.push_back({destination, hash_of(key.destination), hash_weight(key.routing_key)});
+    for (const auto& [key, to] : bindings_) {
+        if (type_ == ExchangeType::consistent_hash)
+            choices_.push_back({to, hash_of(key.destination), hash_weight(key.routing_key)});
+        else
+            choices_.push_back({to, 0, 0});
+    }
     return choices_;
 }
 

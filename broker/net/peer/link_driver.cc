@@ -11,6 +11,8 @@ namespace {
 
 /// The size of one read.
 constexpr std::size_t kLinkInputBytes = std::size_t{128} * 1024;
+/// A link carries the traffic of many clients, so it may read this often before they get a turn.
+constexpr int kLinkReadsMax = 8;
 /// Most frames have at most this many parts, including the header.
 constexpr std::size_t kUsualParts = 8;
 
@@ -77,12 +79,18 @@ void LinkDriver::on_writable() {
 void LinkDriver::on_readable() {
     if (is_closed()) return;
     std::array<char, kLinkInputBytes> buffer;
-    const ssize_t got = stream_.receive(buffer.data(), buffer.size());
+    const bool was_ready = link_.ready();
+    ssize_t got = stream_.receive(buffer.data(), buffer.size());
     if (got == 0) return on_lost("it has closed the connection");
     if (got < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
         return on_lost(std::strerror(errno));
-    const bool was_ready = link_.ready();
-    if (got > 0) link_.receive({buffer.data(), static_cast<std::size_t>(got)});
+    // An end or an error in a further read shows again at the next call, after the frames.
+    for (int reads = 1; got > 0; ++reads) {
+        link_.receive({buffer.data(), static_cast<std::size_t>(got)});
+        const bool is_full = static_cast<std::size_t>(got) == buffer.size();
+        if (!is_full || !was_ready || reads == kLinkReadsMax) break;
+        got = stream_.receive(buffer.data(), buffer.size());
+    }
     // The output is sent first, so that the peer learns why it is rejected.
     flush();
     if (is_closed()) return;
