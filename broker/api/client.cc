@@ -77,7 +77,8 @@ std::function<void(Result<T>)> on_executor(
 
 /// Calls `start` with a function for the result, and waits for that.
 template <class T>
-Result<T> wait_for_result(const auto& start) {
+Result<T> wait_for_result(const ClientState& client, const auto& start) {
+    if (const Result<void> allowed = client.check_may_wait(); !allowed) return allowed.error();
     const auto promise = std::make_shared<std::promise<Result<T>>>();
     std::future<Result<T>> result = promise->get_future();
     start([promise](Result<T> value) { promise->set_value(std::move(value)); });
@@ -105,7 +106,10 @@ Client& Client::operator=(Client&& other) noexcept {
     return *this;
 }
 
-Client::~Client() { static_cast<void>(close()); }
+Client::~Client() {
+    static_cast<void>(close());
+    if (state_) state_->end_reports();
+}
 
 Result<void> Client::close() {
     // Destroying a handler may destroy this object.
@@ -164,8 +168,9 @@ Result<void> Client::unbind(const Binding& binding) {
 }
 
 Result<void> Client::publish(Message message) {
-    return wait_for_result<void>(
-        [&](auto done) { state_->publish(std::move(message), WhenFull::wait, std::move(done)); });
+    return wait_for_result<void>(*state_, [&](auto done) {
+        state_->publish(std::move(message), WhenFull::wait, std::move(done));
+    });
 }
 
 void Client::publish(Message message, PublishCallback done, WhenFull when_full) {
@@ -210,7 +215,7 @@ Result<Consumer> Client::consume(
 Result<std::optional<Delivery>> Client::get(
     std::string_view queue, std::chrono::milliseconds wait) {
     return wait_for_result<std::optional<Delivery>>(
-        [&](auto done) { state_->get(queue, wait, std::move(done)); });
+        *state_, [&](auto done) { state_->get(queue, wait, std::move(done)); });
 }
 
 void Client::get(std::string_view queue, std::chrono::milliseconds wait, GetCallback done) {

@@ -27,6 +27,39 @@ unsigned count_forks() {
 
 Error forked_error() { return {"the client belongs to the parent process", ErrorCode::closed}; }
 
+/// A task for the host's executor. Whoever claims it first may run it.
+struct Offer {
+    std::function<void()> task;
+    std::atomic<bool> is_claimed = false;
+    /// The executor has called it within offer(). Only that thread uses the flag.
+    bool was_inlined = false;
+};
+thread_local const Offer* current_offer = nullptr;
+
+/// Returns false and keeps the task if the executor throws, or runs the task at once. This thread
+/// holds locks and may be the core's, so that would stop or deadlock the broker.
+bool offer(const leveret::Executor& executor, std::function<void()>& task) {
+    const auto offered = std::make_shared<Offer>();
+    offered->task = std::exchange(task, nullptr);
+    const Offer* const outer = std::exchange(current_offer, offered.get());
+    bool is_taken = false;
+    try {
+        executor([offered] {
+            if (current_offer == offered.get())
+                offered->was_inlined = true;
+            else if (!offered->is_claimed.exchange(true))
+                std::exchange(offered->task, nullptr)();
+        });
+        is_taken = !offered->was_inlined;
+    } catch (...) {
+        is_taken = false;
+    }
+    current_offer = outer;
+    if (is_taken || offered->is_claimed.exchange(true)) return true;
+    task = std::exchange(offered->task, nullptr);
+    return false;
+}
+
 }  // namespace
 
 Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::ClientOptions options) {
@@ -41,7 +74,10 @@ Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::Client
 }
 
 ClientState::ClientState(std::unique_ptr<Host> host, leveret::ClientOptions options)
-    : options_(std::move(options)),
+    : executor_(std::exchange(options.executor, nullptr)),
+      on_error_(
+          std::make_shared<decltype(options.on_error)>(std::exchange(options.on_error, nullptr))),
+      options_(std::move(options)),
       fork_count_(count_forks()),
       host_(std::move(host)),
       engine_(
@@ -54,10 +90,16 @@ void ClientState::on_end(const Error& error) {
     host_->loop().post([self = shared_from_this()] {});
     const std::lock_guard lock(mutex_);
     ending_ = Error{error.message, ErrorCode::closed};
+    loop_thread_ = std::thread::id();
     changed_.notify_all();
 }
 
 bool ClientState::is_forked() const { return count_forks() != fork_count_; }
+
+Result<void> ClientState::check_may_wait() const {
+    if (loop_thread_.load() != std::this_thread::get_id() || is_forked()) return {};
+    return invalid("a call that waits is not allowed on the broker's own thread");
+}
 
 Result<void> ClientState::connect() {
     self_ = shared_from_this();
@@ -102,6 +144,7 @@ void ClientState::drain() {
         const std::lock_guard lock(mutex_);
         working_.swap(mailbox_);
         is_draining_ = true;
+        if (!ending_) loop_thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
     }
     for (Work& work : working_) perform(work);
     working_.clear();
@@ -137,7 +180,10 @@ void ClientState::publish(leveret::Message message, leveret::WhenFull when_full,
                 unconfirmed_bytes_ < options_.max_unconfirmed_bytes);
     };
     std::unique_lock lock(mutex_);
-    if ((!has_room() && !changed_.wait_for(lock, options_.timeout, has_room)) || ending_) {
+    const auto gets_room = [&] {
+        return check_may_wait() && changed_.wait_for(lock, options_.timeout, has_room);
+    };
+    if ((!has_room() && !gets_room()) || ending_) {
         const Error error = ending_.value_or(
             Error{"timeout: earlier messages are still unconfirmed", ErrorCode::timeout});
         lock.unlock();
@@ -206,7 +252,7 @@ bool ClientState::execute(Worker& worker, std::function<void()>& task) {
     if (is_forked()) return false;
     const std::lock_guard lock(executor_mutex_);
     if (!has_executor_) return false;
-    options_.executor ? options_.executor(std::move(task)) : worker.post(std::move(task));
+    if (!executor_ || !offer(executor_, task)) worker.post(std::move(task));
     return true;
 }
 
@@ -239,15 +285,27 @@ bool ClientState::is_in_handler() const {
 }
 
 void ClientState::report(const Error& error) {
-    if (!options_.on_error) return;
-    call_back([this, error] {
+    if (is_forked()) return;
+    std::unique_lock lock(executor_mutex_);
+    auto on_error = on_error_;
+    lock.unlock();
+    if (!on_error || !*on_error) return;
+    call_back([on_error = std::move(on_error), error] {
         try {
-            options_.on_error(error);
+            (*on_error)(error);
         } catch (...) {
             // Reporting this exception would call the same function again.
             return;
         }
     });
+}
+
+void ClientState::end_reports() {
+    if (is_forked()) return;
+    // It is destroyed after the lock has been released.
+    decltype(on_error_) on_error;
+    const std::lock_guard lock(executor_mutex_);
+    on_error.swap(on_error_);
 }
 
 Result<void> ClientState::close() {
@@ -259,6 +317,7 @@ Result<void> ClientState::close() {
         consumers = consumers_;
     }
     for (const auto& consumer : consumers) consumer->stop();
+    if (Result<void> allowed = check_may_wait(); !allowed) return allowed;
     for (const auto& consumer : consumers) consumer->finish();
     Result<void> result = close_connection();
     if (!is_in_handler()) callbacks_.join();
@@ -266,6 +325,8 @@ Result<void> ClientState::close() {
 }
 
 Result<void> ClientState::close_connection() {
+    // The host may destroy its event loop next, so the executor goes now, after the locks below.
+    leveret::Executor executor;
     const std::lock_guard lock(close_mutex_);
     if (close_result_) return *close_result_;
     close_result_ = await<void>([](Engine& engine, Done done) { engine.close(std::move(done)); });
@@ -278,6 +339,7 @@ Result<void> ClientState::close_connection() {
     self_.reset();
     const std::lock_guard closing(executor_mutex_);
     has_executor_ = false;
+    executor.swap(executor_);
     return *close_result_;
 }
 

@@ -6,6 +6,7 @@
 #include "broker/api/requests.h"
 #include "broker/api/worker.h"
 
+#include <atomic>
 #include <future>
 #include <variant>
 
@@ -31,10 +32,14 @@ public:
 
     /// Returns true in a forked child, which has none of the client's threads and must leave it alone.
     bool is_forked() const;
+    /// Fails on the loop's thread, where a wait would never end. The broker's LogSink and on_fatal
+    /// may run there.
+    Result<void> check_may_wait() const;
 
     /// Runs `start` on the loop's thread, and waits until it has called its argument.
     template <class T>
     Result<T> await(std::function<void(Engine&, std::function<void(Result<T>)>)> start) {
+        if (const Result<void> allowed = check_may_wait(); !allowed) return allowed.error();
         const auto promise = std::make_shared<std::promise<Result<T>>>();
         std::future<Result<T>> result = promise->get_future();
         const auto done = [promise](Result<T> value) { promise->set_value(std::move(value)); };
@@ -58,8 +63,8 @@ public:
     Result<void> add(const std::shared_ptr<Stoppable>& consumer);
     void remove(const Stoppable& consumer);
 
-    /// Gives a task to the host's executor, or else to `worker`. After close() it returns false
-    /// and leaves the task alone.
+    /// Gives a task to the host's executor, or to `worker` if there is none or it does not take the
+    /// task. After close() it returns false and leaves the task alone.
     bool execute(Worker& worker, std::function<void()>& task);
     /// Runs a callback of the program on the executor, or within this call after close().
     void call_back(std::function<void()> callback);
@@ -67,6 +72,8 @@ public:
     void run_guarded(const char* what, const std::function<void()>& code);
     /// Passes the error to ClientOptions::on_error.
     void report(const Error& error);
+    /// Destroys ClientOptions::on_error, since this object may outlive the client on any thread.
+    void end_reports();
     /// Returns true within run_guarded().
     bool is_in_handler() const;
 
@@ -87,6 +94,14 @@ private:
     void on_end(const Error& error);
     Result<void> close_connection();
 
+    std::mutex executor_mutex_;
+    bool has_executor_ = true;    // guarded by executor_mutex_
+    leveret::Executor executor_;  // guarded by executor_mutex_
+    /// It is null after end_reports().
+    std::shared_ptr<const std::function<void(const Error&)>>
+        on_error_;  // guarded by executor_mutex_
+
+    /// It lacks the two functions above.
     const leveret::ClientOptions options_;
     const unsigned fork_count_;
     const SystemClock clock_{};
@@ -113,8 +128,8 @@ private:
     std::shared_ptr<ClientState> self_;
     std::optional<Result<void>> close_result_;  // guarded by close_mutex_
 
-    std::mutex executor_mutex_;
-    bool has_executor_ = true;  // guarded by executor_mutex_
+    /// It is set until the engine has ended.
+    std::atomic<std::thread::id> loop_thread_{std::thread::id()};
     Worker callbacks_{"leveret calls"};
 };
 

@@ -36,7 +36,7 @@ void ConsumerState::stop() {
 }
 
 void ConsumerState::finish() {
-    const bool may_wait = !client_->is_in_handler();
+    const bool may_wait = !client_->is_in_handler() && client_->check_may_wait();
     {
         std::unique_lock lock(mutex_);
         // A handler that is running releases itself.

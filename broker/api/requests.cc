@@ -225,8 +225,19 @@ private:
             if (acked_.empty()) source->channel->close();
             if (source->channel->is_open())
                 for (const auto& delivery : acked_) source->on_settled(*delivery);
-            finish(std::move(result));
+            finish(result ? std::move(result) : explain(result.error()));
         });
+    }
+
+    /// Keeps a commit that may have taken effect from looking like one that was refused.
+    Error explain(const Error& error) const {
+        if (error.message.find("partial tx completion") != std::string::npos) {
+            return {
+                "a queue has not accepted a message; the rest of the transaction may be committed",
+                ErrorCode::nacked};
+        }
+        // Another call's error may have ended the connection.
+        return engine().is_ready() ? error : Error{error.message, ErrorCode::disconnected};
     }
 
     Result<std::shared_ptr<Source>> find_source() {

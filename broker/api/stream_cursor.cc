@@ -47,8 +47,12 @@ void StreamCursor::on_oldest(std::uint64_t offset, const broker::Message& messag
 }
 
 void StreamCursor::on_deleted() {
-    // Unlike "first", the time does not repeat the whole history if the stream is still the same.
-    if (start_ != leveret::Value("first")) start_ = created_;
+    // The new start must skip nothing in a successor, and nothing unread in the same stream.
+    const auto* const time = start_.get_if<leveret::Timestamp>();
+    if (starts_at_end() || (time && time->seconds > created_.seconds))
+        start_ = created_;
+    else if (!time)
+        start_ = "first";
     has_delivered_ = false;
     next_ = 0;
     unsettled_.clear();

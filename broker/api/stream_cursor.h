@@ -30,7 +30,7 @@ public:
     /// A stream has no ID in AMQP, so its oldest message tells whether it is still the same.
     bool knows_oldest() const { return oldest_.has_value(); }
     void on_oldest(std::uint64_t offset, const broker::Message& message);
-    /// The stream has been deleted, and the offsets of its successor start anew.
+    /// The stream may have been deleted, and the offsets of a successor would start anew.
     void on_deleted();
 
 private:

@@ -129,6 +129,68 @@ TEST(EmbeddedClient, AHandlerMayCloseIt) {
     EXPECT_TRUE(closed.take());
 }
 
+TEST(EmbeddedClient, SurvivesAnExecutorThatInlinesOrThrows) {
+    Broker broker = start_in_memory();
+    const std::vector<Executor> executors{
+        [](const auto& task) { task(); }, [](const auto&) { throw std::runtime_error("full"); }};
+    for (const Executor& executor : executors) {
+        Collector<Result<void>> results;
+        Client client = broker.connect({.timeout = kPatience, .executor = executor}).value();
+        client.declare_queue("jobs").value();
+        const auto handler = [&](Delivery job) {
+            job.ack();
+            results.add(client.flush());
+        };
+        const Consumer consumer = client.consume("jobs", {}, handler).value();
+        client.publish({"", "jobs"}, results.sink());
+        for (int i = 0; i < 2; ++i) EXPECT_TRUE(results.take());
+    }
+}
+
+TEST(EmbeddedClient, TakesItsExecutorAndErrorCallbackWithIt) {
+    Broker broker = start_in_memory();
+    const auto owned = std::make_shared<int>();
+    ClientOptions options{.timeout = kPatience};
+    options.executor = [owned](const auto&) {};
+    options.on_error = [owned](const Error&) {};
+    std::optional<Client> client = broker.connect(options).value();
+    options = {};
+    const Transaction survivor = client->transaction();
+    client.reset();
+    EXPECT_EQ(owned.use_count(), 1);
+}
+
+TEST(EmbeddedClient, RefusesToWaitOnTheBrokersThread) {
+    std::atomic<Client*> logger = nullptr;
+    Collector<Result<void>> results;
+    BrokerOptions options{.settings = {{"io_threads", "0"}}, .listen = false};
+    options.log = [&](LogLevel, std::string_view line) {
+        if (line.find("login of user") == std::string_view::npos) return;
+        Client* const client = logger.exchange(nullptr);
+        if (!client) return;
+        results.add(client->publish({"", "log"}));
+        results.add(client->flush());
+        client->publish({"", "log"}, results.sink());
+    };
+    Broker broker = Broker::start(options).value();
+    Client client = broker.connect({.timeout = kPatience}).value();
+    client.declare_queue("log").value();
+    logger = &client;
+    EXPECT_FALSE(broker.connect({.timeout = kPatience, .password = "wrong"}));
+    for (int i = 0; i < 2; ++i) EXPECT_EQ(code_of(results.take()), ErrorCode::invalid);
+    EXPECT_TRUE(results.take());
+}
+
+TEST(EmbeddedClient, ACommitToAFullQueueIsNacked) {
+    Broker broker = start_in_memory();
+    Client client = broker.connect({.timeout = kPatience}).value();
+    const Table full{{"x-max-length", 0}, {"x-overflow", "reject-publish"}};
+    client.declare_queue("full", {.arguments = full}).value();
+    Transaction transaction = client.transaction();
+    transaction.publish({"", "full"});
+    EXPECT_EQ(code_of(transaction.commit()), ErrorCode::nacked);
+}
+
 /// Its members are destroyed in the wrong order: the broker first.
 struct Statics {
     std::optional<Consumer> consumer;
@@ -202,6 +264,22 @@ TEST(StreamCursor, NextSkipsOnlyWhatWasThereBefore) {
     EXPECT_EQ(cursor.position(), Value(Timestamp{940}));
     EXPECT_FALSE(cursor.accept(1));
     EXPECT_TRUE(cursor.accept(2));
+}
+
+TEST(StreamCursor, SkipsNoUnreadHistoryAfterACancel) {
+    const std::vector<std::pair<Value, Value>> restarts{
+        {3, "first"},
+        {"1h", "first"},
+        {Timestamp{7}, Timestamp{7}},
+        {Timestamp{2000}, Timestamp{940}},
+        {"next", Timestamp{940}}};
+    for (const auto& [start, restart] : restarts) {
+        lvt::api::StreamCursor cursor(start, {.wall = std::chrono::seconds(1000)});
+        cursor.on_started();
+        ASSERT_TRUE(cursor.accept(3));
+        cursor.on_deleted();
+        EXPECT_EQ(cursor.position(), restart);
+    }
 }
 
 TEST(StreamCursor, RepeatsOnlyWhatIsUnsettled) {
