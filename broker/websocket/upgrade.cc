@@ -38,6 +38,20 @@ Bytes accept_value(ByteView key) {
     return base64_encoded(Bytes(digest.begin(), digest.begin() + size));
 }
 
+/// The Host header proves nothing, because a page's own name can resolve to a loopback address.
+/// Any page can give itself the origin "null".
+bool is_local_origin(ByteView origin) {
+    constexpr ByteView kSeparator = "://";
+    if (origin == "file://") return true;
+    const std::size_t scheme = origin.find(kSeparator);
+    if (scheme == ByteView::npos) return false;
+    const ByteView authority = origin.substr(scheme + kSeparator.size());
+    if (authority.starts_with("[::1]")) return true;
+    const ByteView host = authority.substr(0, authority.find(':'));
+    if (host == "localhost" || host.ends_with(".localhost")) return true;
+    return host.starts_with("127.") && host.find_first_not_of("0123456789.") == ByteView::npos;
+}
+
 Upgrade answer_request(const Request& request, const WebSocketOptions& options) {
     using beast_http::field;
     const ByteView target = request.target();
@@ -64,7 +78,9 @@ Upgrade answer_request(const Request& request, const WebSocketOptions& options) 
         "Sec-WebSocket-Accept: {}\r\n{}\r\n",
         accept,
         has_subprotocol ? fmt::format("Sec-WebSocket-Protocol: {}\r\n", *chosen) : "");
-    return {{}, std::move(response), Bytes(request[field::authorization])};
+    const bool is_remote =
+        request.count(field::origin) > 0 && !is_local_origin(request[field::origin]);
+    return {{}, std::move(response), Bytes(request[field::authorization]), is_remote};
 }
 
 }  // namespace

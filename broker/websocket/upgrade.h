@@ -11,6 +11,8 @@ struct Upgrade {
     Bytes response;
     /// This is the value of the Authorization header.
     Bytes authorization = {};
+    /// A browser connects for a page that does not come from its own host.
+    bool is_from_remote_page = false;
 };
 
 /// `head` is the request up to and including its empty line. Extensions are declined.
