@@ -87,6 +87,9 @@ Checked<Bytes> subscription_queue(const Frame& frame, ByteView key, Random& rand
 Checked<amqp::QueueDeclare> declaration_of(
     const Frame& frame, Destination::Kind kind, Bytes queue) {
     using Kind = Destination::Kind;
+    // The core removes these characters from a name, so the destination would miss its queue.
+    if (queue.find_first_of("\r\n") != Bytes::npos)
+        return Problem{"Invalid destination", "The name of a queue may not have a line break.\n"};
     amqp::QueueDeclare declare;
     declare.queue = std::move(queue);
     // On a SEND, `persistent` describes the message.

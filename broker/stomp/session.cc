@@ -62,13 +62,25 @@ void Session::read_frames(ByteView input) {
         if (*step == FrameDecoder::Step::frame) {
             on_frame(frame);
         } else if (*step == FrameDecoder::Step::head && state_ == State::connecting) {
-            is_implicit_ = config_.connects_implicitly && !is_connect(frame);
-            // A frame without headers cannot fail.
-            if (is_implicit_) connect({}).value();
+            on_first_head(frame);
         }
     }
     if (holds_input()) held_.append(input);
     charge_buffers();
+}
+
+/// Handles the head of a frame that arrives before the login.
+void Session::on_first_head(const Frame& frame) {
+    // Any web page can make a browser send frames as the body of an HTTP request.
+    if (!std::ranges::all_of(frame.command, [](char one) { return one >= 'A' && one <= 'Z'; })) {
+        send_error({"Illegal command", "You must log in using CONNECT first", true});
+        return end(kMalformedLinger);
+    }
+    // A client that has not logged in may not pile up errors.
+    if (output_.size() > parts_.options.initial_frame_max) return end(kMalformedLinger);
+    is_implicit_ = config_.connects_implicitly && !is_connect(frame);
+    // A frame without headers cannot fail.
+    if (is_implicit_) connect({}).value();
 }
 
 void Session::resume() { read_frames(std::exchange(held_, {})); }
@@ -156,6 +168,7 @@ void Session::apply(const Reply& reply) {
         if (state_ == State::naming_reply_queue && receipts_.replies() == extras().naming_request)
             on_reply_queue(declared->queue);
     }
+    if (state_ == State::committing && receipts_.has_all_replies()) publish_transaction();
     send_receipts();
 }
 

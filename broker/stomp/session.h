@@ -99,9 +99,11 @@ private:
     struct Extras {
         std::map<Bytes, Transaction, std::less<>> transactions;
         std::uint64_t transaction_bytes = 0;
-        /// The core is applying this transaction.
+        /// COMMIT has ended this transaction. Its messages are removed when the core gets them.
         Transaction committing;
         bool has_commit_channel = false;
+        /// This counts the settlements of open transactions. Their slots must not be reused.
+        std::map<ConsumerSlot, std::size_t> deferred_by_slot;
         /// This maps "/temp-queue/T" to its queue.
         std::map<Bytes, Bytes, std::less<>> reply_queues;
         /// The reply to this request has the name of a new temporary queue.
@@ -125,6 +127,7 @@ private:
     FrameDecoder::Rules decoder_rules() const;
     void read_frames(ByteView input);
     void resume();
+    void on_first_head(const Frame& frame);
     void on_frame(const Frame& frame);
     Done perform(const Frame& frame);
     void add_receipt(const Frame& frame);
@@ -167,6 +170,7 @@ private:
     void on_reply_queue(const Bytes& queue);
     Done begin(const Frame& frame);
     Done end_transaction(const Frame& frame, bool commits);
+    void publish_transaction();
     void finish_commit();
     /// Returns null if the frame names no transaction.
     Checked<Transaction*> transaction_of(const Frame& frame);
@@ -180,6 +184,7 @@ private:
     Checked<amqp::QueueDeclare> subscribed_queue(
         const Frame& frame, const Destination& destination);
     Done check_new_consumer(const Bytes& tag) const;
+    ConsumerSlot take_free_slot();
     void consume(Subscription subscription, amqp::BasicConsume method);
     Done unsubscribe(const Frame& frame);
     void cancel(ConsumerSlot slot);

@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace lvt::broker::stomp {
 namespace {
 
@@ -131,14 +133,22 @@ Session::Done Session::check_new_consumer(const Bytes& tag) const {
          fmt::format("reached maximum ({}) of consumers per channel", *limit)});
 }
 
-void Session::consume(Subscription subscription, amqp::BasicConsume method) {
+ConsumerSlot Session::take_free_slot() {
     // An open transaction may still settle deliveries of a slot's previous consumer.
-    if (free_slots_.empty() || (extras_ && !extras_->transactions.empty())) {
+    const auto found = std::find_if(free_slots_.rbegin(), free_slots_.rend(), [this](auto slot) {
+        return !extras_ || !extras_->deferred_by_slot.contains(slot);
+    });
+    if (found == free_slots_.rend()) {
         subscriptions_.emplace_back();
-        free_slots_.push_back(static_cast<ConsumerSlot>(subscriptions_.size()));
+        return static_cast<ConsumerSlot>(subscriptions_.size());
     }
-    const ConsumerSlot slot = free_slots_.back();
+    const ConsumerSlot slot = std::exchange(*found, free_slots_.back());
     free_slots_.pop_back();
+    return slot;
+}
+
+void Session::consume(Subscription subscription, amqp::BasicConsume method) {
+    const ConsumerSlot slot = take_free_slot();
     method.consumer_tag = subscription.tag;
     method.no_ack = subscription.mode == AckMode::automatic;
     slots_by_tag_.emplace(subscription.tag, slot);
@@ -293,6 +303,7 @@ Session::Done Session::acknowledge(const Frame& frame, Outcome outcome) {
             {amqp::ReplyCode::precondition_failed,
              fmt::format("unknown delivery tag {}", id->delivery_tag)});
     for (const TagMap::Entry& one : deferred) (*transaction)->settlements.push_back({one, outcome});
+    if (!deferred.empty()) extras().deferred_by_slot[slot->second] += deferred.size();
     add_receipt(frame);
     return {};
 }

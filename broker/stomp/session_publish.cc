@@ -175,6 +175,9 @@ Session::Done Session::end_transaction(const Frame& frame, bool commits) {
     auto node = all.transactions.extract(Bytes(*name));
     if (node.empty()) return bad_transaction(*name);
     all.transaction_bytes -= node.mapped().bytes;
+    for (const Settlement& one : node.mapped().settlements)
+        if (--all.deferred_by_slot[one.delivery.slot] == 0)
+            all.deferred_by_slot.erase(one.delivery.slot);
     if (!commits) {
         undo(node.mapped().settlements);
         add_receipt(frame);
@@ -186,16 +189,24 @@ Session::Done Session::end_transaction(const Frame& frame, bool commits) {
         finish_commit();
         return {};
     }
+    // The commit has its own channel, and would overtake earlier frames without this round trip.
+    request(amqp::BasicQos{0, prefetch_, false});
+    state_ = State::committing;
+    return {};
+}
+
+/// Requires that the core has answered all earlier requests.
+void Session::publish_transaction() {
+    Extras& all = extras();
+    Transaction& transaction = all.committing;
     if (!std::exchange(all.has_commit_channel, true)) {
         submit(OpenChannel{parts_.id, kCommitChannel});
         request(amqp::TxSelect{}, kCommitChannel);
     }
     for (const auto& [queue, declare] : transaction.queues) request(declare, kCommitChannel);
-    for (MessagePtr& message : transaction.messages)
+    for (MessagePtr& message : std::exchange(transaction.messages, {}))
         submit(Publish{parts_.id, kCommitChannel, false, 0, std::move(message), nullptr});
     request(amqp::TxCommit{}, kCommitChannel);
-    state_ = State::committing;
-    return {};
 }
 
 /// The acks follow the stored publishes, so a failure can repeat work but loses none.

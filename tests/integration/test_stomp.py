@@ -102,6 +102,37 @@ class Clients(StompCase):
             client.send("SEND", {**second, **name}, b"2")
             self.assertEqual((answer, count), (client.ask(end, name).command, self.ready("jobs")))
 
+    def test_a_commit_overtakes_no_earlier_frame(self):
+        name = {"transaction": "t"}
+        commit = (encode("BEGIN", name)
+                  + encode("SEND", {"destination": "/amq/queue/jobs", **name}, b"2")
+                  + encode("COMMIT", name))
+        client = self.client()
+        client.write(encode("SEND", JOBS, b"1") + commit + encode("SUBSCRIBE", JOBS))
+        self.assertEqual([b"1", b"2"], [client.read().body for _ in range(2)])
+        client = self.client()
+        client.write(encode("SUBSCRIBE", {"destination": "/queue/new"})
+                     + encode("SUBSCRIBE", {"destination": "/amq/queue/no", "receipt": "r"})
+                     + commit)
+        self.fails(client.read(), "not_found")
+
+    def test_an_ack_in_a_transaction_outlives_its_subscription(self):
+        client, name = self.client(), {"transaction": "t"}
+        subscription = {**JOBS, "id": "s", "ack": "client"}
+        self.does(client, "SEND", JOBS, b"1")
+        client.send("SUBSCRIBE", subscription)
+        client.send("BEGIN", name)
+        client.send("ACK", {"id": client.read().headers["ack"], **name})
+        self.does(client, "UNSUBSCRIBE", {"id": "s"})
+        self.does(client, "SEND", JOBS, b"2")
+        client.send("SUBSCRIBE", subscription)
+        self.assertEqual(b"2", client.read().body)
+        self.does(client, "COMMIT", name)
+        self.does(client, "DISCONNECT")
+        client = self.client()
+        client.send("SUBSCRIBE", JOBS)
+        self.assertEqual(b"2", client.read().body)
+
     def test_a_deleted_queue_ends_its_subscription_and_is_declared_again(self):
         client = self.client()
         self.does(client, "SUBSCRIBE", {**JOBS, "id": "s"})
@@ -114,6 +145,7 @@ class Clients(StompCase):
         client = self.client()
         self.fails(client.ask("SEND", {"destination": "/queue/a/b"}), "Invalid destination")
         self.fails(client.ask("SEND", {"destination": "q" * 256}), "Invalid destination")
+        self.fails(client.ask("SEND", {"destination": "/queue/a\nb"}), "Invalid destination")
         self.fails(client.ask("SEND", {**JOBS, "priority": "high"}), "Processing error")
         self.fails(client.ask("UNSUBSCRIBE", {"id": "none"}), "No subscription found")
         full = {**JOBS, "x-max-length": 1}

@@ -113,6 +113,18 @@ class Logins(StompCase):
             client.write(f"PROXY TCP4 {source} 127.0.0.1 1 2\r\n".encode())
             self.assertEqual(answer, client.login().command)
 
+    def test_a_page_of_another_host_is_no_loopback_client(self):
+        for origin, answer in (("http://localhost:3000", "CONNECTED"), ("null", "ERROR"),
+                               ("http://127.0.0.1.invalid", "ERROR")):
+            client = self.open("http/web-stomp", origin=origin)
+            self.assertEqual(answer, client.login().command, origin)
+
+    def test_frames_in_the_body_of_an_http_request_are_ignored(self):
+        client = self.open()
+        client.write(b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\n\0CONNECT\n\n\0")
+        self.fails(client.read(), "Illegal command")
+        self.assertIsNone(client.read())
+
 
 @needs_own_broker
 class Operators(StompCase):
