@@ -63,6 +63,24 @@ class OneNode(BrokerCase):
             publish(channel, "b", "c")
             self.assertEqual(["a", "b", "c"], take_all(channel))
 
+    def test_a_transient_message_suppresses_no_persistent_one(self):
+        channel = self.channel()
+        channel.queue_declare("q", durable=True, arguments=CACHING)
+        for mode in (1, 1, 2, 2, 1):
+            channel.basic_publish("", "q", str(mode), pika.BasicProperties(
+                delivery_mode=mode, headers={"x-deduplication-header": "a"}))
+        self.assertEqual(["1", "2"], take_all(channel))
+
+    def test_a_move_leaves_what_the_target_would_drop(self):
+        channel = self.channel()
+        channel.queue_declare("q", durable=True)
+        channel.queue_declare("target", durable=True, arguments=CACHING)
+        publish(channel, "a", "a")
+        subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "move_messages", "q",
+                        "target"], check=False, capture_output=True)
+        self.assertEqual(b"a", channel.basic_get("target", auto_ack=True)[2])
+        self.assertEqual(["a"], take_all(channel))
+
     def test_a_queue_that_version_0_3_0_declared_with_invalid_arguments_opens(self):
         binary = released.Release("ca987cf").binary(self.directory)
         if not binary:

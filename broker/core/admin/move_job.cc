@@ -1,6 +1,7 @@
 #include "broker/core/admin/move_job.h"
 
 #include "broker/core/context/permission_check.h"
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/message_copy.h"
 
@@ -130,6 +131,9 @@ void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
         if (to->here && to->here.get() != &queue && to->here->refuses_when_full &&
             refusing_.refuses(*to->here, *message))
             return leave(fmt::format("queue '{}' is full", to->name));
+        if (to->here && to->here->duplicates &&
+            screen(core_, *to->here, *message).verdict == Screening::Verdict::duplicate)
+            return leave(fmt::format("queue '{}' would drop some as duplicates", to->name));
     }
     const std::optional<QueuedMessage> taken = take();
     if (!taken) return;

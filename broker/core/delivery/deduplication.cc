@@ -93,9 +93,14 @@ Screening screen(const CoreContext& core, const Queue& queue, const Message& mes
     const auto id = headers.find(
         settings.deduplication_header ? *settings.deduplication_header : kDefaultIdHeader);
     if (!id || id->tag == 'V') return {};
-    const DeduplicationKey key = hash_id(*id);
+    DeduplicationKey key = hash_id(*id);
     const DuplicateFilter& filter = *queue.duplicates;
-    const bool is_known = filter.contains(key, core.wall_ms());
+    bool is_known = filter.contains(key, core.wall_ms());
+    // A message that a restart loses gets another key, so that it suppresses no persistent one.
+    if (core.commits.keeps(queue) && !message.persistent()) {
+        key[1] = ~key[1];
+        is_known = is_known || filter.contains(key, core.wall_ms());
+    }
     const bool fits = (caches_ids(settings) && filter.cached() > 0) ||
                       core.pinned.keys_fit(DuplicateFilter::kBytesPerId);
     if (!is_known && fits) return {Screening::Verdict::accept, key};
