@@ -80,6 +80,8 @@ public:
             add_form_field(form, "routing_key", question.routing_key);
             add_form_field(form, "variable_map.username", account.user);
             add_form_field(form, "variable_map.vhost", question.vhost);
+            if (!question.client_id.empty())
+                add_form_field(form, "variable_map.client_id", question.client_id);
         }
         const std::string& url = question.kind == Kind::vhost   ? settings_->vhost_url
                                  : question.kind == Kind::topic ? settings_->topic_url

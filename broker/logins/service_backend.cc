@@ -1,6 +1,7 @@
 #include "broker/logins/service_backend.h"
 
 #include "broker/auth/password_hash.h"
+#include "broker/auth/token_text.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/random.h"
 
@@ -73,7 +74,9 @@ private:
         Bytes key = scope_;
         key += static_cast<char>(question.kind);
         key += static_cast<char>(question.right);
-        add_key_fields(key, {question.vhost, question.name, question.routing_key, question.ip});
+        add_key_fields(
+            key,
+            {question.vhost, question.name, question.routing_key, question.ip, question.client_id});
         return key;
     }
 
@@ -106,7 +109,13 @@ void ServiceBackend::log_in(const Account& claimed, bool is_shared, ReplyDone do
     send(
         logins_,
         {std::move(key), 3 * credentials.size(), is_shared, is_shared && keeps_refusals_},
-        [claimed](ServiceConnection& connection) { return connection.log_in(claimed); },
+        [claimed](ServiceConnection& connection) {
+            ServiceReply reply = connection.log_in(claimed);
+            // The reason for a refusal may quote the name.
+            if (reply.verdict == Verdict::deny && loggable_user(claimed.user) != claimed.user)
+                reply.reason = "denied, and the name looks like a token";
+            return reply;
+        },
         std::move(done));
 }
 

@@ -235,6 +235,25 @@ class Http(LoginCase):
         self.done(200, "POST", "/queues/%2F/q/move", {"all": True, "to": "x-read"}, **bob)
         self.done(400, "POST", "/queues/%2F/q/move", {"all": True, "to": "x-write"}, **bob)
 
+    def test_the_http_api_needs_the_vhost_for_the_clients_address(self):
+        self.start(*self.http_service(), *BOTH)
+        alice = {"user": "alice", "password": "pw-alice"}
+        self.done(201, "PUT", "/queues/%2F/q", {"durable": True}, **alice)
+        self.assertEqual({"127.0.0.1"},
+                         {one[2]["ip"] for one in self.service.requests if one[1] == "vhost"})
+        self.service.answer = lambda kind, fields: (
+            "deny" if kind == "vhost" else usual_answer(kind, fields))
+        self.done(401, "POST", "/queues/%2F/q/peek", {}, **alice)
+        self.done(401, "POST", "/queues/%2F/q/move", {"all": True, "drop": True}, **alice)
+
+    def test_a_refusal_does_not_quote_a_token_in_the_name(self):
+        self.start(*self.http_service(), *BOTH)
+        self.service.answer = lambda kind, fields: f"deny unknown user {fields['username']}"
+        token = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJib2IifQ.c2lnbmF0dXJl"
+        self.assertEqual("login refused", opens(self.broker.port, token, "1234"))
+        self.broker.await_log("http: denied")
+        self.assertNotIn(token, self.broker.log_text())
+
     def test_decides_the_permissions_of_an_internal_user(self):
         self.start(*self.http_service(), "auth_backends.1.authn=internal",
                    "auth_backends.1.authz=http")
@@ -293,6 +312,8 @@ class OtherProtocols(LoginCase):
         self.assertEqual(b"body", events.get())
         client.subscribe("no", 1)
         self.assertEqual((128,), events.get())
+        self.assertEqual({"device"}, {one[2]["variable_map.client_id"]
+                                      for one in self.service.requests if one[1] == "topic"})
 
 
 class SameName(LoginCase):
@@ -319,6 +340,15 @@ class SameName(LoginCase):
         external = self.log_in("inner")
         self.done(204, "DELETE", "/users/inner")
         external.channel().queue_declare("q")
+
+    def test_a_connection_ends_with_the_record_that_has_its_permissions(self):
+        self.start(*self.http_service(), "auth_backends.1=internal", "auth_backends.2.authn=http",
+                   "auth_backends.2.authz=internal")
+        self.add_user("inner", "")
+        connection = self.log_in("inner")
+        self.done(204, "DELETE", "/users/inner")
+        with self.assertRaisesRegex(pika.exceptions.ConnectionClosedByBroker, "is deleted"):
+            connection.channel().queue_declare("q")
 
     def test_a_link_does_not_borrow_the_rights_of_the_record(self):
         self.start_with_tags("administrator", "policymaker", "links.limit_to_author=true")

@@ -220,6 +220,13 @@ class Renewal(TokenCase):
         self.assertRegex(connection.next_event(), "^channel 403 .*queue 'tasks'")
         self.assertEqual("renewed", connection.next_event())
 
+    def test_a_renewal_needs_no_scope_if_another_backend_decides(self):
+        self.serve_with_key_file("auth_backends.0.authn=oauth2", "auth_backends.0.authz=internal")
+        token = self.key.token(sub="guest", scope="rabbitmq.tag:monitoring")
+        connection = self.raw(token)
+        self.assertEqual("renewed", connection.renew(token))
+        connection.declare_queue("tasks")
+
     def test_a_bad_renewal_closes_the_connection(self):
         self.serve_with_key_file()
         for secret, reason in (

@@ -27,9 +27,8 @@ bool changes_session_expiry(
 }  // namespace
 
 void Definitions::change(const MetadataCommand& command, bool durable) {
-    if (const auto* const gone = std::get_if<DeleteExchange>(&command)) {
+    if (const auto* const gone = std::get_if<DeleteExchange>(&command))
         forget_delay_queue(*core_.topology.find_vhost(gone->vhost)->find_exchange(gone->name));
-    }
     if (!core_.clustered() || core_.events.applies_own_proposal)
         log_definition_events(core_.events, core_.topology, command);
     std::vector<Bytes> orphaned;
@@ -105,15 +104,18 @@ void Definitions::carry_out(DeleteVhost& command) {
 }
 
 void Definitions::carry_out(DeleteUser& command) {
+    change(command, true);
     for (auto& lane : sessions_.all()) {
-        for (auto& session : lane) {
-            // An external user of the same name has nothing to do with the record.
-            const bool uses_record = session && (session->backend.empty() || !session->rights);
-            if (uses_record && session->user == command.name)
-                sessions_.force_close(*session, fmt::format("user '{}' is deleted", command.name));
+        for (auto& one : lane) {
+            if (!one || one->user != command.name) continue;
+            // An external user needs the record only if its decider reads the permissions there.
+            std::optional<AccessAnswer> opens;
+            if (one->decider && one->vhost)
+                opens = one->decider->known({.vhost = one->vhost->name()});
+            if (one->backend.empty() || !one->rights || (opens && !opens->allowed))
+                sessions_.force_close(*one, fmt::format("user '{}' is deleted", command.name));
         }
     }
-    change(command, true);
 }
 
 void Definitions::carry_out(PutLimits& command) {
@@ -284,9 +286,8 @@ std::vector<ChannelKey> Definitions::forget(Queue& queue) {
 }
 
 void Definitions::resume(const std::vector<ChannelKey>& channels) {
-    for (const ChannelKey& key : channels) {
+    for (const ChannelKey& key : channels)
         if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
-    }
 }
 
 void Definitions::start_shard_queues(cluster::NodeId shard) {
@@ -449,9 +450,8 @@ void Definitions::carry_out(DeleteGlobalParameter& command) {
 }
 
 void Definitions::restore_queue_parameters() {
-    for (const auto& [name, value] : core_.topology.global_parameters()) {
+    for (const auto& [name, value] : core_.topology.global_parameters())
         if (const auto of_queue = read_queue_parameter_name(name)) restore(*of_queue, value);
-    }
 }
 
 /// Applies a stored parameter to its queue. A TTL history in memory is at least as new, and stays.

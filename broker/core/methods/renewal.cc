@@ -27,10 +27,11 @@ std::vector<const QueueEntry*> consumed_queues(Topology& topology, const Channel
 
 Done check_consumers(CoreContext& core, const ChannelState& channel) {
     const SessionState& session = *channel.session;
-    // The token has not granted the permissions that another backend decides.
-    if (session.decider) return {};
     for (const QueueEntry* const queue : consumed_queues(core.topology, channel)) {
-        Done allowed = check_right(core.topology, session, Right::read, "queue", queue->name);
+        Done allowed;
+        // The token has not granted the permissions that another backend decides.
+        if (!session.decider)
+            allowed = check_right(core.topology, session, Right::read, "queue", queue->name);
         if (allowed.has_value() && has_purpose(queue->arguments, kEventsPurpose)) {
             allowed = check_event_reader(
                 core, session, fmt::format("access to the events in queue '{}'", queue->name));
@@ -47,7 +48,9 @@ Bytes renewal_refusal(
     if (!result.principal) return result.refusal.empty() ? "invalid credentials" : result.refusal;
     if (result.principal->user != session.user)
         return fmt::format("the new secret is that of user '{}'", log_text(result.principal->user));
-    if (!core.topology.rights_of(*result.principal).opens(session.vhost->name()))
+    // A backend that decides the permissions has opened the virtual host, and not the token.
+    if (!result.principal->decider &&
+        !core.topology.rights_of(*result.principal).opens(session.vhost->name()))
         return fmt::format("the new secret gives no access to vhost '{}'", session.vhost->name());
     return {};
 }

@@ -9,6 +9,12 @@
 #include <utility>
 
 namespace lvt::broker {
+namespace {
+
+/// For this time after a failed fetch, logins with known keys do not wait for the provider.
+constexpr Milliseconds kOutageMemory{300'000};
+
+}  // namespace
 
 KeyStore::KeyStore(
     const OAuthProvider& provider, Milliseconds max_age, const Clock& clock, LogSink& log,
@@ -22,8 +28,9 @@ void KeyStore::find(const Bytes& key_id, Found found) {
         (is_known && clock_.now().monotonic - fetched_at_ < max_age_))
         return reply(key_id, found);
     const bool joins_late = is_fetching_;
-    if ((!joins_late && !start_fetch()) || (is_known && !failure_.empty()) ||
-        waiting_.size() >= kWaitingMax)
+    // After an old failure, the provider may be back and have withdrawn the key.
+    const bool is_down = !failure_.empty() && clock_.now().monotonic - failed_at_ < kOutageMemory;
+    if ((!joins_late && !start_fetch()) || (is_known && is_down) || waiting_.size() >= kWaitingMax)
         return reply(key_id, found);
     waiting_.push_back({key_id, std::move(found), joins_late});
 }
@@ -75,6 +82,7 @@ void KeyStore::finish_fetch(Result<SigningKeys> keys) {
         if (failure_.empty())
             log_.log(LogLevel::warning, "oauth2: cannot fetch keys: {}", keys.error().message);
         failure_ = keys.error().message;
+        failed_at_ = clock_.now().monotonic;
     }
     for (Waiting& one : std::exchange(waiting_, {})) {
         const bool retries = one.joined_late && failure_.empty() && !fetched_.contains(one.key_id);

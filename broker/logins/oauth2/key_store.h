@@ -63,6 +63,7 @@ private:
     bool is_fetching_ = false;
     /// It is empty unless the last fetch has failed.
     std::string failure_;
+    Milliseconds failed_at_{0};
     std::vector<Waiting> waiting_;
 };
 

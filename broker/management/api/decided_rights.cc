@@ -13,6 +13,30 @@ struct OpenQuestions {
     std::function<void()> proceed;
 };
 
+/// Adds the HTTP client's address to the questions about virtual hosts. The session that carries out
+/// a request does not know it.
+class AddressedDecider final : public AccessDecider {
+public:
+    AddressedDecider(std::shared_ptr<AccessDecider> decider, Bytes ip)
+        : decider_(std::move(decider)), ip_(std::move(ip)) {}
+
+    std::optional<AccessAnswer> known(const AccessQuestion& question) const override {
+        return decider_->known(addressed(question));
+    }
+    void ask(const AccessQuestion& question, const AccessDone& done) override {
+        decider_->ask(addressed(question), done);
+    }
+
+private:
+    AccessQuestion addressed(AccessQuestion question) const {
+        if (question.kind == AccessQuestion::Kind::vhost) question.ip = ip_;
+        return question;
+    }
+
+    const std::shared_ptr<AccessDecider> decider_;
+    const Bytes ip_;
+};
+
 void add_grant(Grants& grants, const AccessQuestion& question) {
     // A virtual host is granted as the empty name, which no queue has.
     std::vector<Grant>& list = question.right == Right::configure ? grants.configure
@@ -53,9 +77,11 @@ void ask_for_vhosts(const CallPtr& call, std::function<void()> proceed) {
         call->vhost.empty() || call->request.target.find("/parameters/") != Bytes::npos;
     Bytes ip = call->request.peer.substr(0, call->request.peer.rfind(':'));
     std::erase_if(ip, [](char one) { return one == '[' || one == ']'; });
+    call->visitor.decider =
+        std::make_shared<AddressedDecider>(call->visitor.decider, std::move(ip));
     std::vector<AccessQuestion> questions;
     for (const auto& [name, vhost] : call->api.core.topology().vhosts()) {
-        if (needs_all || name == call->vhost) questions.push_back({.vhost = name, .ip = ip});
+        if (needs_all || name == call->vhost) questions.push_back({.vhost = name});
     }
     ask_decider(call, questions, std::move(proceed));
 }

@@ -248,7 +248,9 @@ std::vector<AccessQuestion> questions_about(const Call& call, Right right) {
 /// Runs the controller when an external backend, if there is one, has decided the permissions.
 template <Right kRight, void (*kController)(const CallPtr&)>
 void decided(const CallPtr& call) {
-    if (!call->visitor.decider || !call->find_vhost()->find_queue(call->names[1]))
+    // An administrator gets here without access to the virtual host, and is then granted nothing.
+    if (!call->visitor.decider || !call->may_enter(call->vhost) ||
+        !call->find_vhost()->find_queue(call->names[1]))
         return kController(call);
     ask_decider(call, questions_about(*call, kRight), [call] {
         call->find_vhost() ? kController(call) : call->not_found();

@@ -103,5 +103,16 @@ TEST_F(KeyStoreTest, KeepsKnownKeysWhileTheProviderIsDown) {
     EXPECT_EQ(fetches_.size(), 1U);
 }
 
+TEST_F(KeyStoreTest, DoesNotTakeAnOldFailureForAnOutage) {
+    find("a");
+    publish("a");
+    find("b");
+    reply(Bytes("<html>"));
+    clock_.advance(301s);
+    find("a");
+    publish("b");
+    EXPECT_EQ(results_.back(), "there is no key 'a'");
+}
+
 }  // namespace
 }  // namespace lvt::broker
