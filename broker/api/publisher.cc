@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <ranges>
 
 namespace lvt::api {
 
@@ -128,7 +127,8 @@ void Publisher::on_lost(const RoutePtr& route, const Error& error, bool of_conne
     auto sent = std::exchange(route->sent, {});
     // The broker does not say which message has closed the channel, so each is tried alone.
     const bool is_to_blame = !of_connection && sent.size() == 1;
-    for (auto& [number, one] : std::views::reverse(sent)) {
+    for (auto at = sent.rbegin(); at != sent.rend(); ++at) {
+        Publication& one = at->second;
         if (is_to_blame) finish(one, error);
         if (!one.done) continue;
         one.is_returned = false;

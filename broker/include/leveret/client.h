@@ -190,7 +190,7 @@ public:
     void ack(Delivery delivery);
 
     /// Applies everything, waits until it is durable, and leaves the transaction empty.
-    /// ErrorCode::unroutable means that all acks and all other publishes HAVE been committed. After
+    /// After `unroutable`, and possibly `nacked`, the acks and other publishes ARE committed. After
     /// `timeout` or `disconnected` the outcome is unknown. A commit is never resent.
     Result<void> commit();
     /// Forgets the publishes, and drops the deliveries, which requeues them.

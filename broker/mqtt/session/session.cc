@@ -56,10 +56,9 @@ std::size_t Session::packet_bytes_max() const {
 ByteView Session::read_packets(ByteView input) {
     while (!input.empty() && takes_packets()) {
         const std::optional<FixedHeader> header = read_fixed_header(input);
+        if (header && header->header_size == 0) break;
         if (!header) {
             context_.fail(Reason::malformed_packet, "the size of a packet is malformed");
-        } else if (header->header_size == 0) {
-            break;
         } else if ((header->type == PacketType::connect) != (state_ == State::connecting)) {
             context_.fail(
                 Reason::protocol_error, "CONNECT must be the first packet, and only that");

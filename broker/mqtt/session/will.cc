@@ -12,7 +12,7 @@ constexpr std::uint32_t kWillQueueSpareSeconds = 60;
 
 }  // namespace
 
-void Will::prepare(Context& context, std::function<void()> done) {
+void Will::prepare(Context& context, const std::function<void()>& done) {
     const PublishPacket& will = kept_.packet;
     const std::uint32_t delay_s = will.properties.number(PropertyId::will_delay).value_or(0);
     // A queue cannot retain its dead letters, so a retained will is not delayed.

@@ -11,7 +11,7 @@ public:
     explicit Will(const PublishPacket& packet) : kept_(packet, PacketType::will) {}
 
     /// Checks whether the will may wait in a queue, from which it is published without any check.
-    void prepare(Context& context, std::function<void()> done);
+    void prepare(Context& context, const std::function<void()>& done);
     /// No reply follows. A delay ends with the session at the latest.
     void publish(Context& context, Inbox& inbox, std::uint32_t session_expiry_s) const;
 
