@@ -28,6 +28,8 @@ struct MqttConfig {
     std::optional<Milliseconds> login_timeout;
     std::uint16_t prefetch = 1000;
     std::uint16_t topic_aliases_max = 16;
+    /// The queue of QoS 0 of a session without expiry keeps this many messages. 0 means all.
+    std::uint32_t qos0_backlog_max = 0;
     std::uint32_t session_expiry_max_s = 86'400;
     std::uint32_t connect_bytes_max = 65'536;
     std::uint32_t packet_bytes_max = 16 * 1024 * 1024;

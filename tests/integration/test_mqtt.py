@@ -327,6 +327,43 @@ class Sessions(MqttCase):
         self.is_closed(new, 0x98)
         self.assertEqual(b"second", self.receive(watcher).payload)
 
+    def test_a_close_during_an_alarm_loses_neither_a_will_nor_a_repeated_publish(self):
+        self.restart_with("disk_free_limit.absolute=1000000GB")
+        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"])
+        watcher = self.client("watcher")
+        watcher.subscribe({"#": 1})
+        writer = self.client("w", will=Message("gone", "will", 1), properties=LASTING)
+        exact = writer.publish_bytes(Message("t", "held", 2, False, 1))
+        writer.send(exact)
+        self.broker.await_log("is blocked")
+        name, = (one["name"] for one in self.get("/connections")
+                 if one["client_properties"]["client_id"] == "w")
+        self.done(204, "DELETE", "/connections/" + quote(name))
+        self.assertEqual(b"will", self.receive(watcher).payload)
+        self.restart_with("disk_free_limit.absolute=1MB")
+        watcher = self.client("watcher")
+        watcher.subscribe({"t": 1})
+        self.client("w", present=True, clean=False, properties=LASTING).send(exact)
+        self.assertEqual(b"held", self.receive(watcher).payload)
+
+    def test_the_input_behind_a_subscription_outlasts_the_socket(self):
+        watcher = self.client("watcher")
+        watcher.subscribe({"t": 0})
+        client = self.client("c", will=Message("t", "will"), properties=LASTING)
+        client.send(wire.packet(wire.PINGREQ) + client.subscribe_bytes({"other": 0}) * 5 +
+                    client.publish_bytes(Message("t", "sent")) + wire.packet(wire.DISCONNECT))
+        client.expect(wire.PINGRESP)
+        client.close()
+        self.assertEqual(b"sent", self.receive(watcher).payload)
+
+    def test_the_backlog_of_qos_0_can_be_limited(self):
+        self.restart_with("mqtt.mailbox_soft_limit=200")
+        self.client("brief").subscribe({"a": 0, "b": 1})
+        self.client("lasting", properties=LASTING).subscribe({"a": 0})
+        self.assertEqual({"mqtt-subscription-briefqos0": 200}, {
+            name: one["arguments"]["x-max-length"] for name, one in self.queues().items()
+            if "x-max-length" in one["arguments"]})
+
     def test_a_will_waits_for_its_delay_and_a_reconnection_cancels_it(self):
         watcher = self.client("watcher")
         watcher.subscribe({"gone": 1})

@@ -46,6 +46,7 @@ const KeyRule kMqttKeyRules[] = {
     {"mqtt.disconnect_on_unauthorized", TAKE(parse_boolean(value, m.disconnects_unauthorized))},
     {"mqtt.login_timeout", TAKE(parse_timeout(value, m.login_timeout.emplace()))},
     {"mqtt.prefetch", TAKE(take_integer(value, 0, UINT16_MAX, m.prefetch))},
+    {"mqtt.mailbox_soft_limit", TAKE(take_integer(value, 0, UINT32_MAX, m.qos0_backlog_max))},
     {"mqtt.topic_alias_maximum", TAKE(take_integer(value, 0, UINT16_MAX, m.topic_aliases_max))},
     {"mqtt.max_session_expiry_interval_seconds", TAKE(take_session_expiry(value, 1, m))},
     {"mqtt.subscription_ttl", TAKE(take_session_expiry(value, 1000, m))},

@@ -1,6 +1,7 @@
 #include "broker/core/context/sessions.h"
 
 #include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_sizes.h"
 #include "broker/core/context/session_events.h"
@@ -8,6 +9,19 @@
 #include <algorithm>
 
 namespace lvt::broker {
+namespace {
+
+/// The writes behind a dropped MQTT publish would retain it without a permission check, or store
+/// its packet ID, so that the client's next attempt would count as a duplicate.
+void drop_table_writes(ChannelState& channel) {
+    while (!channel.deferred.empty()) {
+        const auto* const next = std::get_if<Publish>(&channel.deferred.front());
+        if (!next || !is_table_name(next->message->exchange())) return;
+        channel.deferred.pop_front();
+    }
+}
+
+}  // namespace
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
@@ -84,9 +98,10 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             channel = session.channel(id);
             // A command that would wait again, such as a basic.get, is dropped.
             if (!channel || channel->deferred.size() < before) continue;
-            if (std::holds_alternative<Publish>(channel->deferred.front()))
-                deny_close(key_of(*channel), kPublishesInDoubt);
+            const bool is_publish = std::holds_alternative<Publish>(channel->deferred.front());
+            if (is_publish) deny_close(key_of(*channel), kPublishesInDoubt);
             channel->deferred.pop_front();
+            if (is_publish) drop_table_writes(*channel);
             channel->parked = ParkReason::none;
         }
     });

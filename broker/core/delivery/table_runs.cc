@@ -198,6 +198,14 @@ void serve_reads(CoreContext& core, Queue& queue) {
     });
 }
 
+/// Retained messages leave an eighth of the keys' budget to sessions, which cannot work without it.
+bool write_fits(const CoreContext& core, const Queue& queue, const Message& message) {
+    const std::uint64_t growth = queue.table->growth_by(message);
+    const bool leaves_room = growth > 0 && !is_session_table(queue);
+    const std::uint64_t spare = leaves_room ? (core.pinned.key_bytes() + growth) / 7 : 0;
+    return core.pinned.keys_fit(growth + spare);
+}
+
 }  // namespace
 
 void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver) {
@@ -218,7 +226,7 @@ void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
     if (message.exchange() != ByteView(queue.entry.name)) return true;
     KeyTable& table = *queue.table;
-    if (core.pinned.keys_fit(table.growth_by(message))) return false;
+    if (write_fits(core, queue, message)) return false;
     if (core.monotonic_ms() < table.next_sweep_ms) return true;
     table.next_sweep_ms = core.monotonic_ms() + kTableSweepIntervalMs;
     for (auto at = table.entries().begin(); at != table.entries().end();) {
@@ -226,7 +234,7 @@ bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
         if (is_dead_entry(core, queue, entry)) erase_entry(queue, entry, 0);
     }
     core.list_to_run(queue);
-    if (core.pinned.keys_fit(table.growth_by(message))) return false;
+    if (write_fits(core, queue, message)) return false;
     if (std::exchange(table.has_warned, true)) return true;
     core.log.log(
         LogLevel::warning,

@@ -30,6 +30,12 @@ AmqpError publish_error(ReplyCode code, Bytes text) {
     return {code, std::move(text), amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId};
 }
 
+/// No alarm delays a will, because its session is about to close, which would drop it. MQTT makes
+/// no other mandatory publish without a confirm.
+bool is_will(const ChannelState& channel, const Publish& command) {
+    return command.mandatory && command.publish_seqno == 0 && is_mqtt(channel.session->protocol);
+}
+
 }  // namespace
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
@@ -38,10 +44,11 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     // No alarm delays a session's state, which must share a commit with the publish before it.
     if (is_table_write && exchange == ByteView(kSessionTable)) [[unlikely]]
         return write_table(channel, command);
-    if (core_.is_short()) [[unlikely]]
+    if (core_.is_short() && !is_will(channel, command)) [[unlikely]]
         flow_control_.hold_back(*channel.session, *command.message);
     // RabbitMQ stops reading between header and body.
-    if (channel.session->blocked && !command.message->body().empty()) [[unlikely]]
+    if (channel.session->blocked && !command.message->body().empty() && !is_will(channel, command))
+        [[unlikely]]
         return flow_control_.hold_back(channel, command);
     if (is_table_write) [[unlikely]]
         return write_table(channel, command);

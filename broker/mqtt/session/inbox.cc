@@ -106,7 +106,9 @@ void Inbox::on_release(PacketId id) {
 }
 
 void Inbox::publish_will(const PublishPacket& will) {
-    publish(will, ShortText::key_of(will.topic, context_.config)->view(), false);
+    const ShortText key = *ShortText::key_of(will.topic, context_.config);
+    submit_will(build(will, ShortView::asserted(context_.config.exchange), key.view()));
+    if (will.retain) submit_will(build(will, kRetainedTable, key.view()));
 }
 
 MessagePtr Inbox::build(

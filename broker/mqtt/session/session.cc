@@ -100,6 +100,11 @@ void Session::finish_event() {
         read_buffered();
     }
     if (context_.failure && state_ <= State::running) report_failure();
+    if (has_lost_socket_) {
+        if (state_ == State::running && !context_.is_busy) end();
+        context_.output.clear();
+        lingers_ = false;
+    }
     if (state_ == State::draining && !inbox_.has_unrecorded_publishes()) close_in_core();
     if (state_ > State::running) Bytes().swap(input_);
     charge_input();
@@ -235,7 +240,7 @@ void Session::on_timer(Time now) {
     if (state_ < State::running) {
         on_handshake_timer();
     } else if (state_ == State::running) {
-        check_keep_alive();
+        has_lost_socket_ ? end() : check_keep_alive();
     } else if (state_ == State::draining) {
         close_in_core();
     } else if (std::exchange(lingers_, false)) {
@@ -293,11 +298,11 @@ void Session::report_failure() {
 
 void Session::on_socket_closed(Time now) {
     context_.now = now;
-    if (state_ <= State::running) end();
-    lingers_ = false;
-    context_.output.clear();
-    if (state_ == State::ended) deadline_.reset();
+    has_lost_socket_ = true;
+    if (state_ < State::running) end();
+    if (state_ == State::running) deadline_ = now.monotonic + kDrainTimeout;
     finish_event();
+    if (state_ == State::ended) deadline_.reset();
 }
 
 void Session::end(Milliseconds linger) {

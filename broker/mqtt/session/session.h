@@ -64,7 +64,9 @@ private:
                !context_.failure;
     }
     /// A delivery must not precede the SUBACK or the options of its subscription.
-    bool may_deliver() const { return state_ == State::running && !context_.is_busy; }
+    bool may_deliver() const {
+        return state_ == State::running && !context_.is_busy && !has_lost_socket_;
+    }
     std::size_t packet_bytes_max() const;
     /// Handles complete packets until one has to wait. Returns the rest of the input.
     ByteView read_packets(ByteView input);
@@ -117,6 +119,8 @@ private:
     /// The client gets time to read the last packet before its further input causes a reset.
     bool lingers_ = false;
     bool has_disconnected_ = false;
+    /// The session still handles the input that has waited, which can end with a DISCONNECT.
+    bool has_lost_socket_ = false;
     /// The client has asked for a session that ends with the connection.
     bool is_transient_ = false;
     bool is_bridge_ = false;

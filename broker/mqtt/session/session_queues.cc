@@ -48,7 +48,12 @@ amqp::QueueDeclare SessionQueues::own_declaration(ConsumerSlot slot) const {
     const Bytes name = session_queue_name(context_.client_id, slot == kQos0Slot ? 0 : 1);
     // A queue whose session ends with the connection must last until it has its consumer.
     constexpr std::uint32_t kUntilDeletedSeconds = 10;
-    return declaration(name, context_.is_stored, expiry_s_ == 0 ? kUntilDeletedSeconds : expiry_s_);
+    amqp::QueueDeclare method =
+        declaration(name, context_.is_stored, expiry_s_ == 0 ? kUntilDeletedSeconds : expiry_s_);
+    const std::uint32_t backlog_max = context_.config.qos0_backlog_max;
+    if (slot == kQos0Slot && !context_.is_stored && backlog_max > 0)
+        method.arguments.add_long("x-max-length", backlog_max);
+    return method;
 }
 
 void SessionQueues::declare(amqp::QueueDeclare method, Done done) {

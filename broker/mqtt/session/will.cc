@@ -55,11 +55,8 @@ void Will::publish(Context& context, Inbox& inbox, std::uint32_t session_expiry_
     });
     PublishPacket waiting = will;
     waiting.properties = Properties::of(bytes, PacketType::will).value_or(Properties());
-    MessagePtr message =
-        inbox.build(waiting, {}, ShortView::asserted(name), {.keeps_original = true});
-    context.core.submit(
-        kPublishChannel,
-        Publish{context.parts.id, kPublishChannel, false, 0, std::move(message), {}});
+    inbox.submit_will(
+        inbox.build(waiting, {}, ShortView::asserted(name), {.keeps_original = true}));
 }
 
 }  // namespace lvt::broker::mqtt
