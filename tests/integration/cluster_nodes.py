@@ -267,8 +267,11 @@ class OperateCase(unittest.TestCase):
         roles = {}
 
         def is_complete():
-            rows = json.loads(
-                self.ctl(cluster.nodes[0], "-q", "quorum_status", queue, "--formatter", "json"))
+            # The command fails until the node has learned of the queue.
+            done = subprocess.run([LEVERET, "ctl", "--data-dir", str(cluster.nodes[0].data), "-q",
+                                   "quorum_status", queue, "--formatter", "json"],
+                                  stdout=subprocess.PIPE, text=True)
+            rows = json.loads(done.stdout) if done.returncode == 0 else []
             roles.update({row["Node Name"]: row["Raft State"] for row in rows})
             return sorted(map(str, roles.values())) == ["follower", "follower", "leader"]
 

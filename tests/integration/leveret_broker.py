@@ -132,8 +132,9 @@ class Broker:
         return self.process is not None and self.process.poll() is None
 
     def log_text(self):
-        self.log.seek(0)
-        return self.log.read().decode(errors="replace")
+        # The broker shares the file's offset, so a seek would race with its writes.
+        descriptor = self.log.fileno()
+        return os.pread(descriptor, os.fstat(descriptor).st_size, 0).decode(errors="replace")
 
     def await_log(self, text):
         """Waits until the log holds it: what a client sees may overtake the line about it."""

@@ -126,13 +126,17 @@ class Receiver(Device):
 
 
 def read_retained(port, topic_filter, count):
-    """Returns the payloads by topic, when `count` retained messages have come."""
+    """Returns the payloads by topic, when the retained messages of `count` topics have come."""
+    payloads = {}
     with contextlib.closing(Connection(port)) as connection:
         connection.connect("")
         connection.subscribe({topic_filter: 0})
-        messages = [connection.message_of(connection.expect(PUBLISH)) for _ in range(count)]
-    assert all(one.retain for one in messages), messages
-    return {one.topic.decode(): one.payload.decode() for one in messages}
+        # An election may repeat messages.
+        while len(payloads) < count:
+            message = connection.message_of(connection.expect(PUBLISH))
+            assert message.retain, message
+            payloads[message.topic.decode()] = message.payload.decode()
+    return payloads
 
 
 class Fleet:

@@ -22,7 +22,8 @@ class ClusterMqtt(OperateCase):
             holder = PortHolder()
             self.addCleanup(holder.socket.close)
             self.ports[node] = holder.number
-            node.settings += [f"mqtt.listeners.tcp.1=127.0.0.1:{holder.number}", "journal.size=4MB"]
+            node.settings += [f"mqtt.listeners.tcp.1=127.0.0.1:{holder.number}", "journal.size=4MB",
+                              "mqtt.login_timeout=60000"]
         self.members.start()
         self.members.await_ready()
         self.members.await_streams()
@@ -66,21 +67,28 @@ class ClusterMqtt(OperateCase):
             self.assertEqual(bool(expiry_s), present)
             self.assertEqual(SESSION_TAKEN_OVER, old.expect(DISCONNECT).body[0])
             self.assertEqual(client_id.encode(), watcher.message_of(watcher.read()).payload)
+        # After a binding of its own, the third node knows all earlier bindings.
+        watcher.subscribe({"other": 0})
         watcher.send(watcher.publish_bytes(Message("commands", "go", qos=1, packet_id=1)))
         watcher.expect(PUBACK)
         self.assertEqual(b"go", new.message_of(new.expect(PUBLISH)).payload)
 
     def test_a_retained_will_reaches_the_other_nodes_when_an_operator_ends_its_connection(self):
         first, second, third = self.nodes
-        self.connect(first, "device", will=Message("status/device", "offline", qos=1, retain=True))
+        will = Message("status/device", "offline", qos=1, retain=True)
+        device, _ = self.connect(first, "device", will=will)
         subprocess.run(["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.ports[second]), "-q",
                         "1", "-r", "-t", "status/device", "-m", "online"], check=True)
         self.queue_leader(self.members, "amq.mqtt.retained")
         watcher, _ = self.connect(third, "watcher")
         watcher.subscribe({"status/+": 0})
         self.assertEqual(b"online", watcher.message_of(watcher.read()).payload)
+        # After a binding of its own, the first node knows the watcher's.
+        device.subscribe({"commands": 0})
         self.ctl(first, "close_all_connections", "maintenance")
-        self.assertEqual(b"offline", watcher.message_of(watcher.read()).payload)
+        # An election may repeat the retained message.
+        payloads = (watcher.message_of(packet).payload for packet in iter(watcher.read, None))
+        self.assertEqual(b"offline", next(one for one in payloads if one != b"online"))
         await_true(lambda: read_retained(self.ports[second], "status/#", 1) ==
                    {"status/device": "offline"}, second.log)
 

@@ -107,6 +107,7 @@ class ThreeNodes(OperateCase):
 
     def test_the_next_leader_knows_the_ids(self):
         cluster = self.cluster(replicate=None)
+        cluster.await_streams()
         first = cluster.nodes[0]
         confirming(self, connect(first)).queue_declare("q", durable=True, arguments=CACHING)
         leader = self.queue_leader(cluster, "q")

@@ -301,13 +301,14 @@ class Sessions(MqttCase):
         client = self.client("c", properties=LASTING)
         client.subscribe({"a": 0, "b": 1})
         self.disconnect(client, {"session-expiry": 7200})
-        self.assertEqual({f"mqtt-subscription-cqos{qos}": 7_200_000 for qos in (0, 1)}, {
+        # The socket may close before the core has ended the session.
+        self.eventually(lambda: {f"mqtt-subscription-cqos{qos}": 7_200_000 for qos in (0, 1)} == {
             name: one["arguments"]["x-expires"] for name, one in self.queues().items()})
         self.publish(self.client("writer"), "a", "kept")
         client = self.client("c", present=True, clean=False)
         self.assertEqual(b"kept", self.receive(client).payload)
         self.disconnect(client)
-        self.assertEqual({}, self.queues())
+        self.eventually(lambda: not self.queues())
         self.disconnect(self.client("c", clean=False, properties=LASTING))
         self.client("c", properties=LASTING)
 

@@ -405,7 +405,7 @@ class Configuration(TokenCase):
                 ("default_key=a", "auth_oauth2.signing_keys.ID must be set")):
             with self.subTest(mistake):
                 self.serve(*USUAL, f"auth_oauth2.{mistake}", "management.oauth_enabled=true")
-                self.assertIn(message, self.broker.log_text())
+                self.broker.await_log(message)
                 self.assertEqual(200, self.code("guest", user="guest"))
                 self.assertEqual(403, self.code(self.key.token()))
         with self.assertRaisesRegex(RuntimeError, "exit 78(.|\n)*resource_server_id must be set"):

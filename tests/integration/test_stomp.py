@@ -211,6 +211,7 @@ class Failover(unittest.TestCase):
             node.settings += [*LISTENERS, "publisher_nack_timeout=0"]
         cluster.start()
         cluster.await_ready()
+        cluster.await_streams()
         sender, receiver = (self.enterContext(closing(RawStomp(node.broker.ports["stomp"])))
                             for node in cluster.nodes[:2])
         for client in (sender, receiver):

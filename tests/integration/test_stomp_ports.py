@@ -167,7 +167,7 @@ class Operators(StompCase):
         self.assertEqual({"http/web-stomp"}, self.ports().keys() & set(TRANSPORTS))
         self.restart_with("stomp.max_frame_size=much")
         self.assertEqual(set(), self.ports().keys() & set(TRANSPORTS))
-        self.assertIn("the listeners of stomp stay closed", self.broker.log_text())
+        self.broker.await_log("the listeners of stomp stay closed")
 
     def test_an_upgrade_opens_no_port_until_it_is_asked_to(self):
         self.broker.stop()
@@ -175,8 +175,9 @@ class Operators(StompCase):
         released.previous_release().unpack("clean", self.broker.data_dir)
         self.broker.settings += ["mqtt.listeners.tcp.1=127.0.0.1:0"]
         self.broker.start()
-        self.assertEqual(1, self.broker.log_text().count(
-            "to open them, set stomp.enabled = true and mqtt.enabled = true"))
+        advice = "to open them, set stomp.enabled = true and mqtt.enabled = true"
+        self.broker.await_log(advice)
+        self.assertEqual(1, self.broker.log_text().count(advice))
         self.restart_with()
         self.assertEqual(set(), self.broker.ports.keys() & {"stomp", "ws", "mqtt"})
         self.restart_with("stomp.enabled=true")

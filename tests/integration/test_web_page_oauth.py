@@ -55,6 +55,7 @@ class SingleSignOn(PageCase):
 
         first = self.stored_login()
         page.until(lambda: self.stored_login() != first, "the token is not refreshed")
+        provider.lifetime = 3600
         page.driver.refresh()
         page.reads("This queue has no consumers.")
         self.leave_by("Log out", BUTTON)
