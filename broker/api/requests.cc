@@ -45,10 +45,10 @@ protected:
     }
 
     /// send() is not called again before `on_reply`.
-    void call(Channel& channel, amqp::Method method, Channel::OnReply on_reply) {
+    void call(Channel& channel, const amqp::Method& method, Channel::OnReply on_reply) {
         awaits_reply_ = true;
         channel.call(
-            std::move(method),
+            method,
             [this, self = shared_from_this(), on_reply = std::move(on_reply)](const auto& reply) {
                 awaits_reply_ = false;
                 on_reply(reply);

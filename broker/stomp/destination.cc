@@ -31,7 +31,7 @@ constexpr Prefix kPrefixes[] = {
 Bytes with_slashes(ByteView name) {
     Bytes out(name);
     for (std::size_t at = out.find("%2F"); at != Bytes::npos; at = out.find("%2F", at + 1))
-        out.replace(at, 3, "/");
+        out.replace(at, 3, 1, '/');
     return out;
 }
 

@@ -87,6 +87,7 @@ std::vector<PageResource> page_resources(PageKeys& keys) {
         add(keys.text(prefix + "id", split_key(word).front())).page_keys = prefix;
     }
     std::vector<PageResource> resources;
+    resources.reserve(by_id.size());
     for (auto& [id, resource] : by_id) resources.push_back(std::move(resource));
     return resources;
 }
