@@ -82,6 +82,12 @@ void RaftGroup::note_reply(const Message& message, const AppendEntriesResult& re
         link.acknowledged = result.last;
         link.waits_since_ms = now_ms_;
     }
+    // The engine sends TimeoutNow only once, and a successor that is still writing ignores it.
+    const bool is_complete = result.rejected == LogIndex{} && result.last == log_.last();
+    if (!is_complete || lvt_engine_transferee(engine_.get()) != message.from.value()) return;
+    const TimeoutNow body{log_.last(), log_.term_of(log_.last()).value_or(Term{})};
+    const Message again{options_.group, options_.self, message.from, log_.term(), {}, body};
+    hold({message.from, encode_message(again)});
 }
 
 void RaftGroup::adjust_timeout() {

@@ -77,7 +77,8 @@ private:
         const ByteView key = publish.message->routing_key();
         last_published_ = publish.message;
         if (key == "fail")
-            return give(ChannelFailed{kId, publish.channel, {amqp::ReplyCode::not_found, "no"}});
+            return give(ChannelFailed{
+                kId, publish.channel, amqp::AmqpError{amqp::ReplyCode::not_found, "no"}});
         if (key == "deleted" && publish.mandatory)
             give(ReturnMessage{kId, publish.channel, amqp::ReplyCode::no_route, publish.message});
         if (const std::uint64_t number = publish.publish_seqno)

@@ -91,7 +91,7 @@ AmqpResult<void> check_queue_arguments(
         const ArgumentRule& rule = row.argument;
         const auto value = rule.value.exists() ? arguments.find(row.name) : std::nullopt;
         // A declare that earlier versions accepted must not fail.
-        if (!value || !rule.compared) continue;
+        if (!value || row.policy.is_of_deduplication) continue;
         if (!contains(rule.types, type)) {
             if (!misplaced) misplaced = &row;
         } else if (const Complaint wrong = complaint(rule, *value, arguments)) {

@@ -74,7 +74,7 @@ QueueSettings make_queue_settings(
         if (!write.policy && row.policy.is_of_deduplication) write.policy = policy.find(row.name);
         if (is_stream && write.policy) write.argument.reset();
         // No declare has checked such an argument.
-        if (!row.argument.compared && write.argument &&
+        if (row.policy.is_of_deduplication && write.argument &&
             (is_stream || !row.argument.value.allows(*write.argument)))
             write.argument.reset();
         std::visit(write, row.effect);

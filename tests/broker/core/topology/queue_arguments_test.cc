@@ -100,7 +100,7 @@ TEST(QueueArguments, EachEffectIsAnotherChangeOfTheSettings) {
 TEST(QueueArguments, AWrongTypeIsRejectedWithRabbitMqsText) {
     for (const QueueArgument& row : queue_arguments()) {
         const ValueRule& rule = row.argument.value;
-        if (!rule.exists() || !row.argument.compared) continue;
+        if (!rule.exists() || row.policy.is_of_deduplication) continue;
         for (const QueueType type : types_of(row.argument)) {
             for (const Table& sample : samples(row.name, row)) {
                 const amqp::FieldValue value = value_of(sample);
@@ -119,7 +119,7 @@ TEST(QueueArguments, AWrongTypeIsRejectedWithRabbitMqsText) {
 TEST(QueueArguments, AValueIsTakenWithinItsLimits) {
     for (const QueueArgument& row : queue_arguments()) {
         const ValueRule& rule = row.argument.value;
-        if (!row.argument.compared) continue;
+        if (row.policy.is_of_deduplication) continue;
         for (const QueueType type : types_of(row.argument)) {
             if (rule.type == ValueType::integer) {
                 const auto refused = [&](std::int64_t value) {
