@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-
 namespace lvt::api {
 
 namespace {
