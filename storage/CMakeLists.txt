@@ -7,6 +7,7 @@ leveret_library(leveret_storage
         ballast.cc
         block_file.cc
         chunk.cc
+        commit_outline.cc
         crc32c.cc
         durable_file.cc
         end_mark.cc
@@ -22,6 +23,7 @@ leveret_library(leveret_storage
         segment.cc
         segment_log.cc
         segment_log_open.cc
+        segment_log_read.cc
         segment_log_repair.cc
         state_codec.cc
         store_options.cc

@@ -25,6 +25,13 @@ public:
     }
 
     const std::optional<ChunkMessage>& current() const { return current_; }
+    /// Returns the content of current(), which shares one copy of its chunk with its neighbours.
+    SharedBytes content() {
+        const ByteView chunk = cursor_->value();
+        if (copy_.empty()) copy_ = SharedBytes::copy_of(chunk);
+        const ByteView content = current_->content;
+        return copy_.share({copy_.data() + (content.data() - chunk.data()), content.size()});
+    }
 
     Result<void> next() {
         Result<std::optional<ChunkMessage>> message = chunk_->next();
@@ -37,6 +44,7 @@ public:
 private:
     Result<void> open_chunk() {
         current_.reset();
+        copy_ = {};
         for (; cursor_->valid(); cursor_->next()) {
             const Result<ChunkReader> chunk = ChunkReader::open(cursor_->value(), lane_.priority);
             // The core notices the messages that are missing with a chunk that cannot be decoded.
@@ -56,6 +64,7 @@ private:
     std::unique_ptr<ChunkDb::Cursor> cursor_;
     std::optional<ChunkReader> chunk_;
     std::optional<ChunkMessage> current_;
+    SharedBytes copy_;
 };
 
 }  // namespace
@@ -103,17 +112,17 @@ Result<ColdBatch> read_cold(
         }
         const Target target{read.queue, message.seq};
         if (!index->is_dead(target)) {
-            std::optional<Bytes> content;
+            std::optional<SharedBytes> content;
             if (message.body) {
                 Result<std::optional<Bytes>> body =
                     read_body(db, *message.body, message.content_bytes);
                 if (body.has_error()) return std::move(body).error();
-                content = std::move(*body);
+                if (*body) content.emplace(std::move(**body));
                 // It may have died since.
                 index = live();
                 if (!content && !index->is_dead(target)) content.emplace();
             } else {
-                content.emplace(message.content);
+                content = least->content();
             }
             if (content) {
                 bytes += content->size();

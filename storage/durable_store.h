@@ -72,6 +72,8 @@ struct ColdBatch {
     /// If this is not empty, the read has met a damaged table. It has no messages then, and
     /// `covered` is `from`.
     std::string damage = {};
+    /// See ColdRead.
+    bool is_replay = false;
 };
 
 struct StoreHealth {
@@ -131,10 +133,10 @@ public:
 
     /// `lsn` is the last one plus one. Durable when on_durable says so. A commit should stay below 2 MB.
     virtual void append(Lsn lsn, Draft record) = 0;
-    /// Messages of the queue in [from, to) that recover() found, or that were retired from the journal since, in order, about
-    /// `bytes_max` of them (one at least).
-    virtual void read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) = 0;
-    /// From here on read() also gives what was appended since recover() and is durable by now.
+    /// Replies through on_read with messages that recover() found, or that were retired since.
+    virtual void read(const ColdRead& read) = 0;
+    /// From here on read() also gives what was appended since recover() and is durable by now. Only
+    /// the first call reads the journal for that, so it should come early.
     virtual void follow_journal() = 0;
     /// The answer to on_want_snapshot. It is used once its as_of is durable.
     virtual void provide_snapshot(StateSnapshot snapshot) = 0;

@@ -1,56 +1,65 @@
 #include "storage/journal_index.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace lvt::storage {
 
-void JournalIndex::begin_commit(Lsn lsn, std::size_t record_bytes) {
-    lsn_ = lsn;
-    position_ = next_position_;
-    next_position_ += record_bytes;
+void JournalIndex::add(const CommitOutline& commit) {
+    for (const PiecePlace& piece : commit.pieces) add(piece);
+    for (const MessageRun& run : commit.runs) add(run);
+    position_ += commit.bytes;
 }
 
-void JournalIndex::add(const MessageEntry& message) {
-    for (const Target& target : message.targets) add(target);
-    if (message.body_id != 0) bodies_[message.body_id].message = lsn_;
-}
-
-void JournalIndex::add(const PieceEntry& piece) {
-    bodies_[piece.body_id].pieces[piece.part] = lsn_;
-}
-
-void JournalIndex::add(const Target& target) {
-    Queue& queue = queues_[target.queue];
-    if (target.seq <= queue.high) {
-        const auto at = std::upper_bound(
-            queue.late.begin(), queue.late.end(), target.seq, [](Seq seq, const Late& late) {
-                return seq < late.seq;
-            });
-        queue.late.insert(at, {target.seq, lsn_});
-        return;
+void JournalIndex::add(const MessageRun& run) {
+    if (run.body_id != 0) bodies_[run.body_id].message = run.slice.lsn;
+    Queue& queue = queues_[run.queue];
+    Seq seq = run.seqs.first;
+    for (; seq != run.seqs.end() && seq <= queue.high; ++seq) {
+        const auto at = std::ranges::upper_bound(queue.late, seq, {}, &Late::seq);
+        queue.late.insert(at, {seq, run.slice.lsn});
     }
-    queue.high = target.seq;
-    if (!queue.stretches.empty() && position_ - queue.position < kStretchBytes) {
-        queue.stretches.back().end = lsn_;
-        return;
+    if (seq == run.seqs.end()) return;
+    queue.high = run.seqs.end() - 1;
+    add_stretch(queue, seq, run.slice);
+}
+
+void JournalIndex::add_stretch(Queue& queue, Seq first, const JournalSlice& slice) {
+    Stretch stretch{first, slice.lsn};
+    if (memory_bytes() < budget_bytes_ && std::in_range<std::uint32_t>(slice.offset)) {
+        stretch.offset = static_cast<std::uint32_t>(slice.offset);
+        stretch.bytes = slice.bytes;
+        stretch.crc = slice.crc;
+    } else if (!queue.stretches.empty() && position_ - queue.position < kStretchBytes) {
+        if (Stretch& last = queue.stretches.back(); !last.is_exact()) {
+            last.more_commits = static_cast<std::uint32_t>(slice.lsn.value() - last.begin.value());
+            return;
+        }
     }
-    queue.stretches.push_back({target.seq, lsn_, lsn_});
+    queue.stretches.push_back(stretch);
     queue.position = position_;
+    ++stretches_;
 }
 
 void JournalIndex::forget(Lsn last) {
     const Lsn next{last.value() + 1};
     for (auto at = queues_.begin(); at != queues_.end();) {
         Queue& queue = at->second;
-        std::erase_if(queue.stretches, [&](const Stretch& stretch) { return stretch.end <= last; });
+        stretches_ -=
+            std::erase_if(queue.stretches, [&](const Stretch& one) { return one.end() <= last; });
+        if (queue.stretches.size() < queue.stretches.capacity() / 2)
+            queue.stretches.shrink_to_fit();
         std::erase_if(queue.late, [&](const Late& late) { return late.lsn <= last; });
-        if (!queue.stretches.empty())
-            queue.stretches.front().begin = std::max(queue.stretches.front().begin, next);
+        if (!queue.stretches.empty() && queue.stretches.front().begin < next) {
+            Stretch& cut = queue.stretches.front();
+            cut.more_commits = static_cast<std::uint32_t>(cut.end().value() - next.value());
+            cut.begin = next;
+        }
         at = queue.stretches.empty() && queue.late.empty() ? queues_.erase(at) : std::next(at);
     }
     std::erase_if(bodies_, [&](const auto& entry) {
         const auto& [pieces, message] = entry.second;
-        const auto gone = [&](const auto& piece) { return piece.second <= last; };
+        const auto gone = [&](const auto& piece) { return piece.second.lsn <= last; };
         return message <= last && std::all_of(pieces.begin(), pieces.end(), gone);
     });
     forgotten_ = last;
@@ -82,11 +91,12 @@ std::span<const JournalIndex::Late> JournalIndex::late(QueueUid queue) const {
     return found->second.late;
 }
 
-std::optional<Lsn> JournalIndex::find_piece(std::uint64_t body_id, std::uint32_t part) const {
+std::optional<JournalSlice> JournalIndex::find_piece(
+    std::uint64_t body_id, std::uint32_t part) const {
     const auto body = bodies_.find(body_id);
     if (body == bodies_.end()) return std::nullopt;
     const auto piece = body->second.pieces.find(part);
-    if (piece == body->second.pieces.end() || piece->second <= forgotten_) return std::nullopt;
+    if (piece == body->second.pieces.end() || piece->second.lsn <= forgotten_) return std::nullopt;
     return piece->second;
 }
 

@@ -9,42 +9,40 @@
 
 namespace lvt::storage {
 
-/// Holds the arguments of DurableStore::read().
-struct ColdRead {
-    QueueUid queue;
-    Seq from = 0;
-    Seq to = 0;
-    std::size_t bytes_max = 0;
-};
-
 /// Returns the newest LiveIndex.
 using NewestLive = std::function<std::shared_ptr<const LiveIndex>()>;
 
 class JournalReader {
 public:
-    using Visit = std::function<Result<void>(Lsn lsn, ByteView record)>;
     /// Supplies the commits and pieces that the reader needs.
     struct Sources {
         /// Visits the commits in (after, last].
-        std::function<Result<void>(Lsn after, Lsn last, const Visit& visit)> commits;
+        std::function<Result<void>(Lsn after, Lsn last, const CommitVisitor& visit)> commits;
+        /// Visits the slices in order.
+        std::function<Result<void>(std::span<const JournalSlice>, const SliceVisitor& visit)>
+            slices;
         /// Returns a piece that has left the journal, or nothing if the store lacks it too.
         std::function<Result<std::optional<Bytes>>(std::uint64_t body_id, std::uint32_t part)>
             retired_piece;
     };
+
+    explicit JournalReader(std::size_t index_bytes = JournalIndex::kDefaultBudgetBytes)
+        : index_(index_bytes) {}
 
     /// Passes the messages of the commits in (after, last] to the visitor, and indexes those that
     /// it keeps.
     Result<void> recover(const Sources& from, Lsn after, Lsn last, RecoveryVisitor& visitor);
     /// Indexes the messages of later commits, up to `last`.
     Result<void> follow(const Sources& from, Lsn last);
+    /// Indexes the commits up to this one, which it need not read.
+    Result<void> follow(const Sources& from, const CommitOutline& last);
     /// Forgets the commits up to `last`, which have left the journal.
     void forget(Lsn last) {
         index_.forget(last);
         last_ = std::max(last_, last);
     }
 
-    /// Returns a lower bound of the seqs that read() can return, or nothing if the queue has none.
-    std::optional<Seq> first(QueueUid queue) const { return index_.first(queue); }
+    const JournalIndex& index() const { return index_; }
     /// Returns the journal's messages in the requested range, which may include settled ones. A
     /// message whose content is missing gets an empty one, or is left out if `live` says it is
     /// dead.
@@ -58,21 +56,15 @@ public:
     }
 
 private:
-    struct Found {
-        StoredMessage message;
-        /// It is not 0 if the content is in pieces that have not been read yet.
-        std::uint64_t body_id = 0;
-        std::uint64_t content_bytes = 0;
-    };
+    class Finds;
 
     Result<void> show(const Sources& from, Lsn lsn, MessageEntry& entry, RecoveryVisitor& visitor);
-    Result<void> find_all(
-        const Sources& from, const ColdRead& read, std::vector<Found>& found, Seq& covered);
-    Result<void> find(
-        const Sources& from, const ColdRead& read, Lsn begin, Lsn end, std::vector<Found>& found);
+    Result<void> find_all(const Sources& from, const ColdRead& read, Finds& finds, Seq& covered);
+    static Result<void> find_in_commits(
+        const Sources& from, const ColdRead& read, Lsn begin, Lsn end, Finds& finds);
     Result<std::optional<Bytes>> read_content(
         const Sources& from, std::uint64_t body_id, std::uint64_t bytes) const;
-    Result<std::optional<Bytes>> read_piece(
+    Result<std::optional<SharedBytes>> read_piece(
         const Sources& from, std::uint64_t body_id, std::uint32_t part) const;
 
     JournalIndex index_;

@@ -16,12 +16,19 @@ Result<Lsn> MemoryStore::recover(RecoveryVisitor& visitor) {
 }
 
 JournalReader::Sources MemoryStore::sources() {
-    const auto commits =
-        [this](Lsn after, Lsn last, const JournalReader::Visit& visit) -> Result<void> {
+    const auto commits = [this](Lsn after, Lsn last, const CommitVisitor& visit) -> Result<void> {
         for (const Commit& commit : journal_) {
             if (commit.lsn <= after) continue;
             if (commit.lsn > last) break;
-            LVT_TRY(visit(commit.lsn, commit.record));
+            LVT_TRY(visit({commit.lsn, 0, commit.record}));
+        }
+        return {};
+    };
+    const auto slices =
+        [this](std::span<const JournalSlice> all, const SliceVisitor& visit) -> Result<void> {
+        for (const JournalSlice& slice : all) {
+            const ByteView record = journal_.at(slice.lsn.value() - applied_.value() - 1).record;
+            LVT_TRY(visit(SharedBytes::copy_of(record.substr(slice.offset, slice.bytes))));
         }
         return {};
     };
@@ -31,7 +38,7 @@ JournalReader::Sources MemoryStore::sources() {
             return Result<std::optional<Bytes>>(std::optional<Bytes>());
         return Result<std::optional<Bytes>>(std::optional<Bytes>(body->second.parts[part]));
     };
-    return {commits, retired_piece};
+    return {commits, slices, retired_piece};
 }
 
 void MemoryStore::copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) {
@@ -207,10 +214,11 @@ void MemoryStore::take_page(PageId id) {
 
 void MemoryStore::drop_page(PageId id) { ASSERT(pages_.erase(id) == 1); }
 
-void MemoryStore::read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) {
-    events_queued_.push_back([this, queue, from, to, bytes_max] {
-        ColdBatch batch = find({queue, from, to, bytes_max});
+void MemoryStore::read(const ColdRead& read) {
+    events_queued_.push_back([this, read] {
+        ColdBatch batch = find(read);
         if (alter_reads) alter_reads(batch);
+        batch.is_replay = read.is_replay;
         events_.on_read(std::move(batch));
     });
 }

@@ -23,7 +23,7 @@ public:
     Result<void> start(StoreEvents events) override;
     void copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) override;
     void append(Lsn lsn, Draft record) override;
-    void read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) override;
+    void read(const ColdRead& read) override;
     void follow_journal() override;
     void provide_snapshot(StateSnapshot snapshot) override;
     void reclaim(QueueUid queue, Seq floor) override;

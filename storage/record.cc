@@ -89,6 +89,15 @@ Error corrupt(const char* what) {
     return Error{ErrorKind::corrupt, std::string("a commit's record is damaged: ") + what};
 }
 
+Result<void> check_record_version(ByteView payload) {
+    if (payload.empty()) return corrupt("it is empty");
+    const auto version = static_cast<std::uint8_t>(payload.front());
+    if (version == kRecordVersion) return {};
+    return Error{
+        ErrorKind::unsupported,
+        "a commit's record has format version " + std::to_string(version) + "; this build knows 1"};
+}
+
 bool read_targets(ByteReader& in, std::size_t count, std::vector<Target>& out) {
     if (count > in.rest().size() / 16) return false;
     out.reserve(count);
@@ -144,12 +153,11 @@ MessageEntry& blank_message(RecordEntry& entry) {
     return *before;
 }
 
-bool read_piece(ByteReader& in, PieceEntry& out) {
+bool read_piece_head(ByteReader& in, PieceEntry& out) {
     const std::size_t targets = in.u32();
     if (!in.ok() || !read_targets(in, targets, out.targets)) return false;
     out.body_id = in.u64();
     out.part = in.u32();
-    out.bytes = in.long_string();
     return in.ok() && out.body_id != 0;
 }
 
@@ -315,21 +323,33 @@ Bytes RecordWriter::take() {
     return out;
 }
 
-RecordReader::RecordReader(ByteView payload) : rest_(payload) {}
+RecordReader::RecordReader(ByteView payload, std::span<const Lent> lent)
+    : rest_(payload), own_bytes_(payload.size()), lent_(lent) {}
+
+RecordReader RecordReader::of_entries(ByteView entries) {
+    RecordReader reader(entries);
+    reader.started_ = true;
+    return reader;
+}
+
+ByteView RecordReader::read_own_part(ByteReader& in) {
+    std::size_t size = in.u32();
+    const std::size_t begin = own_bytes_ - in.rest().size();
+    for (; !lent_.empty() && lent_.front().own_before <= begin + size; lent_ = lent_.subspan(1)) {
+        size -= lent_.front().octets.size();
+        lent_bytes_ += lent_.front().octets.size();
+    }
+    return in.view(size);
+}
 
 Result<bool> RecordReader::next(RecordEntry& entry) {
-    ByteReader in(rest_);
     if (!started_) {
-        const std::uint8_t version = in.u8();
-        if (!in.ok()) return corrupt("it is empty");
-        if (version != kRecordVersion) {
-            return Error{
-                ErrorKind::unsupported,
-                "a commit's record has format version " + std::to_string(version) +
-                    "; this build knows 1"};
-        }
+        LVT_TRY(check_record_version(rest_));
+        rest_.remove_prefix(1);
         started_ = true;
     }
+    entry_begin_ = entry_end();
+    ByteReader in(rest_);
     if (in.done()) {
         rest_ = {};
         return false;
@@ -340,7 +360,8 @@ Result<bool> RecordReader::next(RecordEntry& entry) {
             good = read_message(in, blank_message(entry));
             break;
         case EntryType::piece:
-            good = read_piece(in, entry.emplace<PieceEntry>());
+            good = read_piece_head(in, entry.emplace<PieceEntry>());
+            std::get<PieceEntry>(entry).bytes = read_own_part(in);
             break;
         case EntryType::settled: {
             SettledEntry settled{QueueUid{in.u64()}, {}};
@@ -376,7 +397,7 @@ Result<bool> RecordReader::next(RecordEntry& entry) {
             break;
         }
         case EntryType::group:
-            entry = GroupEntry{in.u64(), in.long_string()};
+            entry = GroupEntry{in.u64(), read_own_part(in)};
             break;
         default:
             return corrupt("an entry is of an unknown type");

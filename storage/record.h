@@ -1,6 +1,7 @@
 // The payload of one commit: entries that say what happened, in order. docs/internals/disk-format.md draws the bytes.
 #pragma once
 
+#include "protocol/base/byte_reader.h"
 #include "protocol/base/result.h"
 #include "storage/spread.h"
 #include "storage/types.h"
@@ -137,26 +138,46 @@ using RecordEntry = std::variant<
 /// Walks over the entries of a payload.
 class RecordReader {
 public:
-    explicit RecordReader(ByteView payload);
+    /// If the payload has `lent` parts (see Spread), the bytes of its pieces and groups lack them.
+    explicit RecordReader(ByteView payload, std::span<const Lent> lent = {});
+    /// Reads whole entries from the middle of a payload.
+    static RecordReader of_entries(ByteView entries);
+
     /// Into `entry`, whose memory is used again. False at the end; corrupt or unsupported where the bytes make no sense.
     Result<bool> next(RecordEntry& entry);
+    /// The last entry has the bytes [entry_begin(), entry_end()), counting lent ones.
+    std::size_t entry_begin() const { return entry_begin_; }
+    std::size_t entry_end() const { return own_bytes_ - rest_.size() + lent_bytes_; }
 
 private:
+    /// Reads a string that may have lent parts, and returns its other bytes.
+    ByteView read_own_part(ByteReader& in);
+
     ByteView rest_;
+    std::size_t own_bytes_;
+    /// These lent parts are still ahead, and `lent_bytes_` counts the others.
+    std::span<const Lent> lent_;
+    std::size_t lent_bytes_ = 0;
+    std::size_t entry_begin_ = 0;
     bool started_ = false;
 };
 
-/// Calls `visit(const RecordEntry&)`, which answers Result<void>, for each entry in order; ends with the first error.
+/// Calls `visit(RecordEntry&)`, which answers Result<void>, for each entry in order; ends with the first error.
 template <class Visit>
-Result<void> for_each_entry(ByteView payload, Visit visit) {
-    RecordReader reader(payload);
+Result<void> for_each_entry(RecordReader& reader, Visit visit) {
     RecordEntry entry;
     for (;;) {
         const Result<bool> found = reader.next(entry);
         if (found.has_error()) return found.error();
         if (!*found) return {};
-        LVT_TRY(visit(std::as_const(entry)));
+        LVT_TRY(visit(entry));
     }
+}
+
+template <class Visit>
+Result<void> for_each_entry(ByteView payload, Visit visit) {
+    RecordReader reader(payload);
+    return for_each_entry(reader, std::move(visit));
 }
 
 }  // namespace lvt::storage

@@ -178,6 +178,7 @@ Result<Lsn> RocksStore::replay(RecoveryVisitor& visitor) {
     if (options_.marks_end) LVT_TRY(end_mark_.check(*last));
     appended_ = last->value();
     LVT_TRY(recovered_.recover(sources(), applied_, *last, visitor));
+    index_bytes_ = recovered_.index().memory_bytes();
     return last;
 }
 
@@ -194,10 +195,13 @@ JournalReader::Sources RocksStore::sources() {
         return std::optional<Bytes>(Bytes(body->bytes));
     };
     return {
-        [this](Lsn after, Lsn last, const JournalReader::Visit& visit) -> Result<void> {
+        [this](Lsn after, Lsn last, const CommitVisitor& visit) -> Result<void> {
             for (const LargeCommits::Range& range : large_commits_.with_messages({after, last}))
                 LVT_TRY(journal_.log().read(range.after, range.last, visit));
             return {};
+        },
+        [this](std::span<const JournalSlice> slices, const SliceVisitor& visit) {
+            return journal_.log().read(slices, visit);
         },
         retired_piece};
 }
@@ -208,7 +212,11 @@ Result<void> RocksStore::start(StoreEvents events) {
         events_ = std::move(events);
     }
     journal_.start(
-        {[this](Lsn lsn) { on_durable(lsn); }, [this](Error error) { fatal(std::move(error)); }});
+        {[this](Lsn lsn) { on_durable(lsn); },
+         [this](Error error) { fatal(std::move(error)); },
+         [this](const PlacedCommit& commit) {
+             if (outlines_.add(commit)) wake_reader_to_follow();
+         }});
     scratch_.start({events_.on_page, events_.on_pages_settled, [this](Error error) {
                         fatal(std::move(error));
                     }});
@@ -288,14 +296,18 @@ void RocksStore::on_durable(Lsn lsn) {
     checker_.on_durable(lsn);
 }
 
-void RocksStore::read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) {
+void RocksStore::read(const ColdRead& read) {
     const Lock lock(mutex_);
-    reads_.push_back({queue, from, to, bytes_max});
+    reads_.push_back(read);
     reader_wake_.notify_one();
 }
 
 void RocksStore::follow_journal() {
-    followed_.store(journal_.durable().value(), std::memory_order_relaxed);
+    followed_ = journal_.durable().value();
+    if (outlines_.start()) wake_reader_to_follow();
+}
+
+void RocksStore::wake_reader_to_follow() {
     const Lock lock(mutex_);
     to_follow_ = true;
     reader_wake_.notify_one();
@@ -356,7 +368,7 @@ Result<void> RocksStore::close() {
 
 std::uint64_t RocksStore::memory_bytes() const {
     const ChunkDb* const db = cold_;
-    return db == nullptr ? 0 : db->memory_bytes();
+    return index_bytes_ + (db == nullptr ? 0 : db->memory_bytes());
 }
 
 std::uint64_t RocksStore::cold_bytes() {

@@ -14,6 +14,7 @@
 #include "storage/cold_reader.h"
 #include "storage/journal.h"
 #include "storage/large_commits.h"
+#include "storage/outline_feed.h"
 #include "storage/scratch.h"
 #include "storage/store_checker.h"
 #include "storage/store_options.h"
@@ -37,7 +38,7 @@ public:
     Result<void> start(StoreEvents events) override;
     void copy_to(Path target, std::function<void(Result<void>)> done) override;
     void append(Lsn lsn, Draft record) override;
-    void read(QueueUid queue, Seq from, Seq to, std::size_t bytes_max) override;
+    void read(const ColdRead& read) override;
     void follow_journal() override;
     void provide_snapshot(StateSnapshot snapshot) override;
     void reclaim(QueueUid queue, Seq floor) override;
@@ -114,6 +115,9 @@ private:
     void note_damage(const Error& error);
 
     Result<void> run_reader();
+    void wake_reader_to_follow();
+    /// Brings the index of the journal up to date. Requires recovered_mutex_.
+    Result<void> follow();
     Result<ColdBatch> find(const ColdRead& read);
     Result<ColdBatch> find_recovered(const ColdRead& read);
     std::shared_ptr<const LiveIndex> live() const;
@@ -155,7 +159,10 @@ private:
     /// The reader is to look through them before anybody asks. Guarded by mutex_.
     bool to_follow_ = false;
     /// What recover() found in the journal, or follow_journal() asked for, until it is retired. Guarded by recovered_mutex_.
-    JournalReader recovered_;
+    JournalReader recovered_{options_.journal_index_bytes};
+    OutlineFeed outlines_;
+    /// This repeats the memory of that index for other threads.
+    std::atomic<std::uint64_t> index_bytes_{0};
 
     // The retirer's (recover()'s before it runs).
     WrittenState written_;

@@ -145,6 +145,7 @@ Result<void> RocksStore::run_retirer() {
         {
             const std::lock_guard no_reads(recovered_mutex_);
             recovered_.forget(target);
+            index_bytes_ = recovered_.index().memory_bytes();
         }
         journal_.log().recycle(target);
         events_.on_retired(target);
@@ -294,7 +295,7 @@ Result<void> RocksStore::run_reader() {
         if (std::exchange(to_follow_, false)) {
             lock.unlock();
             const std::lock_guard no_retirement(recovered_mutex_);
-            LVT_TRY(recovered_.follow(sources(), Lsn{followed_.load(std::memory_order_relaxed)}));
+            LVT_TRY(follow());
             continue;
         }
         const ColdRead read = reads_.front();
@@ -302,8 +303,20 @@ Result<void> RocksStore::run_reader() {
         lock.unlock();
         Result<ColdBatch> batch = find(read);
         if (batch.has_error()) return std::move(batch).error();
+        batch->is_replay = read.is_replay;
         events_.on_read(std::move(*batch));
     }
+}
+
+Result<void> RocksStore::follow() {
+    const JournalReader::Sources from = sources();
+    // This is loaded first, so that the feed has all outlines up to it.
+    const Lsn wanted{followed_.load()};
+    for (const CommitOutline& outline : outlines_.take()) LVT_TRY(recovered_.follow(from, outline));
+    LVT_TRY(recovered_.follow(from, wanted));
+    index_bytes_ = recovered_.index().memory_bytes();
+    if (recovered_.index().is_too_large()) retire_early();
+    return {};
 }
 
 /// The journal first: what it has no longer is in chunks by then.
@@ -334,8 +347,8 @@ Result<ColdBatch> RocksStore::find(const ColdRead& read) {
 
 Result<ColdBatch> RocksStore::find_recovered(const ColdRead& read) {
     const std::lock_guard lock(recovered_mutex_);
-    LVT_TRY(recovered_.follow(sources(), Lsn{followed_.load(std::memory_order_relaxed)}));
-    const Seq first = recovered_.first(read.queue).value_or(read.to);
+    LVT_TRY(follow());
+    const Seq first = recovered_.index().first(read.queue).value_or(read.to);
     if (read.from < first) return ColdBatch{read.queue, read.from, {}, std::min(first, read.to)};
     Result<ColdBatch> batch = recovered_.read(sources(), read, [this] { return live(); });
     // Looking through it again and again costs more than to sort it by queues, once.

@@ -95,9 +95,9 @@ void Scratch::serve_take(PageId id, std::unique_lock<std::mutex>& lock) {
         events_.on_page({id, std::move(*unwritten).take().join()});
     } else if (const auto found = places_.extract(id)) {
         const Place place = found.mapped();
-        Result<Bytes> bytes = read_page(place);
+        Result<SharedBytes> bytes = read_page(place);
         if (bytes.has_error()) log_.log(LogLevel::error, "{}", bytes.error().message);
-        events_.on_page({id, bytes.has_value() ? std::move(*bytes) : Bytes()});
+        events_.on_page({id, bytes.has_value() ? std::move(*bytes) : SharedBytes()});
         give_space_back(place);
     }
     lock.lock();
@@ -138,9 +138,9 @@ void Scratch::serve_write(std::unique_lock<std::mutex>& lock) {
     writes_.emplace_front(id, std::move(bytes));
 }
 
-Result<Bytes> Scratch::read_page(const Place& place) {
-    Bytes bytes(place.size, '\0');
-    const Result<std::size_t> got = file_->read(place.offset, bytes.data(), place.size);
+Result<SharedBytes> Scratch::read_page(const Place& place) {
+    const auto [bytes, data] = SharedBytes::allocate(place.size);
+    const Result<std::size_t> got = file_->read(place.offset, data, place.size);
     if (got.has_error()) return got.error();
     if (*got == place.size && crc32c(0, bytes) == place.crc) return bytes;
     return Error{

@@ -63,7 +63,7 @@ private:
     void serve_write(std::unique_lock<std::mutex>& lock);
     /// Nothing where it is not among the pages that wait to be written.
     std::optional<Draft> take_unwritten(PageId id);
-    Result<Bytes> read_page(const Place& place);
+    Result<SharedBytes> read_page(const Place& place);
     Result<void> write_at_end(ByteView bytes);
     void give_space_back(const Place& place);
     void fail(Error error);

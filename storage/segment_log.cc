@@ -20,11 +20,17 @@ constexpr std::uint64_t kPlaceBytes = 32 * 1024;
 }  // namespace
 
 Result<void> SegmentLog::write(std::span<const Commit> commits, Lsn synced) {
+    written_.clear();
     for (const Commit& commit : commits) {
         const std::uint64_t room = record_room(commit.record.size());
         const bool fits = active_ != nullptr && end_offset() + room <= active_->size;
         if (!fits) LVT_TRY(roll(commit.lsn, room));
         note_place(*active_, {commit.lsn, end_offset()}, room);
+        written_.push_back(
+            {commit.lsn,
+             end_offset() + kRecordHeaderBytes,
+             commit.record.own(),
+             commit.record.lent()});
         cache_.count_written(room, commit.seldom_read);
         RecordHeader header;
         header.generation = active_->header.generation;
@@ -175,54 +181,6 @@ void SegmentLog::note_place(Segment& segment, Place place, std::uint64_t room) {
     if (near && room < kPlaceBytes) return;
     const std::lock_guard lock(mutex_);
     segment.places.push_back(place);
-}
-
-std::vector<SegmentLog::Extent> SegmentLog::find_extents(Lsn after, Lsn last) const {
-    std::vector<Extent> extents;
-    const std::lock_guard lock(mutex_);
-    for (const SegmentPtr& segment : in_use_) {
-        const Lsn end = segment->sealed ? std::min(last, segment->last_lsn) : last;
-        if (end <= after || segment->header.first_lsn > last) continue;
-        Extent extent{
-            segment, {segment->header.first_lsn, kSegmentHeaderBytes}, segment->size, end};
-        const std::vector<Place>& places = segment->places;
-        const auto behind = [&](Lsn lsn) {
-            return std::upper_bound(
-                places.begin(), places.end(), lsn, [](Lsn l, const Place& p) { return l < p.lsn; });
-        };
-        const auto begin = behind(Lsn{after.value() + 1});
-        if (begin != places.begin()) extent.begin = *std::prev(begin);
-        const auto next = behind(end);
-        if (next != places.end()) extent.end = next->offset;
-        extents.push_back(std::move(extent));
-    }
-    return extents;
-}
-
-Result<void> SegmentLog::read(Lsn after, Lsn last, const Visit& visit) {
-    Lsn expected{after.value() + 1};
-    for (const Extent& extent : find_extents(after, last)) {
-        const Segment& segment = *extent.segment;
-        RecordScanner scanner(
-            *segment.file, extent.end, segment.header.generation, extent.begin.offset);
-        Lsn at = extent.begin.lsn;
-        while (at <= extent.last) {
-            const Result<std::optional<RecordScanner::Record>> record = scanner.next();
-            if (record.has_error()) return record.error();
-            if (!record->has_value() || (*record)->header.lsn != at) break;
-            cache_.count_read((*record)->payload.size());
-            if (at == expected) {
-                LVT_TRY(visit(at, (*record)->payload));
-                expected = Lsn{at.value() + 1};
-            }
-            at = Lsn{at.value() + 1};
-        }
-    }
-    if (expected > last) return {};
-    return Error{
-        ErrorKind::corrupt,
-        "the journal in " + options_.dir.string() + " is damaged: commit " +
-            std::to_string(expected.value()) + " was durable and cannot be read any more"};
 }
 
 void SegmentLog::recycle(Lsn last) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "storage/cache_choice.h"
+#include "storage/journal_place.h"
 #include "storage/segment.h"
 
 #include <deque>
@@ -47,6 +48,8 @@ public:
 
     /// Writes, without a sync at the end. `synced` is what was durable before. After an error nothing may be written any more.
     Result<void> write(std::span<const Commit> commits, Lsn synced);
+    /// Returns the commits of the last write(), and is valid as long as they are.
+    std::span<const PlacedCommit> written() const { return written_; }
     /// Everything written is durable when it answers.
     Result<void> sync();
     /// Tells a later open() that all up to `last`, which is durable, has to be there. Nothing is written behind it.
@@ -56,6 +59,9 @@ public:
 
     /// Visits the commits in (after, last], which must be durable. Costs what they hold, wherever they stand.
     Result<void> read(Lsn after, Lsn last, const Visit& visit);
+    Result<void> read(Lsn after, Lsn last, const CommitVisitor& visit);
+    /// Visits slices of durable commits, and reads little else. Neighbours share one buffer.
+    Result<void> read(std::span<const JournalSlice> slices, const SliceVisitor& visit);
     /// Commits up to `last` are needed no more.
     void recycle(Lsn last);
 
@@ -173,7 +179,13 @@ private:
     bool can_try_again(const Error& error) const;
     void give_back(SegmentPtr segment);
     void note_place(Segment& segment, Place place, std::uint64_t room = 0);
+
+    // segment_log_read.cc
+
     std::vector<Extent> find_extents(Lsn after, Lsn last) const;
+    /// Returns the segment with this commit, or null, and the last commit that it may hold.
+    std::pair<SegmentPtr, Lsn> find_segment(Lsn lsn) const;
+    Error unreadable(Lsn lsn) const;
 
     Fs& fs_;
     SegmentLogOptions options_;
@@ -188,6 +200,7 @@ private:
     std::size_t stage_lent_bytes_ = 0;
     std::uint64_t stage_offset_ = 0;
     Lsn last_written_;
+    std::vector<PlacedCommit> written_;
     CacheChoice cache_;
 
     mutable std::mutex mutex_;

@@ -56,6 +56,7 @@ public:
     /// Returns the own bytes. What is appended to them follows all parts so far.
     Bytes& own() { return own_; }
     const Bytes& own() const { return own_; }
+    std::span<const Lent> lent() const { return lent_; }
     void append(const SharedBytes& octets) {
         if (octets.size() < kLentBytesMin) {
             own_.append(octets);

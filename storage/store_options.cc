@@ -12,6 +12,8 @@ StoreOptions budgets_for(std::uint64_t volume_bytes, std::uint64_t memory_bytes)
     options.segment_bytes = std::max(options.journal_bytes_max / 8, 8 * kMegabyte);
     options.memtable_bytes = std::min(32 * kMegabyte, memory_bytes / 8);
     options.cache_bytes = std::min(64 * kMegabyte, memory_bytes / 16);
+    // This suffices for a full journal in which queues alternate with messages of 1 KB.
+    options.journal_index_bytes = options.journal_bytes_max / 32;
     options.ballast_bytes = std::min(volume_bytes / 16, 512 * kMegabyte);
     return options;
 }

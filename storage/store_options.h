@@ -19,6 +19,8 @@ struct StoreOptions {
     std::uint64_t memtable_bytes = 32ull << 20;
     /// RocksDB's block cache.
     std::uint64_t cache_bytes = 64ull << 20;
+    /// JournalIndex may take this much memory for exact places.
+    std::uint64_t journal_index_bytes = 16ull << 20;
     /// The largest size of the Ballast, which lets the journal go on when the disk is full; 0 = none.
     std::uint64_t ballast_bytes = 64ull << 20;
     /// RocksDB's table files that are open at once; 0 = all.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/shared_bytes.h"
 #include "protocol/base/strong_id.h"
 
 #include <cstdint>
@@ -24,7 +25,7 @@ using PageId = StrongId<struct PageIdTag, std::uint64_t>;
 struct Page {
     PageId id;
     /// Opaque to storage.
-    Bytes bytes;
+    SharedBytes bytes;
 };
 
 /// No message has it. A commit's counts of this seq say how many octets the bodies of the queue's live messages have, as of that
@@ -69,12 +70,22 @@ struct MessageHeader {
     bool operator==(const MessageHeader&) const = default;
 };
 
-/// A message as it comes back from disk; owns its bytes.
+/// Requests the stored messages of a queue in [from, to): about `bytes_max`, and at least one.
+struct ColdRead {
+    QueueUid queue;
+    Seq from = 0;
+    Seq to = 0;
+    std::size_t bytes_max = 0;
+    /// The messages are for the readers of a stream. The store only repeats this in its reply.
+    bool is_replay = false;
+};
+
+/// A message as it comes back from disk. It may share its buffer with its neighbours.
 struct StoredMessage {
     Seq seq = 0;
     MessageHeader header;
     /// Opaque to storage.
-    Bytes content;
+    SharedBytes content;
 };
 
 }  // namespace lvt::storage

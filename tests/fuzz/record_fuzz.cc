@@ -1,6 +1,7 @@
 // A commit's payload from arbitrary bytes: walked to its end without a read beyond it; what is read is within the payload.
 #include "protocol/base/assert.h"
 #include "storage/chunk.h"
+#include "storage/commit_outline.h"
 #include "storage/record.h"
 #include "storage/state_codec.h"
 
@@ -18,6 +19,16 @@ extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t siz
         if (const auto* metadata = std::get_if<MetadataEntry>(&entry)) within(metadata->command);
         return {};
     });
+    // The slice of a run consists of its messages.
+    if (const auto outline = outline_of({Lsn{1}, 0, bytes}); outline.has_value()) {
+        for (const MessageRun& run : outline->runs) {
+            auto reader = RecordReader::of_entries(bytes.substr(run.slice.offset, run.slice.bytes));
+            std::uint64_t count = 0;
+            for (RecordEntry entry; reader.next(entry).value(); ++count)
+                ASSERT(std::holds_alternative<MessageEntry>(entry));
+            ASSERT(count == run.seqs.count);
+        }
+    }
     // The same bytes as what RocksDB might hold.
     lvt::Result<ChunkReader> chunk = ChunkReader::open(bytes, 0);
     while (chunk.has_value()) {

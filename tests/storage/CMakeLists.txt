@@ -11,6 +11,7 @@ leveret_test(storage_test
         crc32c_test.cc
         durable_file_test.cc
         journal_index_test.cc
+        journal_reader_test.cc
         large_commits_test.cc
         memory_store_test.cc
         record_test.cc

@@ -54,6 +54,7 @@ public:
     bool bypass_cache(bool wanted) override { return wanted; }
 
     Result<std::size_t> read(std::uint64_t offset, char* to, std::size_t size) override {
+        fs_.read_bytes_ += size;
         const std::lock_guard lock(fs_.mutex_);
         LVT_TRY(check("read"));
         if (offset >= node_->cached.size()) return std::size_t{0};

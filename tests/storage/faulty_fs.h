@@ -6,6 +6,7 @@
 
 #include "storage/fs.h"
 
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -45,6 +46,7 @@ public:
     /// Changes so far, of all kinds.
     std::uint64_t changes() const;
     std::uint64_t syncs() const;
+    std::uint64_t read_bytes() const { return read_bytes_; }
 
     // Damage, behind the broker's back.
 
@@ -97,6 +99,7 @@ private:
     std::uint64_t epoch_ = 0;
     std::uint64_t changes_ = 0;
     std::uint64_t syncs_ = 0;
+    std::atomic<std::uint64_t> read_bytes_{0};
     std::uint64_t crash_at_ = 0;
     /// The directory below which the next one fails.
     std::optional<Path> failing_sync_;

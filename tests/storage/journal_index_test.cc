@@ -13,15 +13,16 @@ class Commits {
 public:
     explicit Commits(JournalIndex& index) : index_(index) {}
 
-    void add(std::vector<Target> targets, std::size_t bytes = 100) {
+    void add(const std::vector<Target>& targets, std::size_t bytes = 100, std::uint64_t body = 0) {
         lsn_ = Lsn{lsn_.value() + 1};
-        index_.begin_commit(lsn_, bytes);
-        index_.add(MessageEntry{std::move(targets)});
+        CommitOutline commit{lsn_, bytes};
+        for (const Target& one : targets)
+            commit.runs.push_back({one.queue, {one.seq, 1}, {lsn_, 1, 99}, body});
+        index_.add(commit);
     }
     void add(const PieceEntry& piece) {
         lsn_ = Lsn{lsn_.value() + 1};
-        index_.begin_commit(lsn_, kPieceBytes);
-        index_.add(piece);
+        index_.add(CommitOutline{lsn_, kPieceBytes, {}, {{piece.body_id, piece.part, {lsn_}}}});
     }
 
 private:
@@ -32,7 +33,7 @@ private:
 }  // namespace
 
 TEST(JournalIndex, AQueueThatIsAloneHasAStretchInManyCommits) {
-    JournalIndex index;
+    JournalIndex index(0);
     Commits commits(index);
     constexpr std::size_t kCommits = 100'000;
     for (Seq seq = 1; seq <= kCommits; ++seq) commits.add({{kReadQueue, seq}});
@@ -42,13 +43,13 @@ TEST(JournalIndex, AQueueThatIsAloneHasAStretchInManyCommits) {
     for (const JournalIndex::Stretch& stretch : stretches) {
         EXPECT_EQ(stretch.first, next);
         EXPECT_EQ(stretch.begin, Lsn{next});
-        next = stretch.end.value() + 1;
+        next = stretch.end().value() + 1;
     }
     EXPECT_EQ(next, kCommits + 1);
 }
 
 TEST(JournalIndex, AStretchEndsWithTheLastMessageOfTheQueue) {
-    JournalIndex index;
+    JournalIndex index(0);
     Commits commits(index);
     for (Seq seq = 1; seq <= 100; ++seq) commits.add({{kOther, seq}});
     commits.add({{kReadQueue, 5}});
@@ -56,13 +57,13 @@ TEST(JournalIndex, AStretchEndsWithTheLastMessageOfTheQueue) {
     const auto stretches = index.stretches(kReadQueue, 1);
     ASSERT_EQ(stretches.size(), 1u);
     EXPECT_EQ(stretches[0].begin, Lsn{101});
-    EXPECT_EQ(stretches[0].end, Lsn{101});
+    EXPECT_EQ(stretches[0].end(), Lsn{101});
     EXPECT_EQ(index.first(kReadQueue), Seq{5});
     EXPECT_EQ(index.first(QueueUid{9}), std::nullopt);
 }
 
 TEST(JournalIndex, FindsTheStretchThatMayHoldASeq) {
-    JournalIndex index;
+    JournalIndex index(0);
     Commits commits(index);
     for (Seq seq = 10; seq <= 50; seq += 10)
         commits.add({{kReadQueue, seq}}, JournalIndex::kStretchBytes);
@@ -73,7 +74,7 @@ TEST(JournalIndex, FindsTheStretchThatMayHoldASeq) {
 }
 
 TEST(JournalIndex, KeepsWhatCameBehindAHigherSeqApart) {
-    JournalIndex index;
+    JournalIndex index(0);
     Commits commits(index);
     for (const Seq seq : {5, 3, 6, 2, 7}) commits.add({{kReadQueue, seq}});
     const auto late = index.late(kReadQueue);
@@ -85,7 +86,7 @@ TEST(JournalIndex, KeepsWhatCameBehindAHigherSeqApart) {
 }
 
 TEST(JournalIndex, ForgetsWhatIsNotInTheJournalAnyMore) {
-    JournalIndex index;
+    JournalIndex index(0);
     Commits commits(index);
     for (Seq seq = 1; seq <= 9; ++seq) commits.add({{kReadQueue, seq}, {kOther, seq}});
     commits.add({{kReadQueue, 10}});
@@ -96,18 +97,41 @@ TEST(JournalIndex, ForgetsWhatIsNotInTheJournalAnyMore) {
     EXPECT_TRUE(index.empty());
 }
 
-TEST(JournalIndex, KnowsPiecesForAsLongAsTheirMessageIsThere) {
+TEST(JournalIndex, IsExactWithinItsBudget) {
+    JournalIndex index(10 * sizeof(JournalIndex::Stretch));
+    Commits commits(index);
+    for (Seq seq = 1; seq <= 100; ++seq) commits.add({{kReadQueue, seq}});
+    EXPECT_EQ(index.stretches(kReadQueue, 1).size(), 11u);
+    EXPECT_TRUE(index.stretches(kReadQueue, 10).front().is_exact());
+    EXPECT_FALSE(index.stretches(kReadQueue, 11).front().is_exact());
+    index.forget(Lsn{50});
+    commits.add({{kReadQueue, 101}});
+    EXPECT_EQ(index.stretches(kReadQueue, 1).front().end(), Lsn{100});
+    EXPECT_TRUE(index.stretches(kReadQueue, 101).front().is_exact());
+    EXPECT_FALSE(index.is_too_large());
+    for (std::uint64_t queue = 100; queue < 120; ++queue) commits.add({{QueueUid{queue}, 1}});
+    EXPECT_TRUE(index.is_too_large());
+}
+
+TEST(JournalIndex, SplitsARunThatBeginsLate) {
     JournalIndex index;
+    Commits(index).add({{kReadQueue, 5}});
+    index.add(CommitOutline{Lsn{2}, 100, {{kReadQueue, {4, 4}, {Lsn{2}, 1, 99}}}});
+    EXPECT_EQ(index.late(kReadQueue).size(), 2u);
+    EXPECT_EQ(index.stretches(kReadQueue, 7).front().first, Seq{6});
+}
+
+TEST(JournalIndex, KnowsPiecesForAsLongAsTheirMessageIsThere) {
+    JournalIndex index(0);
     Commits commits(index);
     commits.add(PieceEntry{{{kReadQueue, 1}}, 77, 0});
     commits.add(PieceEntry{{{kReadQueue, 1}}, 77, 1});
-    index.begin_commit(Lsn{3}, 100);
-    index.add(MessageEntry{.targets = {{kReadQueue, 1}}, .body_id = 77});
-    EXPECT_EQ(index.find_piece(77, 1), Lsn{2});
+    commits.add({{kReadQueue, 1}}, 100, 77);
+    EXPECT_EQ(index.find_piece(77, 1).value().lsn, Lsn{2});
     EXPECT_EQ(index.find_piece(77, 2), std::nullopt);
     index.forget(Lsn{1});
     EXPECT_EQ(index.find_piece(77, 0), std::nullopt);
-    EXPECT_EQ(index.find_piece(77, 1), Lsn{2});
+    EXPECT_EQ(index.find_piece(77, 1).value().lsn, Lsn{2});
     index.forget(Lsn{2});
     EXPECT_TRUE(index.knows_body(77));
     index.forget(Lsn{3});

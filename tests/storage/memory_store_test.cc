@@ -46,7 +46,7 @@ public:
         const Seq end = model.state().queues.at(queue).next_seq;
         for (Seq from = 1; from < end; from = read_answer->covered) {
             read_answer.reset();
-            store.read(queue, from, end, bytes_max);
+            store.read({queue, from, end, bytes_max});
             settle_events();
             EXPECT_TRUE(read_answer && read_answer->covered > from);
             if (!read_answer || read_answer->covered <= from) break;

@@ -97,7 +97,7 @@ std::vector<StoredMessage> RocksLife::read_all(QueueUid queue, std::size_t bytes
     const Seq end = model.state().queues.at(queue).next_seq;
     for (Seq from = 1; from < end; from = read_answer_->covered) {
         read_answer_.reset();
-        store_->read(queue, from, end, bytes_max);
+        store_->read({queue, from, end, bytes_max});
         if (!wait([this] { return read_answer_.has_value(); })) return all;
         EXPECT_GT(read_answer_->covered, from);
         EXPECT_EQ(read_answer_->from, from);

@@ -99,6 +99,7 @@ TEST_F(RocksStoreTest, ReadsGiveWhatTheJournalHasWhileItIsRetired) {
 }
 
 TEST_F(RocksStoreTest, WhatIsLookedThroughAgainAndAgainIsRetired) {
+    options_.journal_index_bytes = 64 * sizeof(JournalIndex::Stretch);
     RocksLife life(fs_, options_, 9, {.queues = 30, .large_one_in = 0, .settles = 0});
     ASSERT_TRUE(life.open());
     for (int i = 0; i < 100; ++i) life.commit();
@@ -106,6 +107,36 @@ TEST_F(RocksStoreTest, WhatIsLookedThroughAgainAndAgainIsRetired) {
     ASSERT_TRUE(life.open());
     while (life.rounds == 0) life.check();
     life.check();
+}
+
+TEST_F(RocksStoreTest, AnIndexThatIsTooLargeRetiresTheJournal) {
+    options_.journal_bytes_max = 1 << 30;
+    options_.journal_index_bytes = sizeof(JournalIndex::Stretch);
+    RocksLife life(fs_, options_, 9, {.queues = 30, .large_one_in = 0, .settles = 0});
+    ASSERT_TRUE(life.open());
+    for (int i = 0; i < 20; ++i) life.commit();
+    ASSERT_TRUE(life.wait_durable());
+    life.store().follow_journal();
+    EXPECT_TRUE(life.wait([&] { return life.rounds > 0; }));
+    life.check();
+}
+
+TEST(RocksStoreReads, AFollowedJournalIsIndexedWithoutReadingIt) {
+    FaultyFs fs;
+    const StoreOptions options{.dir = "/data", .segment_bytes = 128 << 10, .ballast_bytes = 0};
+    RocksLife life(fs, options, 9, {.queues = 30, .large_one_in = 0, .settles = 0});
+    ASSERT_TRUE(life.open());
+    const std::uint64_t before = fs.read_bytes();
+    life.store().follow_journal();
+    for (int i = 0; i < 200; ++i) life.commit();
+    ASSERT_TRUE(life.wait_durable());
+    life.store().follow_journal();
+    const QueueUid queue = life.model.queues().front();
+    const std::vector<StoredMessage> messages = life.read_all(queue, 1 << 20);
+    EXPECT_EQ(messages.size(), life.model.state().queues.at(queue).live.size());
+    std::uint64_t bytes = 0;
+    for (const StoredMessage& message : messages) bytes += message.content.size();
+    EXPECT_LT(fs.read_bytes() - before, 2 * bytes);
 }
 
 TEST_F(RocksStoreTest, RetiresByItselfAboveItsBudget) {
@@ -172,6 +203,7 @@ TEST_F(RocksStoreTest, KeepsTheModelThroughRandomLives) {
         for (int i = 0; i < 250; ++i) {
             life.commit();
             if (random.next() % 10 == 0) life.pump();
+            if (random.next() % 200 == 0) life.store().follow_journal();
             if (random.next() % 60 == 0) life.store().retire_early();
             for (const QueueUid queue : life.model.queues())
                 if (random.next() % 100 == 0) life.store().reclaim(queue, life.model.floor(queue));

@@ -14,7 +14,7 @@ protected:
         scratch.start(
             {[this](Page page) {
                  const std::lock_guard lock(mutex);
-                 pages[page.id] = std::move(page.bytes);
+                 pages[page.id] = Bytes(page.bytes);
                  changed.notify_all();
              },
              [this](std::uint64_t bytes) {

@@ -92,7 +92,7 @@ private:
     ColdBatch read(QueueUid queue, Seq from, Seq to) {
         reply_ = std::make_shared<std::promise<ColdBatch>>();
         const auto reply = reply_;
-        store_.read(queue, from, to, 100'000);
+        store_.read({queue, from, to, 100'000});
         return reply->get_future().get();
     }
 

@@ -32,9 +32,8 @@ public:
         durable_ = lsn.value();
         deliver_events();
     }
-    void read(storage::QueueUid queue, storage::Seq from, storage::Seq to, std::size_t bytes_max)
-        override {
-        store_.read(queue, from, to, bytes_max);
+    void read(const storage::ColdRead& read) override {
+        store_.read(read);
         deliver_events();
     }
     void follow_journal() override { store_.follow_journal(); }

@@ -59,7 +59,7 @@ public:
     const Topology& topology() const { return core_->topology(); }
 
     Result<storage::ColdBatch> read(storage::QueueUid queue, storage::Seq from, storage::Seq to) {
-        store_->read(queue, from, to, kRescueReadBytes);
+        store_->read({queue, from, to, kRescueReadBytes});
         std::unique_lock lock(mutex_);
         arrived_.wait(lock, [this] { return result_.has_value(); });
         return std::exchange(result_, std::nullopt).value_or(Error{});

@@ -19,12 +19,7 @@ struct AppendRequest {
     storage::Lsn lsn;
     storage::Draft record;
 };
-struct ReadRequest {
-    storage::QueueUid queue;
-    storage::Seq from = 0;
-    storage::Seq to = 0;
-    std::size_t bytes_max = 0;
-};
+using ReadRequest = storage::ColdRead;
 struct SnapshotRequest {
     storage::StateSnapshot snapshot;
 };

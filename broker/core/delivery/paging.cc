@@ -85,7 +85,8 @@ std::shared_ptr<PagedPeek> Paging::peek(Queue& queue, storage::Seq from, std::si
     // A stream leaves its messages to the journal as soon as they are durable.
     if (queue.stream) core_.output.store.emplace_back(FollowJournalRequest{});
     const storage::Seq to = queue.stream ? queue.record.next_seq() : queue.order.cold().to;
-    core_.output.store.push_back(ReadRequest{queue.uid, from, std::max(from, to), bytes_max});
+    core_.output.store.push_back(
+        ReadRequest{queue.uid, from, std::max(from, to), bytes_max, queue.stream != nullptr});
     return peek;
 }
 
@@ -168,12 +169,15 @@ void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedM
 
 std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& batch) {
     std::vector<QueuedMessage> entries;
+    entries.reserve(batch.messages.size());
     for (LoadedBatch::Stored& stored : batch.messages) {
         if (queue.is_settled(stored.seq) || queue.order.is_taken_ahead(stored.seq)) continue;
         if (stored.message.has_error()) continue;
         QueuedMessage entry;
         entry.seq = stored.seq;
         entry.message = std::move(*stored.message);
+        // See StreamReader::take().
+        entry.delivered = batch.is_replay;
         if (!queue.stream) restore_counts(queue, stored.header, entry);
         entries.push_back(std::move(entry));
     }

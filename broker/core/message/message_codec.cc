@@ -1,6 +1,7 @@
 #include "broker/core/message/message_codec.h"
 
 #include "broker/core/message/expiration.h"
+#include "broker/core/message/stream_offset.h"
 #include "protocol/amqp/properties.h"
 #include "protocol/base/byte_reader.h"
 
@@ -89,14 +90,17 @@ Result<StoredSizes> measure_message(ByteView first, std::uint64_t bytes) {
     return sizes;
 }
 
-Result<MessagePtr> decode_message(MessagePool& pool, ByteView stored) {
+Result<MessagePtr> decode_message(
+    MessagePool& pool, ByteView stored, std::optional<std::uint64_t> stream_offset) {
     ByteReader in(stored);
     Result<StoredHead> head = read_head(in);
     if (head.has_error()) return std::move(head).error();
     if (!in.ok()) return Error{ErrorKind::corrupt, "stored message cut off"};
     if (!scan_stored_properties(head->parts))
         return Error{ErrorKind::corrupt, "stored message with malformed properties"};
-    return build_stored(pool, *head, in.rest());
+    if (!stream_offset) return build_stored(pool, *head, in.rest());
+    const bool hides_bcc = head->flags & kHidesBccFlag;
+    return with_stream_offset(pool, head->parts, in.rest(), hides_bcc, *stream_offset);
 }
 
 MessagePtr decode_malformed_message(MessagePool& pool, ByteView stored) {

@@ -29,7 +29,9 @@ struct StoredSizes {
 Result<StoredSizes> measure_message(ByteView first, std::uint64_t bytes);
 
 /// corrupt or unsupported where the bytes make no sense. The time of publishing is not part of it.
-Result<MessagePtr> decode_message(MessagePool& pool, ByteView stored);
+/// With an offset, the result is that of with_stream_offset(), without a second copy.
+Result<MessagePtr> decode_message(
+    MessagePool& pool, ByteView stored, std::optional<std::uint64_t> stream_offset = {});
 /// Returns a message whose properties decode_message() rejects, or null if more than that is wrong.
 /// Versions up to 0.3.0 have stored such messages. The result may only be stored again.
 MessagePtr decode_malformed_message(MessagePool& pool, ByteView stored);

@@ -7,18 +7,24 @@ namespace lvt::broker {
 namespace {
 
 MessagePtr rebuilt(MessagePool& pool, const Message& message, ByteView properties, ByteView body) {
-    const MessageParts parts{
-        message.exchange(),
-        message.routing_key(),
-        properties,
-        body.size(),
-        message.priority(),
-        message.persistent(),
-        message.expiration_ms()};
+    MessageParts parts = parts_of(message);
+    parts.properties = properties;
+    parts.body_size = body.size();
     return MessageBuilder::build(pool, parts, body);
 }
 
 }  // namespace
+
+MessageParts parts_of(const Message& message) {
+    return {
+        message.exchange(),
+        message.routing_key(),
+        message.properties(),
+        message.body().size(),
+        message.priority(),
+        message.persistent(),
+        message.expiration_ms()};
+}
 
 MessagePtr with_properties(MessagePool& pool, const Message& message, ByteView properties) {
     return rebuilt(pool, message, properties, message.body());
@@ -29,7 +35,7 @@ amqp::Table headers_as_seen(const Message& message) {
     const auto headers = amqp::Properties(message.properties()).headers();
     if (!headers) return out;
     for (const auto& [name, value] : amqp::TableView(*headers)) {
-        const bool hidden = message.hides_bcc() && (name == "BCC" || name == kDiedIn);
+        const bool hidden = message.hides_bcc() && is_hidden_header(name);
         if (!hidden) out.add_value(name, value);
     }
     return out;

@@ -15,6 +15,12 @@ inline constexpr ByteView kDeaths = "x-death";
 /// since a client rejected them last.
 inline constexpr ByteView kDiedIn = "x-died-in";
 
+/// Returns true for the headers that Message::hides_bcc() hides.
+inline bool is_hidden_header(ByteView name) { return name == "BCC" || name == kDiedIn; }
+
+/// The views in the result are valid as long as the message.
+MessageParts parts_of(const Message& message);
+
 /// A message with other properties; all else stays, but it hides nothing. `properties`: wire form, from the property flags on. When it was
 /// published is for the caller to say.
 MessagePtr with_properties(MessagePool& pool, const Message& message, ByteView properties);

@@ -27,7 +27,15 @@ std::size_t headers_position(const amqp::Properties& properties) {
 }  // namespace
 
 MessagePtr with_stream_offset(MessagePool& pool, const Message& message, std::uint64_t offset) {
-    const amqp::Properties properties(message.properties());
+    MessagePtr copy =
+        with_stream_offset(pool, parts_of(message), message.body(), message.hides_bcc(), offset);
+    copy.mutable_get()->set_published_at_ms(message.published_at_ms());
+    return copy;
+}
+
+MessagePtr with_stream_offset(
+    MessagePool& pool, MessageParts parts, ByteView body, bool hides_bcc, std::uint64_t offset) {
+    const amqp::Properties properties(parts.properties);
     const ByteView before = properties.bytes().substr(0, headers_position(properties));
     ByteView after = properties.bytes().substr(before.size());
     ByteView headers;
@@ -36,10 +44,11 @@ MessagePtr with_stream_offset(MessagePool& pool, const Message& message, std::ui
         after.remove_prefix(sizeof(std::uint32_t) + headers.size());
     }
     amqp::Table visible;
-    if (message.hides_bcc() || headers.find(kStreamOffset) != ByteView::npos) {
-        const amqp::Table all = headers_as_seen(message);
-        for (const auto& [name, value] : all.view())
-            if (name != kStreamOffset) visible.add_value(name, value);
+    if (hides_bcc || headers.find(kStreamOffset) != ByteView::npos) {
+        for (const auto& [name, value] : amqp::TableView(headers)) {
+            const bool is_dropped = name == kStreamOffset || (hides_bcc && is_hidden_header(name));
+            if (!is_dropped) visible.add_value(name, value);
+        }
         headers = visible.bytes();
     }
     const std::size_t table_bytes = headers.size() + kOffsetEntryBytes;
@@ -54,9 +63,9 @@ MessagePtr with_stream_offset(MessagePool& pool, const Message& message, std::ui
     to = std::ranges::copy(kOffsetEntry, to).out;
     store_big_endian(to, offset);
     std::ranges::copy(after, to + sizeof offset);
-    MessagePtr copy = with_properties(pool, message, {out.data(), out.size()});
-    copy.mutable_get()->set_published_at_ms(message.published_at_ms());
-    return copy;
+    parts.properties = {out.data(), out.size()};
+    parts.body_size = body.size();
+    return MessageBuilder::build(pool, parts, body);
 }
 
 std::optional<std::uint64_t> stream_offset_of(const Message& message) {

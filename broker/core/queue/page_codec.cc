@@ -115,10 +115,11 @@ LoadedPage load(MessagePool& pool, const storage::Page& page) {
 }
 
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch) {
-    LoadedBatch loaded{batch.queue, {}, batch.covered, batch.from, batch.damage};
+    LoadedBatch loaded{batch.queue, {}, batch.covered, batch.from, batch.damage, batch.is_replay};
     loaded.messages.reserve(batch.messages.size());
     for (const storage::StoredMessage& stored : batch.messages) {
-        Result<MessagePtr> message = decode_message(pool, stored.content);
+        const auto offset = batch.is_replay ? std::optional(stored.seq - 1) : std::nullopt;
+        Result<MessagePtr> message = decode_message(pool, stored.content, offset);
         if (message.has_value())
             message->mutable_get()->set_published_at_ms(stored.header.published_at_ms);
         MessagePtr malformed =

@@ -53,6 +53,8 @@ struct LoadedBatch {
     /// As it was asked for.
     storage::Seq from = 0;
     std::string damage = {};
+    /// The messages have their offsets as headers, so only a stream's readers may use them.
+    bool is_replay = false;
 };
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch);
 

@@ -144,7 +144,7 @@ bool ShardCatchUp::try_reply(Read& read) {
 }
 
 bool ShardCatchUp::on_read(const LoadedBatch& batch) {
-    if (reads_.empty()) return false;
+    if (reads_.empty() || batch.is_replay) return false;
     const Read& read = reads_.front();
     if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
         return false;

@@ -184,6 +184,9 @@ void Streams::fail_overdue() {
 }
 
 void Streams::free_memory(Queue& queue, Seq needed) {
+    // From this request on, the store indexes commits as it writes them.
+    if (!std::exchange(follows_journal_, true))
+        core_.output.store.emplace_back(FollowJournalRequest{});
     StreamLog& log = *queue.stream;
     const Seq stored_end = queue.record.next_seq();
     log.kept.clear();

@@ -69,6 +69,7 @@ private:
     QueueListener& listener_;
     /// These channels have exceeded these ack timeouts.
     std::vector<std::pair<ChannelKey, Milliseconds>> overdue_;
+    bool follows_journal_ = false;
 };
 
 }  // namespace lvt::broker

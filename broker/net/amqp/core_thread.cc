@@ -227,7 +227,7 @@ void CoreThread::perform(StoreRequest& request) {
     struct Visitor {
         storage::DurableStore& store;
         void operator()(AppendRequest& r) const { store.append(r.lsn, std::move(r.record)); }
-        void operator()(ReadRequest& r) const { store.read(r.queue, r.from, r.to, r.bytes_max); }
+        void operator()(ReadRequest& r) const { store.read(r); }
         void operator()(SnapshotRequest& r) const { store.provide_snapshot(std::move(r.snapshot)); }
         void operator()(ReclaimRequest& r) const { store.reclaim(r.queue, r.floor); }
         void operator()(WritePageRequest& r) const { store.write_page(r.id, std::move(r.bytes)); }

@@ -322,7 +322,7 @@ private:
         if (auto* const append = std::get_if<broker::AppendRequest>(&request))
             store_.append(append->lsn, std::move(append->record));
         else if (const auto* const read = std::get_if<broker::ReadRequest>(&request))
-            store_.read(read->queue, read->from, read->to, read->bytes_max);
+            store_.read(*read);
         else if (auto* const snapshot = std::get_if<broker::SnapshotRequest>(&request))
             store_.provide_snapshot(std::move(snapshot->snapshot));
         else if (const auto* const reclaim = std::get_if<broker::ReclaimRequest>(&request))

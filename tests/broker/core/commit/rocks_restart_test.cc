@@ -139,7 +139,7 @@ private:
         const ColdRange& cold = queue.order.cold();
         std::map<Seq, Bytes> found;
         for (Seq from = cold.from; from < cold.to;) {
-            store.read(queue.uid, from, cold.to, 10'000);
+            store.read({queue.uid, from, cold.to, 10'000});
             std::unique_lock lock(mutex_);
             wake_.wait(lock, [this] { return read_.has_value(); });
             const storage::ColdBatch batch = *std::exchange(read_, std::nullopt);

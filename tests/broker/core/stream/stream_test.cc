@@ -144,6 +144,22 @@ TEST_F(StreamTest, FiltersAreExactAndHeadersKeepTheirBytes) {
     EXPECT_EQ(read(filter.add_bool("x-stream-match-unfiltered", true)), from_to(1, 3));
 }
 
+TEST_F(StreamTest, AReplayHasTheSameBytesAsALiveDelivery) {
+    SimClient& publisher = client();
+    declare_stream(publisher, "s");
+    SimClient& live = reader({});
+    amqp::Table headers;
+    headers.add_value("BCC", {'A', ""}).add_int("x-stream-offset", 7).add_int("z", 1);
+    publisher.publish_with(1, "", "s", amqp::PropertiesBuilder().set_headers(headers).build(), "b");
+    publisher.call<amqp::ChannelCloseOk>(1, amqp::ChannelClose{});
+    const Bytes properties = live.take_all().back().properties;
+    EXPECT_EQ(
+        amqp::Properties(properties).headers(),
+        amqp::Table().add_int("z", 1).add_long("x-stream-offset", 0).bytes());
+    broker.crash();
+    EXPECT_EQ(reader(start_at("first")).take_all().back().properties, properties);
+}
+
 TEST_F(StreamTest, TheRememberedOffsetIsTheOldestUnacknowledgedOne) {
     declare_stream(client(), "s");
     append(10);

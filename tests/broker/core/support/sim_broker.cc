@@ -365,7 +365,7 @@ void SimBroker::end_core_turn() {
             if (options_.on_append) options_.on_append(append->lsn, record);
             store_.append(append->lsn, std::move(record));
         } else if (auto* read = std::get_if<ReadRequest>(&request)) {
-            store_.read(read->queue, read->from, read->to, read->bytes_max);
+            store_.read(*read);
         } else if (auto* snapshot = std::get_if<SnapshotRequest>(&request)) {
             if (options_.on_snapshot) options_.on_snapshot(snapshot->snapshot);
             store_.provide_snapshot(std::move(snapshot->snapshot));

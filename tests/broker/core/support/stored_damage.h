@@ -25,7 +25,7 @@ inline void damage_message(storage::MemoryStore& store, storage::Seq seq, Stored
         else if (how == StoredDamage::missing)
             batch.messages.erase(found);
         else
-            found->content.resize(1);
+            found->content = Bytes(found->content.data(), 1);
     };
 }
 

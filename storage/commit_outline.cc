@@ -1,0 +1,74 @@
+#include "storage/commit_outline.h"
+
+#include "storage/crc32c.h"
+
+#include <algorithm>
+
+namespace lvt::storage {
+
+OutlineBuilder::OutlineBuilder(const PlacedCommit& commit) : commit_(commit), outline_{commit.lsn} {
+    for_each_part(commit.own, commit.lent, [&](ByteView part) { outline_.bytes += part.size(); });
+}
+
+void OutlineBuilder::add(const MessageEntry& message, const RecordReader& reader) {
+    if (continues_runs(message, reader)) {
+        for (MessageRun& run : std::span(outline_.runs).subspan(open_)) ++run.seqs.count;
+    } else {
+        close_runs();
+        begin_ = reader.entry_begin();
+        for (const Target& target : message.targets)
+            outline_.runs.push_back({target.queue, {target.seq, 1}, {}, message.body_id});
+    }
+    end_ = reader.entry_end();
+}
+
+PiecePlace OutlineBuilder::place(const PieceEntry& piece, const RecordReader& reader) const {
+    return {piece.body_id, piece.part, slice(reader.entry_begin(), reader.entry_end())};
+}
+
+CommitOutline OutlineBuilder::take() {
+    close_runs();
+    return std::move(outline_);
+}
+
+bool OutlineBuilder::continues_runs(const MessageEntry& message, const RecordReader& reader) const {
+    const auto continues = [](const Target& target, const MessageRun& run) {
+        return target.queue == run.queue && target.seq == run.seqs.end() && run.body_id == 0;
+    };
+    return message.body_id == 0 && reader.entry_begin() == end_ &&
+           reader.entry_end() - begin_ <= kRunBytesMax &&
+           std::ranges::equal(message.targets, std::span(outline_.runs).subspan(open_), continues);
+}
+
+void OutlineBuilder::close_runs() {
+    if (open_ == outline_.runs.size()) return;
+    const JournalSlice shared = slice(begin_, end_);
+    for (; open_ < outline_.runs.size(); ++open_) outline_.runs[open_].slice = shared;
+}
+
+JournalSlice OutlineBuilder::slice(std::size_t begin, std::size_t end) const {
+    JournalSlice out{commit_.lsn, commit_.offset + begin, static_cast<std::uint32_t>(end - begin)};
+    std::size_t at = 0;
+    for_each_part(commit_.own, commit_.lent, [&](ByteView part) {
+        const std::size_t from = std::max(begin, at);
+        if (from < std::min(end, at + part.size()))
+            out.crc = crc32c(out.crc, part.substr(from - at, end - from));
+        at += part.size();
+    });
+    return out;
+}
+
+Result<CommitOutline> outline_of(const PlacedCommit& commit) {
+    OutlineBuilder builder(commit);
+    RecordReader reader(commit.own, commit.lent);
+    LVT_TRY(for_each_entry(reader, [&](const RecordEntry& entry) -> Result<void> {
+        if (const auto* const message = std::get_if<MessageEntry>(&entry))
+            builder.add(*message, reader);
+        else if (const auto* const piece = std::get_if<PieceEntry>(&entry))
+            builder.add(*piece, reader);
+        return {};
+    }));
+    return builder.take();
+}
+
+}  // namespace lvt::storage

@@ -1,0 +1,68 @@
+// CommitOutline says where a commit has the messages of each queue, so that they can be read
+// without the rest of the commit.
+#pragma once
+
+#include "storage/journal_place.h"
+#include "storage/record.h"
+
+#include <vector>
+
+namespace lvt::storage {
+
+/// Describes adjacent messages of one queue.
+struct MessageRun {
+    QueueUid queue;
+    SeqRun seqs;
+    JournalSlice slice;
+    /// If this is not 0, the run is one message whose content is in pieces.
+    std::uint64_t body_id = 0;
+};
+
+struct PiecePlace {
+    std::uint64_t body_id = 0;
+    std::uint32_t part = 0;
+    JournalSlice slice;
+};
+
+struct CommitOutline {
+    Lsn lsn;
+    std::size_t bytes = 0;
+    std::vector<MessageRun> runs = {};
+    std::vector<PiecePlace> pieces = {};
+};
+
+/// Builds the outline of one commit from its entries, which the caller adds in order.
+class OutlineBuilder {
+public:
+    /// A run has at most this size, or one message. That bounds the cost of a small read.
+    static constexpr std::size_t kRunBytesMax = 16 * 1024;
+
+    /// The commit's bytes must outlive the builder.
+    explicit OutlineBuilder(const PlacedCommit& commit);
+
+    /// Requires that `reader` has just returned the entry. The caller may have removed targets.
+    void add(const MessageEntry& message, const RecordReader& reader);
+    void add(const PieceEntry& piece, const RecordReader& reader) {
+        outline_.pieces.push_back(place(piece, reader));
+    }
+    /// Locates a piece without adding it.
+    PiecePlace place(const PieceEntry& piece, const RecordReader& reader) const;
+    CommitOutline take();
+
+private:
+    bool continues_runs(const MessageEntry& message, const RecordReader& reader) const;
+    void close_runs();
+    JournalSlice slice(std::size_t begin, std::size_t end) const;
+
+    PlacedCommit commit_;
+    CommitOutline outline_;
+    /// The runs from this index on may still grow. They share the bytes [begin_, end_).
+    std::size_t open_ = 0;
+    std::size_t begin_ = 0;
+    std::size_t end_ = 0;
+};
+
+/// Fails if the payload is malformed.
+Result<CommitOutline> outline_of(const PlacedCommit& commit);
+
+}  // namespace lvt::storage
