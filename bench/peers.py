@@ -70,13 +70,19 @@ class OwnBroker(Peer):
         self.tls = tls
         self.process = self.folder = None
 
-    def start(self):
+    def start(self, idle_s=IDLE_AFTER_S):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"leveret-compare-{self.name}-"))
         self.port = free_port()
         self.url = f"amqp://guest:guest@127.0.0.1:{self.port}"
         self.tls_settings = {}
         if self.tls:
             self.listen_with_tls()
+        self.launch()
+        time.sleep(idle_s)
+        self.idle_kb = status_kb(self.pid, "RssAnon")
+        self.idle_resident_kb = status_kb(self.pid, "VmRSS")
+
+    def launch(self):
         command, environment = self.command()
         with open(self.folder / "output.log", "wb") as log:
             begin = time.monotonic()
@@ -85,9 +91,11 @@ class OwnBroker(Peer):
                 stdout=log, stderr=log, start_new_session=True)
         self.await_first_answer(begin)
         self.pid = self.server_pid()
-        time.sleep(IDLE_AFTER_S)
-        self.idle_kb = status_kb(self.pid, "RssAnon")
-        self.idle_resident_kb = status_kb(self.pid, "VmRSS")
+
+    def restart_with_data(self):
+        self.process.terminate()
+        self.process.wait(timeout=START_TIMEOUT_S)
+        self.launch()
 
     def listen_with_tls(self):
         authority = certificates.Authority(self.folder)
