@@ -4,9 +4,12 @@
     /usr/bin/python3 bench/sqs.py [--binary build/release/bin/leveret]
         [--only send,work,flight,polls] [--seconds 5] [--size 100]
         [--connections 16] [--messages 1000000] [--polls 1000] [--tls]
+        [--single] [--against PATH] [--rounds 5]
 
-A batch has 10 messages. The broker is made for it, with its data on the disk
-of `--directory`. Clients speak the JSON protocol over connections that stay
+A batch has 10 messages; `--single` uses the actions for one message instead.
+`--against` runs another binary in alternating rounds, and compares the medians
+of the CPU time per message. Each round starts a broker, with its data in
+`--directory`. Clients speak the JSON protocol over connections that stay
 open, one request each at a time, all from one thread. A request's octets are
 made beforehand: what is measured is the broker.
 """
@@ -14,12 +17,14 @@ made beforehand: what is measured is the broker.
 from __future__ import annotations
 
 import argparse
+import ctypes
 import json
 import os
 import re
 import selectors
 import socket
 import ssl
+import statistics
 import sys
 import tempfile
 import time
@@ -29,7 +34,6 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "tests/integration"))
 CASES = ("send", "work", "flight", "polls")
-BATCH = 10
 HANDLE = re.compile(rb'"ReceiptHandle":"([0-9a-f]+)"')
 
 
@@ -49,11 +53,14 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--polls", type=int, default=1000)
     parser.add_argument("--tls", action="store_true")
     parser.add_argument("--directory", default=None)
+    parser.add_argument("--single", action="store_true")
+    parser.add_argument("--against", metavar="PATH")
+    parser.add_argument("--rounds", type=int, default=5)
     return parser.parse_args()
 
 
 OPTIONS = arguments()
-os.environ["LEVERET"] = OPTIONS.binary
+BATCH = 1 if OPTIONS.single else 10
 
 import certificates  # noqa: E402
 from leveret_broker import Broker  # noqa: E402
@@ -145,9 +152,12 @@ class Usage:
         self.switches = self.wake_ups()
 
     def cpu_s(self) -> float:
-        stat = Path(f"/proc/{self.pid}/stat").read_text()
-        fields = stat.rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        """Reads the process's CPU clock, since /proc counts in 10 ms."""
+        clock = ctypes.c_int()
+        libc = ctypes.CDLL(None)
+        if libc.clock_getcpuclockid(self.pid, ctypes.byref(clock)):
+            raise RuntimeError("the broker has exited")
+        return time.clock_gettime(clock.value)
 
     def wake_ups(self) -> int:
         tasks = Path(f"/proc/{self.pid}/task").glob("*/status")
@@ -155,29 +165,46 @@ class Usage:
         counts = re.findall(r"\nvoluntary_ctxt_switches:\s+(\d+)", said)
         return sum(map(int, counts))
 
-    def say(self, name: str, messages: int) -> None:
+    def say(self, name: str, messages: int) -> float:
+        """Prints a row, and returns the µs of CPU per message."""
         seconds = time.monotonic() - self.began
-        cpu = self.cpu_s() - self.cpu
+        cost = (self.cpu_s() - self.cpu) * 1e6 / max(messages, 1)
         print(
             f"{name:28} {messages / seconds:10,.0f} messages/s, "
-            f"{cpu * 1e6 / max(messages, 1):6.1f} µs of CPU each, "
+            f"{cost:6.1f} µs of CPU each, "
             f"{anonymous_kib(self.broker) / 1024:6.0f} MiB",
             flush=True,
         )
+        return cost
+
+
+def send_request(queue: str) -> bytes:
+    body = "x" * OPTIONS.size
+    if OPTIONS.single:
+        return request("SendMessage", QueueUrl=queue, MessageBody=body)
+    entries = [
+        {"Id": str(number), "MessageBody": body} for number in range(BATCH)
+    ]
+    return request("SendMessageBatch", QueueUrl=queue, Entries=entries)
+
+
+def delete_request(queue: str, handles: list[bytes]) -> bytes:
+    if OPTIONS.single:
+        return request(
+            "DeleteMessage", QueueUrl=queue, ReceiptHandle=handles[0].decode()
+        )
+    entries = [
+        {"Id": str(number), "ReceiptHandle": handle.decode()}
+        for number, handle in enumerate(handles)
+    ]
+    return request("DeleteMessageBatch", QueueUrl=queue, Entries=entries)
 
 
 def fill(
     clients: list[Client], queue: str, enough: Callable[[int], bool]
 ) -> int:
     """Sends batches until enough() is true of their number of messages."""
-    body = "x" * OPTIONS.size
-    batch = request(
-        "SendMessageBatch",
-        QueueUrl=queue,
-        Entries=[
-            {"Id": str(number), "MessageBody": body} for number in range(BATCH)
-        ],
-    )
+    batch = send_request(queue)
     sent = 0
 
     def step(client: Client, answer: bytes | None) -> bool:
@@ -202,25 +229,19 @@ def take(clients: list[Client], queue: str, delete: bool) -> int:
         VisibilityTimeout=43_200,
     )
     taken = 0
+    deleting: set[Client] = set()
 
     def step(client: Client, answer: bytes | None) -> bool:
         nonlocal taken
         handles = HANDLE.findall(answer or b"")
         taken += len(handles)
-        if answer == b"{}":
+        if answer == b"{}" and client not in deleting:
             return False
         if handles and delete:
-            client.send(
-                request(
-                    "DeleteMessageBatch",
-                    QueueUrl=queue,
-                    Entries=[
-                        {"Id": str(number), "ReceiptHandle": handle.decode()}
-                        for number, handle in enumerate(handles)
-                    ],
-                )
-            )
+            deleting.add(client)
+            client.send(delete_request(queue, handles))
         else:
+            deleting.discard(client)
             client.send(receive)
         return True
 
@@ -231,34 +252,35 @@ def take(clients: list[Client], queue: str, delete: bool) -> int:
 Connect = Callable[[], Client]
 
 
-def send(broker: Any, clients: list[Client], _connect: Connect) -> None:
+def send(broker: Any, clients: list[Client], _connect: Connect) -> float:
     clients[0].ask("CreateQueue", QueueName="send")
     usage = Usage(broker)
     end: float = time.monotonic() + OPTIONS.seconds
-    usage.say(
+    return usage.say(
         "sent", fill(clients, "send", lambda sent: time.monotonic() > end)
     )
 
 
-def work(broker: Any, clients: list[Client], _connect: Connect) -> None:
+def work(broker: Any, clients: list[Client], _connect: Connect) -> float:
     clients[0].ask("CreateQueue", QueueName="work")
     wanted = int(OPTIONS.seconds * 20_000)
     fill(clients, "work", lambda sent: sent >= wanted)
     usage = Usage(broker)
-    usage.say("received and deleted", take(clients, "work", True))
+    return usage.say("received and deleted", take(clients, "work", True))
 
 
-def flight(broker: Any, clients: list[Client], _connect: Connect) -> None:
+def flight(broker: Any, clients: list[Client], _connect: Connect) -> float:
     clients[0].ask("CreateQueue", QueueName="flight")
     wanted: int = OPTIONS.messages
     fill(clients, "flight", lambda sent: sent >= wanted)
     usage = Usage(broker)
-    usage.say("received, all in flight", take(clients, "flight", False))
+    cost = usage.say("received, all in flight", take(clients, "flight", False))
     attributes = clients[0].ask(
         "GetQueueAttributes", QueueUrl="flight", AttributeNames=["All"]
     )
     count = attributes["Attributes"]["ApproximateNumberOfMessagesNotVisible"]
     print(f"{'':28} {int(count):10,} messages in flight", flush=True)
+    return cost
 
 
 def polls(broker: Any, clients: list[Client], connect: Connect) -> None:
@@ -284,7 +306,9 @@ def polls(broker: Any, clients: list[Client], connect: Connect) -> None:
         client.socket.close()
 
 
-def main() -> None:
+def run(binary: str) -> dict[str, float]:
+    """Returns the µs of CPU per message of the cases that have messages."""
+    costs = {}
     with tempfile.TemporaryDirectory(
         prefix="leveret-sqs-", dir=OPTIONS.directory
     ) as directory:
@@ -300,7 +324,9 @@ def main() -> None:
                 f"sqs.ssl.keyfile={key}",
             ]
             context = ssl.create_default_context(cafile=authority.file)
-        broker = Broker(Path(directory) / "data", settings).start()
+        broker = Broker(Path(directory) / "data", settings)
+        broker.binary = binary
+        broker.start()
 
         def connect() -> Client:
             return Client(broker.ports["sqss" if context else "sqs"], context)
@@ -308,9 +334,36 @@ def main() -> None:
         try:
             clients = [connect() for _ in range(OPTIONS.connections)]
             for name in OPTIONS.only.split(","):
-                globals()[name](broker, clients, connect)
+                if cost := globals()[name](broker, clients, connect):
+                    costs[name] = cost
         finally:
             broker.stop()
+    return costs
+
+
+def compare() -> None:
+    ours: list[dict[str, float]] = []
+    theirs: list[dict[str, float]] = []
+    sides = [(OPTIONS.binary, ours), (OPTIONS.against, theirs)]
+    for number in range(1, OPTIONS.rounds + 1):
+        for binary, rounds in sides:
+            print(f"round {number}: {binary}", flush=True)
+            rounds.append(run(binary))
+        sides.reverse()
+    for name in ours[0]:
+        cost = statistics.median(costs[name] for costs in ours)
+        other = statistics.median(costs[name] for costs in theirs)
+        print(
+            f"{name}: {cost:.2f} µs of CPU per message against {other:.2f}, "
+            f"ratio {cost / other:.2f}"
+        )
+
+
+def main() -> None:
+    if OPTIONS.against:
+        compare()
+    else:
+        run(OPTIONS.binary)
 
 
 if __name__ == "__main__":
