@@ -91,7 +91,7 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     options.read_term_bounds = read_term_bounds;
     options.seed = static_cast<std::uint32_t>(core_.random.next());
     const bool is_new = log->last() == LogIndex{1};
-    auto shard = std::make_unique<Shard>(id, options, std::move(*log));
+    auto shard = std::make_unique<Shard>(id, options, std::move(*log), core_);
     const auto mark = core_.topology.applied().marks.find(id);
     if (mark != core_.topology.applied().marks.end())
         shard->applied = LogIndex{mark->second.number};
@@ -128,12 +128,8 @@ void Shards::end_entry(Shard& shard, std::uint64_t written) {
 }
 
 void Shards::submit() {
-    // The newer half of the waiting entries stays, because their messages may be settled soon.
-    for (const auto& [id, shard] : shards_) {
-        const auto oldest = shard->unwritten.oldest();
-        if (oldest && core_.now.monotonic - *oldest >= core_.options.state_interval)
-            write_committed(*shard, core_.now.monotonic - core_.options.state_interval / 2);
-    }
+    for (const auto& [id, shard] : shards_)
+        note_applied(*shard, shard->unwritten.write_due(core_.now.monotonic));
     if (led_count_ == 0) return;
     core_.commits.take_replicated(core_.topology, *this);
     for (const auto& [id, shard] : shards_) {
@@ -171,8 +167,7 @@ void Shards::on_built(Lsn last) {
 }
 
 void Shards::schedule_commit(const Shard& shard) {
-    if (const auto oldest = shard.unwritten.oldest())
-        core_.commits.make_at(*oldest + core_.options.state_interval);
+    if (const auto deadline = shard.unwritten.deadline()) core_.commits.make_at(*deadline);
 }
 
 void Shards::on_durable(Lsn lsn) {
@@ -339,11 +334,23 @@ void Shards::apply(Shard& shard) {
     }
     if (shard.seen >= log.last() || shard.seen != seen_before) note_voters(shard);
     schedule_commit(shard);
+    limit_memory(shard);
+}
+
+void Shards::limit_memory(Shard& shard) {
+    CommittedEntries& unwritten = shard.unwritten;
+    const std::size_t bytes_max = core_.options.shard_log_bytes_max;
+    // Most waiting entries stay, because their messages may be settled soon.
+    const std::size_t kept = bytes_max / 4 * 3;
+    if (unwritten.bytes() > bytes_max) note_applied(shard, unwritten.write_down_to(kept));
     if (!shard.group.wants_snapshot()) return;
-    // The newest entries stay in the log, because their messages may be settled soon.
-    const Milliseconds now = core_.now.monotonic;
-    write_committed(shard, now - (now - shard.unwritten.oldest().value_or(now)) / 2);
-    cut_log(shard, trailing_bytes());
+    // Uncommitted entries take room too, so one round may not be enough.
+    for (std::size_t left = kept; shard.group.wants_snapshot(); left /= 2) {
+        note_applied(shard, unwritten.write_down_to(left));
+        // The waiting entries serve lagging members as well as trailing ones do.
+        cut_log(shard, std::min(trailing_bytes(), kept - unwritten.bytes()));
+        if (unwritten.bytes() == 0) break;
+    }
     handle_output(shard);
 }
 
@@ -354,13 +361,6 @@ void Shards::note_voters(Shard& shard) {
     for (const cluster::Member& member : shard.group.configuration().members())
         if (member.role == cluster::Role::voter) voters.push_back(member.id);
     core_.topology.note_voters(shard.id, voters);
-}
-
-void Shards::write_committed(Shard& shard, Milliseconds added_until) {
-    const cluster::LogStore& log = shard.group.log();
-    const auto payload_of = [&](LogIndex index) { return ShardEntry(log.at(index).data).payload; };
-    const LogIndex last = shard.unwritten.write(added_until, payload_of, core_.commits);
-    if (last != LogIndex{}) note_applied(shard, last);
 }
 
 void Shards::hurry_records(NodeId id) {
@@ -383,6 +383,7 @@ void Shards::note_committed(const QueueLogEntry& change) {
 }
 
 void Shards::note_applied(Shard& shard, LogIndex index) {
+    if (index == LogIndex{}) return;
     shard.applied = index;
     core_.topology.note_shard(shard.id, index.value());
     core_.commits.mark_agreed(shard.id, index.value());

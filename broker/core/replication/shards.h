@@ -125,8 +125,16 @@ public:
 
 private:
     struct Shard {
-        Shard(cluster::NodeId of, const cluster::RaftGroup::Options& options, cluster::LogStore log)
-            : id(of), group(options, std::move(log)) {}
+        Shard(
+            cluster::NodeId of, const cluster::RaftGroup::Options& options, cluster::LogStore log,
+            CoreContext& core)
+            : id(of),
+              group(options, std::move(log)),
+              unwritten(
+                  [this](cluster::LogIndex at) {
+                      return ShardEntry(group.log().at(at).data).payload;
+                  },
+                  core.commits, core.options.state_interval) {}
 
         const cluster::NodeId id;
         cluster::RaftGroup group;
@@ -227,13 +235,15 @@ private:
     void report_divergence(Shard& shard, cluster::LogIndex index);
     /// Queues the committed entries for a commit, as far as their queues are known.
     void apply(Shard& shard);
-    /// Adds the committed entries that arrived up to `added_until` to the next commit.
-    void write_committed(Shard& shard, Milliseconds added_until);
+    /// Writes waiting entries and cuts the log, if either takes too much memory.
+    void limit_memory(Shard& shard);
     /// Records the shard's current voters in the topology.
     void note_voters(Shard& shard);
     /// Schedules a commit for the committed entries that are waiting.
     void schedule_commit(const Shard& shard);
-    void write_all_committed(Shard& shard) { write_committed(shard, core_.now.monotonic); }
+    void write_all_committed(Shard& shard) {
+        note_applied(shard, shard.unwritten.write_down_to(0));
+    }
     /// Allows the delivery of the entry's messages, if this node runs their queue.
     void note_committed(const QueueLogEntry& change);
     /// Returns how much a shortened log keeps for members that lag slightly.
@@ -244,6 +254,7 @@ private:
     /// queues whose messages are not in its log. So the log is cut first, which makes new members
     /// copy the queues.
     bool may_grow(Shard& shard);
+    /// Does nothing for the index 0.
     void note_applied(Shard& shard, cluster::LogIndex index);
     void update_role(Shard& shard);
     /// Records in the topology until when this node is certain to be the only leader.

@@ -62,6 +62,7 @@ leveret_test(core_cluster_test
         replication/shard_locator_test.cc
         replication/shard_moves_test.cc
         replication/shard_test.cc
+        replication/shard_writes_test.cc
         stream/replicated_stream_test.cc
     LIBRARIES leveret_sim_broker)
 leveret_test(core_simulation_test

@@ -16,7 +16,7 @@ namespace {
 using cluster::LogIndex;
 
 const storage::QueueUid kReplicatedQueue{7};
-constexpr Milliseconds kLong{1000};
+constexpr Milliseconds kDeferral{200};
 
 class CommittedEntriesTest : public testing::Test {
 protected:
@@ -47,9 +47,17 @@ protected:
         record.piece(std::vector{storage::Target{kReplicatedQueue, 1}}, 1, 0, "", "piece");
         add(record, {}, has_pieces);
     }
-    LogIndex write(Milliseconds came_until = kLong) {
-        return entries.write(
-            came_until, [this](LogIndex index) -> ByteView { return log_.at(index); }, commits);
+    LogIndex write() { return entries.write_down_to(0); }
+    /// Adds a barrier every 50 ms, and returns the last entry that has become due.
+    LogIndex stay_busy(Milliseconds time) {
+        LogIndex last;
+        for (const Milliseconds end = now + time; now < end;) {
+            now += Milliseconds(50);
+            add_bare(false);
+            last = std::max(last, entries.write_due(now));
+            EXPECT_GT(entries.deadline(), now);
+        }
+        return last;
     }
     /// Returns how many messages the next commit stores, and how many it settles.
     std::pair<std::uint64_t, std::uint64_t> written() {
@@ -76,7 +84,8 @@ protected:
     MessagePool pool;
     Topology topology;
     CommitBuilder commits{true};
-    CommittedEntries entries;
+    CommittedEntries entries{
+        [this](LogIndex index) -> ByteView { return log_.at(index); }, commits, kDeferral};
 
 private:
     void add(storage::RecordWriter& record, std::vector<QueueLogEntry> said, bool has_pieces) {
@@ -138,7 +147,7 @@ TEST_F(CommittedEntriesTest, WhatIsSettledMeanwhileIsNotWritten) {
     EXPECT_EQ(write(), LogIndex{3});
     // The three are settled twice: once in place of the messages, and once by the log's own entry.
     EXPECT_EQ(written(), (Counts{2, 6}));
-    EXPECT_EQ(entries.oldest(), std::nullopt);
+    EXPECT_EQ(entries.deadline(), std::nullopt);
 }
 
 TEST_F(CommittedEntriesTest, OnlyTheUnsettledMessagesOfAnEntryAreWritten) {
@@ -171,7 +180,7 @@ TEST_F(CommittedEntriesTest, NamesNoPlaceAmidThePiecesOfAMessage) {
     add_bare(false);
     add_bare(true);
     EXPECT_EQ(write(), LogIndex{});
-    EXPECT_EQ(entries.oldest(), std::nullopt);
+    EXPECT_EQ(entries.deadline(), std::nullopt);
     publish({1, 1});
     EXPECT_EQ(write(), LogIndex{5});
 }
@@ -185,12 +194,53 @@ TEST_F(CommittedEntriesTest, ALaterTermEndsPiecesWithoutAMessage) {
 
 TEST_F(CommittedEntriesTest, LaterEntriesWaitButStillSettleEarlierOnes) {
     publish({1, 2});
-    now = Milliseconds(100);
+    now = Milliseconds(150);
     settle({1, 2});
-    EXPECT_EQ(write(Milliseconds(50)), LogIndex{1});
+    EXPECT_EQ(entries.write_due(now), LogIndex{});
+    EXPECT_EQ(entries.write_due(kDeferral), LogIndex{1});
     EXPECT_EQ(written(), (Counts{0, 2}));
-    EXPECT_EQ(entries.oldest(), Milliseconds(100));
-    EXPECT_EQ(write(Milliseconds(50)), LogIndex{});
+    EXPECT_EQ(entries.deadline(), now + kDeferral);
+}
+
+TEST_F(CommittedEntriesTest, ABusyShardWaitsForItsConsumers) {
+    settle({1, 1});
+    publish({2, 3});
+    EXPECT_EQ(stay_busy(Milliseconds(1500)), LogIndex{1});
+    settle({2, 3});
+    EXPECT_GT(stay_busy(kDeferral / 2), LogIndex{2});
+    EXPECT_EQ(written().first, 0u);
+}
+
+TEST_F(CommittedEntriesTest, TheWaitForConsumersIsLimited) {
+    publish({1, 20});
+    for (storage::Seq seq = 1; seq <= CommittedEntries::kIntervalsMax; ++seq) {
+        settle({seq, 1});
+        stay_busy(kDeferral);
+    }
+    EXPECT_EQ(written().first, 10u);
+}
+
+TEST_F(CommittedEntriesTest, AShardWithoutConsumersWaitsOneInterval) {
+    publish({1, 3});
+    stay_busy(kDeferral);
+    EXPECT_EQ(written().first, 3u);
+}
+
+TEST_F(CommittedEntriesTest, AnIdleShardWaitsOneInterval) {
+    publish({1, 3});
+    settle({1, 1});
+    EXPECT_EQ(entries.write_due(kDeferral), LogIndex{2});
+    EXPECT_EQ(written().first, 2u);
+}
+
+TEST_F(CommittedEntriesTest, ALimitWritesNoMoreMessagesThanNecessary) {
+    for (storage::Seq seq = 1; seq <= 4; ++seq) publish({seq, 1});
+    settle({2, 1});
+    EXPECT_EQ(entries.write_down_to(entries.bytes()), LogIndex{});
+    EXPECT_EQ(entries.write_down_to(entries.bytes() - 1), LogIndex{2});
+    EXPECT_EQ(written(), (Counts{1, 1}));
+    write();
+    EXPECT_EQ(entries.bytes(), 0u);
 }
 
 }  // namespace
