@@ -5,8 +5,9 @@ Three nodes on this machine share a queue, and a single node is the reference.
 
 1. One message stays unacknowledged while 40,000 of 32 KB pass. The result is each node's disk use.
 2. `leveret bench` loads the queue at its leader. The results are the rate, the CPU time and the
-   bytes written per message by all nodes, and the latency of a confirm. Then the idle nodes'
-   wake-ups are counted.
+   bytes written per message by all nodes, the most that one node wrote per byte of body, and
+   the latency of a confirm. Then the idle nodes' wake-ups are counted. A load with many queues
+   includes their declaration and deletion, so it needs a longer run.
 3. A client at one follower publishes with a confirm for each message, and one at the other
    consumes, while the leader gets SIGKILL or SIGSTOP. The results are the longest wait for a
    confirm and the longest pause of deliveries.
@@ -39,9 +40,14 @@ CASES = {
          "--ack", "100", "--prefetch", "1000"],
     "24 B persistent, window 1":
         ["--size", "24", "--persistent", "--confirm", "1"],
-    "100 queues, ack every 100":
-        ["--size", "1024", "--persistent", "--confirm", "1000",
-         "--ack", "100", "--prefetch", "1000", "--queues", "100"],
+}
+# The tool counts acks per queue. With "every 100", its consumer holds up to 10 MB of 100 queues
+# unacknowledged, and 100 MB of 1,000 queues, which is more than a shard's log in memory.
+CASES |= {
+    f"{queues} queues, ack every {every}": [
+        "--size", "1024", "--persistent", "--confirm", "1000",
+        "--ack", str(every), "--prefetch", "1000", "--queues", str(queues)]
+    for queues in (100, 1000) for every in (1, 100)
 }
 IDLE_SECONDS = 5
 
@@ -56,13 +62,14 @@ def cpu_s(pids: list[int]) -> float:
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def written_bytes(pids: list[int]) -> int:
-    """To files, whatever the page cache still holds of it."""
-    total = 0
-    for pid in pids:
-        said = Path(f"/proc/{pid}/io").read_text(encoding="ascii")
-        total += int(said.split("write_bytes: ")[1].split()[0])
-    return total
+def written_bytes(pid: int) -> int:
+    """Returns the bytes passed to write calls, which Leveret does not use for sockets.
+
+    The counter `write_bytes` can be many times too high, because a small write to the page cache
+    counts as a whole folio.
+    """
+    text = Path(f"/proc/{pid}/io").read_text(encoding="ascii")
+    return int(text.split("wchar: ")[1].split()[0])
 
 
 def wake_ups(pids: list[int]) -> int:
@@ -96,6 +103,8 @@ class Figures(NamedTuple):
     rate: float
     cpu_us: float
     written: float
+    # This is the bytes written per byte of body, at the node that wrote most.
+    amplification: float
     confirm_us: float
 
 
@@ -103,12 +112,15 @@ def load(leveret: str, nodes: Any, case: list[str], seconds: int) -> Figures:
     """The queue is the nodes' own."""
     nodes.make_queue()
     pids = nodes.pids()
-    before, written = cpu_s(pids), written_bytes(pids)
+    before, written_before = cpu_s(pids), [written_bytes(pid) for pid in pids]
     said = bench(leveret, nodes, ["--seconds", str(seconds), *case])
+    written = [(written_bytes(pid) - start) / said["consumed"]
+               for pid, start in zip(pids, written_before)]
     return Figures(
         said["consume_rate"],
         (cpu_s(pids) - before) * 1e6 / said["consumed"],
-        (written_bytes(pids) - written) / said["consumed"],
+        sum(written),
+        max(written) / int(case[case.index("--size") + 1]),
         said["confirm_us"]["p50"])
 
 
@@ -125,9 +137,11 @@ def compare(options: argparse.Namespace, contenders: list[Any],
             turn[place].rate / turn[0].rate for turn in turns)
         confirm = statistics.median(
             turn[place].confirm_us / turn[0].confirm_us for turn in turns)
+        written = (f"{own.written:6.0f} bytes written ({own.amplification:.2f} per node and byte)"
+                   if nodes.writes_only_files else "writes not counted")
         print(f"{name:30} {nodes.name:10} {own.rate:8.0f}/s ({rate:.2f} x), "
               f"{own.cpu_us:7.2f} us CPU per message, "
-              f"{own.written:6.0f} bytes written, "
+              f"{written}, "
               f"confirm p50 {own.confirm_us:.0f} us ({confirm:.2f} x)",
               flush=True)
 
@@ -231,6 +245,8 @@ def main() -> None:
     parser.add_argument("--rabbitmq", nargs="?", const="/usr/lib/rabbitmq/bin", metavar="DIR",
                         help="adds a quorum queue; DIR is a conda prefix, by default Debian's")
     parser.add_argument("--data-dir", type=Path, help="/dev/shm excludes the disk")
+    parser.add_argument("--only", metavar="TEXT", default="",
+                        help="runs only the loads of step 2 whose names contain this")
     options = parser.parse_args()
     os.environ["LEVERET"] = options.leveret
     # They read LEVERET.
@@ -251,11 +267,15 @@ def main() -> None:
         try:
             for nodes in contenders:
                 nodes.start()
-            hold_one(options.leveret, contenders[1])
+            if not options.only:
+                hold_one(options.leveret, contenders[1])
             # The tool's own queues would be classic ones at RabbitMQ.
             leverets = contenders[:-1] if options.rabbitmq else contenders
             for name, case in CASES.items():
-                compare(options, leverets if "--queues" in case else contenders, name)
+                if options.only in name:
+                    compare(options, leverets if "--queues" in case else contenders, name)
+            if options.only:
+                return
             for nodes in leverets[1:]:
                 idle(nodes)
             for how in (signal.SIGKILL, signal.SIGSTOP):

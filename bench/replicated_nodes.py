@@ -33,6 +33,8 @@ class Nodes:
     """Of one cluster; its queue belongs to the client that comes."""
 
     name = ""
+    # The write calls of its processes carry no network traffic.
+    writes_only_files = True
     persistent = pika.BasicProperties(delivery_mode=2)
     queue_arguments: dict[str, Any] = {}
     # For so long clients are watched after a node was lost that way.
@@ -167,6 +169,7 @@ class RabbitMqNodes(Nodes):
     """All that they listen on is loopback, the port mapper too."""
 
     name = "RabbitMQ"
+    writes_only_files = False
     queue_arguments = {"x-queue-type": "quorum"}
     # Who hangs is missed after 6 to 10 s.
     patience_s = {signal.SIGKILL: 4, signal.SIGSTOP: 15}
