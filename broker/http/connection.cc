@@ -42,6 +42,7 @@ void Connection::start() {
 void Connection::close() {
     if (is_closed()) return;
     ::shutdown(socket_.fd(), SHUT_RDWR);
+    client_->detach();
     socket_.close();
     deadline_.reset();
     if (place_ && server_->handler) among_->erase(*place_);
@@ -59,7 +60,8 @@ bool Connection::check_stall(bool memory_is_wanted) {
 
 /// Runs `step` on the loop's thread, unless the connection is closed by then. Any thread may call
 /// it.
-void Connection::later(std::function<void()> step) {
+template <class Step>
+void Connection::later(Step step) {
     server_->loop.post([self = shared_from_this(), step = std::move(step)] {
         if (!self->is_closed()) step();
     });
@@ -177,6 +179,7 @@ Request Connection::introduced(Request request) const {
     request.loopback = peer_.loopback;
     request.trusted = peer_.trusted;
     request.tls = tls_ != nullptr;
+    request.client = client_;
     return request;
 }
 

@@ -2,6 +2,7 @@
 // response.
 #pragma once
 
+#include "broker/http/client_socket.h"
 #include "broker/http/connections.h"
 #include "broker/http/request_reader.h"
 #include "broker/http/response_writer.h"
@@ -26,6 +27,7 @@ public:
     Connection(
         std::shared_ptr<Connections> server, OwnedFd socket, Peer peer,
         std::unique_ptr<broker::TlsStream> tls);
+    ~Connection() override { client_->detach(); }
 
     void start();
     void close() override;
@@ -38,7 +40,8 @@ public:
 private:
     bool is_closed() const { return socket_.fd() < 0; }
     void expect_within(Milliseconds time) { deadline_ = server_->call_after(time); }
-    void later(std::function<void()> step);
+    template <class Step>
+    void later(Step step);
     void wait_readable();
     void wait_for_client();
 
@@ -73,6 +76,7 @@ private:
 
     const std::shared_ptr<Connections> server_;
     broker::WatchedSocket socket_;
+    const std::shared_ptr<ClientSocket> client_ = std::make_shared<ClientSocket>(socket_.fd());
     const std::unique_ptr<broker::TlsStream> tls_;
     const Peer peer_;
     /// This is the connection's position in its list. It is empty after close().

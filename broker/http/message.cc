@@ -11,7 +11,7 @@ namespace lvt::http {
 
 std::string_view Request::header(std::string_view name) const {
     for (const auto& [key, value] : headers)
-        if (equal_ignoring_case(key, name)) return value;
+        if (key.size() == name.size() && equal_ignoring_case(key, name)) return value;
     return {};
 }
 

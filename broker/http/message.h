@@ -10,6 +10,7 @@
 
 namespace lvt::http {
 
+class ClientSocket;
 class MemoryShare;
 
 enum class Verb : unsigned char { get, head, put, post, del, options, other };
@@ -32,6 +33,8 @@ struct Request {
     bool tls = false;
     /// What the request takes of memory, its body counted; null: nobody counts. Whoever makes it take more adds that.
     std::shared_ptr<MemoryShare> memory;
+    /// It is null unless a Server has read the request.
+    std::shared_ptr<const ClientSocket> client;
 
     /// Empty where there is none.
     std::string_view header(std::string_view name) const;

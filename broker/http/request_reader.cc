@@ -15,6 +15,7 @@ namespace beast = boost::beast;
 using boost::system::error_code;
 
 constexpr int kHttp11 = 11;
+constexpr std::size_t kUsualHeaders = 12;
 
 Verb verb_of(beast::http::verb verb) {
     switch (verb) {
@@ -50,6 +51,7 @@ private:
         beast::http::verb verb, Text, Text target, int version, error_code&) override {
         request.verb = verb_of(verb);
         request.target = std::string(target);
+        request.headers.reserve(kUsualHeaders);
         is_http_1_1 = version >= kHttp11;
     }
     void on_response_impl(int, Text, int, error_code&) override {}

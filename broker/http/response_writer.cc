@@ -12,6 +12,7 @@ namespace {
 
 /// Shorter bodies are sent along with the head.
 constexpr std::size_t kShortBytes = 16 * 1024;
+constexpr std::size_t kUsualHeadBytes = 256;
 constexpr unsigned kNoContent = 204;
 
 std::string_view reason_of(unsigned status) {
@@ -29,11 +30,11 @@ void ResponseWriter::begin_continue() { text_ = "HTTP/1.1 100 Continue\r\n\r\n";
 void ResponseWriter::begin(Response& response, const AnswerForm& form) {
     const bool is_parted = response.more != nullptr;
     in_chunks_ = is_parted && form.is_http_1_1 && !form.head_only;
-    text_ = fmt::format(
-        "HTTP/1.{} {} {}\r\n",
-        form.is_http_1_1 ? 1 : 0,
-        response.status,
-        reason_of(response.status));
+    text_.reserve(
+        kUsualHeadBytes + (response.body.size() > kShortBytes ? 0 : response.body.size()));
+    text_ = form.is_http_1_1 ? "HTTP/1.1 " : "HTTP/1.0 ";
+    text_.append(std::to_string(response.status)).append(" ");
+    text_.append(reason_of(response.status)).append("\r\n");
     for (const auto& [name, value] : response.headers) add_header(text_, name, value);
     if (!response.content_type.empty()) add_header(text_, "Content-Type", response.content_type);
     add_header(text_, "Server", "Leveret");

@@ -4,7 +4,6 @@
 #include "broker/sqs/wire/request.h"
 
 #include <functional>
-#include <memory>
 #include <utility>
 
 namespace lvt::sqs {
@@ -24,11 +23,7 @@ using Done = std::function<void(MakeAnswer)>;
 
 /// Passes on an answer that is short.
 inline void answer(const Done& done, Answer answer) {
-    done([kept = std::make_shared<const Answer>(std::move(answer))]() -> Answer {
-        if (kept->has_error()) return *kept;
-        // A plain copy would allocate in the arena of the original, from another thread.
-        return boost::json::object(**kept, boost::json::storage_ptr());
-    });
+    done([answer = std::move(answer)] { return answer; });
 }
 
 }  // namespace lvt::sqs

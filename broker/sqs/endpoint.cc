@@ -136,8 +136,7 @@ void Endpoint::dispatch(const Caller& caller, One& action, const Done& done) {
             if (std::ranges::none_of(action.names, includes_counts))
                 return carry_out(caller, action, done);
         } else if constexpr (std::is_same_v<One, ReceiveMessage>) {
-            if (!action.wait_s)
-                action.wait_s = notes_of(action.queue).number("ReceiveMessageWaitTimeSeconds");
+            if (!action.wait_s) action.wait_s = settings_of(action.queue).wait_s;
             // This node may still have a window from a leader that served no forwarded requests.
             if (const auto known = leased_.find(action.queue); known != leased_.end())
                 (void)known->second->check_leadership();
@@ -229,6 +228,10 @@ const broker::QueueEntry* Endpoint::find(
 
 QueueNotes Endpoint::notes_of(ByteView queue) const {
     return find_notes(parts_.core.topology(), parts_.vhost, queue).value_or(QueueNotes());
+}
+
+MessageSettings Endpoint::settings_of(ByteView queue) const {
+    return settings_.get(stored_notes(parts_.core.topology(), parts_.vhost, queue));
 }
 
 std::int64_t Endpoint::wall_s() const {

@@ -8,6 +8,7 @@
 #include "broker/sqs/caller.h"
 #include "broker/sqs/queues/deduplicator.h"
 #include "broker/sqs/queues/leased_queue.h"
+#include "broker/sqs/queues/message_settings.h"
 #include "broker/sqs/queues/move_tasks.h"
 #include "broker/sqs/queues/publisher.h"
 #include "broker/sqs/queues/queue_notes.h"
@@ -84,8 +85,7 @@ private:
     void send(const Caller& caller, const std::shared_ptr<Sending>& sending);
     /// Publishes one entry, or returns the reason why it cannot be sent.
     std::optional<ApiError> send_one(
-        const Caller& caller, const QueueNotes& notes, const std::shared_ptr<Sending>& sending,
-        std::size_t place);
+        const Caller& caller, const std::shared_ptr<Sending>& sending, std::size_t place, Time now);
     /// Publishes the message of a FIFO queue, and stores its ID with it.
     void publish_fifo(
         const broker::QueueEntry& queue, broker::MessagePtr message,
@@ -93,7 +93,7 @@ private:
     /// Wraps `done`, so that a publish ends as lost if the queue's leadership changes before then.
     Publisher::Done in_leadership(const Bytes& queue, Publisher::Done done) const;
     template <class Settles, class Settle>
-    void settle(const Caller& caller, const Settles& action, const Done& done, Settle settle_one);
+    void settle(const Caller& caller, Settles action, const Done& done, Settle settle_one);
     /// Returns the core's state of a message that the endpoint has not acknowledged yet.
     std::optional<ReservedMessage> find_reserved(
         broker::ChannelId channel, broker::ConsumerSlot slot, broker::DeliveryIndex index) const;
@@ -152,6 +152,7 @@ private:
     /// Returns whether a memory or disk alarm is known to be on.
     bool is_alarmed() const { return session_.is_blocked() || parts_.core.alarm().any(); }
     QueueNotes notes_of(ByteView queue) const;
+    MessageSettings settings_of(ByteView queue) const;
     std::int64_t wall_s() const;
 
     const EndpointParts parts_;
@@ -166,6 +167,7 @@ private:
     LapsedLeases lapsed_;
     std::map<Bytes, std::unique_ptr<LeasedQueue>, std::less<>> leased_;
     Deduplicator sent_{lease_timetable_, message_clock_, parts_.deduplication_bytes_max};
+    mutable MessageSettingsCache settings_;
     MoveTasks moves_;
     QueueTurns changes_;
     Router router_;

@@ -4,8 +4,8 @@
 #include "broker/local/amqp_call.h"
 #include "broker/sqs/endpoint.h"
 #include "broker/sqs/wire/digest.h"
+#include "broker/sqs/wire/message_answers.h"
 
-#include <boost/json/array.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,72 +13,23 @@
 
 namespace lvt::sqs {
 
-namespace json = boost::json;
-
 namespace {
 
 constexpr std::int64_t kMsInSecond = 1000;
 
-json::object failed_json(const Bytes& id, const ApiError& error) {
-    const ErrorName& name = name_of(error.code);
-    return {
-        {"Id", id},
-        {"SenderFault", name.is_senders()},
-        {"Code", name.old_code},
-        {"Message", error.message}};
-}
-
-/// Empty lists are left out, because some clients reject them.
-json::object batch_json(json::array successful, const std::vector<FailedEntry>& failed) {
-    json::object out(successful.storage());
-    if (!successful.empty()) out["Successful"] = std::move(successful);
-    if (failed.empty()) return out;
-    json::array& list = out["Failed"].emplace_array();
-    for (const FailedEntry& one : failed) list.push_back(failed_json(one.id, one.error));
-    return out;
-}
-
-/// Returns the answer to a batch of deletes or of changes of visibility.
-MakeAnswer settled_answer(std::vector<Bytes> successful, std::vector<FailedEntry> failed) {
-    return [successful = std::make_shared<const std::vector<Bytes>>(std::move(successful)),
-            failed = std::move(failed)]() -> Answer {
-        json::array list(make_arena());
-        list.reserve(successful->size());
-        for (const Bytes& id : *successful)
-            list.emplace_back(json::object_kind).get_object().emplace("Id", id);
-        return batch_json(std::move(list), failed);
+/// The result shares the outcome, so that it is cheap to copy.
+template <class Outcome>
+MakeAnswer answering(Outcome outcome) {
+    return [shared = std::make_shared<const Outcome>(std::move(outcome))] {
+        return answer_of(*shared);
     };
 }
-
-/// The answer to a send.
-struct Sent {
-    Bytes message_id;
-    /// It is 0 in standard queues.
-    std::uint64_t sequence_number = 0;
-};
 
 /// Derives the MessageId, so that the queue's record need not store it for a repeated send.
 Sent fifo_sent(const Deduplicator::Key& key, std::uint64_t sequence_number) {
     constexpr std::uint64_t golden_ratio = 0x9e37'79b9'7f4a'7c15;
     const std::uint64_t mixed = sequence_number * golden_ratio;
     return {uuid_of({key[0] ^ mixed, key[1] ^ (mixed * golden_ratio)}), sequence_number};
-}
-
-Bytes sequence_number_of(const Sent& sent) {
-    return sent.sequence_number == 0 ? Bytes() : fmt::format("{:020}", sent.sequence_number);
-}
-
-json::object sent_json(const SendEntry& entry, const Sent& sent, const json::storage_ptr& memory) {
-    constexpr std::size_t fields_max = 6;
-    json::object out(fields_max, memory);
-    out.emplace("MessageId", sent.message_id);
-    out.emplace("MD5OfMessageBody", entry.body_md5);
-    if (!entry.id.empty()) out["Id"] = entry.id;
-    if (!entry.attributes_md5.empty()) out["MD5OfMessageAttributes"] = entry.attributes_md5;
-    if (!entry.system_attributes_md5.empty())
-        out["MD5OfMessageSystemAttributes"] = entry.system_attributes_md5;
-    if (sent.sequence_number != 0) out["SequenceNumber"] = sequence_number_of(sent);
-    return out;
 }
 
 ApiError error_of_publish(PublishEnd end) {
@@ -121,29 +72,19 @@ bool has_delay_exchange(const broker::QueueEntry& queue) {
     });
 }
 
-/// Returns the request's own number of seconds, or else the queue's attribute.
-Milliseconds seconds_or(
-    const std::optional<std::int64_t>& own, const QueueNotes& notes, ByteView attribute) {
-    return std::chrono::seconds(own ? *own : notes.number(attribute));
-}
-
 /// Messages of a FIFO queue have no delay of their own.
-std::int64_t delay_of(const SendEntry& entry, const QueueNotes& notes, bool fifo) {
-    const std::int64_t queues = notes.number("DelaySeconds");
-    return fifo ? queues : entry.delay_s.value_or(queues);
+std::int64_t delay_of(const SendEntry& entry, const MessageSettings& settings, bool fifo) {
+    return fifo ? settings.delay_s : entry.delay_s.value_or(settings.delay_s);
 }
 
 }  // namespace
 
 /// The state of one SendMessage or batch in progress.
-struct Endpoint::Sending {
-    SendMessages action;
-    QueueNotes notes;
+struct Endpoint::Sending : SendOutcome {
+    MessageSettings settings;
     Done done;
-    std::vector<Sent> sent = {};
-    /// These are the places of the entries that have succeeded, in the order of their confirms.
-    std::vector<std::size_t> successful = {};
-    std::vector<std::optional<ApiError>> errors = {};
+    /// The key is the place of the entry.
+    std::map<std::size_t, ApiError> errors = {};
     std::size_t waiting = 0;
     /// The outcome of a send to a FIFO queue is unknown. Deduplication makes it safe to repeat all.
     bool is_in_doubt = false;
@@ -158,21 +99,9 @@ struct Endpoint::Sending {
     }
     void finish() {
         if (is_in_doubt) return answer(done, no_leader());
-        if (!action.is_batch && errors[0]) return answer(done, std::move(*errors[0]));
-        for (std::size_t i = 0; i < errors.size(); ++i)
-            if (errors[i]) action.failed.push_back({action.entries[i].id, std::move(*errors[i])});
-        const auto outcome = std::make_shared<const Sending>(
-            Sending{std::move(action), {}, {}, std::move(sent), std::move(successful)});
-        done([outcome] { return outcome->to_answer(); });
-    }
-    Answer to_answer() const {
-        const json::storage_ptr memory = make_arena();
-        if (!action.is_batch) return sent_json(action.entries[0], sent[0], memory);
-        json::array list(memory);
-        list.reserve(successful.size());
-        for (const std::size_t place : successful)
-            list.push_back(sent_json(action.entries[place], sent[place], memory));
-        return batch_json(std::move(list), action.failed);
+        for (auto& [place, error] : errors)
+            action.failed.push_back({action.entries[place].id, std::move(error)});
+        done(answering<SendOutcome>(std::move(*this)));
     }
 };
 
@@ -182,8 +111,8 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
     if (is_alarmed())
         return answer(
             done, ApiError{ErrorCode::service_unavailable, "The broker is out of memory or disk."});
-    QueueNotes notes = notes_of(action.queue);
-    if (is_fifo(action.queue) && !notes.flag("ContentBasedDeduplication") &&
+    MessageSettings settings = settings_of(action.queue);
+    if (is_fifo(action.queue) && !settings.deduplicates_by_content &&
         std::ranges::any_of(
             action.entries, [](const SendEntry& one) { return one.deduplication_id.empty(); }))
         return answer(
@@ -194,9 +123,10 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
                 "MessageDeduplicationId provided explicitly"});
     const bool delays =
         std::any_of(action.entries.begin(), action.entries.end(), [&](const SendEntry& one) {
-            return delay_of(one, notes, is_fifo(action.queue)) > 0;
+            return delay_of(one, settings, is_fifo(action.queue)) > 0;
         });
-    auto sending = std::make_shared<Sending>(Sending{std::move(action), std::move(notes), done});
+    auto sending =
+        std::make_shared<Sending>(Sending{{std::move(action)}, std::move(settings), done});
     if (!delays || has_delay_exchange(*queue)) return send(caller, sending);
     call_amqp(
         session_,
@@ -211,24 +141,24 @@ void Endpoint::send(const Caller& caller, const std::shared_ptr<Sending>& sendin
     const std::size_t count = sending->action.entries.size();
     sending->sent.resize(count);
     sending->successful.reserve(count);
-    sending->errors.resize(count);
+    const Time now = message_clock_.now();
     // The extra count keeps the request from finishing before all entries are published.
     sending->waiting = count + 1;
     for (std::size_t i = 0; i < count; ++i) {
-        auto fault = send_one(caller, sending->notes, sending, i);
+        auto fault = send_one(caller, sending, i, now);
         if (!fault) continue;
-        sending->errors[i] = std::move(fault);
+        sending->errors[i] = std::move(*fault);
         --sending->waiting;
     }
     if (--sending->waiting == 0) sending->finish();
 }
 
 std::optional<ApiError> Endpoint::send_one(
-    const Caller& caller, const QueueNotes& notes, const std::shared_ptr<Sending>& sending,
-    std::size_t place) {
+    const Caller& caller, const std::shared_ptr<Sending>& sending, std::size_t place, Time now) {
+    const MessageSettings& settings = sending->settings;
     const SendEntry& entry = sending->action.entries[place];
     const Bytes& queue = sending->action.queue;
-    const std::int64_t bytes_max = notes.number("MaximumMessageSize");
+    const std::int64_t bytes_max = settings.message_bytes_max;
     if (static_cast<std::int64_t>(entry.bytes()) > bytes_max)
         return ApiError{
             ErrorCode::invalid_parameter_value,
@@ -236,13 +166,13 @@ std::optional<ApiError> Endpoint::send_one(
                 "One or more parameters are invalid. Reason: Message must be shorter than {} "
                 "bytes.",
                 bytes_max)};
-    const std::int64_t delay_s = delay_of(entry, notes, is_fifo(queue));
+    const std::int64_t delay_s = delay_of(entry, settings, is_fifo(queue));
+    const Bytes exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
     Envelope envelope;
-    envelope.exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
+    envelope.exchange = exchange;
     // The queue may have been declared over AMQP, which allows longer names than SQS.
     if (!ShortView::of(queue) || !ShortView::of(envelope.exchange))
         return ApiError{ErrorCode::invalid_parameter_value, "The name of the queue is too long."};
-    const Time now = message_clock_.now();
     Sent& sent = sending->sent[place];
     Publisher::Done ended = [sending, place](PublishEnd end) { sending->end(place, end); };
     std::optional<broker::DeduplicationId> id;
@@ -250,7 +180,7 @@ std::optional<ApiError> Endpoint::send_one(
     if (target) {
         envelope.deduplication_id =
             entry.deduplication_id.empty() ? sha256_of(entry.body) : entry.deduplication_id;
-        const bool by_group = attribute_of(notes, "DeduplicationScope", true) == "messageGroup";
+        const bool by_group = settings.deduplicates_by_group;
         const auto key = Deduplicator::key_of(
             envelope.deduplication_id + (by_group ? ' ' + entry.group_id : ""));
         if (const auto before = sent_.find(*target, key)) {
@@ -266,12 +196,11 @@ std::optional<ApiError> Endpoint::send_one(
     }
     envelope.routing_key = queue;
     envelope.message_id = sent.message_id;
-    envelope.sequence_number = sequence_number_of(sent);
+    envelope.sequence_number = sent.sequence_text();
     envelope.user = caller.user;
     envelope.sent_ms = now.wall.count();
     envelope.delay_ms = delay_s * kMsInSecond;
-    envelope.retention_ms =
-        static_cast<std::uint64_t>(notes.number("MessageRetentionPeriod") * kMsInSecond);
+    envelope.retention_ms = static_cast<std::uint64_t>(settings.retention_s * kMsInSecond);
     broker::MessagePtr message = make_message(session_.pool(), entry, envelope);
     if (id)
         publish_fifo(*target, std::move(message), *id, std::move(ended));
@@ -320,11 +249,11 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
         return answer(
             done,
             ApiError{ErrorCode::access_denied, "An AMQP client has exclusive use of the queue."});
-    const QueueNotes notes = notes_of(action.queue);
+    const MessageSettings settings = settings_of(action.queue);
     Receive receive;
     receive.messages_max = action.messages_max;
-    receive.visibility = seconds_or(action.visibility_s, notes, "VisibilityTimeout");
-    receive.wait = seconds_or(action.wait_s, notes, "ReceiveMessageWaitTimeSeconds");
+    receive.visibility = std::chrono::seconds(action.visibility_s.value_or(settings.visibility_s));
+    receive.wait = std::chrono::seconds(action.wait_s.value_or(settings.wait_s));
     receive.attempt_id = action.attempt_id;
     if (const auto redrive = redrive_of(*queue)) {
         receive.receives_max = static_cast<std::uint64_t>(redrive->receives_max);
@@ -338,24 +267,13 @@ void Endpoint::carry_out(const Caller& caller, ReceiveMessage& action, const Don
     receive.done = [done, action = std::move(action), region = caller.region](
                        ApiResult<std::vector<ReceivedMessage>> got) {
         if (got.has_error()) return answer(done, std::move(got).error());
-        auto received = std::make_shared<const std::vector<ReceivedMessage>>(std::move(*got));
-        done([action, region, received = std::move(received)]() -> Answer {
-            json::object out(make_arena());
-            // An empty list is left out, because some clients reject it.
-            if (received->empty()) return out;
-            json::array& messages = out["Messages"].emplace_array();
-            messages.reserve(received->size());
-            for (const ReceivedMessage& one : *received)
-                messages.push_back(received_message(one, action, region, out.storage()));
-            return out;
-        });
+        done(answering(ReceiveOutcome{action, region, std::move(*got)}));
     };
     leased(queue->name).receive(std::move(receive));
 }
 
 template <class Settles, class Settle>
-void Endpoint::settle(
-    const Caller& caller, const Settles& action, const Done& done, Settle settle_one) {
+void Endpoint::settle(const Caller& caller, Settles action, const Done& done, Settle settle_one) {
     const broker::QueueEntry* const found = find(caller, action.queue, Right::read, done);
     if (!found) return;
     const bool replicates = found->replicated && found->here;
@@ -366,20 +284,15 @@ void Endpoint::settle(
             settle(caller, action, done, settle_one);
         });
     const std::uint64_t task_before = queue.last_task();
-    std::vector<Bytes> successful;
-    successful.reserve(action.entries.size());
-    std::vector<FailedEntry> failed = action.failed;
-    for (const SettleEntry& entry : action.entries) {
+    SettleOutcome outcome{{}, std::move(action.failed), action.is_batch};
+    outcome.successful.reserve(action.entries.size());
+    for (SettleEntry& entry : action.entries) {
         if (std::optional<ApiError> error = settle_one(queue, entry))
-            failed.push_back({entry.id, std::move(*error)});
-        else if (action.is_batch)
-            successful.push_back(entry.id);
+            outcome.failed.push_back({entry.id, std::move(*error)});
+        else
+            outcome.successful.push_back(std::move(entry));
     }
-    MakeAnswer result;
-    if (action.is_batch || failed.empty())
-        result = settled_answer(std::move(successful), std::move(failed));
-    else
-        result = [error = std::move(failed.back().error)]() -> Answer { return error; };
+    MakeAnswer result = answering(std::move(outcome));
     queue.when_tasks_end(task_before, [&queue, replicates, done, result = std::move(result)] {
         // A delete does not wait for the disk, unless a failover could lose it.
         if (std::is_same_v<Settles, DeleteMessages> && !replicates) return done(result);
@@ -392,13 +305,13 @@ void Endpoint::settle(
 }
 
 void Endpoint::carry_out(const Caller& caller, DeleteMessages& action, const Done& done) {
-    settle(caller, action, done, [](LeasedQueue& queue, const SettleEntry& entry) {
+    settle(caller, std::move(action), done, [](LeasedQueue& queue, const SettleEntry& entry) {
         return queue.remove(entry.receipt_handle);
     });
 }
 
 void Endpoint::carry_out(const Caller& caller, ChangeVisibility& action, const Done& done) {
-    settle(caller, action, done, [](LeasedQueue& queue, const SettleEntry& entry) {
+    settle(caller, std::move(action), done, [](LeasedQueue& queue, const SettleEntry& entry) {
         return queue.set_visibility(entry.receipt_handle, std::chrono::seconds(entry.visibility_s));
     });
 }

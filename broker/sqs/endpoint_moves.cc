@@ -28,8 +28,7 @@ ApiError no_such_resource(const char* name) {
 }  // namespace
 
 MoveTarget Endpoint::move_target(const Bytes& queue) const {
-    const Milliseconds retention =
-        std::chrono::seconds(notes_of(queue).number("MessageRetentionPeriod"));
+    const Milliseconds retention = std::chrono::seconds(settings_of(queue).retention_s);
     return {queue, retention.count()};
 }
 

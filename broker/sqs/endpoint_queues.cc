@@ -228,12 +228,7 @@ void Endpoint::set_policy(const Bytes& queue, ApiResult<Bytes> policy, const Don
 
 /// Returns the RedrivePolicy, or else the equivalent of the queue's AMQP arguments and policies.
 std::optional<Redrive> Endpoint::redrive_of(const broker::QueueEntry& queue) const {
-    const QueueNotes notes = notes_of(queue.name);
-    const auto policy = notes.attributes.find("RedrivePolicy");
-    if (policy != notes.attributes.end()) {
-        const auto redrive = read_redrive(policy->second);
-        if (redrive.has_value() && *redrive) return *redrive;
-    }
+    if (auto redrive = settings_of(queue.name).redrive) return redrive;
     const broker::QueueSettings& settings = queue.settings;
     if (settings.dead_letter_exchange != "" || !settings.dead_letter_routing_key ||
         !settings.delivery_limit)

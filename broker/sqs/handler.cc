@@ -1,6 +1,7 @@
 #include "broker/sqs/handler.h"
 
-#include "broker/sqs/wire/digest.h"
+#include "broker/http/client_socket.h"
+#include "broker/sqs/wire/hexadecimal.h"
 
 #include <fmt/format.h>
 
@@ -18,25 +19,24 @@ struct ApiCall {
     bool loopback = false;
     bool from_page = false;
     Caller caller;
-    Bytes id;
+    FixedText<32> id;
     http::Respond respond;
     std::function<void()> cut;
-
-    void answer(MakeAnswer make) const {
-        respond(
-            [protocol = request.protocol, name = request.name, id = id, make = std::move(make)] {
-                return write_answer(protocol, name, make(), id);
-            });
-    }
-    void refuse(ApiError error) const {
-        answer([error = std::move(error)]() -> Answer { return error; });
-    }
 };
+
+/// The response keeps the call, so that the thread that has allocated it usually frees it too.
+Done done_of(std::shared_ptr<const ApiCall> call) {
+    return [call = std::move(call)](MakeAnswer make) {
+        call->respond([call, make = std::move(make)] {
+            return write_answer(call->request.protocol, call->request.name, make(), call->id);
+        });
+    };
+}
 
 /// Returns the URL by which the client has reached the broker. Queue URLs begin with it.
 Bytes base_url_of(const http::Request& request) {
     const bool tls = request.tls || request.header("x-forwarded-proto") == "https";
-    return fmt::format("{}://{}", tls ? "https" : "http", request.header("host"));
+    return Bytes(tls ? "https://" : "http://").append(request.header("host"));
 }
 
 /// A web page may come from anywhere, so it must not act as the default user.
@@ -113,15 +113,18 @@ void Handler::handle(http::Request request, http::Respond respond) {
     call->caller.base_url = base_url_of(request);
     if (call->signature && !call->signature->region().empty())
         call->caller.region = call->signature->region();
-    call->caller.is_gone = parts_.watch(request.peer);
+    call->caller.is_gone = [client = request.client] { return client->is_gone(); };
     call->id = hexadecimal_words({random_.next(), random_.next()});
     call->respond = std::move(respond);
-    if (tap_) call->cut = parts_.make_cut(request.peer);
+    if (tap_) call->cut = [client = request.client] { client->cut(); };
     parts_.post([this, call, bytes = request.body.size()] {
         parts_.on_request(bytes);
+        const Done done = done_of(call);
         if (!parts_.accepts_clients())
-            return call->refuse(
-                {ErrorCode::service_unavailable, "The broker does not accept clients now."});
+            return answer(
+                done,
+                ApiError{
+                    ErrorCode::service_unavailable, "The broker does not accept clients now."});
         auto user = user_of(
             parts_.core.topology(),
             parts_.access,
@@ -129,11 +132,10 @@ void Handler::handle(http::Request request, http::Respond respond) {
             call->loopback,
             parts_.clock.now().wall,
             call->from_page);
-        if (user.has_error()) return call->refuse(std::move(user).error());
-        if (call->request.action.has_error()) return call->refuse(call->request.action.error());
+        if (user.has_error()) return answer(done, std::move(user).error());
+        if (call->request.action.has_error()) return answer(done, call->request.action.error());
         call->caller.user = std::move(*user);
         Action& action = *call->request.action;
-        const Done done = [call](MakeAnswer make) { call->answer(std::move(make)); };
         if (!tap_) return parts_.endpoint.perform(call->caller, std::move(action), done);
         const Bytes& vhost = parts_.access.vhost;
         tap_->perform(

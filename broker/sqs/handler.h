@@ -22,13 +22,8 @@ struct HandlerParts {
     /// Is called on the core's thread. It returns false after `ctl stop_app`, and before the node
     /// has joined its cluster.
     std::function<bool()> accepts_clients;
-    /// Is called on the server's thread. Any thread may call the result to check whether the client
-    /// of that name has disconnected.
-    std::function<std::function<bool()>(const std::string& peer)> watch;
     /// Reports the size of each request to the watcher of memory and disk, on the core's thread.
     std::function<void(std::size_t bytes)> on_request;
-    /// Works like `watch`, but its result ends the client's connection. Only a tap needs it.
-    std::function<std::function<void()>(const std::string& peer)> make_cut = nullptr;
 };
 
 /// All calls are made on the server's thread.

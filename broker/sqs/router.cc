@@ -2,8 +2,7 @@
 
 #include "broker/core/api/shard_place.h"
 
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
+#include <boost/json/value.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -38,16 +37,6 @@ bool is_unavailable(const Answer& answer) {
 
 MakeAnswer making(ApiError error) {
     return [error = std::move(error)]() -> Answer { return error; };
-}
-
-Answer parse_answer(ByteView text) {
-    boost::json::parse_options options;
-    // The names of AMQP headers may be any bytes.
-    options.allow_invalid_utf8 = true;
-    boost::system::error_code error;
-    boost::json::value value = boost::json::parse(text, error, {}, options);
-    if (!error && value.is_object()) return std::move(value.get_object());
-    return ApiError{ErrorCode::internal_failure, "The answer of the queue's leader is malformed."};
 }
 
 }  // namespace
@@ -160,16 +149,17 @@ void Router::on_answer(NodeId peer, std::uint64_t number, ForwardedAnswer& reply
         return finish(*request, making({reply.code, std::move(reply.text)}));
     const bool is_receive = std::holds_alternative<ReceiveMessage>(request->content.action);
     if (is_receive && request->is_gone && request->is_gone()) {
-        release(*request, parse_answer(reply.text));
-        return finish(*request, [] { return Answer(boost::json::object()); });
+        release(*request, AnswerBody(std::move(reply.text)));
+        return finish(*request, [] { return Answer(AnswerBody()); });
     }
     const auto text = std::make_shared<const Bytes>(std::move(reply.text));
-    finish(*request, [text] { return parse_answer(*text); });
+    finish(*request, [text] { return Answer(AnswerBody(*text)); });
 }
 
 /// Makes the messages visible again that the leader has received for a client that has hung up.
 void Router::release(const Request& request, const Answer& received) {
-    const auto* const messages = received.has_value() ? received->if_contains("Messages") : nullptr;
+    const auto fields = fields_of(received);
+    const auto* const messages = fields.has_value() ? fields->if_contains("Messages") : nullptr;
     if (!messages || !messages->is_array()) return;
     ChangeVisibility change{request.queue, {}, {}, true};
     for (const boost::json::value& message : messages->get_array()) {
@@ -265,14 +255,14 @@ void Router::serve(NodeId peer, std::uint64_t number, ForwardedRequest& request)
         if (served == served_.end() || served->second != gone) return;
         served_.erase(served);
         const bool has_changed = Leadership::of(parts_.find(name)) != before;
-        const Answer made = make();
+        Answer made = make();
         const bool is_stopping = made.has_error() && made.error() == stops();
         if (sends ? is_stopping || (has_changed && is_unavailable(made))
                   : has_changed || is_unavailable(made))
             return reply({.status = ForwardedStatus::not_leader});
         if (made.has_error())
             return reply({ForwardedStatus::failed, made.error().code, made.error().message});
-        reply({.text = boost::json::serialize(*made)});
+        reply({.text = std::move(made->json)});
     };
     parts_.carry_out(caller, request.action, on_done);
 }

@@ -73,7 +73,7 @@ sqs::Done SqsFaults::losing_replies(const Subject& subject, const sqs::TappedReq
                const sqs::MakeAnswer& make) {
         sqs::Answer answer = make();
         // A client loses nothing with an error or an empty poll.
-        const bool matters = answer.has_value() && (!receives || answer->contains("Messages"));
+        const bool matters = answer.has_value() && (!receives || answer->has_fields());
         if (matters && fire(subject, FaultStage::sqs_reply)) cut();
         sqs::answer(done, std::move(answer));
     };

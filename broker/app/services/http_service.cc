@@ -90,7 +90,6 @@ void HttpService::start_thread(const char* name) {
 void HttpService::adopt(Arrival arrival) {
     const SocketEnd& remote = arrival.remote;
     const std::string peer = host_and_port(remote.address, remote.port);
-    on_client(arrival.socket.get(), peer);
     servers_.front()->adopt(
         std::move(arrival.socket), {peer, remote.loopback, false}, std::move(arrival.tls));
 }

@@ -56,8 +56,6 @@ public:
     void start_thread(const char* name);
 
 private:
-    /// Reports each accepted client, on the service's thread.
-    virtual void on_client(int /*fd*/, const std::string& /*peer*/) {}
     Result<void> bind_port(const std::optional<ListenAddress>& address, bool tls);
     void accept(const Listener& listener, int fd);
     void accept_soon();

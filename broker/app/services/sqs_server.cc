@@ -1,11 +1,7 @@
 #include "broker/app/services/sqs_server.h"
 
 #include "broker/app/services/service_list.h"
-#include "broker/net/io/socket_address.h"
 #include "broker/sqs/wire/peer_message.h"
-
-#include <poll.h>
-#include <sys/socket.h>
 
 #include <utility>
 
@@ -102,12 +98,10 @@ void SqsServer::make_handler() {
             });
         },
         [this] { return node_.clients.is_accepting(); },
-        [this](const std::string& peer) { return watch(peer); },
         [&resources = *node_.watch](std::size_t bytes) {
             resources.wake();
             resources.count_read(bytes);
-        },
-        [this](const std::string& peer) { return make_cut(peer); }}));
+        }}));
 }
 
 void SqsServer::arm() {
@@ -122,33 +116,6 @@ void SqsServer::start() {
     options.body_bytes_max = kSqsBodyBytesMax;
     add_server(options, *handler_);
     start_thread("sqs");
-}
-
-void SqsServer::on_client(int fd, const std::string& peer) {
-    // The previous client with this descriptor has disconnected.
-    sockets_.erase(std::exchange(peers_[fd], peer));
-    sockets_[peer] = fd;
-}
-
-/// The HTTP server owns the socket and may have closed it. The descriptor is then invalid, or
-/// belongs to another client.
-std::function<bool()> SqsServer::watch(const std::string& peer) const {
-    const auto found = sockets_.find(peer);
-    if (found == sockets_.end()) return nullptr;
-    return [peer, fd = found->second] {
-        const SocketEnd remote = remote_end(fd);
-        if (host_and_port(remote.address, remote.port) != peer) return true;
-        pollfd socket{fd, POLLRDHUP, 0};
-        return ::poll(&socket, 1, 0) > 0;
-    };
-}
-
-std::function<void()> SqsServer::make_cut(const std::string& peer) const {
-    const auto found = sockets_.find(peer);
-    if (found == sockets_.end()) return [] {};
-    return [is_gone = watch(peer), fd = found->second] {
-        if (!is_gone()) ::shutdown(fd, SHUT_RDWR);
-    };
 }
 
 }  // namespace lvt::broker

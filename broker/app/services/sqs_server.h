@@ -6,8 +6,6 @@
 #include "broker/sqs/handler.h"
 #include "broker/sqs/random_stock.h"
 
-#include <unordered_map>
-
 namespace lvt::broker {
 
 /// It adds itself to NodeContext::parts, for the test kit.
@@ -28,12 +26,6 @@ public:
 
 private:
     void make_handler();
-    void on_client(int fd, const std::string& peer) override;
-    /// Runs on the server's thread. Any thread may call the result to check whether the client has
-    /// disconnected.
-    std::function<bool()> watch(const std::string& peer) const;
-    /// Works like watch(), but the result ends the connection.
-    std::function<void()> make_cut(const std::string& peer) const;
 
     NodeContext& node_;
     sqs::LeaseObserver* observer_ = nullptr;
@@ -42,9 +34,6 @@ private:
     sqs::Endpoint* endpoint_ = nullptr;
     sqs::Handler* handler_ = nullptr;
     LoopTimer timer_;
-    /// Maps the clients' names to their descriptors. A descriptor may have been reused since.
-    std::unordered_map<std::string, int> sockets_;
-    std::unordered_map<int, std::string> peers_;
 };
 
 }  // namespace lvt::broker

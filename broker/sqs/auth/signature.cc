@@ -2,6 +2,7 @@
 
 #include "broker/http/path.h"
 #include "broker/sqs/wire/digest.h"
+#include "broker/sqs/wire/hexadecimal.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
@@ -120,6 +121,7 @@ std::optional<Signature> completed(
 std::optional<Signature> read_presigned(const http::Request& request) {
     constexpr std::chrono::seconds week = std::chrono::days(7);
     const http::Query query(request.target);
+    if (query.text("X-Amz-Credential").empty()) return std::nullopt;
     Signature out;
     out.signed_at = Bytes(query.text("X-Amz-Date"));
     out.signature = Bytes(query.text("X-Amz-Signature"));

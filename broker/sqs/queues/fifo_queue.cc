@@ -63,7 +63,7 @@ void FifoQueue::list_group(const Bytes& name, Group& group) {
 }
 
 ReceivedMessage FifoQueue::received_from_entry(const Entry& entry) const {
-    ReceivedMessage delivery = received_from(entry.message);
+    ReceivedMessage delivery = received_from(entry.message, tools_.clock.now());
     if (entry.receives > 0) delivery.first_received_ms = entry.first_received_ms;
     delivery.receive_count = entry.receives;
     delivery.id_seed = entry.id_seed;
@@ -146,7 +146,8 @@ void FifoQueue::take_of_group(
             entry.first_received_ms = delivery.first_received_ms;
             delivery.receive_count = lease.receives = ++entry.receives;
             delivery.receipt_handle =
-                add_lease(lease, call.in_memory ? std::nullopt : entry.known).text();
+                add_lease(lease, call.in_memory ? std::nullopt : entry.known, tools_.clock.now())
+                    .text();
             report(lease, LeaseEvent::received);
             out.push_back(std::move(delivery));
         }
@@ -201,7 +202,7 @@ std::optional<ApiError> FifoQueue::settle_late(
         fmt::format(
             "Value {} for parameter ReceiptHandle is invalid. Reason: The receipt handle has "
             "expired.",
-            receipt.text())};
+            ByteView(receipt.text()))};
 }
 
 }  // namespace lvt::sqs

@@ -1,6 +1,6 @@
 #include "broker/sqs/queues/lease_book.h"
 
-#include "broker/sqs/wire/digest.h"
+#include "broker/sqs/wire/hexadecimal.h"
 #include "protocol/base/parse_number.h"
 
 #include <fmt/format.h>
@@ -31,7 +31,7 @@ std::optional<Receipt> Receipt::parse(ByteView text) {
     return Receipt{*book, *lease, *secret};
 }
 
-Bytes Receipt::text() const { return hexadecimal_words({book, lease, secret}); }
+ReceiptHandle Receipt::text() const { return hexadecimal_words({book, lease, secret}); }
 
 Receipt LeaseBook::add(const Lease& lease) {
     const Receipt receipt{id_, ++last_, random_.next()};
@@ -40,8 +40,8 @@ Receipt LeaseBook::add(const Lease& lease) {
 }
 
 void LeaseBook::add(const Receipt& receipt, const Lease& lease) {
-    leases_[receipt.lease] = {lease, receipt.book, receipt.secret};
-    ends_.emplace(lease.until, receipt.lease);
+    leases_[receipt.lease] = {
+        lease, receipt.book, receipt.secret, add_end(lease.until, receipt.lease)};
     gauge_ += lease.bytes + kLeaseBytes;
 }
 
@@ -70,17 +70,22 @@ std::optional<Lease> LeaseBook::take(std::uint64_t number) {
     const auto entry = leases_.extract(number);
     if (!entry) return std::nullopt;
     const Lease& lease = entry.mapped().lease;
-    ends_.erase({lease.until, number});
+    ends_.erase(entry.mapped().end);
     gauge_ -= lease.bytes + kLeaseBytes;
     return lease;
 }
 
 void LeaseBook::set_until(const Receipt& receipt, Milliseconds until) {
     if (!find(receipt)) return;
-    Lease& lease = leases_[receipt.lease].lease;
-    ends_.erase({lease.until, receipt.lease});
-    lease.until = until;
-    ends_.emplace(until, receipt.lease);
+    Entry& entry = leases_[receipt.lease];
+    ends_.erase(entry.end);
+    entry.lease.until = until;
+    entry.end = add_end(until, receipt.lease);
+}
+
+LeaseBook::Ends::const_iterator LeaseBook::add_end(Milliseconds until, std::uint64_t number) {
+    // The newest lease usually ends last.
+    return ends_.emplace_hint(ends_.end(), until, number);
 }
 
 std::optional<Lease> LeaseBook::take_expired(Milliseconds now) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/core/api/command.h"
+#include "broker/sqs/wire/message_form.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "storage/types.h"
@@ -42,7 +43,7 @@ struct Receipt {
 
     /// Returns nothing if the text is malformed.
     static std::optional<Receipt> parse(ByteView text);
-    Bytes text() const;
+    ReceiptHandle text() const;
     bool is_in_memory() const { return lease >= kInMemory; }
 
     bool operator==(const Receipt&) const = default;
@@ -79,11 +80,16 @@ public:
     std::size_t size() const { return leases_.size(); }
 
 private:
+    /// Holds the end and the number of each lease.
+    using Ends = std::set<std::pair<Milliseconds, std::uint64_t>>;
     struct Entry {
         Lease lease;
         std::uint64_t book = 0;
         std::uint64_t secret = 0;
+        Ends::const_iterator end;
     };
+
+    Ends::const_iterator add_end(Milliseconds until, std::uint64_t number);
 
     Random& random_;
     std::uint64_t& gauge_;
@@ -92,7 +98,7 @@ private:
     const std::uint64_t id_;
     std::uint64_t last_ = Receipt::kInMemory;
     std::unordered_map<std::uint64_t, Entry> leases_;
-    std::set<std::pair<Milliseconds, std::uint64_t>> ends_;
+    Ends ends_;
 };
 
 }  // namespace lvt::sqs

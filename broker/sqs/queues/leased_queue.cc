@@ -22,6 +22,11 @@ ApiError invalid_handle(ByteView handle) {
         fmt::format("The input receipt handle \"{}\" is not a valid receipt handle.", handle)};
 }
 
+/// Converts a monotonic time to wall-clock milliseconds.
+std::uint64_t wall_ms(Milliseconds when, Time now) {
+    return static_cast<std::uint64_t>((now.wall + (when - now.monotonic)).count());
+}
+
 }  // namespace
 
 LeasedQueue::~LeasedQueue() {
@@ -167,7 +172,8 @@ std::optional<ReservedMessage> LeasedQueue::find_reserved(const broker::Deliver&
     return tools_.find_reserved(deliver.channel, deliver.slot, deliver.index);
 }
 
-Receipt LeasedQueue::add_lease(Lease lease, const std::optional<ReservedMessage>& known) {
+Receipt LeasedQueue::add_lease(
+    Lease lease, const std::optional<ReservedMessage>& known, Time time) {
     if (!known || !known->persistent) {
         const Receipt receipt = leases_.add(lease);
         arm();
@@ -176,7 +182,7 @@ Receipt LeasedQueue::add_lease(Lease lease, const std::optional<ReservedMessage>
     lease.seq = known->seq;
     const Receipt receipt{known->queue.value(), known->seq, tools_.random.next()};
     insert(receipt, lease);
-    note(receipt, lease, wall_ms(lease.until));
+    note(receipt, lease, wall_ms(lease.until, time));
     return receipt;
 }
 
@@ -207,13 +213,13 @@ void LeasedQueue::insert(const Receipt& receipt, const Lease& lease) {
 
 void LeasedQueue::extend(const Receipt& receipt, Milliseconds until) {
     leases_.set_until(receipt, until);
-    note(receipt, *leases_.find(receipt), wall_ms(until));
+    note(receipt, *leases_.find(receipt), wall_ms(until, tools_.clock.now()));
     arm();
 }
 
 void LeasedQueue::resume_lease(const Receipt& receipt, const Lease& lease) {
     insert(receipt, lease);
-    note(receipt, lease, wall_ms(lease.until));
+    note(receipt, lease, wall_ms(lease.until, tools_.clock.now()));
     send_notes();
 }
 
@@ -226,7 +232,7 @@ bool LeasedQueue::dead_letter(const Receive& call, const ReceivedMessage& delive
     });
     if (!started) return false;
     lease.until = now() + kDeadLetterTimeout;
-    move->first = add_lease(lease, std::nullopt);
+    move->first = add_lease(lease, std::nullopt, tools_.clock.now());
     move->second = begin_task();
     return true;
 }
@@ -290,6 +296,7 @@ std::uint64_t LeasedQueue::id_seed_of(const std::optional<ReservedMessage>& know
 
 void LeasedQueue::note(const Receipt& receipt, const Lease& lease, std::uint64_t until_ms) {
     if (receipt.is_in_memory()) return;
+    notes_.reserve(kBatchMax);
     notes_.push_back(
         {lease.slot, lease.index, lease.receives, broker::MessageLease{until_ms, receipt.secret}});
 }
@@ -300,11 +307,6 @@ void LeasedQueue::send_notes() {
     tools_.session.lease(channel(), *sent_, std::exchange(notes_, {}));
 }
 
-std::uint64_t LeasedQueue::wall_ms(Milliseconds when) const {
-    const Time time = tools_.clock.now();
-    return static_cast<std::uint64_t>((time.wall + (when - time.monotonic)).count());
-}
-
 void LeasedQueue::answer(Receive& call, std::vector<ReceivedMessage> messages) {
     if (messages.empty()) return call.done(std::move(messages));
     when_durable([done = std::move(call.done), messages = std::move(messages)](bool safe) mutable {
@@ -312,10 +314,10 @@ void LeasedQueue::answer(Receive& call, std::vector<ReceivedMessage> messages) {
     });
 }
 
-ReceivedMessage LeasedQueue::received_from(const broker::MessagePtr& message) const {
+ReceivedMessage LeasedQueue::received_from(const broker::MessagePtr& message, Time time) {
     ReceivedMessage out;
     out.message = message;
-    out.received_ms = out.first_received_ms = tools_.clock.now().wall.count();
+    out.received_ms = out.first_received_ms = time.wall.count();
     return out;
 }
 

@@ -174,8 +174,8 @@ protected:
         std::function<void()> then);
     std::optional<ReservedMessage> find_reserved(const broker::Deliver& deliver) const;
     /// `known` is the result of find_reserved(). If it is empty or the message is transient, the
-    /// lease exists only in memory.
-    Receipt add_lease(Lease lease, const std::optional<ReservedMessage>& known);
+    /// lease exists only in memory. `time` is the present.
+    Receipt add_lease(Lease lease, const std::optional<ReservedMessage>& known, Time time);
     /// Takes over the stored lease of a delivery. Returns nothing if the core does not have it.
     std::optional<Lease> take_lease(const broker::Deliver& deliver);
     void extend(const Receipt& receipt, Milliseconds until);
@@ -199,7 +199,7 @@ protected:
         if (tools_.observer)
             tools_.observer->on_lease(tools_.session.id(), channel(), lease, event);
     }
-    ReceivedMessage received_from(const broker::MessagePtr& message) const;
+    static ReceivedMessage received_from(const broker::MessagePtr& message, Time time);
     void forget_leases();
     /// Passes the messages to the client once their leases are durable.
     void answer(Receive& call, std::vector<ReceivedMessage> messages);
@@ -213,8 +213,6 @@ private:
     void insert(const Receipt& receipt, const Lease& lease);
     void note(const Receipt& receipt, const Lease& lease, std::uint64_t until_ms);
     void send_notes();
-    /// Converts a monotonic time to wall-clock milliseconds.
-    std::uint64_t wall_ms(Milliseconds when) const;
     void run_waiting(bool complete);
     void end_dead_letter(const Receipt& receipt, bool arrived);
     void arm();

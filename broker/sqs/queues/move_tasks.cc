@@ -103,7 +103,7 @@ void MoveTasks::move(const TaskPtr& task, const std::vector<ReceivedMessage>& me
     }
 }
 
-void MoveTasks::moved_one(const TaskPtr& task, const Bytes& receipt_handle, PublishEnd end) {
+void MoveTasks::moved_one(const TaskPtr& task, ByteView receipt_handle, PublishEnd end) {
     LeasedQueue& source = parts_.leased(task->order.source);
     if (end == PublishEnd::durable) {
         ++task->moved;

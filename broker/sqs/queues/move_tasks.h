@@ -60,7 +60,7 @@ private:
 
     void resume(const TaskPtr& task);
     void move(const TaskPtr& task, const std::vector<ReceivedMessage>& messages);
-    void moved_one(const TaskPtr& task, const Bytes& receipt_handle, PublishEnd end);
+    void moved_one(const TaskPtr& task, ByteView receipt_handle, PublishEnd end);
 
     const Parts parts_;
     /// The newest task is first.

@@ -4,6 +4,12 @@
 
 namespace lvt::sqs {
 
+void Publisher::Waiting::end(PublishEnd end) {
+    if (std::exchange(over, true)) return;
+    std::exchange(done, nullptr)(end);
+    for (const Done& follower : std::exchange(followers, {})) follower(end);
+}
+
 std::uint64_t Publisher::await(Done done) {
     if (!std::exchange(open_, true)) {
         channel_ = session_.open(*this);
@@ -11,8 +17,7 @@ std::uint64_t Publisher::await(Done done) {
         numbers_before_ = last_number_;
     }
     const std::uint64_t number = ++last_number_;
-    waiting_.push_back({number, false, {}});
-    waiting_.back().done.push_back(std::move(done));
+    waiting_.push_back({number, std::move(done)});
     return number;
 }
 
@@ -31,7 +36,7 @@ std::uint64_t Publisher::publish_once(broker::DeduplicatedSend send, Done done) 
 void Publisher::after(std::uint64_t number, Done done) {
     const std::uint64_t first = waiting_.empty() ? last_number_ + 1 : waiting_.front().number;
     if (number < first || waiting_[number - first].over) return done(PublishEnd::durable);
-    waiting_[number - first].done.push_back(std::move(done));
+    waiting_[number - first].followers.push_back(std::move(done));
 }
 
 void Publisher::on_confirm(const broker::Confirm& confirm) {
@@ -39,17 +44,14 @@ void Publisher::on_confirm(const broker::Confirm& confirm) {
     for (std::uint64_t seqno = confirm.first; seqno <= confirm.last; ++seqno) {
         const std::uint64_t number = seqno + numbers_before_;
         if (waiting_.empty() || number < waiting_.front().number) continue;
-        Waiting& one = waiting_[number - waiting_.front().number];
-        one.over = true;
-        for (Done& done : std::exchange(one.done, {})) done(end);
+        waiting_[number - waiting_.front().number].end(end);
     }
     while (!waiting_.empty() && waiting_.front().over) waiting_.pop_front();
 }
 
 void Publisher::on_failed(const amqp::AmqpError& /*error*/) {
     open_ = false;
-    for (Waiting& one : std::exchange(waiting_, {}))
-        for (Done& done : one.done) done(PublishEnd::lost);
+    for (Waiting& one : std::exchange(waiting_, {})) one.end(PublishEnd::lost);
 }
 
 }  // namespace lvt::sqs

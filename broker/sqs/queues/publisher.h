@@ -38,8 +38,12 @@ public:
 private:
     struct Waiting {
         std::uint64_t number = 0;
+        Done done;
+        /// These were added by after().
+        std::vector<Done> followers = {};
         bool over = false;
-        std::vector<Done> done;
+
+        void end(PublishEnd end);
     };
 
     /// Returns the number of the next publish.

@@ -191,12 +191,19 @@ ApiResult<std::optional<Redrive>> read_redrive(ByteView policy) {
     return std::optional(Redrive{*queue, *receives});
 }
 
+ByteView stored_notes(const broker::Topology& topology, ByteView vhost, ByteView queue) {
+    const auto found = topology.global_parameters().find(parameter_name(vhost, queue));
+    return found == topology.global_parameters().end() ? ByteView() : found->second;
+}
+
 std::optional<QueueNotes> find_notes(
     const broker::Topology& topology, ByteView vhost, ByteView queue) {
-    const auto found = topology.global_parameters().find(parameter_name(vhost, queue));
-    if (found == topology.global_parameters().end()) return std::nullopt;
+    return read_notes(stored_notes(topology, vhost, queue));
+}
+
+std::optional<QueueNotes> read_notes(ByteView stored) {
     boost::system::error_code error;
-    const json::value value = json::parse(found->second, error);
+    const json::value value = json::parse(stored, error);
     // An operator may have set the parameter to anything.
     if (error || !value.is_object()) return std::nullopt;
     const json::object& notes = value.get_object();

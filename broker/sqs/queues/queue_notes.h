@@ -41,6 +41,11 @@ struct Redrive {
 /// Returns whether the RedriveAllowPolicy in a dead-letter queue's notes admits `source`.
 [[nodiscard]] bool lets_redrive(const QueueNotes& notes, ByteView source);
 
+/// Returns the notes as JSON, or an empty string. The view is valid until the topology changes.
+[[nodiscard]] ByteView stored_notes(
+    const broker::Topology& topology, ByteView vhost, ByteView queue);
+/// Returns nothing unless `stored` is a JSON object.
+[[nodiscard]] std::optional<QueueNotes> read_notes(ByteView stored);
 /// Returns nothing for a queue that no SQS client has created or changed.
 [[nodiscard]] std::optional<QueueNotes> find_notes(
     const broker::Topology& topology, ByteView vhost, ByteView queue);

@@ -108,6 +108,7 @@ void StandardQueue::on_deliver(broker::Deliver& deliver) {
     // The cancel requeues any later delivery.
     if (slot.phase != Phase::asking && slot.phase != Phase::parked) return;
     if (slot.phase == Phase::parked && slot.got.empty()) filled_.push_back(deliver.slot);
+    slot.got.reserve(slot.call.messages_max);
     slot.got.push_back(std::move(deliver));
 }
 
@@ -195,17 +196,19 @@ void StandardQueue::requeue_uncounted(ConsumerSlot number, const broker::Deliver
 std::vector<ReceivedMessage> StandardQueue::lease_out(
     ConsumerSlot number, Slot& slot, const Receive& call, const std::vector<broker::Deliver>& got) {
     std::vector<ReceivedMessage> out;
-    const Milliseconds received = now();
+    out.reserve(got.size());
+    const Time time = tools_.clock.now();
+    const Milliseconds received = time.monotonic;
     slot.given.resize(got.size());
     for (const broker::Deliver& one : got) {
         const auto known = find_reserved(one);
-        LastReceive& last = slot.given[one.index] = last_receive_of(one, known);
+        LastReceive& last = slot.given[one.index] = last_receive_of(one, known, time);
         Lease lease{number, last.receives, one.index, 0, received, received + call.visibility};
         lease.bytes = one.message->charge();
         if (apply_late(number, slot, lease, last)) continue;
         ++slot.leases;
         count_tenant(slot, one);
-        ReceivedMessage delivery = received_from(one.message);
+        ReceivedMessage delivery = received_from(one.message, time);
         delivery.id_seed = last.id_seed;
         delivery.first_received_ms = last.first_received_ms;
         delivery.receive_count = last.receives;
@@ -215,7 +218,7 @@ std::vector<ReceivedMessage> StandardQueue::lease_out(
         if (dead_letter(call, delivery, lease)) continue;
         delivery.receive_count = lease.receives = ++last.receives;
         last.received = received;
-        last.receipt = add_lease(lease, call.in_memory ? std::nullopt : known);
+        last.receipt = add_lease(lease, call.in_memory ? std::nullopt : known, time);
         delivery.receipt_handle = last.receipt.text();
         report(lease, LeaseEvent::received);
         out.push_back(std::move(delivery));
@@ -225,7 +228,7 @@ std::vector<ReceivedMessage> StandardQueue::lease_out(
 
 /// Describes a message as if it were received for the first time.
 LastReceive StandardQueue::describe(
-    const broker::Message& message, const std::optional<ReservedMessage>& known) const {
+    const broker::Message& message, const std::optional<ReservedMessage>& known, Time time) const {
     LastReceive out;
     if (known) {
         out.queue = known->queue;
@@ -236,7 +239,6 @@ LastReceive StandardQueue::describe(
     out.fingerprint = fingerprint_of(message);
     out.has_id = !amqp::Properties(message.properties()).message_id().value_or("").empty();
     out.id_seed = id_seed_of(known);
-    const Time time = tools_.clock.now();
     out.first_received_ms = time.wall.count();
     out.received = time.monotonic;
     return out;
@@ -244,8 +246,8 @@ LastReceive StandardQueue::describe(
 
 /// Returns what is known of the message's receives before this delivery.
 LastReceive StandardQueue::last_receive_of(
-    const broker::Deliver& deliver, const std::optional<ReservedMessage>& known) {
-    LastReceive last = describe(*deliver.message, known);
+    const broker::Deliver& deliver, const std::optional<ReservedMessage>& known, Time time) {
+    LastReceive last = describe(*deliver.message, known, time);
     if (known ? known->receives == 1 : !deliver.redelivered) return last;
     if (auto before = tools_.lapsed.take_of(last)) {
         // An equal body does not prove that this is the message whose handle was used.
@@ -272,7 +274,7 @@ bool StandardQueue::apply_late(ConsumerSlot number, Slot& slot, Lease lease, Las
         tools_.session.settle(channel(), number, lease.index, broker::Outcome::ack);
         return true;
     }
-    if (last.hidden_until <= now()) return false;
+    if (last.hidden_until == Milliseconds(0) || last.hidden_until <= now()) return false;
     lease.received = last.received;
     lease.until = std::exchange(last.hidden_until, Milliseconds(0));
     slot.given[lease.index] = last;
@@ -306,7 +308,7 @@ std::optional<ApiError> StandardQueue::settle_late(
             fmt::format(
                 "Value {} for parameter ReceiptHandle is invalid. Reason: Message does not exist "
                 "or is not available for visibility timeout change.",
-                receipt.text())};
+                ByteView(receipt.text()))};
     }
     if (visibility) {
         if (auto fault = fault_of_total(now() + *visibility - last->received)) return fault;
@@ -357,7 +359,8 @@ void StandardQueue::take_over(Slot& slot, const broker::Deliver& deliver) {
     if (!lease) return;
     const auto known = find_reserved(deliver);
     slot.given.resize(deliver.index + 1);
-    LastReceive& last = slot.given[deliver.index] = describe(*deliver.message, known);
+    LastReceive& last = slot.given[deliver.index] =
+        describe(*deliver.message, known, tools_.clock.now());
     last.receipt = {last.queue.value(), last.seq, known ? known->lease.secret : 0};
     last.receives = lease->receives;
     ++slot.leases;

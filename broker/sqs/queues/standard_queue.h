@@ -62,9 +62,10 @@ private:
         broker::ConsumerSlot number, Slot& slot, const Receive& call,
         const std::vector<broker::Deliver>& got);
     LastReceive describe(
-        const broker::Message& message, const std::optional<ReservedMessage>& known) const;
+        const broker::Message& message, const std::optional<ReservedMessage>& known,
+        Time time) const;
     LastReceive last_receive_of(
-        const broker::Deliver& deliver, const std::optional<ReservedMessage>& known);
+        const broker::Deliver& deliver, const std::optional<ReservedMessage>& known, Time time);
     bool apply_late(broker::ConsumerSlot number, Slot& slot, Lease lease, LastReceive last);
     LastReceive* find_lapsed(const broker::QueueEntry& queue, const Receipt& receipt);
     void end_claim(broker::ConsumerSlot number, Slot& slot);

@@ -1,12 +1,10 @@
 #include "broker/sqs/wire/digest.h"
 
+#include "broker/sqs/wire/hexadecimal.h"
 #include "protocol/base/assert.h"
-#include "protocol/base/byte_writer.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-
-#include <array>
 
 namespace lvt::sqs {
 
@@ -28,29 +26,6 @@ void append_sized(Bytes& out, ByteView bytes) {
 }
 
 }  // namespace
-
-Bytes hexadecimal(ByteView bytes) {
-    constexpr char hex_digits[] = "0123456789abcdef";
-    Bytes out(2 * bytes.size(), '\0');
-    char* at = out.data();
-    for (const char c : bytes) {
-        const auto byte = static_cast<unsigned char>(c);
-        *at++ = hex_digits[byte >> 4];
-        *at++ = hex_digits[byte & 15];
-    }
-    return out;
-}
-
-Bytes hexadecimal_words(std::initializer_list<std::uint64_t> words) {
-    std::array<char, 32> bytes{};
-    ASSERT(words.size() * sizeof(std::uint64_t) <= bytes.size());
-    std::size_t size = 0;
-    for (const std::uint64_t word : words) {
-        store_big_endian(bytes.data() + size, word);
-        size += sizeof word;
-    }
-    return hexadecimal({bytes.data(), size});
-}
 
 Bytes md5_of(ByteView bytes) {
     // Looking the algorithm up costs more than the digest of a short message.

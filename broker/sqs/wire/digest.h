@@ -5,9 +5,6 @@
 
 namespace lvt::sqs {
 
-[[nodiscard]] Bytes hexadecimal(ByteView bytes);
-/// Returns 16 digits for each of at most four words.
-[[nodiscard]] Bytes hexadecimal_words(std::initializer_list<std::uint64_t> words);
 /// md5_of() and sha256_of() return hexadecimal digits.
 [[nodiscard]] Bytes md5_of(ByteView bytes);
 /// Returns MD5OfMessageAttributes, or an empty string if there are no attributes. They must be

@@ -20,20 +20,23 @@ std::optional<std::int64_t> number_of(const json::value& value) {
 
 }  // namespace
 
-const json::value* Fields::find(const char* name) const {
-    const json::value* const value = object_.if_contains(name);
-    return value && !value->is_null() ? value : nullptr;
+const json::value* Fields::find(ByteView name) const {
+    // Requests have few fields, so a comparison of sizes beats the call into the library.
+    for (const json::key_value_pair& field : object_)
+        if (ByteView(field.key()) == name)
+            return field.value().is_null() ? nullptr : &field.value();
+    return nullptr;
 }
 
 void Fields::note(ErrorCode code, std::string message) {
     if (!fault_) fault_ = ApiError{code, std::move(message)};
 }
 
-void Fields::note_type(const char* name) {
+void Fields::note_type(ByteView name) {
     note(ErrorCode::malformed_request, fmt::format("{} is of a wrong type.", name));
 }
 
-Bytes Fields::text(const char* name) {
+Bytes Fields::text(ByteView name) {
     const json::value* const value = find(name);
     if (!value) return {};
     if (const auto* const text = value->if_string()) return Bytes(*text);
@@ -41,7 +44,7 @@ Bytes Fields::text(const char* name) {
     return {};
 }
 
-Bytes Fields::required_text(const char* name) {
+Bytes Fields::required_text(ByteView name) {
     Bytes out = text(name);
     if (out.empty())
         note(
@@ -50,7 +53,7 @@ Bytes Fields::required_text(const char* name) {
     return out;
 }
 
-std::optional<std::int64_t> Fields::number(const char* name) {
+std::optional<std::int64_t> Fields::number(ByteView name) {
     const json::value* const value = find(name);
     if (!value) return std::nullopt;
     const auto number = number_of(*value);
@@ -58,7 +61,7 @@ std::optional<std::int64_t> Fields::number(const char* name) {
     return number;
 }
 
-std::optional<std::int64_t> Fields::number(const char* name, std::int64_t from, std::int64_t to) {
+std::optional<std::int64_t> Fields::number(ByteView name, std::int64_t from, std::int64_t to) {
     const auto found = number(name);
     if (found && (*found < from || *found > to))
         note(
@@ -73,7 +76,7 @@ std::optional<std::int64_t> Fields::number(const char* name, std::int64_t from, 
     return found;
 }
 
-std::vector<Bytes> Fields::texts(const char* name) {
+std::vector<Bytes> Fields::texts(ByteView name) {
     std::vector<Bytes> out;
     const json::array* const values = array(name);
     if (!values) return out;
@@ -86,7 +89,7 @@ std::vector<Bytes> Fields::texts(const char* name) {
     return out;
 }
 
-Texts Fields::text_map(const char* name) {
+Texts Fields::text_map(ByteView name) {
     Texts out;
     const json::object* const values = object(name);
     if (!values) return out;
@@ -99,13 +102,13 @@ Texts Fields::text_map(const char* name) {
     return out;
 }
 
-const json::array* Fields::array(const char* name) {
+const json::array* Fields::array(ByteView name) {
     const json::value* const value = find(name);
     if (value && !value->is_array()) note_type(name);
     return value ? value->if_array() : nullptr;
 }
 
-const json::object* Fields::object(const char* name) {
+const json::object* Fields::object(ByteView name) {
     const json::value* const value = find(name);
     if (value && !value->is_object()) note_type(name);
     return value ? value->if_object() : nullptr;

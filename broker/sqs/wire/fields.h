@@ -16,25 +16,26 @@ public:
     // A field of the wrong type is recorded in fault(), and read as if it were absent.
 
     /// Returns an empty string if the field is absent.
-    Bytes text(const char* name);
+    Bytes text(ByteView name);
+    bool has(ByteView name) const { return find(name) != nullptr; }
     /// Records missing_parameter if the field is absent or empty.
-    Bytes required_text(const char* name);
-    std::optional<std::int64_t> number(const char* name);
+    Bytes required_text(ByteView name);
+    std::optional<std::int64_t> number(ByteView name);
     /// Records invalid_parameter_value if the number is outside of [from, to].
-    std::optional<std::int64_t> number(const char* name, std::int64_t from, std::int64_t to);
-    std::vector<Bytes> texts(const char* name);
-    Texts text_map(const char* name);
+    std::optional<std::int64_t> number(ByteView name, std::int64_t from, std::int64_t to);
+    std::vector<Bytes> texts(ByteView name);
+    Texts text_map(ByteView name);
     /// These return null if the field is absent.
-    const boost::json::array* array(const char* name);
-    const boost::json::object* object(const char* name);
+    const boost::json::array* array(ByteView name);
+    const boost::json::object* object(ByteView name);
 
     /// Returns the first error that was recorded.
     const std::optional<ApiError>& fault() const { return fault_; }
     void note(ErrorCode code, std::string message);
 
 private:
-    const boost::json::value* find(const char* name) const;
-    void note_type(const char* name);
+    const boost::json::value* find(ByteView name) const;
+    void note_type(ByteView name);
 
     const boost::json::object& object_;
     std::optional<ApiError> fault_;

@@ -11,7 +11,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <cctype>
 #include <functional>
 
 namespace lvt::sqs {
@@ -39,7 +38,6 @@ constexpr ByteView kSentMs = "timestamp_in_ms";
 /// This prefix escapes an attribute whose name has a meaning in AMQP.
 constexpr ByteView kEscape = "sqs.";
 constexpr std::int64_t kSecondMs = 1000;
-constexpr std::size_t kReceivedFieldsMax = 7;
 
 struct TextProperty {
     ByteView attribute;
@@ -153,13 +151,6 @@ std::optional<MessageAttribute> attribute_of(ByteView name, const FieldValue& va
     return out.value.empty() ? std::nullopt : std::optional(std::move(out));
 }
 
-bool is_uuid(ByteView text) {
-    constexpr ByteView form = "00000000-0000-0000-0000-000000000000";
-    return std::equal(form.begin(), form.end(), text.begin(), text.end(), [](char wanted, char c) {
-        return wanted == '-' ? c == '-' : std::isxdigit(static_cast<unsigned char>(c)) != 0;
-    });
-}
-
 ByteView amqp_id_of(const broker::Message& message) {
     return amqp::Properties(message.properties()).message_id().value_or("");
 }
@@ -234,17 +225,19 @@ std::int64_t sent_ms(const ReceivedMessage& delivery) {
     return seconds ? static_cast<std::int64_t>(*seconds) * kSecondMs : delivery.received_ms;
 }
 
-json::object system_attributes(
-    const ReceivedMessage& delivery, const std::vector<Bytes>& wanted, ByteView region,
-    const json::storage_ptr& memory) {
+void write_system_attributes(
+    JsonWriter& out, const ReceivedMessage& delivery, const std::vector<Bytes>& wanted,
+    ByteView region) {
+    if (wanted.empty()) return;
     const broker::Message& message = *delivery.message;
-    json::object out(memory);
-    if (wanted.empty()) return out;
-    const auto add = [&](const char* name, const Bytes& value) {
-        if (!value.empty() && is_wanted(wanted, name) && is_message_text(value)) out[name] = value;
+    bool has_any = false;
+    const auto add = [&](ByteView name, ByteView value) {
+        if (value.empty() || !is_wanted(wanted, name) || !is_message_text(value)) return;
+        if (!std::exchange(has_any, true)) out.key("Attributes").begin_object();
+        out.key(name).string(value);
     };
     const auto user = amqp::Properties(message.properties()).user_id();
-    add("SenderId", Bytes(user.value_or("anonymous")));
+    add("SenderId", user.value_or("anonymous"));
     add("SentTimestamp", std::to_string(sent_ms(delivery)));
     add("ApproximateReceiveCount", std::to_string(all_receives(delivery)));
     add("ApproximateFirstReceiveTimestamp", std::to_string(delivery.first_received_ms));
@@ -258,6 +251,21 @@ json::object system_attributes(
     add("SequenceNumber", header_text(message, kSequenceNumber));
     add("AWSTraceHeader", header_text(message, kTraceHeader));
     if (!dead_in.empty()) add("DeadLetterQueueSourceArn", arn_of(dead_in, region));
+    if (has_any) out.end_object();
+}
+
+/// AMQP headers may repeat a name. The object keeps one value for it.
+json::object attributes_json(const std::vector<MessageAttribute>& attributes) {
+    json::object out(attributes.size());
+    for (const MessageAttribute& one : attributes) {
+        json::object& value = out[one.name].emplace_object();
+        value.reserve(2);
+        value["DataType"] = one.type;
+        if (one.is_binary())
+            value["BinaryValue"] = base64_encoded(one.value);
+        else
+            value["StringValue"] = one.value;
+    }
     return out;
 }
 
@@ -327,9 +335,9 @@ broker::MessagePtr make_message(
         pool, {exchange, key, built, entry.body.size(), 0, true, expiration}, entry.body);
 }
 
-json::object received_message(
-    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region,
-    const json::storage_ptr& memory) {
+void write_received(
+    JsonWriter& out, const ReceivedMessage& delivery, const ReceiveMessage& wanted,
+    ByteView region) {
     const broker::Message& message = *delivery.message;
     std::vector<MessageAttribute> attributes;
     if (!wanted.attribute_names.empty()) attributes = attributes_of(message);
@@ -344,26 +352,17 @@ json::object received_message(
     std::erase_if(attributes, [&](const MessageAttribute& one) {
         return !is_wanted(wanted.attribute_names, one.name);
     });
-    json::object out(kReceivedFieldsMax, memory);
-    out.emplace("MessageId", message_id(delivery));
-    out.emplace("ReceiptHandle", delivery.receipt_handle);
-    out.emplace("MD5OfBody", md5_of(body));
-    out.emplace("Body", body);
-    json::object system =
-        system_attributes(delivery, wanted.system_attribute_names, region, memory);
-    if (!system.empty()) out["Attributes"] = std::move(system);
-    if (attributes.empty()) return out;
-    out["MD5OfMessageAttributes"] = md5_of(attributes);
-    json::object& values = out["MessageAttributes"].emplace_object();
-    for (const MessageAttribute& one : attributes) {
-        json::object& value = values[one.name].emplace_object();
-        value["DataType"] = one.type;
-        if (one.is_binary())
-            value["BinaryValue"] = base64_encoded(one.value);
-        else
-            value["StringValue"] = one.value;
+    out.begin_object();
+    out.key("MessageId").string(message_id(delivery));
+    out.key("ReceiptHandle").string(delivery.receipt_handle);
+    out.key("MD5OfBody").string(md5_of(body));
+    out.key("Body").string(body);
+    write_system_attributes(out, delivery, wanted.system_attribute_names, region);
+    if (!attributes.empty()) {
+        out.key("MD5OfMessageAttributes").string(md5_of(attributes));
+        out.key("MessageAttributes").value(attributes_json(attributes));
     }
-    return out;
+    out.end_object();
 }
 
 Bytes group_of(const broker::Message& message) { return header_text(message, kGroupId); }
@@ -418,19 +417,6 @@ broker::MessagePtr dead_letter_of(
     const std::int64_t sent = std::clamp<std::int64_t>(sent_ms(delivery), 0, delivery.received_ms);
     const std::int64_t age_ms = is_fifo(source) ? 0 : delivery.received_ms - sent;
     return copy_for(pool, message, headers, target.queue, target.retention_ms - age_ms);
-}
-
-Bytes uuid_of(const std::array<std::uint64_t, 2>& bits) {
-    constexpr std::uint64_t version_mask = 0xf000;
-    constexpr std::uint64_t version_4 = 0x4000;
-    constexpr std::uint64_t variant_bit = std::uint64_t{1} << 63;
-    const Bytes digits = hexadecimal_words(
-        {(bits[0] & ~version_mask) | version_4, (bits[1] & ~(variant_bit >> 1)) | variant_bit});
-    Bytes out = "00000000-0000-0000-0000-000000000000";
-    const char* next = digits.data();
-    for (char& c : out)
-        if (c != '-') c = *next++;
-    return out;
 }
 
 Bytes arn_of(ByteView queue, ByteView region) {

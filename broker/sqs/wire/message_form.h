@@ -9,20 +9,18 @@
 
 #include "broker/core/message/message.h"
 #include "broker/sqs/wire/action.h"
-
-#include <boost/json/object.hpp>
-
-#include <array>
+#include "broker/sqs/wire/hexadecimal.h"
+#include "broker/sqs/wire/json_writer.h"
 
 namespace lvt::sqs {
 
-/// What the broker adds to a message that a client sends.
+/// What the broker adds to a message that a client sends. The views must outlive it.
 struct Envelope {
     /// The caller has checked that these two have at most 255 bytes.
-    Bytes exchange;
-    Bytes routing_key;
-    Bytes message_id;
-    Bytes user;
+    ByteView exchange;
+    ByteView routing_key;
+    ByteView message_id;
+    ByteView user;
     std::int64_t sent_ms = 0;
     std::int64_t delay_ms = 0;
     std::uint64_t retention_ms = 0;
@@ -34,20 +32,22 @@ struct Envelope {
 [[nodiscard]] broker::MessagePtr make_message(
     broker::MessagePool& pool, const SendEntry& entry, const Envelope& envelope);
 
+using ReceiptHandle = FixedText<48>;
+
 /// A message that a client has received.
 struct ReceivedMessage {
     broker::MessagePtr message;
-    Bytes receipt_handle;
+    ReceiptHandle receipt_handle;
     std::uint64_t receive_count = 1;
     std::int64_t received_ms = 0;
     std::int64_t first_received_ms = 0;
     /// Makes the MessageId unique if the message has no UUID of its own.
     std::uint64_t id_seed = 0;
 };
-/// Returns an element of Messages. `region` is needed for ARNs.
-[[nodiscard]] boost::json::object received_message(
-    const ReceivedMessage& delivery, const ReceiveMessage& wanted, ByteView region,
-    const boost::json::storage_ptr& memory);
+/// Writes an element of Messages. `region` is needed for ARNs.
+void write_received(
+    JsonWriter& out, const ReceivedMessage& delivery, const ReceiveMessage& wanted,
+    ByteView region);
 
 /// Returns the header x-sqs-group-id, or an empty string.
 [[nodiscard]] Bytes group_of(const broker::Message& message);
@@ -72,8 +72,6 @@ struct MoveTarget {
     broker::MessagePool& pool, const ReceivedMessage& delivery, ByteView source,
     const MoveTarget& target);
 
-/// Formats random bits as a UUID (RFC 4122, 4.4).
-[[nodiscard]] Bytes uuid_of(const std::array<std::uint64_t, 2>& bits);
 [[nodiscard]] Bytes arn_of(ByteView queue, ByteView region);
 
 }  // namespace lvt::sqs

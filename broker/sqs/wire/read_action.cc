@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <set>
 
 namespace lvt::sqs {
 
@@ -74,6 +73,11 @@ bool is_entry_id(ByteView id) {
            });
 }
 
+template <class Entry>
+bool has_id(const std::vector<Entry>& entries, const Bytes& id) {
+    return std::ranges::find(entries, id, &Entry::id) != entries.end();
+}
+
 /// Reads the entries of a batch, and checks their number and IDs. `read(const json::object&)`
 /// returns an ApiResult for each entry.
 template <class Batch, class Read>
@@ -91,7 +95,7 @@ std::optional<ApiError> read_entries(Fields& fields, Batch& batch, Read&& read) 
                 "Maximum number of entries per request are {}. You have sent {}.",
                 kBatchMax,
                 values->size())};
-    std::set<Bytes> ids;
+    batch.entries.reserve(values->size());
     for (const json::value& value : *values) {
         if (!value.is_object())
             return ApiError{ErrorCode::malformed_request, "An entry is not an object."};
@@ -101,7 +105,7 @@ std::optional<ApiError> read_entries(Fields& fields, Batch& batch, Read&& read) 
                 ErrorCode::invalid_batch_entry_id,
                 "A batch entry id can only contain alphanumeric characters, hyphens and "
                 "underscores. It can be at most 80 letters long."};
-        if (!ids.insert(id).second)
+        if (has_id(batch.entries, id) || has_id(batch.failed, id))
             return ApiError{
                 ErrorCode::batch_entry_ids_not_distinct, fmt::format("Id {} repeated.", id)};
         auto entry = read(value.get_object());

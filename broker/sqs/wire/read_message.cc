@@ -1,5 +1,6 @@
 #include "broker/sqs/wire/read_message.h"
 
+#include "broker/sqs/wire/byte_scan.h"
 #include "broker/sqs/wire/digest.h"
 #include "broker/sqs/wire/fields.h"
 #include "protocol/base/base64.h"
@@ -33,11 +34,6 @@ ApiError invalid_name(ByteView value, const char* parameter) {
         value,
         parameter,
         parameter));
-}
-
-bool is_empty_string(const json::object& object, const char* name) {
-    const json::value* const value = object.if_contains(name);
-    return value && value->is_string() && value->get_string().empty();
 }
 
 bool is_attribute_name(ByteView name) {
@@ -195,6 +191,7 @@ ApiError not_of_this_kind(ByteView value, const char* parameter) {
 
 bool is_message_text(ByteView text) {
     constexpr ByteView no_characters[] = {"\xEF\xBF\xBE", "\xEF\xBF\xBF"};
+    if (all_bytes(text, [](unsigned char c) { return c >= 0x20 && c < 0x80; })) return true;
     while (!text.empty()) {
         const auto first = static_cast<unsigned char>(text.front());
         if (first >= 0x20 && first < 0x80) {
@@ -232,7 +229,7 @@ ApiResult<SendEntry> read_message(const json::object& object, ByteView queue) {
     }
     if (auto fault = fault_of(out, queue)) return std::move(*fault);
     for (const char* const name : {"MessageGroupId", "MessageDeduplicationId"})
-        if (is_empty_string(object, name)) return invalid_name("", name);
+        if (fields.has(name) && fields.text(name).empty()) return invalid_name("", name);
     out.body_md5 = md5_of(out.body);
     out.attributes_md5 = md5_of(out.attributes);
     out.system_attributes_md5 = md5_of(*system);

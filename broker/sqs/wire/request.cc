@@ -14,6 +14,7 @@
 #include <boost/json/storage_ptr.hpp>
 #include <fmt/format.h>
 
+#include <array>
 #include <new>
 
 namespace lvt::sqs {
@@ -53,7 +54,8 @@ ApiError malformed(std::string message) {
 
 ApiResult<Action> read_json(ByteView name, ByteView body) {
     CappedMemory capped;
-    json::monotonic_resource memory(kArenaBytes, &capped);
+    std::array<unsigned char, kArenaBytes> block;
+    json::monotonic_resource memory(block.data(), block.size(), &capped);
     try {
         boost::system::error_code error;
         const json::value fields =
@@ -91,9 +93,9 @@ ApiResult<Action> read_form(ByteView name, json::object& fields, ByteView target
 
 /// Applies the request's trace header to the messages that have none of their own.
 void add_trace_header(const http::Request& request, ApiResult<Action>& action) {
-    const Bytes trace(request.header("x-amzn-trace-id"));
+    const ByteView trace = request.header("x-amzn-trace-id");
     auto* const sending = action.has_value() ? std::get_if<SendMessages>(&*action) : nullptr;
-    if (!sending || !is_message_text(trace)) return;
+    if (!sending || trace.empty() || !is_message_text(trace)) return;
     for (SendEntry& entry : sending->entries)
         if (entry.trace_header.empty()) entry.trace_header = trace;
 }
@@ -104,11 +106,35 @@ std::string json_error(const ApiError& error) {
         {"message", error.message}});
 }
 
-}  // namespace
-
-json::storage_ptr make_arena() {
-    return json::make_shared_resource<json::monotonic_resource>(kArenaBytes);
+http::Response response_of(Protocol protocol, std::string body, ByteView request_id) {
+    http::Response response;
+    response.headers.emplace_back("x-amzn-RequestId", request_id);
+    response.content_type = protocol == Protocol::json    ? kJsonType
+                            : protocol == Protocol::query ? "text/xml"
+                                                          : "application/json";
+    response.body = std::move(body);
+    return response;
 }
+
+http::Response error_response(Protocol protocol, const ApiError& error, ByteView request_id) {
+    // The error's message may quote the client's input, which need not be valid text.
+    ApiError reported{error.code, log_text(error.message, kErrorTextMax)};
+    if (protocol != Protocol::json && reported == no_such_queue())
+        reported.message = "The specified queue does not exist for this wsdl version.";
+    std::string body = protocol == Protocol::json    ? json_error(reported)
+                       : protocol == Protocol::query ? xml_error(reported, request_id)
+                                                     : query_json_error(reported, request_id);
+    http::Response response = response_of(protocol, std::move(body), request_id);
+    const ErrorName& name = name_of(error.code);
+    response.status = name.status;
+    if (protocol == Protocol::json)
+        response.headers.emplace_back(
+            "x-amzn-query-error",
+            fmt::format("{};{}", name.old_code, name.is_senders() ? "Sender" : "Receiver"));
+    return response;
+}
+
+}  // namespace
 
 Protocol protocol_of(const http::Request& request) {
     if (!request.header("x-amz-target").empty()) return Protocol::json;
@@ -118,8 +144,8 @@ Protocol protocol_of(const http::Request& request) {
 ApiRequest read_request(const http::Request& request) {
     const std::string_view target = request.header("x-amz-target");
     if (!target.empty()) {
-        const Bytes name(target.substr(target.rfind('.') + 1));
-        ApiRequest out{Protocol::json, name, read_json(name, request.body)};
+        const ByteView name = target.substr(target.rfind('.') + 1);
+        ApiRequest out{Protocol::json, Bytes(name), read_json(name, request.body)};
         add_trace_header(request, out.action);
         return out;
     }
@@ -147,36 +173,16 @@ ApiRequest read_request(const http::Request& request) {
     return out;
 }
 
-http::Response write_answer(
-    Protocol protocol, ByteView name, const Answer& answer, ByteView request_id) {
-    http::Response response;
-    response.headers.emplace_back("x-amzn-RequestId", request_id);
-    // The error's message may quote the client's input, which need not be valid text.
-    ApiError reported;
-    if (answer.has_error())
-        reported = {answer.error().code, log_text(answer.error().message, kErrorTextMax)};
-    if (protocol != Protocol::json && reported == no_such_queue())
-        reported.message = "The specified queue does not exist for this wsdl version.";
-    if (protocol == Protocol::query_json) {
-        response.content_type = "application/json";
-        response.body = answer.has_error() ? query_json_error(reported, request_id)
-                                           : query_json_answer(name, *answer, request_id);
-    } else if (protocol == Protocol::query) {
-        response.content_type = "text/xml";
-        response.body = answer.has_error() ? xml_error(reported, request_id)
-                                           : xml_answer(name, *answer, request_id);
-    } else {
-        response.content_type = kJsonType;
-        response.body = answer.has_error() ? json_error(reported) : json::serialize(*answer);
-    }
-    if (answer.has_value()) return response;
-    const ErrorName& error = name_of(answer.error().code);
-    response.status = error.status;
+http::Response write_answer(Protocol protocol, ByteView name, Answer answer, ByteView request_id) {
+    if (answer.has_error()) return error_response(protocol, answer.error(), request_id);
     if (protocol == Protocol::json)
-        response.headers.emplace_back(
-            "x-amzn-query-error",
-            fmt::format("{};{}", error.old_code, error.is_senders() ? "Sender" : "Receiver"));
-    return response;
+        return response_of(protocol, std::move(answer->json), request_id);
+    std::array<unsigned char, kArenaBytes> block;
+    json::monotonic_resource memory(block.data(), block.size());
+    const auto fields = fields_of(answer, &memory);
+    if (fields.has_error()) return error_response(protocol, fields.error(), request_id);
+    const auto convert = protocol == Protocol::query ? xml_answer : query_json_answer;
+    return response_of(protocol, convert(name, *fields, request_id), request_id);
 }
 
 }  // namespace lvt::sqs

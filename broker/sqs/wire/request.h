@@ -5,8 +5,7 @@
 
 #include "broker/http/message.h"
 #include "broker/sqs/wire/action.h"
-
-#include <boost/json/object.hpp>
+#include "broker/sqs/wire/answer.h"
 
 namespace lvt::sqs {
 
@@ -23,15 +22,8 @@ struct ApiRequest {
 
 [[nodiscard]] ApiRequest read_request(const http::Request& request);
 
-/// The outcome of an action: the fields of its response, with their names in the JSON protocol.
-using Answer = ApiResult<boost::json::object>;
-
-/// Returns memory for an answer, which is freed at once with the last value in it. Values in one
-/// arena must stay on one thread, because even a copy allocates there.
-[[nodiscard]] boost::json::storage_ptr make_arena();
-
 /// `name` is the action's name. `request_id` identifies the request in a client's error reports.
 [[nodiscard]] http::Response write_answer(
-    Protocol protocol, ByteView name, const Answer& answer, ByteView request_id);
+    Protocol protocol, ByteView name, Answer answer, ByteView request_id);
 
 }  // namespace lvt::sqs

@@ -33,28 +33,33 @@ constexpr ElementRule kElementRules[] = {
     {"Failed", "BatchResultErrorEntry"},
 };
 
-void append_escaped(std::string& out, ByteView text) {
-    for (const char c : text) {
-        switch (c) {
-            case '&':
-                out += "&amp;";
-                break;
-            case '<':
-                out += "&lt;";
-                break;
-            case '>':
-                out += "&gt;";
-                break;
-            case '"':
-                out += "&quot;";
-                break;
-            case '\r':  // A parser would turn a bare one into a line feed.
-                out += "&#13;";
-                break;
-            default:
-                out += c;
-        }
+/// Returns null for a character that needs no escape.
+const char* entity_of(char c) {
+    switch (c) {
+        case '&':
+            return "&amp;";
+        case '<':
+            return "&lt;";
+        case '>':
+            return "&gt;";
+        case '"':
+            return "&quot;";
+        case '\r':  // A parser would turn a bare one into a line feed.
+            return "&#13;";
+        default:
+            return nullptr;
     }
+}
+
+void append_escaped(std::string& out, ByteView text) {
+    std::size_t copied = 0;
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        const char* const entity = entity_of(text[i]);
+        if (!entity) continue;
+        out.append(text.substr(copied, i - copied)).append(entity);
+        copied = i + 1;
+    }
+    out.append(text.substr(copied));
 }
 
 class XmlWriter {
@@ -69,9 +74,9 @@ public:
 private:
     template <class Inside>
     void element(ByteView name, Inside&& inside) {
-        out_ += fmt::format("<{}>", name);
+        out_.append("<").append(name).append(">");
         inside();
-        out_ += fmt::format("</{}>", name);
+        out_.append("</").append(name).append(">");
     }
 
     void content(const json::value& value) {

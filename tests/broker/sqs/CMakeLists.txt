@@ -5,8 +5,11 @@ leveret_test(leveret_sqs_test
         dead_letter_test.cc
         wire/digest_test.cc
         queues/fifo_queue_test.cc
+        wire/hexadecimal_test.cc
+        wire/json_writer_test.cc
         late_handle_test.cc
         limits_test.cc
+        queues/message_settings_test.cc
         queues/move_tasks_test.cc
         queue_attributes_test.cc
         wire/request_test.cc

@@ -131,7 +131,7 @@ private:
         const bool fifo = is_fifo(group.queue);
         if (group.pending && !group.pending->has_value()) return;
         if (const auto pending = std::exchange(group.pending, nullptr)) {
-            const Answer& answer = pending->value();
+            const ParsedAnswer& answer = pending->value();
             if (answer.has_error()) {
                 ASSERT_EQ(answer.error().code, ErrorCode::service_unavailable);
             } else {
@@ -193,7 +193,7 @@ private:
             any_node(), worker.releases ? "ChangeMessageVisibility" : "DeleteMessage", fields);
     }
 
-    void on_settled(Worker& worker, const Answer& answer) {
+    void on_settled(Worker& worker, const ParsedAnswer& answer) {
         const bool in_time = cluster_.now() < worker.hidden_until;
         if (worker.releases) return worker.held.clear();
         if (answer.has_error() && answer.error().code == ErrorCode::service_unavailable) return;
@@ -209,7 +209,7 @@ private:
         worker.held.clear();
     }
 
-    void on_received(Worker& worker, const Answer& answer) {
+    void on_received(Worker& worker, const ParsedAnswer& answer) {
         if (answer.has_error()) {
             ASSERT_EQ(answer.error().code, ErrorCode::service_unavailable);
             return;

@@ -21,7 +21,7 @@ namespace lvt::sqs {
 class EndpointTest : public testing::Test {
 protected:
     /// An answer on its way.
-    using Pending = std::shared_ptr<std::optional<Answer>>;
+    using Pending = std::shared_ptr<std::optional<ParsedAnswer>>;
 
     struct Options {
         bool creates_queues = false;
@@ -60,30 +60,30 @@ protected:
         request.verb = http::Verb::post;
         request.headers = {{"X-Amz-Target", std::string("AmazonSQS.") + action}};
         request.body = boost::json::serialize(fields);
-        auto pending = std::make_shared<std::optional<Answer>>();
+        auto pending = std::make_shared<std::optional<ParsedAnswer>>();
         ApiRequest read = read_request(request);
         if (read.action.has_error()) {
-            *pending = Answer(read.action.error());
+            *pending = ParsedAnswer(read.action.error());
             return pending;
         }
         endpoint_->perform(caller_, std::move(*read.action), [pending](const MakeAnswer& make) {
             EXPECT_FALSE(pending->has_value());
-            *pending = make();
+            *pending = fields_of(make());
         });
         return pending;
     }
-    Answer ask(const char* action, const boost::json::object& fields) {
+    ParsedAnswer ask(const char* action, const boost::json::object& fields) {
         const Pending pending = begin(action, fields);
         EXPECT_TRUE(pending->has_value()) << action << " has no answer";
-        return pending->has_value() ? **pending : Answer(ApiError{});
+        return pending->has_value() ? **pending : ParsedAnswer(ApiError{});
     }
     boost::json::object call(const char* action, const boost::json::object& fields) {
-        const Answer answer = ask(action, fields);
+        const ParsedAnswer answer = ask(action, fields);
         EXPECT_TRUE(answer.has_value()) << (answer.has_error() ? answer.error().message : "");
         return answer.has_value() ? *answer : boost::json::object();
     }
     ErrorCode error(const char* action, const boost::json::object& fields) {
-        const Answer answer = ask(action, fields);
+        const ParsedAnswer answer = ask(action, fields);
         EXPECT_TRUE(answer.has_error());
         return answer.has_error() ? answer.error().code : ErrorCode::internal_failure;
     }
@@ -112,7 +112,7 @@ protected:
         return found ? found->get_array() : boost::json::array();
     }
     static boost::json::array messages(const Pending& pending) {
-        const Answer& answer = **pending;
+        const ParsedAnswer& answer = **pending;
         EXPECT_TRUE(answer.has_value());
         return answer.has_value() ? messages(*answer) : boost::json::array();
     }
@@ -183,7 +183,7 @@ protected:
     void set(const char* queue, const char* name, const std::string& value) {
         call("SetQueueAttributes", {{"QueueUrl", queue}, {"Attributes", {{name, value}}}});
     }
-    Answer hide(const char* queue, const boost::json::value& message, int seconds) {
+    ParsedAnswer hide(const char* queue, const boost::json::value& message, int seconds) {
         return ask(
             "ChangeMessageVisibility",
             {{"QueueUrl", queue},

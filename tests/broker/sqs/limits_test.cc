@@ -14,12 +14,12 @@ protected:
               .deduplication_bytes_max = 3 * Deduplicator::kBytesPerId}) {
         create("q");
     }
-    Answer tag(const std::string& key, const std::string& value) {
+    ParsedAnswer tag(const std::string& key, const std::string& value) {
         boost::json::object tags;
         tags[key] = value;
         return ask("TagQueue", {{"QueueUrl", "q"}, {"Tags", tags}});
     }
-    Answer send_once(const char* id) {
+    ParsedAnswer send_once(const char* id) {
         return ask(
             "SendMessage",
             {{"QueueUrl", "q.fifo"},

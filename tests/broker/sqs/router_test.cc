@@ -122,7 +122,7 @@ TEST_F(RouterTest, ALeaderThatIsCutOffAnswersNoDelete) {
     cluster_.cut_off(0);
     const json::array got = receive(1, "q");
     ASSERT_EQ(bodies(got), "a");
-    const Answer answer = cluster_.await(cluster_.put(
+    const ParsedAnswer answer = cluster_.await(cluster_.put(
         0, "DeleteMessage", {{"QueueUrl", "q"}, {"ReceiptHandle", got[0].at("ReceiptHandle")}}));
     ASSERT_TRUE(answer.has_error());
     EXPECT_EQ(answer.error().code, ErrorCode::service_unavailable);
@@ -155,7 +155,7 @@ protected:
 TEST_F(RouterLimitTest, SendsThatWaitForTheLeaderAreBounded) {
     const json::object fields = sending("q", std::string(1000, 'x'), "g");
     const auto first = cluster_.put(1, "SendMessage", fields);
-    const Answer second = cluster_.await(cluster_.put(1, "SendMessage", fields));
+    const ParsedAnswer second = cluster_.await(cluster_.put(1, "SendMessage", fields));
     ASSERT_TRUE(second.has_error());
     EXPECT_EQ(second.error().code, ErrorCode::service_unavailable);
     EXPECT_TRUE(cluster_.await(first).has_value());

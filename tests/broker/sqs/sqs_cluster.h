@@ -19,7 +19,7 @@ class SqsCluster {
 public:
     static constexpr std::size_t kNodes = 3;
     /// An answer that may not have come yet.
-    using Pending = std::shared_ptr<std::optional<Answer>>;
+    using Pending = std::shared_ptr<std::optional<ParsedAnswer>>;
 
     struct Options {
         std::uint64_t seed = 1;
@@ -48,7 +48,7 @@ public:
         request.headers = {{"X-Amz-Target", std::string("AmazonSQS.") + action}};
         request.body = boost::json::serialize(fields);
         ApiRequest read = read_request(request);
-        auto pending = std::make_shared<std::optional<Answer>>();
+        auto pending = std::make_shared<std::optional<ParsedAnswer>>();
         std::erase_if(open_[node], [](const Pending& one) { return one->has_value(); });
         open_[node].push_back(pending);
         endpoints_[node]->perform(
@@ -56,19 +56,19 @@ public:
             std::move(read.action.value()),
             [pending](const MakeAnswer& make) {
                 EXPECT_FALSE(pending->has_value());
-                *pending = make();
+                *pending = fields_of(make());
             });
         return pending;
     }
-    Answer await(const Pending& pending) {
+    ParsedAnswer await(const Pending& pending) {
         nodes_.run();
         for (int ticks = 0; ticks < 5000 && !pending->has_value(); ++ticks) advance(kTick);
         EXPECT_TRUE(pending->has_value()) << "the request has no answer";
-        return pending->value_or(Answer(ApiError{}));
+        return pending->value_or(ParsedAnswer(ApiError{}));
     }
     boost::json::object call(
         std::size_t node, const char* action, const boost::json::object& fields) {
-        const Answer answer = await(put(node, action, fields));
+        const ParsedAnswer answer = await(put(node, action, fields));
         EXPECT_TRUE(answer.has_value()) << action << ": " << answer.error().message;
         return answer.has_value() ? *answer : boost::json::object();
     }
@@ -88,7 +88,7 @@ public:
         }
         return out;
     }
-    static boost::json::array messages(const Answer& answer) {
+    static boost::json::array messages(const ParsedAnswer& answer) {
         const auto* const found = answer.has_value() ? answer->if_contains("Messages") : nullptr;
         return found ? found->get_array() : boost::json::array();
     }
@@ -142,7 +142,7 @@ private:
 
     void attach(std::size_t node) {
         for (const Pending& pending : std::exchange(open_[node], {}))
-            if (!pending->has_value()) *pending = Answer(stops());
+            if (!pending->has_value()) *pending = ParsedAnswer(stops());
         endpoints_[node] = std::make_unique<Endpoint>(endpoint_parts(node));
         broker::SimBroker& broker = nodes_.node(node);
         broker.on_inner_turn = [this, node, &broker](broker::TurnOutput& output) {

@@ -14,7 +14,7 @@ protected:
     std::string set(const std::string& statement) {
         const std::string policy =
             fmt::format(R"({{"Version":"2012-10-17","Statement":[{{{}}}]}})", statement);
-        const Answer answer =
+        const ParsedAnswer answer =
             ask("SetQueueAttributes", {{"QueueUrl", "q"}, {"Attributes", {{"Policy", policy}}}});
         if (answer.has_error()) return name_of(answer.error().code).type;
         EXPECT_EQ(attribute("q", "Policy"), policy);

@@ -1,5 +1,7 @@
 #include "broker/sqs/wire/digest.h"
 
+#include "broker/sqs/wire/hexadecimal.h"
+
 #include <gtest/gtest.h>
 
 namespace lvt::sqs {

@@ -321,6 +321,11 @@ TEST(Answer, MessagesInXml) {
         "</ReceiveMessageResponse>");
 }
 
+TEST(Answer, AMalformedBodyIsNotConvertedToXml) {
+    const AnswerBody body(Bytes("["));
+    EXPECT_EQ(write_answer(Protocol::query, "ReceiveMessage", body, "id").status, 500U);
+}
+
 TEST(Answer, BatchesInXml) {
     const json::object answer{
         {"Successful", {{{"Id", "a"}}}}, {"Failed", {{{"Id", "b"}, {"SenderFault", true}}}}};
