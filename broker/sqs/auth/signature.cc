@@ -167,9 +167,8 @@ bool is_signed_with(const Signature& signature, ByteView secret, Milliseconds wa
         scope[0] != ByteView(signature.signed_at).substr(0, scope[0].size()) ||
         *signed_at - wall > skew_max || wall - *signed_at > signature.valid_for)
         return false;
-    Bytes key = Bytes("AWS4") + Bytes(secret);
-    for (const ByteView part : scope) key = hmac_sha256(key, part);
-    const Bytes expected = hexadecimal(hmac_sha256(key, signature.text));
+    const Bytes expected = hexadecimal(chained_hmac_sha256(
+        "AWS4" + Bytes(secret), {scope[0], scope[1], scope[2], scope[3], signature.text}));
     return expected.size() == signature.signature.size() &&
            CRYPTO_memcmp(expected.data(), signature.signature.data(), expected.size()) == 0;
 }

@@ -3,8 +3,10 @@
 #include "broker/sqs/wire/hexadecimal.h"
 #include "protocol/base/assert.h"
 
+#include <openssl/core_names.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
+
+#include <memory>
 
 namespace lvt::sqs {
 
@@ -50,19 +52,31 @@ Bytes sha256_of(ByteView bytes) {
     return digest_of(bytes, sha256);
 }
 
-Bytes hmac_sha256(ByteView key, ByteView bytes) {
+Bytes chained_hmac_sha256(ByteView key, const std::vector<ByteView>& parts) {
+    // The parts share one context, because its setup costs more than the HMAC of a short string.
+    static EVP_MAC* const hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
+    ASSERT(hmac);
+    const std::unique_ptr<EVP_MAC_CTX, decltype(&EVP_MAC_CTX_free)> context(
+        EVP_MAC_CTX_new(hmac), EVP_MAC_CTX_free);
+    char name[] = "SHA256";
+    const OSSL_PARAM parameters[] = {
+        OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name, 0),
+        OSSL_PARAM_construct_end()};
+    const bool is_ready = context && EVP_MAC_CTX_set_params(context.get(), parameters);
+    ASSERT(is_ready);
+    const auto data_of = [](ByteView bytes) {
+        return reinterpret_cast<const unsigned char*>(bytes.data());
+    };
     unsigned char digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-    const unsigned char* const made = HMAC(
-        EVP_sha256(),
-        key.data(),
-        static_cast<int>(key.size()),
-        reinterpret_cast<const unsigned char*>(bytes.data()),
-        bytes.size(),
-        digest,
-        &size);
-    ASSERT(made);
-    return {reinterpret_cast<const char*>(digest), size};
+    for (const ByteView part : parts) {
+        std::size_t size = 0;
+        const bool is_made = EVP_MAC_init(context.get(), data_of(key), key.size(), nullptr) &&
+                             EVP_MAC_update(context.get(), data_of(part), part.size()) &&
+                             EVP_MAC_final(context.get(), digest, &size, sizeof digest);
+        ASSERT(is_made);
+        key = {reinterpret_cast<const char*>(digest), size};
+    }
+    return Bytes(key);
 }
 
 }  // namespace lvt::sqs

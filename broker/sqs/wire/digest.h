@@ -14,7 +14,7 @@ namespace lvt::sqs {
 [[nodiscard]] Bytes md5_of(const std::vector<MessageAttribute>& attributes);
 [[nodiscard]] Bytes sha256_of(ByteView bytes);
 
-/// Returns the raw bytes of the digest.
-[[nodiscard]] Bytes hmac_sha256(ByteView key, ByteView bytes);
+/// Returns the raw bytes of the last part's HMAC. Each part's HMAC is the key for the next one.
+[[nodiscard]] Bytes chained_hmac_sha256(ByteView key, const std::vector<ByteView>& parts);
 
 }  // namespace lvt::sqs

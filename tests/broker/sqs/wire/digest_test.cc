@@ -32,8 +32,14 @@ TEST(Digest, SignaturesAreMadeOfThese) {
     EXPECT_EQ(sha256_of(""), "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
     // RFC 4231, test case 2.
     EXPECT_EQ(
-        hexadecimal(hmac_sha256("Jefe", "what do ya want for nothing?")),
+        hexadecimal(chained_hmac_sha256("Jefe", {"what do ya want for nothing?"})),
         "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843");
+}
+
+TEST(Digest, EachHmacIsTheKeyOfTheNext) {
+    EXPECT_EQ(
+        chained_hmac_sha256("key", {"a", ""}),
+        chained_hmac_sha256(chained_hmac_sha256("key", {"a"}), {""}));
 }
 
 }  // namespace
