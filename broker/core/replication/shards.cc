@@ -23,9 +23,6 @@ constexpr Milliseconds kElectionStep{40};
 /// Heartbeats cause most wake-ups of an idle node. Three of these fit into the leader's lease.
 constexpr unsigned kShardHeartbeatMs = 80;
 
-/// A new leader has to scan at most this much of its journal before it can read messages from it.
-constexpr std::size_t kUnfollowedBytesMax = 16 * 1024 * 1024;
-
 cluster::GroupId group_of(NodeId shard) { return cluster::GroupId{shard.value()}; }
 
 }  // namespace
@@ -104,6 +101,8 @@ void Shards::join(NodeId id, const ShardPlace& place, std::optional<cluster::Log
     if (is_new && place.members.front().id == core_.node.id) shard->elects_at = core_.now.monotonic;
     note_voters(*shard);
     shards_[id] = std::move(shard);
+    // The store indexes commits from now on, so that a new leader can read its messages at once.
+    core_.output.store.emplace_back(FollowJournalRequest{});
 }
 
 storage::RecordWriter& Shards::writer(NodeId id, std::uint64_t written) {
@@ -280,11 +279,6 @@ void Shards::handle_output(Shard& shard) {
     for (const NodeId node : out.rolled_back) core_.findings.rolled_back.push_back(node);
     if (out.diverged_at) report_divergence(shard, *out.diverged_at);
     if (!out.record.empty()) {
-        unfollowed_bytes_ += out.record.size();
-        if (unfollowed_bytes_ > kUnfollowedBytesMax) {
-            unfollowed_bytes_ = 0;
-            core_.output.store.push_back(FollowJournalRequest{});
-        }
         core_.commits.add_group(group_of(shard.id), std::move(out.record));
         core_.commits.hurry();
         unstored_.push_back({Lsn{}, &shard, out.ticket});

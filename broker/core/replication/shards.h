@@ -274,8 +274,6 @@ private:
     ShardListener& listener_;
     std::map<cluster::NodeId, std::unique_ptr<Shard>> shards_;
     std::size_t led_count_ = 0;
-    /// The bytes that were added to all logs since the last FollowJournalRequest.
-    std::size_t unfollowed_bytes_ = 0;
     std::deque<Unstored> unstored_;
     std::deque<Awaited> awaited_;
     storage::Lsn durable_;
