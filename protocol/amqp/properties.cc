@@ -170,9 +170,13 @@ Bytes PropertiesBuilder::build() const {
     Bytes out;
     ByteWriter writer(out);
     std::uint16_t flags = 0;
+    std::size_t bytes = sizeof flags;
     for (std::size_t i = 0; i < std::size(values_); ++i) {
-        if (values_[i]) flags |= static_cast<std::uint16_t>(property::kContentType >> i);
+        if (!values_[i]) continue;
+        flags |= static_cast<std::uint16_t>(property::kContentType >> i);
+        bytes += values_[i]->size();
     }
+    out.reserve(bytes);
     writer.u16(flags);
     for (const auto& value : values_) {
         if (value) writer.raw(*value);
