@@ -17,6 +17,7 @@ leveret_library(leveret_storage
         large_commits.cc
         live_index.cc
         memory_store.cc
+        outline_feed.cc
         posix_fs.cc
         record.cc
         scratch.cc

@@ -1,12 +1,11 @@
 #include "storage/commit_outline.h"
 
-#include "storage/crc32c.h"
-
 #include <algorithm>
 
 namespace lvt::storage {
 
-OutlineBuilder::OutlineBuilder(const PlacedCommit& commit) : commit_(commit), outline_{commit.lsn} {
+OutlineBuilder::OutlineBuilder(const PlacedCommit& commit, std::optional<std::uint32_t> crc)
+    : commit_(commit), outline_{.lsn = commit.lsn, .crc = crc} {
     for_each_part(commit.own, commit.lent, [&](ByteView part) { outline_.bytes += part.size(); });
 }
 
@@ -22,12 +21,14 @@ void OutlineBuilder::add(const MessageEntry& message, const RecordReader& reader
     end_ = reader.entry_end();
 }
 
-PiecePlace OutlineBuilder::place(const PieceEntry& piece, const RecordReader& reader) const {
-    return {piece.body_id, piece.part, slice(reader.entry_begin(), reader.entry_end())};
+PiecePlace OutlineBuilder::place(const PieceEntry& piece, const RecordReader& reader) {
+    close_runs();
+    return {piece.body_id, piece.part, cut_slice(reader.entry_begin(), reader.entry_end())};
 }
 
 CommitOutline OutlineBuilder::take() {
     close_runs();
+    if (outline_.crc) outline_.crc = commit_.checksum(*outline_.crc, summed_);
     return std::move(outline_);
 }
 
@@ -42,24 +43,21 @@ bool OutlineBuilder::continues_runs(const MessageEntry& message, const RecordRea
 
 void OutlineBuilder::close_runs() {
     if (open_ == outline_.runs.size()) return;
-    const JournalSlice shared = slice(begin_, end_);
+    const JournalSlice shared = cut_slice(begin_, end_);
     for (; open_ < outline_.runs.size(); ++open_) outline_.runs[open_].slice = shared;
 }
 
-JournalSlice OutlineBuilder::slice(std::size_t begin, std::size_t end) const {
-    JournalSlice out{commit_.lsn, commit_.offset + begin, static_cast<std::uint32_t>(end - begin)};
-    std::size_t at = 0;
-    for_each_part(commit_.own, commit_.lent, [&](ByteView part) {
-        const std::size_t from = std::max(begin, at);
-        if (from < std::min(end, at + part.size()))
-            out.crc = crc32c(out.crc, part.substr(from - at, end - from));
-        at += part.size();
-    });
-    return out;
+JournalSlice OutlineBuilder::cut_slice(std::size_t begin, std::size_t end) {
+    const std::uint32_t before = outline_.crc ? commit_.checksum(*outline_.crc, summed_, begin) : 0;
+    const std::uint32_t after = commit_.checksum(before, begin, end);
+    if (outline_.crc) outline_.crc = after;
+    summed_ = end;
+    const auto bytes = static_cast<std::uint32_t>(end - begin);
+    return {commit_.lsn, commit_.offset + begin, bytes, before, after};
 }
 
-Result<CommitOutline> outline_of(const PlacedCommit& commit) {
-    OutlineBuilder builder(commit);
+Result<CommitOutline> outline_of(const PlacedCommit& commit, std::optional<std::uint32_t> crc) {
+    OutlineBuilder builder(commit, crc);
     RecordReader reader(commit.own, commit.lent);
     LVT_TRY(for_each_entry(reader, [&](const RecordEntry& entry) -> Result<void> {
         if (const auto* const message = std::get_if<MessageEntry>(&entry))

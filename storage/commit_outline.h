@@ -5,6 +5,7 @@
 #include "storage/journal_place.h"
 #include "storage/record.h"
 
+#include <optional>
 #include <vector>
 
 namespace lvt::storage {
@@ -29,6 +30,8 @@ struct CommitOutline {
     std::size_t bytes = 0;
     std::vector<MessageRun> runs = {};
     std::vector<PiecePlace> pieces = {};
+    /// This is the builder's `crc`, continued over the whole payload.
+    std::optional<std::uint32_t> crc = {};
 };
 
 /// Builds the outline of one commit from its entries, which the caller adds in order.
@@ -37,8 +40,9 @@ public:
     /// A run has at most this size, or one message. That bounds the cost of a small read.
     static constexpr std::size_t kRunBytesMax = 16 * 1024;
 
-    /// The commit's bytes must outlive the builder.
-    explicit OutlineBuilder(const PlacedCommit& commit);
+    /// The commit's bytes must outlive the builder. If it gets a `crc` to continue, the slices take
+    /// their checksums from its intermediate values, so that one pass gives both.
+    explicit OutlineBuilder(const PlacedCommit& commit, std::optional<std::uint32_t> crc = {});
 
     /// Requires that `reader` has just returned the entry. The caller may have removed targets.
     void add(const MessageEntry& message, const RecordReader& reader);
@@ -46,13 +50,14 @@ public:
         outline_.pieces.push_back(place(piece, reader));
     }
     /// Locates a piece without adding it.
-    PiecePlace place(const PieceEntry& piece, const RecordReader& reader) const;
+    PiecePlace place(const PieceEntry& piece, const RecordReader& reader);
     CommitOutline take();
 
 private:
     bool continues_runs(const MessageEntry& message, const RecordReader& reader) const;
     void close_runs();
-    JournalSlice slice(std::size_t begin, std::size_t end) const;
+    /// Requires that the slices ascend from call to call.
+    JournalSlice cut_slice(std::size_t begin, std::size_t end);
 
     PlacedCommit commit_;
     CommitOutline outline_;
@@ -60,9 +65,11 @@ private:
     std::size_t open_ = 0;
     std::size_t begin_ = 0;
     std::size_t end_ = 0;
+    /// The outline's crc covers this many bytes so far.
+    std::size_t summed_ = 0;
 };
 
 /// Fails if the payload is malformed.
-Result<CommitOutline> outline_of(const PlacedCommit& commit);
+Result<CommitOutline> outline_of(const PlacedCommit& commit, std::optional<std::uint32_t> crc = {});
 
 }  // namespace lvt::storage

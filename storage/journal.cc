@@ -110,8 +110,6 @@ Result<void> Journal::commit(Commits& taken) {
 Result<void> Journal::sync(std::span<const SegmentLog::Commit> commits) {
     LVT_TRY(log_.write(commits, durable()));
     LVT_TRY(log_.sync());
-    if (events_.on_synced)
-        for (const PlacedCommit& commit : log_.written()) events_.on_synced(commit);
     const Lsn last = commits.back().lsn;
     durable_.store(last.value(), std::memory_order_release);
     events_.on_durable(last);

@@ -15,14 +15,12 @@ namespace lvt::storage {
 /// append -> one thread -> write, one fdatasync -> on_durable. No timer: what arrives while a sync runs is the next commit.
 class Journal {
 public:
-    /// All are called on the journal's thread.
+    /// Both are called on the journal's thread.
     struct Events {
         /// All up to this one survive a crash. Ascending.
         std::function<void(Lsn)> on_durable;
         /// Once: nothing will be durable any more.
         std::function<void(Error)> on_fatal;
-        /// This is optional. It gets each commit after its sync, and before durable() covers it.
-        std::function<void(const PlacedCommit&)> on_synced = {};
     };
 
     Journal(Fs& fs, SegmentLogOptions options);

@@ -28,11 +28,12 @@ void JournalIndex::add_stretch(Queue& queue, Seq first, const JournalSlice& slic
     Stretch stretch{first, slice.lsn};
     if (memory_bytes() < budget_bytes_ && std::in_range<std::uint32_t>(slice.offset)) {
         stretch.offset = static_cast<std::uint32_t>(slice.offset);
-        stretch.bytes = slice.bytes;
-        stretch.crc = slice.crc;
+        stretch.length = slice.bytes;
+        stretch.crc_before = slice.crc_before;
+        stretch.crc_after = slice.crc_after;
     } else if (!queue.stretches.empty() && position_ - queue.position < kStretchBytes) {
         if (Stretch& last = queue.stretches.back(); !last.is_exact()) {
-            last.more_commits = static_cast<std::uint32_t>(slice.lsn.value() - last.begin.value());
+            last.length = static_cast<std::uint32_t>(slice.lsn.value() - last.begin.value());
             return;
         }
     }
@@ -52,7 +53,7 @@ void JournalIndex::forget(Lsn last) {
         std::erase_if(queue.late, [&](const Late& late) { return late.lsn <= last; });
         if (!queue.stretches.empty() && queue.stretches.front().begin < next) {
             Stretch& cut = queue.stretches.front();
-            cut.more_commits = static_cast<std::uint32_t>(cut.end().value() - next.value());
+            cut.length = static_cast<std::uint32_t>(cut.end().value() - next.value());
             cut.begin = next;
         }
         at = queue.stretches.empty() && queue.late.empty() ? queues_.erase(at) : std::next(at);

@@ -21,16 +21,17 @@ public:
     /// Holds the queue's messages from the seq `first` up to the next stretch. They are in slice()
     /// if the stretch is exact, and otherwise somewhere in the commits [begin, end()].
     struct Stretch {
-        bool is_exact() const { return bytes != 0; }
-        JournalSlice slice() const { return {begin, offset, bytes, crc}; }
-        Lsn end() const { return Lsn{begin.value() + more_commits}; }
+        bool is_exact() const { return offset != 0; }
+        JournalSlice slice() const { return {begin, offset, length, crc_before, crc_after}; }
+        Lsn end() const { return Lsn{begin.value() + (is_exact() ? 0 : length)}; }
 
         Seq first = 0;
         Lsn begin;
-        std::uint32_t more_commits = 0;
         std::uint32_t offset = 0;
-        std::uint32_t bytes = 0;
-        std::uint32_t crc = 0;
+        /// This counts the bytes of an exact stretch, and otherwise the commits after `begin`.
+        std::uint32_t length = 0;
+        std::uint32_t crc_before = 0;
+        std::uint32_t crc_after = 0;
     };
     /// Locates a message that was written after one with a higher seq.
     struct Late {

@@ -19,7 +19,7 @@ std::vector<JournalSlice> take_slices(
     std::vector<JournalSlice> slices;
     std::uint64_t bytes = 0;
     for (const JournalIndex::Stretch& stretch : stretches) {
-        bytes += stretch.bytes;
+        bytes += stretch.length;
         const bool fits = slices.empty() || (bytes <= bytes_max && slices.size() < count_max);
         if (!stretch.is_exact() || stretch.first >= to || !fits) break;
         slices.push_back(stretch.slice());
@@ -193,7 +193,7 @@ Result<void> JournalReader::find_all(
         const JournalIndex::Stretch& next = rest.front();
         const std::uint64_t before = finds.bytes;
         // What read() cuts off a stretch is read again, so a batch ends with a whole one if it can.
-        if (before != 0 && before + (next.is_exact() ? next.bytes : largest) > read.bytes_max) {
+        if (before != 0 && before + (next.is_exact() ? next.length : largest) > read.bytes_max) {
             covered = next.first;
             break;
         }

@@ -14,34 +14,23 @@ namespace lvt::storage {
 /// Any thread may use it.
 class OutlineFeed {
 public:
-    /// Until this is called, the feed ignores commits and costs nothing. Returns true once.
+    /// `on_full` is called when enough outlines wait that the reader should take them.
+    explicit OutlineFeed(std::function<void()> on_full) : on_full_(std::move(on_full)) {}
+
+    /// The feed makes no outlines until this is called. It returns true the first time.
     bool start() { return !is_started_.exchange(true); }
-
-    /// Returns true if enough outlines wait that the reader should take them. A malformed commit is
-    /// left out, so the reader finds it on the disk and reports it.
-    bool add(const PlacedCommit& commit) {
-        if (!is_started_.load(std::memory_order_relaxed)) return false;
-        Result<CommitOutline> outline = outline_of(commit);
-        if (outline.has_error()) return false;
-        const std::lock_guard lock(mutex_);
-        items_ += 1 + outline->runs.size() + outline->pieces.size();
-        outlines_.push_back(std::move(*outline));
-        return items_ >= kItemsMax;
-    }
-
-    std::vector<CommitOutline> take() {
-        const std::lock_guard lock(mutex_);
-        items_ = 0;
-        return std::exchange(outlines_, {});
-    }
+    /// Outlines a commit that is being written, as a PayloadChecksum.
+    std::uint32_t add(std::uint32_t crc, const PlacedCommit& commit);
+    /// Removes and returns the outlines up to this commit.
+    std::vector<CommitOutline> take(Lsn last);
 
 private:
-    static constexpr std::size_t kItemsMax = 4096;
-
+    const std::function<void()> on_full_;
     std::atomic<bool> is_started_{false};
     std::mutex mutex_;
     // mutex_ guards the rest.
     std::vector<CommitOutline> outlines_;
+    /// This counts the commits, runs and pieces that were added since the last take().
     std::size_t items_ = 0;
 };
 

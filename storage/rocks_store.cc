@@ -46,7 +46,8 @@ RocksStore::RocksStore(
               options_.segment_bytes,
               options_.journal_bytes_max,
               [this] { return make_room_for_journal(); },
-              options_.starts_small ? kSmallSegmentBytes : options_.segment_bytes}),
+              options_.starts_small ? kSmallSegmentBytes : options_.segment_bytes,
+              std::bind_front(&OutlineFeed::add, &outlines_)}),
       scratch_(fs, options_.dir / "scratch", log) {}
 
 RocksStore::~RocksStore() { (void)close(); }
@@ -212,11 +213,7 @@ Result<void> RocksStore::start(StoreEvents events) {
         events_ = std::move(events);
     }
     journal_.start(
-        {[this](Lsn lsn) { on_durable(lsn); },
-         [this](Error error) { fatal(std::move(error)); },
-         [this](const PlacedCommit& commit) {
-             if (outlines_.add(commit)) wake_reader_to_follow();
-         }});
+        {[this](Lsn lsn) { on_durable(lsn); }, [this](Error error) { fatal(std::move(error)); }});
     scratch_.start({events_.on_page, events_.on_pages_settled, [this](Error error) {
                         fatal(std::move(error));
                     }});

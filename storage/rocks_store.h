@@ -147,6 +147,7 @@ private:
     std::atomic<ChunkDb*> cold_{nullptr};
     LaneTable lanes_;
     LargeCommits large_commits_;
+    OutlineFeed outlines_{[this] { wake_reader_to_follow(); }};
     Journal journal_;
     Scratch scratch_;
     EndMark end_mark_{fs_, options_.dir};
@@ -160,7 +161,6 @@ private:
     bool to_follow_ = false;
     /// What recover() found in the journal, or follow_journal() asked for, until it is retired. Guarded by recovered_mutex_.
     JournalReader recovered_{options_.journal_index_bytes};
-    OutlineFeed outlines_;
     /// This repeats the memory of that index for other threads.
     std::atomic<std::uint64_t> index_bytes_{0};
 

@@ -310,9 +310,10 @@ Result<void> RocksStore::run_reader() {
 
 Result<void> RocksStore::follow() {
     const JournalReader::Sources from = sources();
-    // This is loaded first, so that the feed has all outlines up to it.
+    // This is loaded first, so that no commit up to it still has its outline in the feed.
     const Lsn wanted{followed_.load()};
-    for (const CommitOutline& outline : outlines_.take()) LVT_TRY(recovered_.follow(from, outline));
+    for (const CommitOutline& outline : outlines_.take(journal_.durable()))
+        LVT_TRY(recovered_.follow(from, outline));
     LVT_TRY(recovered_.follow(from, wanted));
     index_bytes_ = recovered_.index().memory_bytes();
     if (recovered_.index().is_too_large()) retire_early();

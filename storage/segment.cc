@@ -71,12 +71,12 @@ void store_record_header(char* to, const RecordHeader& header, ByteView payload)
     store_big_endian(to, record_crc(to, payload));
 }
 
-void store_record_header(char* to, const RecordHeader& header, const Spread& payload) {
-    store_fields(to, header, payload.size());
-    std::uint32_t crc = header_crc(to);
-    payload.for_each_part([&](ByteView part) { crc = crc32c(crc, part); });
-    store_big_endian(to, crc);
+std::uint32_t begin_record_header(char* to, const RecordHeader& header, std::size_t payload_bytes) {
+    store_fields(to, header, payload_bytes);
+    return header_crc(to);
 }
+
+void finish_record_header(char* to, std::uint32_t crc) { store_big_endian(to, crc); }
 
 Result<ByteView> RecordScanner::window(std::uint64_t offset, std::uint64_t bytes) {
     const std::uint64_t end = buffer_offset_ + buffer_.size();

@@ -51,7 +51,9 @@ inline std::uint64_t record_room(std::size_t payload_bytes) {
 
 /// Writes kRecordHeaderBytes at `to`, check sum included.
 void store_record_header(char* to, const RecordHeader& header, ByteView payload);
-void store_record_header(char* to, const RecordHeader& header, const Spread& payload);
+/// These do the same in two steps. In between, the caller continues the checksum over the payload.
+std::uint32_t begin_record_header(char* to, const RecordHeader& header, std::size_t payload_bytes);
+void finish_record_header(char* to, std::uint32_t crc);
 
 /// Walks over the records of one generation.
 class RecordScanner {

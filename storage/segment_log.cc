@@ -20,31 +20,29 @@ constexpr std::uint64_t kPlaceBytes = 32 * 1024;
 }  // namespace
 
 Result<void> SegmentLog::write(std::span<const Commit> commits, Lsn synced) {
-    written_.clear();
     for (const Commit& commit : commits) {
         const std::uint64_t room = record_room(commit.record.size());
         const bool fits = active_ != nullptr && end_offset() + room <= active_->size;
         if (!fits) LVT_TRY(roll(commit.lsn, room));
         note_place(*active_, {commit.lsn, end_offset()}, room);
-        written_.push_back(
-            {commit.lsn,
-             end_offset() + kRecordHeaderBytes,
-             commit.record.own(),
-             commit.record.lent()});
         cache_.count_written(room, commit.seldom_read);
         RecordHeader header;
         header.generation = active_->header.generation;
         header.lsn = commit.lsn;
         header.synced_lsn = synced;
-        LVT_TRY(append(header, commit.record));
+        LVT_TRY(append(header, commit.record, options_.checksum));
         last_written_ = commit.lsn;
     }
     return flush_stage();
 }
 
-Result<void> SegmentLog::append(const RecordHeader& header, const Spread& payload) {
+Result<void> SegmentLog::append(
+    const RecordHeader& header, const Spread& payload, const PayloadChecksum& checksum) {
     char octets[kRecordHeaderBytes];
-    store_record_header(octets, header, payload);
+    const PlacedCommit placed{
+        header.lsn, end_offset() + kRecordHeaderBytes, payload.own(), payload.lent()};
+    const std::uint32_t crc = begin_record_header(octets, header, payload.size());
+    finish_record_header(octets, checksum ? checksum(crc, placed) : placed.checksum(crc));
     stage_.append(octets, sizeof octets);
     payload.for_each_part([this](ByteView part) {
         if (part.size() <= kCopyBytesMax) {

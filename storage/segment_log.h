@@ -23,6 +23,8 @@ struct SegmentLogOptions {
     std::function<bool()> make_room;
     /// A new segment is as large as all that are in use, but between this and `segment_bytes`.
     std::uint64_t first_segment_bytes = segment_bytes;
+    /// If this is set, write() computes the checksum of each commit with it.
+    PayloadChecksum checksum = {};
 };
 
 /// Returns true if `name` is "without-A-B", and A to B includes the commits `first` to `last`.
@@ -48,8 +50,6 @@ public:
 
     /// Writes, without a sync at the end. `synced` is what was durable before. After an error nothing may be written any more.
     Result<void> write(std::span<const Commit> commits, Lsn synced);
-    /// Returns the commits of the last write(), and is valid as long as they are.
-    std::span<const PlacedCommit> written() const { return written_; }
     /// Everything written is durable when it answers.
     Result<void> sync();
     /// Tells a later open() that all up to `last`, which is durable, has to be there. Nothing is written behind it.
@@ -165,7 +165,8 @@ private:
     Result<void> roll(Lsn first_lsn, std::uint64_t room);
     SegmentPtr take_free(std::uint64_t size);
     Result<SegmentPtr> create(std::uint64_t size);
-    Result<void> append(const RecordHeader& header, const Spread& payload);
+    Result<void> append(
+        const RecordHeader& header, const Spread& payload, const PayloadChecksum& checksum = {});
     /// Where the next octet goes.
     std::uint64_t end_offset() const { return stage_offset_ + stage_.size() + stage_lent_bytes_; }
     Result<void> flush_stage();
@@ -200,7 +201,6 @@ private:
     std::size_t stage_lent_bytes_ = 0;
     std::uint64_t stage_offset_ = 0;
     Lsn last_written_;
-    std::vector<PlacedCommit> written_;
     CacheChoice cache_;
 
     mutable std::mutex mutex_;

@@ -110,7 +110,8 @@ Result<void> SegmentLog::read(std::span<const JournalSlice> slices, const SliceV
         cache_.count_read(*got);
         for (const JournalSlice& slice : joined) {
             const ByteView entries(data + (slice.offset - begin), slice.bytes);
-            if (slice.offset + slice.bytes > begin + *got || crc32c(0, entries) != slice.crc)
+            if (slice.offset + slice.bytes > begin + *got ||
+                crc32c(slice.crc_before, entries) != slice.crc_after)
                 return unreadable(slice.lsn);
             LVT_TRY(visit(buffer.share(entries)));
         }

@@ -20,9 +20,12 @@ extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t siz
         return {};
     });
     // The slice of a run consists of its messages.
-    if (const auto outline = outline_of({Lsn{1}, 0, bytes}); outline.has_value()) {
+    if (const auto outline = outline_of({Lsn{1}, 0, bytes}, 7); outline.has_value()) {
+        ASSERT(outline->crc == crc32c(7, bytes));
         for (const MessageRun& run : outline->runs) {
-            auto reader = RecordReader::of_entries(bytes.substr(run.slice.offset, run.slice.bytes));
+            const lvt::ByteView entries = bytes.substr(run.slice.offset, run.slice.bytes);
+            ASSERT(crc32c(run.slice.crc_before, entries) == run.slice.crc_after);
+            auto reader = RecordReader::of_entries(entries);
             std::uint64_t count = 0;
             for (RecordEntry entry; reader.next(entry).value(); ++count)
                 ASSERT(std::holds_alternative<MessageEntry>(entry));

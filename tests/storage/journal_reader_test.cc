@@ -2,6 +2,7 @@
 #include "storage/journal_reader.h"
 
 #include "protocol/base/random.h"
+#include "storage/outline_feed.h"
 #include "storage/segment_log.h"
 #include "tests/storage/faulty_fs.h"
 
@@ -18,6 +19,7 @@ public:
     explicit IndexedJournal(std::size_t index_bytes = JournalIndex::kDefaultBudgetBytes)
         : reader(index_bytes) {
         EXPECT_TRUE(log_.open({}, {}).has_value());
+        feed_.start();
     }
 
     /// Adds a message to the next commit. The pieces of a large one are lent.
@@ -43,8 +45,10 @@ public:
     void commit(bool with_outline = true) {
         const SegmentLog::Commit one{Lsn{last_.value() + 1}, record.take_spread(nullptr)};
         EXPECT_TRUE(log_.write({&one, 1}, std::exchange(last_, one.lsn)).has_value());
+        EXPECT_TRUE(feed_.take(Lsn{last_.value() - 1}).empty());
+        const CommitOutline outline = feed_.take(last_).at(0);
         if (!with_outline) return;
-        EXPECT_TRUE(reader.follow(sources_, outline_of(log_.written()[0]).value()).has_value());
+        EXPECT_TRUE(reader.follow(sources_, outline).has_value());
     }
 
     Result<ColdBatch> read(std::uint64_t queue, Seq from, std::size_t bytes_max) {
@@ -75,7 +79,12 @@ public:
     JournalReader reader;
 
 private:
-    SegmentLog log_{fs, {"/journal", 256 * 1024}};
+    OutlineFeed feed_{[] {}};
+    SegmentLog log_{
+        fs,
+        {.dir = "/journal",
+         .segment_bytes = 256 * 1024,
+         .checksum = std::bind_front(&OutlineFeed::add, &feed_)}};
     JournalReader::Sources sources_{
         [this](Lsn after, Lsn last, const auto& visit) { return log_.read(after, last, visit); },
         [this](auto slices, const auto& visit) { return log_.read(slices, visit); },
