@@ -106,6 +106,11 @@ Result<ColdBatch> read_cold(
         }
         if (least == nullptr) return batch;
         const ChunkMessage& message = *least->current();
+        // The late lane has a second copy of a message that was stored twice.
+        if (!batch.messages.empty() && batch.messages.back().seq == message.seq) {
+            LVT_TRY(least->next());
+            continue;
+        }
         if (bytes >= read.bytes_max && !batch.messages.empty()) {
             batch.covered = message.seq;
             return batch;

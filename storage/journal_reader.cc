@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <utility>
 
 namespace lvt::storage {
@@ -208,11 +209,15 @@ Result<void> JournalReader::find_all(
             rest = rest.subspan(1);
         }
     }
+    // A commit may have many late messages, and is read once for all of them.
+    std::map<Lsn, ColdRead> late_reads;
     for (const JournalIndex::Late& late : index_.late(read.queue)) {
         if (late.seq < read.from || late.seq >= covered) continue;
-        const ColdRead one{read.queue, late.seq, late.seq + 1};
-        LVT_TRY(find_in_commits(from, one, late.lsn, late.lsn, finds));
+        late_reads.try_emplace(late.lsn, ColdRead{read.queue, late.seq}).first->second.to =
+            late.seq + 1;
     }
+    for (const auto& [lsn, range] : late_reads)
+        LVT_TRY(find_in_commits(from, range, lsn, lsn, finds));
     const auto seq_of = [](const Finds::Found& one) { return one.message.seq; };
     if (!std::ranges::is_sorted(finds.all, {}, seq_of))
         std::ranges::stable_sort(finds.all, {}, seq_of);

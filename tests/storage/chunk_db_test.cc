@@ -2,6 +2,7 @@
 
 #include "storage/chunk_db.h"
 
+#include "storage/cold_reader.h"
 #include "tests/storage/faulty_fs.h"
 #include "tests/storage/rocks_files.h"
 
@@ -108,6 +109,25 @@ protected:
 }  // namespace
 
 /// RocksDB 7.8 remembers the compaction's error otherwise, and the flush is neither installed nor taken back: whoever flushes next waits for ever.
+TEST_F(ChunkDbTest, AMessageThatWasStoredTwiceIsReadOnce) {
+    open();
+    const QueueUid queue{1};
+    StoredLanes lanes;
+    ChunkDb::Batch batch;
+    for (const LaneKey lane : {LaneKey{0, false}, LaneKey{0, true}}) {
+        for (const Seq seq : {1, 2}) {
+            ChunkBuilder chunk;
+            chunk.add({seq, {}, "content"});
+            batch.put(ChunkDb::Space::messages, chunk_key(queue, lane, seq), chunk.take());
+            lanes.raise(lane, seq);
+        }
+    }
+    ASSERT_TRUE(db->write(batch).has_value());
+    const auto live = [] { return std::make_shared<const LiveIndex>(); };
+    EXPECT_EQ(read_cold(*db, lanes, {queue, 1, 3, 1}, live).value().covered, Seq{2});
+    EXPECT_EQ(read_cold(*db, lanes, {queue, 1, 3, 1000}, live).value().messages.size(), 2u);
+}
+
 TEST_F(ChunkDbTest, AFlushGoesOnBesideACompactionThatFindsNoRoom) {
     std::atomic<int> tables{-1000};
     std::promise<void> flush_goes_on;

@@ -114,6 +114,16 @@ TEST(JournalReader, ReadsEachPieceOnce) {
     EXPECT_LT(journal.replay(1, 1000), 1.01);
 }
 
+TEST(JournalReader, ReadsACommitWithRepeatedMessagesOnce) {
+    IndexedJournal journal;
+    for (int i = 0; i < 100; ++i) journal.add({1}, 1000);
+    const RecordWriter repeated = journal.record;
+    journal.commit();
+    journal.record = repeated;
+    journal.commit();
+    EXPECT_LT(journal.replay(1, 1 << 20), 3);
+}
+
 TEST(JournalReader, ReportsDamageInASlice) {
     IndexedJournal journal;
     journal.add({1}, 1000);

@@ -58,6 +58,7 @@ void QueueRecord::raise_next(Seq next) {
 
 /// Within a commit of an earlier version, messages may be in any order.
 void QueueRecord::apply(Lsn lsn, const MessagesEntry& entry) {
+    const std::uint64_t live_before = live_;
     if (entry.run.first >= next_seq_) {
         raise_next(entry.run.first);
         next_seq_ = entry.run.end();
@@ -66,8 +67,11 @@ void QueueRecord::apply(Lsn lsn, const MessagesEntry& entry) {
         raise_next(entry.run.end());
         live_ += settled_.erase_run(entry.run);
     }
-    if (lsn <= as_of_) return;
+    // A replica whose copy starts over may store messages that it has already.
+    const std::uint64_t added = live_ - live_before;
+    if (lsn <= as_of_ || added == 0) return;
     body_bytes_ += entry.body_bytes;
+    unsized_ += entry.run.count - added;
     expiring_ = expiring_ || entry.expires;
 }
 

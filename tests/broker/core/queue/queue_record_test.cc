@@ -43,6 +43,17 @@ std::vector<Seq> living(const QueueRecord& record) {
     return out;
 }
 
+TEST(QueueRecord, AMessageThatIsStoredTwiceCountsOnce) {
+    QueueRecord record(nine_stored(), Lsn{1});
+    record.apply(Lsn{2}, messages(5, 5));
+    EXPECT_EQ(record.body_bytes(), 9 * kBodyBytes);
+    EXPECT_TRUE(record.exact());
+    record.apply(Lsn{3}, messages(8, 4));
+    EXPECT_EQ(record.count(), 11u);
+    EXPECT_EQ(record.body_bytes(), 11 * kBodyBytes);
+    EXPECT_FALSE(record.exact());
+}
+
 TEST(QueueRecord, SeqsThatNoCommitHasAreSettled) {
     QueueRecord record;
     record.apply(Lsn(1), messages(2, 2));
