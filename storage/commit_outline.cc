@@ -3,6 +3,13 @@
 #include <algorithm>
 
 namespace lvt::storage {
+namespace {
+
+bool is_next_in_run(const Target& target, const MessageRun& run) {
+    return target.queue == run.queue && target.seq == run.seqs.end() && run.body_id == 0;
+}
+
+}  // namespace
 
 OutlineBuilder::OutlineBuilder(const PlacedCommit& commit, std::optional<std::uint32_t> crc)
     : commit_(commit), outline_{.lsn = commit.lsn, .crc = crc} {
@@ -12,6 +19,9 @@ OutlineBuilder::OutlineBuilder(const PlacedCommit& commit, std::optional<std::ui
 void OutlineBuilder::add(const MessageEntry& message, const RecordReader& reader) {
     if (continues_runs(message, reader)) {
         for (MessageRun& run : std::span(outline_.runs).subspan(open_)) ++run.seqs.count;
+    } else if (outline_.runs.size() >= kExactRunsMax) {
+        close_runs();
+        for (const Target& target : message.targets) add_without_slice(target, message.body_id);
     } else {
         close_runs();
         begin_ = reader.entry_begin();
@@ -33,18 +43,28 @@ CommitOutline OutlineBuilder::take() {
 }
 
 bool OutlineBuilder::continues_runs(const MessageEntry& message, const RecordReader& reader) const {
-    const auto continues = [](const Target& target, const MessageRun& run) {
-        return target.queue == run.queue && target.seq == run.seqs.end() && run.body_id == 0;
-    };
+    const std::size_t bytes_max =
+        std::max(kRunBytesMax, message.targets.size() * kRunBytesPerQueue);
     return message.body_id == 0 && reader.entry_begin() == end_ &&
-           reader.entry_end() - begin_ <= kRunBytesMax &&
-           std::ranges::equal(message.targets, std::span(outline_.runs).subspan(open_), continues);
+           reader.entry_end() - begin_ <= bytes_max &&
+           std::ranges::equal(
+               message.targets, std::span(outline_.runs).subspan(open_), is_next_in_run);
 }
 
 void OutlineBuilder::close_runs() {
     if (open_ == outline_.runs.size()) return;
     const JournalSlice shared = cut_slice(begin_, end_);
     for (; open_ < outline_.runs.size(); ++open_) outline_.runs[open_].slice = shared;
+}
+
+void OutlineBuilder::add_without_slice(const Target& target, std::uint64_t body_id) {
+    std::size_t& last = last_inexact_[target.queue];
+    if (last != 0 && body_id == 0 && is_next_in_run(target, outline_.runs[last])) {
+        ++outline_.runs[last].seqs.count;
+        return;
+    }
+    last = open_++;
+    outline_.runs.push_back({target.queue, {target.seq, 1}, {commit_.lsn}, body_id});
 }
 
 JournalSlice OutlineBuilder::cut_slice(std::size_t begin, std::size_t end) {

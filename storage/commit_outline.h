@@ -6,14 +6,16 @@
 #include "storage/record.h"
 
 #include <optional>
+#include <unordered_map>
 #include <vector>
 
 namespace lvt::storage {
 
-/// Describes adjacent messages of one queue.
+/// Describes messages of one queue with consecutive seqs.
 struct MessageRun {
     QueueUid queue;
     SeqRun seqs;
+    /// If the slice has no bytes, the messages are anywhere in its commit.
     JournalSlice slice;
     /// If this is not 0, the run is one message whose content is in pieces.
     std::uint64_t body_id = 0;
@@ -39,6 +41,10 @@ class OutlineBuilder {
 public:
     /// A run has at most this size, or one message. That bounds the cost of a small read.
     static constexpr std::size_t kRunBytesMax = 16 * 1024;
+    /// A slice for many queues may have this size per queue, since each of them remembers it.
+    static constexpr std::size_t kRunBytesPerQueue = 512;
+    /// Further runs get no slices, so that they can span the messages of other queues.
+    static constexpr std::size_t kExactRunsMax = 16 * 1024;
 
     /// The commit's bytes must outlive the builder. If it gets a `crc` to continue, the slices take
     /// their checksums from its intermediate values, so that one pass gives both.
@@ -56,6 +62,7 @@ public:
 private:
     bool continues_runs(const MessageEntry& message, const RecordReader& reader) const;
     void close_runs();
+    void add_without_slice(const Target& target, std::uint64_t body_id);
     /// Requires that the slices ascend from call to call.
     JournalSlice cut_slice(std::size_t begin, std::size_t end);
 
@@ -67,6 +74,8 @@ private:
     std::size_t end_ = 0;
     /// The outline's crc covers this many bytes so far.
     std::size_t summed_ = 0;
+    /// This has the index of each queue's last run without a slice.
+    std::unordered_map<QueueUid, std::size_t> last_inexact_;
 };
 
 /// Fails if the payload is malformed.

@@ -26,7 +26,8 @@ void JournalIndex::add(const MessageRun& run) {
 
 void JournalIndex::add_stretch(Queue& queue, Seq first, const JournalSlice& slice) {
     Stretch stretch{first, slice.lsn};
-    if (memory_bytes() < budget_bytes_ && std::in_range<std::uint32_t>(slice.offset)) {
+    if (slice.bytes != 0 && memory_bytes() < budget_bytes_ &&
+        std::in_range<std::uint32_t>(slice.offset)) {
         stretch.offset = static_cast<std::uint32_t>(slice.offset);
         stretch.length = slice.bytes;
         stretch.crc_before = slice.crc_before;

@@ -29,7 +29,7 @@ extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t siz
             std::uint64_t count = 0;
             for (RecordEntry entry; reader.next(entry).value(); ++count)
                 ASSERT(std::holds_alternative<MessageEntry>(entry));
-            ASSERT(count == run.seqs.count);
+            ASSERT(entries.empty() || count == run.seqs.count);
         }
     }
     // The same bytes as what RocksDB might hold.

@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <numeric>
 
 namespace lvt::storage {
 namespace {
@@ -122,6 +123,22 @@ TEST(JournalReader, ReadsACommitWithRepeatedMessagesOnce) {
     journal.record = repeated;
     journal.commit();
     EXPECT_LT(journal.replay(1, 1 << 20), 3);
+}
+
+TEST(JournalReader, AWideFanOutHasFewRuns) {
+    for (const bool varies : {false, true}) {
+        IndexedJournal journal;
+        for (int i = 0; i < 30; ++i) {
+            std::vector<std::uint64_t> queues(1500);
+            std::iota(queues.begin(), queues.end(), varies ? 1 + i % 2 : 1);
+            journal.add(queues, 8);
+        }
+        const Bytes payload = RecordWriter(journal.record).take();
+        const std::size_t runs = outline_of({Lsn{1}, 0, payload}).value().runs.size();
+        EXPECT_LE(runs, varies ? OutlineBuilder::kExactRunsMax + 3000 : 1500);
+        journal.commit();
+        for (const std::uint64_t queue : {1, 700}) journal.replay(queue, 100'000);
+    }
 }
 
 TEST(JournalReader, ReportsDamageInASlice) {
