@@ -317,9 +317,11 @@ void RocksStore::provide_snapshot(StateSnapshot snapshot) {
     retirer_wake_.notify_one();
 }
 
-void RocksStore::retire_early() {
+void RocksStore::retire_early() { retire_up_to(Lsn{appended_.load(std::memory_order_relaxed)}); }
+
+void RocksStore::retire_up_to(Lsn last) {
     const Lock lock(mutex_);
-    early_ = Lsn{appended_.load(std::memory_order_relaxed)};
+    early_ = std::max(early_, last);
     retirer_wake_.notify_one();
 }
 

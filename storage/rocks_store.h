@@ -90,6 +90,8 @@ private:
     std::thread guarded(const char* name, Result<void> (RocksStore::*body)());
 
     Result<void> run_retirer();
+    /// The retirement begins when `last` is durable.
+    void retire_up_to(Lsn last);
     bool copy_is_due() const;
     void copy(Lock& lock);
     std::optional<Lsn> next_target() const;

@@ -316,7 +316,7 @@ Result<void> RocksStore::follow() {
         LVT_TRY(recovered_.follow(from, outline));
     LVT_TRY(recovered_.follow(from, wanted));
     index_bytes_ = recovered_.index().memory_bytes();
-    if (recovered_.index().is_too_large()) retire_early();
+    if (recovered_.index().is_too_large()) retire_up_to(journal_.durable());
     return {};
 }
 
@@ -353,7 +353,7 @@ Result<ColdBatch> RocksStore::find_recovered(const ColdRead& read) {
     if (read.from < first) return ColdBatch{read.queue, read.from, {}, std::min(first, read.to)};
     Result<ColdBatch> batch = recovered_.read(sources(), read, [this] { return live(); });
     // Looking through it again and again costs more than to sort it by queues, once.
-    if (recovered_.wasted_more_than(2 * journal_.log().bytes())) retire_early();
+    if (recovered_.wasted_more_than(2 * journal_.log().bytes())) retire_up_to(journal_.durable());
     return batch;
 }
 
