@@ -107,7 +107,9 @@ def main() -> None:
             continue
         rounds = [[measure(arguments, binary, case) for binary in binaries]
                   for _ in range(arguments.rounds)]
-        costs = [Cost(*map(statistics.median, zip(*runs))) for runs in zip(*rounds)]
+        costs = [Cost(statistics.median(run.cpu_us for run in runs),
+                      statistics.median(run.read_per_byte for run in runs))
+                 for runs in zip(*rounds)]
         figures = [figure for cost in costs for figure in cost]
         figures += [costs[0].cpu_us / other.cpu_us for other in costs[1:]]
         print(f"| {case.name} | {' | '.join(f'{one:.2f}' for one in figures)} |", flush=True)
