@@ -283,7 +283,7 @@ class ReplicatedTest(OperateCase):
         self.assertEqual(
             numbers(0, 10), self.take(self.connect(later).channel(), 10)
         )
-        self.assertEqual(3, len(self.members(later, "kept")[0]))
+        self.await_member_count(later, 3, "kept")
 
     def test_the_cluster_agrees_on_which_queues(self):
         cluster = self.cluster(replicate="none")
