@@ -11,9 +11,10 @@ enum class FeatureLevel : std::uint8_t {
     v0_2,  // Some member may run version 0.2.0 or earlier.
     v0_3,
     v0_4,
+    v0_5,
 };
 
 /// The highest level that this build understands.
-inline constexpr FeatureLevel kFeatureLevel = FeatureLevel::v0_4;
+inline constexpr FeatureLevel kFeatureLevel = FeatureLevel::v0_5;
 
 }  // namespace lvt::broker
