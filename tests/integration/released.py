@@ -16,15 +16,17 @@ import tempfile
 from pathlib import Path
 
 import released_contents
+import released_keys
 import released_links
 from cluster_nodes import Cluster, await_true
 from leveret_broker import LEVERET, ROOT, Broker
 
 FOLDER = ROOT / "tests" / "released"
 # The folders, from the oldest version to the newest.
-NAMES = ("90864e0", "e45d485", "ca987cf")
+NAMES = ("90864e0", "e45d485", "ca987cf", "8725843")
 HERE = Path(__file__).resolve().parent
 HTTP = ("management.tcp.ip=127.0.0.1", "management.tcp.port=0")
+LISTENERS = (*HTTP, released_keys.LISTENER)
 # Segments of 4 MB, so that most of the backlog leaves the journal.
 SMALL_JOURNAL = "journal.size=32MB"
 
@@ -44,11 +46,16 @@ class Release:
         return (self.folder / "cluster.tar.xz").exists()
 
     @property
+    def has_backup(self):
+        """Whether a backup of a member is recorded. It holds `cluster_expected`."""
+        return (self.folder / "backup.tar.xz").exists()
+
+    @property
     def cluster_expected(self):
         return json.loads((self.folder / "cluster-expected.json").read_text())
 
     def unpack(self, kind, data_dir):
-        """`kind`: clean, killed or cluster. Returns when it was written, in seconds."""
+        """`kind`: clean, killed, cluster or backup. Returns when it was written, in seconds."""
         with tarfile.open(self.folder / f"{kind}.tar.xz") as archive:
             archive.extractall(data_dir)
             return int(max(member.mtime for member in archive.getmembers()))
@@ -81,15 +88,18 @@ def fill(broker):
     """Fills a blank broker, and returns what `expected.json` says about it."""
     released_contents.fill(broker)
     released_links.fill(broker)
-    return {**released_contents.contents(broker, released_contents.PLACES),
-            "links": released_links.contents(broker)}
+    released_keys.fill(broker)
+    places = released_contents.PLACES + released_keys.PLACES
+    return {**released_contents.contents(broker, places),
+            "links": released_links.contents(broker), "keys": released_keys.contents(broker)}
 
 
 def changes(expected, broker):
     """Returns what the broker lacks of a release's contents."""
     found = released_contents.changes(expected, broker)
-    if "links" in expected and (links := released_links.contents(broker)) != expected["links"]:
-        found.append(f"{links} instead of {expected['links']}")
+    for part, module in (("links", released_links), ("keys", released_keys)):
+        if part in expected and (held := module.contents(broker)) != expected[part]:
+            found.append(f"{held} instead of {expected[part]}")
     return found
 
 
@@ -114,7 +124,7 @@ def three_nodes(directory):
     """Returns the cluster that cluster.tar.xz holds. Its nodes are not started."""
     cluster = Cluster(directory, 3, hint=3, replicate=None)
     for node in cluster.nodes:
-        node.settings = [*HTTP, SMALL_JOURNAL]
+        node.settings = [*LISTENERS, SMALL_JOURNAL]
     return cluster
 
 
@@ -131,6 +141,12 @@ def write_expected(path, expected):
     path.write_text(json.dumps(expected, indent=1, ensure_ascii=False) + "\n")
 
 
+def record_backup(folder, node):
+    with tempfile.TemporaryDirectory(prefix="leveret-released-") as backup:
+        subprocess.run([LEVERET, "ctl", "--data-dir", node.data, "backup", backup], check=True)
+        pack(backup, folder / "backup.tar.xz")
+
+
 def record_cluster(folder, scratch):
     cluster = three_nodes(scratch)
     try:
@@ -140,6 +156,7 @@ def record_cluster(folder, scratch):
         first = cluster.nodes[0]
         expected = fill(first.broker)
         await_replicas(first, 3)
+        record_backup(folder, cluster.nodes[1])
     finally:
         cluster.close()
     for node in cluster.nodes:
@@ -153,7 +170,7 @@ def record(name):
     folder.mkdir(parents=True)
     with tempfile.TemporaryDirectory(prefix="leveret-released-") as scratch:
         data_dir = Path(scratch) / "data"
-        broker = Broker(data_dir, (*HTTP, SMALL_JOURNAL)).start()
+        broker = Broker(data_dir, (*LISTENERS, SMALL_JOURNAL)).start()
         expected = fill(broker)
         broker.kill()
         pack(data_dir, folder / "killed.tar.xz")

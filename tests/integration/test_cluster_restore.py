@@ -136,19 +136,31 @@ class RestoreFromBackupTest(OperateCase):
         first.await_log("the replicas are complete again")
         self.assertIn("later", self.ctl(first, "list_vhosts"))
 
+    def restore_release(self, release, kind, member):
+        """Restores the directory `member` of one of a release's archives, and returns the node."""
+        old, new = self.directory / release.name, self.directory / f"new-{release.name}"
+        written_s = release.unpack(kind, old)
+        new.mkdir()
+        cluster = released.three_nodes(new)
+        cluster.nodes[0].environment = released.clock_at(written_s, new)
+        first = self.start_first(cluster)
+        self.ctl(first, "recover_cluster", "--from", str(old / member))
+        return first.await_ready()
+
     def test_a_killed_member_of_each_released_version_is_restored(self):
         for release in filter(lambda one: one.replicates, released.all_releases()):
             with self.subTest(release.name):
-                old, new = self.directory / release.name, self.directory / f"new-{release.name}"
-                written_s = release.unpack("cluster", old)
-                new.mkdir()
-                cluster = released.three_nodes(new)
-                cluster.nodes[0].environment = released.clock_at(written_s, new)
-                first = self.start_first(cluster)
-                self.ctl(first, "recover_cluster", "--from", str(old / first.name / "data"))
-                first.await_ready()
+                first = self.restore_release(release, "cluster", "n0/data")
                 self.assertEqual(
                     [], released_contents.changes(release.cluster_expected, first.broker))
+
+    def test_a_backup_of_each_released_version_is_restored(self):
+        releases = [release for release in released.all_releases() if release.has_backup]
+        self.assertTrue(releases)
+        for release in releases:
+            with self.subTest(release.name):
+                first = self.restore_release(release, "backup", ".")
+                self.assertEqual([], released.changes(release.cluster_expected, first.broker))
 
 
 if __name__ == "__main__":

@@ -28,27 +28,32 @@ class ReleasedCase(unittest.TestCase):
 
 @needs_own_broker
 class ReleasedDataTest(ReleasedCase):
-    def check(self, kind):
-        for release in self.releases:
+    def check(self, kind, releases):
+        for release in releases:
             with self.subTest(release.name):
+                expected = release.cluster_expected if kind == "backup" else release.expected
                 scratch = self.scratch()
                 data_dir = scratch / "data"
                 written_s = release.unpack(kind, data_dir)
-                broker = Broker(data_dir, released.HTTP,
+                broker = Broker(data_dir, released.LISTENERS,
                                 released.clock_at(written_s, scratch))
                 self.addCleanup(broker.kill)
                 # The second start reads what this version has written.
                 for _ in range(2):
                     broker.start()
-                    self.assertEqual([], released.changes(
-                        release.expected, broker))
+                    self.assertEqual([], released.changes(expected, broker))
                     self.assertEqual(0, broker.stop(), broker.log_text())
 
     def test_after_a_clean_stop(self):
-        self.check("clean")
+        self.check("clean", self.releases)
 
     def test_after_a_kill(self):
-        self.check("killed")
+        self.check("killed", self.releases)
+
+    def test_a_backup_of_a_member_opens_alone(self):
+        releases = [release for release in self.releases if release.has_backup]
+        self.assertTrue(releases)
+        self.check("backup", releases)
 
 
 @needs_own_broker

@@ -172,7 +172,8 @@ class Operators(StompCase):
     def test_an_upgrade_opens_no_port_until_it_is_asked_to(self):
         self.broker.stop()
         self.broker.data_dir = self.directory / "old"
-        released.previous_release().unpack("clean", self.broker.data_dir)
+        # Version 0.3.0 is the last one without STOMP and MQTT.
+        released.Release("ca987cf").unpack("clean", self.broker.data_dir)
         self.broker.settings += ["mqtt.listeners.tcp.1=127.0.0.1:0"]
         self.broker.start()
         advice = "to open them, set stomp.enabled = true and mqtt.enabled = true"
