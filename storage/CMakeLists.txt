@@ -18,6 +18,7 @@ leveret_library(leveret_storage
         live_index.cc
         memory_store.cc
         outline_feed.cc
+        owned_entries.cc
         posix_fs.cc
         record.cc
         scratch.cc

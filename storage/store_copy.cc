@@ -1,6 +1,7 @@
 #include "storage/store_copy.h"
 
 #include "storage/durable_file.h"
+#include "storage/owned_entries.h"
 #include "storage/table_check.h"
 
 #include <algorithm>
@@ -22,14 +23,14 @@ constexpr std::uint64_t kSegmentBytes = 64ull << 20;
 StoreCopy::~StoreCopy() {
     clean(places_.data_dir);
     if (!begun_ || finished_) return;
-    std::error_code ignored;
-    for (const char* const name : {"store", "journal", "FORMAT", kMark})
-        std::filesystem::remove_all(places_.target / name, ignored);
+    (void)OwnedEntries(places_.target).remove({EntryRole::data});
 }
 
 void StoreCopy::clean(const Path& data_dir) {
-    std::error_code ignored;
-    std::filesystem::remove_all(data_dir / kLinks, ignored);
+    const OwnedEntries entries(data_dir);
+    (void)entries.remove(kLinks);
+    // RocksDB makes the links in this directory, and renames it at the end.
+    (void)entries.remove(std::string(kLinks) + ".tmp");
 }
 
 Result<void> StoreCopy::check_cancelled() const {
@@ -41,10 +42,11 @@ Result<void> StoreCopy::begin() {
     LVT_TRY(fs_.make_directory(places_.target));
     const Result<std::vector<std::string>> existing = fs_.list(places_.target);
     if (existing.has_error()) return existing.error();
-    if (!existing->empty()) {
+    const auto other = std::ranges::find_if_not(*existing, OwnedEntries::is_made_by_file_system);
+    if (other != existing->end()) {
         return Error{
             ErrorKind::invalid,
-            places_.target.string() + " is not empty ('" + existing->front() +
+            places_.target.string() + " is not empty ('" + *other +
                 "' is there): a copy needs a directory of its own"};
     }
     begun_ = true;

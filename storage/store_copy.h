@@ -16,7 +16,7 @@ public:
     struct Places {
         /// This is the directory of the running store.
         Path data_dir;
-        /// The copy goes into this directory, which must be empty or not exist.
+        /// The copy goes into this directory, which must be empty, a new volume, or not exist.
         Path target;
     };
     /// `is_cancelled` is polled often. The destructor removes an unfinished copy.

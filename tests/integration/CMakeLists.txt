@@ -58,7 +58,7 @@ set(management_files "definitions|http|link_api|long_names|management|queue_mess
 set(metrics_files "prometheus")
 set(net_files "access|connection|doors|oauth2|logins|mqtt|stomp|tls")
 set(sqs_files "sqs")
-set(storage_files "backup|crash|damage|disk|released|restore")
+set(storage_files "backup|crash|damage|data_directory|disk|released|restore")
 set(web_files "web_page")
 
 # Starting an interpreter costs as much as a short case. So `./dev test-rest` runs the cases of these

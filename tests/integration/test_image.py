@@ -103,6 +103,14 @@ rabbitmq-server $@ >/tmp/out
             volumes=[volume])
         self.assertIn("shop\n", said)
 
+    def test_only_the_brokers_files_change_their_owner(self):
+        old = self.image.write("data/rabbit@old/schema.DAT", "old")
+        own = self.image.write("data/spare-inodes/1", "")
+        self.image.run(SERVE + "rabbitmqctl -q stop",
+                       RABBITMQ_MNESIA_BASE="/data")
+        self.assertEqual([0, 0, 999], [path.stat().st_uid
+                                       for path in (old, old.parent, own)])
+
     def test_data_of_an_earlier_start_beside_the_volume_is_found(self):
         self.image.run(SERVE + "rabbitmqctl -q add_vhost shop\n"
                        "rabbitmqctl -q stop")

@@ -14,6 +14,7 @@ leveret_test(storage_test
         journal_reader_test.cc
         large_commits_test.cc
         memory_store_test.cc
+        owned_entries_test.cc
         record_test.cc
         scratch_test.cc
         segment_disk_test.cc

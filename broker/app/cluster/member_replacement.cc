@@ -49,10 +49,6 @@ std::vector<DelayingExchange> durable_delaying_exchanges(const Topology& topolog
     return found;
 }
 
-Result<void> as_result(const std::error_code& error) {
-    return error ? Result<void>(Error{ErrorKind::io, error.message()}) : Result<void>();
-}
-
 }  // namespace
 
 MemberReplacement::MemberReplacement(
@@ -168,21 +164,18 @@ void MemberReplacement::rescue_delayed(const Path& directory, JobDone done) {
 
 void MemberReplacement::discard_messages(const Path& directory, JobDone done) {
     run_job(
-        directory,
-        [directory] { return as_result(discard_set_aside_messages(directory)); },
-        std::move(done));
+        directory, [directory] { return discard_set_aside_messages(directory); }, std::move(done));
 }
 
 void MemberReplacement::delete_directory(const Path& directory) {
     threads_.push_back(named_thread("set-aside", [this, directory] {
-        // The identity goes last, so that a restart finds what an interruption has left.
-        std::error_code error = discard_set_aside_messages(directory);
-        if (!error) std::filesystem::remove_all(directory, error);
+        const Result<void> deleted = delete_set_aside(directory);
         log_.log(
-            error ? LogLevel::warning : LogLevel::info,
+            deleted.has_error() ? LogLevel::warning : LogLevel::info,
             "cluster: the replicas are complete again; {} {}",
             directory.string(),
-            error ? "cannot be deleted: " + error.message() : std::string("is deleted"));
+            deleted.has_error() ? "cannot be deleted: " + deleted.error().message
+                                : std::string("is deleted"));
     }));
 }
 

@@ -4,12 +4,14 @@
 #include "broker/app/node/store_salvage.h"
 #include "cluster/node/state_file.h"
 #include "storage/end_mark.h"
+#include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
 #include "storage/table_check.h"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <system_error>
 
 namespace lvt::broker {
@@ -36,21 +38,40 @@ Result<void> stage_file(
     return to.extension() == ".sst" ? storage::check_table(to) : Result<void>();
 }
 
-/// Creates `to` even if `from` does not exist.
+/// Copies the broker's files in the backup's directory `name`. The copy is created even if the
+/// backup lacks that directory.
 Result<void> stage_directory(
-    storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to,
+    storage::Fs& files, const BackupStaging& staging, const char* name,
     const std::atomic<bool>& cancelled) {
+    const std::filesystem::path to = staging.data_dir / kStagingDirectory / name;
     LVT_TRY(files.make_directory(to));
-    const Result<bool> exists = files.exists(from);
-    if (exists.has_error()) return exists.error();
-    if (!*exists) return {};
-    const Result<std::vector<std::string>> names = files.list(from);
+    const auto names = storage::OwnedEntries(staging.backup).list_in(name);
     if (names.has_error()) return names.error();
-    for (const std::string& name : *names) {
+    for (const std::string& file : *names) {
         if (cancelled) return Error{ErrorKind::io, "the broker stops"};
-        LVT_TRY(stage_file(files, from / name, to / name));
+        LVT_TRY(stage_file(files, staging.backup / name / file, to / file));
     }
     return files.sync_directory(to);
+}
+
+/// Fails if the node's directory `name` has a foreign entry, because it is replaced as a whole.
+Result<void> check_replaceable(
+    storage::Fs& files, const std::filesystem::path& data_dir, const char* name) {
+    const auto all = files.list(data_dir / name);
+    if (all.has_error() && all.error().kind == ErrorKind::not_found) return {};
+    if (all.has_error()) return all.error();
+    const auto owned = storage::OwnedEntries(data_dir).list_in(name);
+    if (owned.has_error()) return owned.error();
+    for (const std::string& entry : *all) {
+        // The running store may have deleted a file between the two listings.
+        std::error_code ignored;
+        const std::filesystem::path path = data_dir / name / entry;
+        if (!std::ranges::binary_search(*owned, entry) && std::filesystem::exists(path, ignored))
+            return Error{
+                ErrorKind::invalid,
+                fmt::format("{} does not belong to the broker: move it away", path.string())};
+    }
+    return {};
 }
 
 /// `marked` is the folder with the file `copied`.
@@ -87,8 +108,10 @@ Result<void> copy_and_salvage(
     if (origin.has_error()) return origin.error();
     const std::filesystem::path target = staging.data_dir / kStagingDirectory;
     LVT_TRY(files.make_directory(target));
-    for (const char* const name : {"store", "journal"})
-        LVT_TRY(stage_directory(files, backup / name, target / name, cancelled));
+    for (const char* const name : {"store", "journal"}) {
+        LVT_TRY(check_replaceable(files, staging.data_dir, name));
+        LVT_TRY(stage_directory(files, staging, name, cancelled));
+    }
     LVT_TRY(stage_file(files, backup / "FORMAT", target / "FORMAT"));
     LVT_TRY(salvage_store(side_store_options(target), *origin, log));
     return files.sync_directory(staging.data_dir);
@@ -100,7 +123,7 @@ Result<void> stage_backup(
     const BackupStaging& staging, const std::atomic<bool>& cancelled, LogSink& log) {
     std::error_code ignored;
     const std::filesystem::path own = staging.backup / kOwnMarkDirectory;
-    const bool is_set_aside = std::filesystem::exists(own, ignored);
+    const bool is_set_aside = std::filesystem::is_directory(own, ignored);
     Result<void> staged =
         copy_and_salvage(staging, is_set_aside ? own : staging.backup, cancelled, log);
     if (is_set_aside && staged.has_error() && staged.error().kind == ErrorKind::corrupt) {
@@ -121,8 +144,7 @@ Result<void> stage_backup(
 }
 
 void discard_staged_backup(const std::filesystem::path& data_dir) {
-    std::error_code ignored;
-    std::filesystem::remove_all(data_dir / kStagingDirectory, ignored);
+    (void)storage::OwnedEntries(data_dir).remove(kStagingDirectory);
 }
 
 Result<void> adopt_staged_backup(const std::filesystem::path& data_dir) {
@@ -130,15 +152,12 @@ Result<void> adopt_staged_backup(const std::filesystem::path& data_dir) {
     const auto lock = files.lock(data_dir / "lock");
     if (lock.has_error()) return lock.error();
     const std::filesystem::path staged = data_dir / kStagingDirectory;
-    std::error_code error;
-    std::filesystem::remove(data_dir / storage::EndMark::kName, error);
-    if (error) return staging_error(data_dir / storage::EndMark::kName, error);
-    for (const char* const name : {"store", "journal", "copied", "FORMAT"}) {
-        const Result<bool> is_staged = files.exists(staged / name);
-        if (is_staged.has_error()) return is_staged.error();
-        if (!*is_staged) continue;
-        std::filesystem::remove_all(data_dir / name, error);
-        if (error) return staging_error(data_dir / name, error);
+    const storage::OwnedEntries entries(data_dir);
+    LVT_TRY(entries.remove(storage::EndMark::kName));
+    const auto names = storage::OwnedEntries(staged).list({storage::EntryRole::data});
+    if (names.has_error()) return names.error();
+    for (const std::string& name : *names) {
+        LVT_TRY(entries.remove(name));
         LVT_TRY(files.rename(staged / name, data_dir / name));
         LVT_TRY(files.sync_directory(data_dir));
         LVT_TRY(files.sync_directory(staged));

@@ -1,19 +1,20 @@
 #include "broker/app/node/node_reset.h"
 
 #include "broker/config/host/data_dir.h"
+#include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
 
 namespace lvt::broker {
-namespace {
-
-Error fault(const std::filesystem::path& path, const std::error_code& error) {
-    return Error{ErrorKind::io, fmt::format("reset: {}: {}", path.string(), error.message())};
-}
-
-}  // namespace
 
 Result<void> mark_reset(const std::filesystem::path& data_dir) {
     storage::PosixFs fs;
+    std::error_code ignored;
+    if (std::filesystem::exists(data_dir / kResetMarkFile, ignored) && !awaits_reset(data_dir))
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "{} does not belong to the broker, which needs that name: move it away",
+                (data_dir / kResetMarkFile).string())};
     auto file = fs.open(data_dir / kResetMarkFile, storage::OpenMode::create);
     if (file.has_error()) return file.error();
     LVT_TRY((*file)->sync());
@@ -21,19 +22,14 @@ Result<void> mark_reset(const std::filesystem::path& data_dir) {
 }
 
 Result<void> finish_reset(const std::filesystem::path& data_dir, LogSink& log) {
-    std::error_code error;
-    if (data_dir.empty() || !std::filesystem::exists(data_dir / kResetMarkFile, error)) return {};
+    if (!awaits_reset(data_dir)) return {};
     log.log(LogLevel::warning, "reset: all data in {} is removed", data_dir.string());
     storage::PosixFs fs;
     // Whoever made the mark may have been killed before it was durable; without it a crash would leave half of the data.
     LVT_TRY(fs.sync_directory(data_dir));
-    for (const auto& entry : std::filesystem::directory_iterator(data_dir, error)) {
-        const std::filesystem::path name = entry.path().filename();
-        if (name == kResetMarkFile || name == kProtocolsMarkFile) continue;
-        std::filesystem::remove_all(entry.path(), error);
-        if (error) return fault(entry.path(), error);
-    }
-    if (error) return fault(data_dir, error);
+    using enum storage::EntryRole;
+    LVT_TRY(storage::OwnedEntries(data_dir).remove(
+        {data, identity, disposable, set_aside, bookkeeping}));
     LVT_TRY(fs.sync_directory(data_dir));
     LVT_TRY(fs.remove(data_dir / kResetMarkFile));
     return fs.sync_directory(data_dir);

@@ -10,7 +10,7 @@ namespace lvt::broker {
 
 /// From now on the data is as good as gone. Durable when it answers.
 [[nodiscard]] Result<void> mark_reset(const std::filesystem::path& data_dir);
-/// Where the mark is: removes everything in the directory, the mark last.
+/// If the directory has the mark, removes the broker's entries in it, and the mark last.
 [[nodiscard]] Result<void> finish_reset(const std::filesystem::path& data_dir, LogSink& log);
 
 }  // namespace lvt::broker

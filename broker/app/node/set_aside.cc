@@ -3,14 +3,13 @@
 #include "cluster/node/lineage.h"
 #include "cluster/node/state_file.h"
 #include "storage/durable_file.h"
-#include "storage/end_mark.h"
+#include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
 #include "storage/store_options.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <limits>
 
 namespace lvt::broker {
@@ -21,8 +20,6 @@ constexpr const char* kIdentityDirectory = "cluster";
 constexpr std::size_t kFewestMembersToRejoin = 3;
 constexpr const char* kReasonFile = "reason";
 constexpr std::uint64_t kReasonBytesMax = 4096;
-constexpr std::array<const char*, 5> kStoreFiles{
-    "journal", "store", storage::EndMark::kName, "FORMAT", "copied"};
 
 const char* file_name_of(SetAsideMark mark) {
     if (mark == SetAsideMark::kept) return "kept";
@@ -82,8 +79,7 @@ bool is_rejoining(const std::filesystem::path& data_dir) {
 Result<void> restart_rejoining(
     const std::filesystem::path& data_dir, std::string_view reason, LogSink& log) {
     log.log(LogLevel::error, "cluster: {}. This node starts its repair again", reason);
-    if (const std::error_code error = discard_set_aside_messages(data_dir))
-        return Error{ErrorKind::io, fmt::format("{}: {}", data_dir.string(), error.message())};
+    LVT_TRY(discard_set_aside_messages(data_dir));
     return storage::PosixFs().sync_directory(data_dir);
 }
 
@@ -127,16 +123,17 @@ Result<void> set_aside(
         reason,
         target.string());
     // These files are deleted first, which frees space on a full disk.
-    std::error_code ignored;
-    for (const char* const name : {"ballast", "scratch", "copying"})
-        std::filesystem::remove_all(data_dir / name, ignored);
+    const storage::OwnedEntries entries(data_dir);
+    (void)entries.remove({storage::EntryRole::disposable});
     LVT_TRY(files.make_directory(target));
     LVT_TRY(files.sync_directory(data_dir));
-    std::filesystem::remove(data_dir / storage::kTableLossPermission, ignored);
+    (void)entries.remove(storage::kTableLossPermission);
     // A restore needs the member's own mark to read the ends of its logs.
     LVT_TRY(files.make_directory(target / kOwnMarkDirectory));
     LVT_TRY(move_if_present(files, data_dir / "copied", target / kOwnMarkDirectory / "copied"));
-    for (const char* const name : kStoreFiles)
+    const auto data = entries.list({storage::EntryRole::data});
+    if (data.has_error()) return data.error();
+    for (const std::string& name : *data)
         LVT_TRY(move_if_present(files, data_dir / name, target / name));
     // With this mark a single broker opens the directory like a backup (storage/store_copy.h).
     const std::string all_commits = fmt::format("{}\n", std::numeric_limits<std::uint64_t>::max());
@@ -193,8 +190,8 @@ Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& lo
 
 bool awaits_new_store(const std::filesystem::path& data_dir) {
     const auto earlier = list_set_aside(data_dir);
-    const Result<bool> has_store = storage::PosixFs().exists(data_dir / "journal");
-    return earlier.has_value() && !earlier->empty() && has_store.has_value() && !*has_store;
+    return earlier.has_value() && !earlier->empty() &&
+           !storage::OwnedEntries(data_dir).has("journal");
 }
 
 cluster::NodeId choose_member_id(const std::filesystem::path& data_dir, Random& random) {
@@ -219,25 +216,21 @@ std::uint64_t set_aside_bytes(const std::filesystem::path& directory) {
     return bytes;
 }
 
-std::error_code discard_set_aside_messages(const std::filesystem::path& directory) {
-    std::error_code error;
-    for (const char* const name : kStoreFiles) {
-        std::filesystem::remove_all(directory / name, error);
-        if (error) break;
-    }
-    return error;
+Result<void> discard_set_aside_messages(const std::filesystem::path& directory) {
+    return storage::OwnedEntries(directory).remove({storage::EntryRole::data});
+}
+
+Result<void> delete_set_aside(const std::filesystem::path& directory) {
+    // The messages go before the identity, so that a restart finds what an interruption has left.
+    LVT_TRY(discard_set_aside_messages(directory));
+    return storage::OwnedEntries(directory.parent_path()).remove(directory.filename().string());
 }
 
 Result<std::vector<SetAside>> list_set_aside(const std::filesystem::path& data_dir) {
     std::vector<SetAside> out;
-    storage::PosixFs files;
-    const Result<bool> exists = files.exists(data_dir);
-    if (exists.has_error()) return exists.error();
-    if (!*exists) return out;
-    const Result<std::vector<std::string>> names = files.list(data_dir);
+    const auto names = storage::OwnedEntries(data_dir).list({storage::EntryRole::set_aside});
     if (names.has_error()) return names.error();
     for (const std::string& name : *names) {
-        if (!name.starts_with(kSetAsidePrefix)) continue;
         auto state = load_member(data_dir / name);
         if (state.has_error()) return std::move(state).error();
         if (*state) out.push_back({data_dir / name, std::move(**state)});

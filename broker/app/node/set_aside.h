@@ -69,7 +69,9 @@ void remove_mark(const std::filesystem::path& directory, SetAsideMark mark);
 /// Returns the disk space that a directory set-aside-ID takes.
 [[nodiscard]] std::uint64_t set_aside_bytes(const std::filesystem::path& directory);
 /// Deletes the messages in a directory set-aside-ID. Its identity and its marks remain.
-[[nodiscard]] std::error_code discard_set_aside_messages(const std::filesystem::path& directory);
+[[nodiscard]] Result<void> discard_set_aside_messages(const std::filesystem::path& directory);
+/// Deletes a directory set-aside-ID, except for files that the broker has not written.
+[[nodiscard]] Result<void> delete_set_aside(const std::filesystem::path& directory);
 
 /// Returns the data that has been set aside, the most recent last.
 [[nodiscard]] Result<std::vector<SetAside>> list_set_aside(const std::filesystem::path& data_dir);

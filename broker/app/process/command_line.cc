@@ -120,6 +120,9 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
         ->check(CLI::IsMember({"table", "json"}));
     CLI::App* const doctor = app.add_subcommand("doctor", "check whether a broker can start here");
     add_config_options(*doctor, options);
+    CLI::App* const files =
+        app.add_subcommand("files", "list the broker's own entries in its data directory");
+    add_config_options(*files, options);
     CLI::App* const test = app.add_subcommand("test", "run a broker for tests, with the test kit");
     add_test_options(*test, options);
     if (argc > 1 && std::string_view(argv[1]) == "test") {
@@ -147,9 +150,10 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
         options.test.settings.set = std::move(arguments->set);
         return CommandLine{CommandLine::Verb::test, {}, false, std::move(options.test)};
     }
-    const CommandLine::Verb verb = config->parsed()   ? CommandLine::Verb::config
-                                   : doctor->parsed() ? CommandLine::Verb::doctor
-                                                      : CommandLine::Verb::serve;
+    CommandLine::Verb verb = CommandLine::Verb::serve;
+    if (config->parsed()) verb = CommandLine::Verb::config;
+    if (doctor->parsed()) verb = CommandLine::Verb::doctor;
+    if (files->parsed()) verb = CommandLine::Verb::files;
     return CommandLine{verb, std::move(*arguments), options.formatter == "json"};
 }
 

@@ -10,6 +10,7 @@
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
 #include "broker/load/bench.h"
+#include "storage/owned_entries.h"
 
 #include <fmt/format.h>
 #include <malloc.h>
@@ -45,6 +46,26 @@ int run_doctor(const lvt::broker::CommandLine& line) {
     return lvt::broker::report(lvt::broker::examine(*config));
 }
 
+/// Prints one path per line. With --data-dir, the configuration is not read.
+int print_files(const lvt::broker::CommandLine& line) {
+    std::optional<std::filesystem::path> directory = line.arguments.data_dir;
+    if (!directory) {
+        const auto config = lvt::broker::load_process_config(line.arguments);
+        if (config.has_error()) {
+            fmt::print(stderr, "leveret: {}\n", config.error().message);
+            return lvt::broker::kConfigExitCode;
+        }
+        directory = config->data_dir;
+    }
+    const auto names = lvt::storage::OwnedEntries(*directory).list();
+    if (names.has_error()) {
+        fmt::print(stderr, "leveret: {}\n", names.error().message);
+        return EXIT_FAILURE;
+    }
+    for (const std::string& name : *names) fmt::print("{}\n", (*directory / name).string());
+    return 0;
+}
+
 int run(int argc, char** argv) {
     if (lvt::broker::acts_as_ctl(argv[0])) return lvt::broker::run_ctl(argc, argv);
     // These have command lines of their own.
@@ -61,6 +82,7 @@ int run(int argc, char** argv) {
     if (line.arguments.isolated) ::clearenv();
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
+    if (line.verb == lvt::broker::CommandLine::Verb::files) return print_files(line);
     if (line.verb == lvt::broker::CommandLine::Verb::test) {
 #ifdef LEVERET_WITHOUT_KIT
         fmt::print(stderr, "leveret: {}\n", lvt::broker::missing_part("LEVERET_KIT"));

@@ -1,9 +1,10 @@
 #include "broker/config/host/data_dir.h"
 
+#include "storage/owned_entries.h"
+
 #include <unistd.h>
 
 #include <string_view>
-#include <system_error>
 
 namespace lvt::broker {
 
@@ -19,19 +20,20 @@ std::map<std::string, std::string> process_environment() {
 }
 
 bool holds_data(const std::filesystem::path& directory) {
-    std::error_code error;
-    return std::filesystem::exists(directory / "journal", error);
+    return storage::OwnedEntries(directory).has("journal");
 }
 
 bool belongs_to_cluster(const std::filesystem::path& directory) {
-    std::error_code error;
-    return std::filesystem::exists(directory / "cluster", error);
+    return storage::OwnedEntries(directory).has("cluster");
+}
+
+bool awaits_reset(const std::filesystem::path& directory) {
+    return storage::OwnedEntries(directory).has(kResetMarkFile);
 }
 
 bool predates_protocols(const std::filesystem::path& directory) {
-    std::error_code error;
-    return !directory.empty() && (holds_data(directory) || belongs_to_cluster(directory)) &&
-           !std::filesystem::exists(directory / kProtocolsMarkFile, error);
+    return (holds_data(directory) || belongs_to_cluster(directory)) &&
+           !storage::OwnedEntries(directory).has(kProtocolsMarkFile);
 }
 
 }  // namespace lvt::broker

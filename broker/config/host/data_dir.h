@@ -18,6 +18,7 @@ inline constexpr const char* kDataDirVariables[] = {
 [[nodiscard]] bool belongs_to_cluster(const std::filesystem::path& directory);
 /// While this file is in a data directory, the next start removes all data.
 inline constexpr const char* kResetMarkFile = "reset";
+[[nodiscard]] bool awaits_reset(const std::filesystem::path& directory);
 
 /// A version with STOMP and MQTT has created the data in a directory that has this file.
 inline constexpr const char* kProtocolsMarkFile = "PROTOCOLS";

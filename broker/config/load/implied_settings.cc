@@ -151,9 +151,8 @@ bool implies_cluster_listener(const Config& config) {
         return one.first == "cluster.secret" || one.first == "cluster.advertise";
     });
     if (!only_secret || config.data_dir.empty()) return false;
-    std::error_code error;
     return !holds_data(config.data_dir) || belongs_to_cluster(config.data_dir) ||
-           std::filesystem::exists(config.data_dir / kResetMarkFile, error);
+           awaits_reset(config.data_dir);
 }
 
 PluginNames finish_deployment(

@@ -16,8 +16,8 @@ protected:
         std::string pattern = (fs::temp_directory_path() / "leveret-reset-XXXXXX").string();
         ASSERT_NE(::mkdtemp(pattern.data()), nullptr);
         directory_ = pattern;
-        fs::create_directories(directory_ / "store" / "deep");
-        std::ofstream(directory_ / "store" / "deep" / "file") << "data";
+        fs::create_directories(directory_ / "store");
+        std::ofstream(directory_ / "store" / "CURRENT") << "data";
         std::ofstream(directory_ / "lock");
     }
     void TearDown() override { fs::remove_all(directory_); }
@@ -28,7 +28,7 @@ protected:
 
 TEST_F(NodeReset, WithoutTheMarkNothingIsRemoved) {
     ASSERT_TRUE(finish_reset(directory_, log_).has_value());
-    EXPECT_TRUE(fs::exists(directory_ / "store" / "deep" / "file"));
+    EXPECT_TRUE(fs::exists(directory_ / "store" / "CURRENT"));
     EXPECT_TRUE(finish_reset({}, log_).has_value());
     EXPECT_TRUE(finish_reset(directory_ / "nowhere", log_).has_value());
 }
@@ -38,9 +38,17 @@ TEST_F(NodeReset, TheNextStartRemovesEverythingOnce) {
     EXPECT_TRUE(fs::exists(directory_ / "store"));
     ASSERT_TRUE(finish_reset(directory_, log_).has_value());
     EXPECT_TRUE(fs::is_empty(directory_));
-    std::ofstream(directory_ / "new");
+    std::ofstream(directory_ / "FORMAT");
     ASSERT_TRUE(finish_reset(directory_, log_).has_value());
-    EXPECT_TRUE(fs::exists(directory_ / "new"));
+    EXPECT_TRUE(fs::exists(directory_ / "FORMAT"));
+}
+
+TEST_F(NodeReset, AForeignFileWithTheNameOfTheMarkIsNeitherObeyedNorOverwritten) {
+    std::ofstream(directory_ / "reset") << "#!/bin/sh";
+    EXPECT_TRUE(mark_reset(directory_).has_error());
+    ASSERT_TRUE(finish_reset(directory_, log_).has_value());
+    EXPECT_TRUE(fs::exists(directory_ / "store" / "CURRENT"));
+    EXPECT_FALSE(fs::is_empty(directory_ / "reset"));
 }
 
 }  // namespace

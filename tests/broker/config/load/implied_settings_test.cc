@@ -24,9 +24,9 @@ TEST_F(ImpliedSettings, ABlankNodeWithASecretListensForPeers) {
 TEST_F(ImpliedSettings, StandaloneDataStaysStandalone) {
     set("data_dir", directory_.string());
     set("cluster.secret", "shared");
-    write("", "journal");
+    std::filesystem::create_directory(directory_ / "journal");
     EXPECT_FALSE(wants_cluster(load()));
-    write("", "cluster");
+    std::filesystem::create_directory(directory_ / "cluster");
     EXPECT_TRUE(wants_cluster(load()));
     sources_.ephemeral = true;
     EXPECT_FALSE(wants_cluster(load()));
