@@ -6,6 +6,7 @@
 #include "broker/config/host/data_dir.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
+#include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
 
@@ -70,11 +71,9 @@ Result<void> add_log_ends(
             ? Result<void>(copied.error())
             : salvage_store(
                   side_store_options(backup), {node, copied->value_or(storage::Lsn{})}, log);
-    std::error_code ignored;
-    std::filesystem::remove(backup / "lock", ignored);
-    if (salvaged.has_value()) return salvaged;
-    for (const char* const name : {"FORMAT", "copied", "store", "journal"})
-        std::filesystem::remove_all(backup / name, ignored);
+    const storage::OwnedEntries entries(backup);
+    (void)entries.remove({storage::EntryRole::bookkeeping});
+    if (salvaged.has_error()) (void)entries.remove({storage::EntryRole::data});
     return salvaged;
 }
 

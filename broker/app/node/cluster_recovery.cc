@@ -4,6 +4,7 @@
 #include "broker/app/node/store_salvage.h"
 #include "cluster/node/state_file.h"
 #include "storage/durable_file.h"
+#include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
 
@@ -54,13 +55,13 @@ Result<void> dissolve_cluster(
     LVT_TRY(mark_cluster_recovery(data_dir, RecoverFrom::own_data));
     LVT_TRY(salvage_own_store(node, options, log));
     // The rename removes both copies of the node's state at once.
-    const std::filesystem::path former = data_dir / "cluster.former";
+    const char* const former = "cluster.former";
+    const storage::OwnedEntries entries(data_dir);
     storage::PosixFs files;
-    std::error_code ignored;
-    std::filesystem::remove_all(former, ignored);
-    LVT_TRY(files.rename(data_dir / "cluster", former));
+    (void)entries.remove(former);
+    LVT_TRY(files.rename(data_dir / "cluster", data_dir / former));
     LVT_TRY(files.sync_directory(data_dir));
-    std::filesystem::remove_all(former, ignored);
+    (void)entries.remove(former);
     LVT_TRY(files.remove(data_dir / kRecoveryMark));
     return files.sync_directory(data_dir);
 }
@@ -68,7 +69,7 @@ Result<void> dissolve_cluster(
 Result<void> finish_cluster_recovery(
     const std::filesystem::path& data_dir, const storage::StoreOptions& options, Random& random,
     LogSink& log) {
-    if (data_dir.empty()) return {};
+    if (!storage::OwnedEntries(data_dir).has(kRecoveryMark)) return {};
     storage::PosixFs files;
     const auto mark = storage::load_file(files, data_dir / kRecoveryMark, kRecoveryMarkBytesMax);
     if (mark.has_error()) return mark.error();
