@@ -46,6 +46,7 @@ leveret_library(leveret_rocks_store
         store_copy.cc
         table_check.cc
         table_repair.cc
+        table_sweeper.cc
     LIBRARIES leveret_storage)
 target_include_directories(leveret_rocks_store SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR})
 target_link_libraries(leveret_rocks_store PRIVATE ${ROCKSDB_LIBRARY})

@@ -16,6 +16,12 @@ constexpr std::uint64_t kBallastExtentBytes = 4 << 20;
 constexpr std::uint64_t kInodesToStart = 12;
 constexpr std::uint64_t kSpareInodes = 2 * kInodesToStart;
 
+/// Returns true if most of the file occupies no blocks.
+bool is_mostly_holes(File& file, std::uint64_t size) {
+    const Result<std::uint64_t> occupied = file.occupied_bytes();
+    return occupied.has_value() && *occupied < size / 2;
+}
+
 }  // namespace
 
 Result<void> Ballast::adopt() {
@@ -27,6 +33,8 @@ Result<void> Ballast::adopt() {
     if (file.has_error()) return file.error();
     const Result<std::uint64_t> size = (*file)->size();
     if (size.has_error()) return size.error();
+    // A copy of the directory may have turned the file into holes. fill() allocates it again.
+    if (is_mostly_holes(**file, *size)) return fs_.remove(path_);
     if (*size > bytes_) LVT_TRY((*file)->truncate(bytes_));
     size_ = adopted_ = std::min(*size, bytes_);
     wanted_ = std::max(wanted_.load(), size_);
@@ -99,6 +107,13 @@ bool Ballast::grow(std::uint64_t bytes) {
     if (grown.has_value()) grown = fs_.sync_directory(path_.parent_path());
     if (grown.has_value()) {
         size_ = bytes;
+        if (is_mostly_holes(**file, bytes) && !std::exchange(has_warned_, true))
+            log_.log(
+                LogLevel::warning,
+                "the ballast {} occupies no blocks, because its file system does not reserve "
+                "space. On a full disk, acknowledgements and restarts may fail. Use ext4, XFS or "
+                "btrfs, or raise disk_free_limit",
+                path_.string());
         return true;
     }
     // A part of the space may have been allocated.

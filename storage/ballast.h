@@ -35,7 +35,8 @@ public:
     /// Counts data that the store has found or written. Returns true if fill() should now make the
     /// file larger. It does not block; only one thread at a time may call it.
     bool count_data(std::uint64_t bytes);
-    /// Grows the file to its target size, if the disk has several times the missing space.
+    /// Grows the file to its target size, if the disk has several times the missing space. It
+    /// warns once if the file system reserves no blocks for the file.
     void fill();
     /// Reserves again what was released since adopt(), as far as there is space. It is used after
     /// an operation that needed the space only briefly.
@@ -61,6 +62,7 @@ private:
     std::uint64_t size_ = 0;
     std::uint64_t adopted_ = 0;
     bool used_ = false;
+    bool has_warned_ = false;
 };
 
 }  // namespace lvt::storage

@@ -5,6 +5,7 @@
 #include "storage/named_thread.h"
 #include "storage/patient_files.h"
 #include "storage/table_repair.h"
+#include "storage/table_sweeper.h"
 
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
@@ -170,6 +171,8 @@ public:
         if (!db_) return answer(status);
         let_forked_children_exit();
         memtables_ = db_->GetDBOptions().write_buffer_manager;
+        sweepers_.emplace_back(*db_, family(Space::messages), *message_filter_);
+        sweepers_.emplace_back(*db_, family(Space::bodies), *body_filter_);
         return answer(status);
     }
 
@@ -229,6 +232,7 @@ public:
         if (!repairing_) set_auto_compactions(allowed);
     }
 
+    Result<bool> sweep() override;
     std::vector<Path> tables() override;
     Result<void> repair() override;
     Result<void> link_to(const Path& dir) override;
@@ -264,7 +268,7 @@ private:
     std::mutex mutex_;
     bool compacts_itself_;    // guarded by mutex_
     bool repairing_ = false;  // guarded by mutex_
-    /// Keeps compact() and repair() apart.
+    /// Keeps compact(), sweep() and repair() apart.
     std::mutex compaction_mutex_;
     std::atomic<bool> stopping_{false};
     std::shared_ptr<LiveFilterFactory> message_filter_ =
@@ -277,6 +281,7 @@ private:
     std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
     std::unique_ptr<rocksdb::DB> db_;
     std::vector<rocksdb::ColumnFamilyHandle*> families_;
+    std::vector<TableSweeper> sweepers_;  // guarded by compaction_mutex_
 };
 
 // Chosen by measurement: large tables that are written once and read in order, and nothing that wakes up while idle.
@@ -340,8 +345,12 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
         options.max_bytes_for_level_base = 512 << 20;
         options.target_file_size_base = 64 << 20;
         options.arena_block_size = 1 << 20;
-        // Does what no drained range has asked for; RocksDB looks only when it compacts anyway.
-        options.periodic_compaction_seconds = 3600;
+        // Age is no reason to rewrite a table. With a compaction filter, both default to 30 days.
+        options.periodic_compaction_seconds = 0;
+        options.ttl = 0;
+        options.table_properties_collector_factories.push_back(make_table_sampler(
+            space == Space::messages ? LiveFilterFactory::Of::messages
+                                     : LiveFilterFactory::Of::bodies));
     }
     if (space == Space::messages) {
         options.compression = rocksdb::kLZ4Compression;
@@ -349,6 +358,18 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     }
     if (space == Space::bodies) options.compaction_filter_factory = body_filter_;
     return options;
+}
+
+Result<bool> ChunkDbOfRocks::sweep() {
+    const std::lock_guard no_repair(compaction_mutex_);
+    // A failure does not keep the other key space from freeing space.
+    Result<bool> outcome = true;
+    for (TableSweeper& sweeper : sweepers_) {
+        const rocksdb::Status status = sweeper.sweep();
+        if (status.ok() || outcome.has_error()) continue;
+        outcome = status.IsAborted() ? Result<bool>(false) : to_error(status, options_.dir);
+    }
+    return outcome;
 }
 
 std::vector<Path> ChunkDbOfRocks::tables() {

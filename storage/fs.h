@@ -48,6 +48,8 @@ public:
     /// system can.
     virtual Result<void> release(std::uint64_t offset, std::uint64_t size) = 0;
     virtual Result<std::uint64_t> size() = 0;
+    /// Returns the space that the file occupies on the disk, which holes do not count towards.
+    virtual Result<std::uint64_t> occupied_bytes() { return size(); }
     /// From here on octets go between memory and disk without the page cache, or with it again. True where they do without: offsets, sizes and
     /// addresses must be multiples of kBlockBytes then. Syncs are needed as before. Nobody else may use the file during the call.
     virtual bool bypass_cache(bool /*wanted*/) { return false; }

@@ -37,9 +37,33 @@ SkipUntil judge_chunk(const LiveIndex& live, ByteView key, ByteView value) {
 SkipUntil judge_body(const LiveIndex& live, ByteView key, ByteView value) {
     const std::optional<BodyRef> ref = parse_body_key(key);
     const Result<BodyPart> part = decode_body_part(value);
-    if (!ref || part.has_error() || !live.all_dead(part->targets)) return std::nullopt;
+    // A target's queue is unknown if it was deleted and its marker is gone. It cannot be a new
+    // queue, because an index is published before the entries of its retirement are written.
+    if (!ref || part.has_error() || live.any_live(part->targets)) return std::nullopt;
     // All parts of a body have the same targets.
     return body_end_key(*ref);
+}
+
+SkipUntil judge_entry(
+    LiveFilterFactory::Of of, const LiveIndex& live, ByteView key, ByteView value) {
+    return of == LiveFilterFactory::Of::messages ? judge_chunk(live, key, value)
+                                                 : judge_body(live, key, value);
+}
+
+std::vector<Target> messages_of_chunk(ByteView key, ByteView value) {
+    std::vector<Target> messages;
+    const std::optional<ParsedChunkKey> parsed = parse_chunk_key(key);
+    if (!parsed) return messages;
+    Result<ChunkReader> chunk = ChunkReader::open(value, parsed->lane.priority);
+    if (chunk.has_error()) return messages;
+    for (auto next = chunk->next(); next.has_value() && *next; next = chunk->next())
+        messages.push_back({parsed->queue, (*next)->seq});
+    return messages;
+}
+
+std::vector<Target> messages_of_body(ByteView value) {
+    Result<BodyPart> part = decode_body_part(value);
+    return part.has_error() ? std::vector<Target>() : std::move(part->targets);
 }
 
 class LiveFilter final : public rocksdb::CompactionFilter {
@@ -54,9 +78,7 @@ public:
     Decision FilterV2(
         int, const rocksdb::Slice& key, ValueType, const rocksdb::Slice& value, std::string*,
         std::string* skip_until) const override {
-        const bool messages = of_ == LiveFilterFactory::Of::messages;
-        SkipUntil until = messages ? judge_chunk(*live_, key_view(key), key_view(value))
-                                   : judge_body(*live_, key_view(key), key_view(value));
+        SkipUntil until = judge_entry(of_, *live_, key_view(key), key_view(value));
         if (!until) return Decision::kKeep;
         *skip_until = std::move(*until);
         return Decision::kRemoveAndSkipUntil;
@@ -72,6 +94,23 @@ private:
 void LiveFilterFactory::set_live(std::shared_ptr<const LiveIndex> live) {
     const std::lock_guard lock(mutex_);
     live_ = std::move(live);
+}
+
+std::shared_ptr<const LiveIndex> LiveFilterFactory::live() {
+    const std::lock_guard lock(mutex_);
+    return live_;
+}
+
+bool LiveFilterFactory::drops(const LiveIndex& live, ByteView key, ByteView value) const {
+    return judge_entry(of_, live, key, value).has_value();
+}
+
+Target LiveFilterFactory::last_live_message(
+    const LiveIndex& live, ByteView key, ByteView value) const {
+    std::vector<Target> messages =
+        of_ == Of::messages ? messages_of_chunk(key, value) : messages_of_body(value);
+    while (!messages.empty() && !live.is_live(messages.back())) messages.pop_back();
+    return messages.empty() ? Target{} : messages.back();
 }
 
 std::unique_ptr<rocksdb::CompactionFilter> LiveFilterFactory::CreateCompactionFilter(

@@ -17,6 +17,13 @@ public:
     explicit LiveFilterFactory(Of of) : of_(of) {}
 
     void set_live(std::shared_ptr<const LiveIndex> live);
+    /// Returns null before the first set_live().
+    std::shared_ptr<const LiveIndex> live();
+
+    /// Returns whether a filter with this index drops the entry.
+    bool drops(const LiveIndex& live, ByteView key, ByteView value) const;
+    /// Returns a message of an unknown queue if the entry has no live one.
+    Target last_live_message(const LiveIndex& live, ByteView key, ByteView value) const;
 
     const char* Name() const override { return "leveret.live"; }
     bool ShouldFilterTableFileCreation(rocksdb::TableFileCreationReason) const override {

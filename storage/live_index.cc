@@ -64,11 +64,6 @@ bool LiveIndex::may_live(const TargetRun& target) const {
     return std::max(first, end_of_run_at(entry->settled, first)) < target.run.end();
 }
 
-bool LiveIndex::all_dead(const std::vector<Target>& targets) const {
-    return std::all_of(
-        targets.begin(), targets.end(), [this](const Target& t) { return is_dead(t); });
-}
-
 bool LiveIndex::is_deleted(QueueUid queue) const {
     const Entry* entry = find(queue);
     return entry != nullptr && entry->deleted;

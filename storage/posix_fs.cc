@@ -140,6 +140,12 @@ public:
         return static_cast<std::uint64_t>(status.st_size);
     }
 
+    Result<std::uint64_t> occupied_bytes() override {
+        struct stat status {};
+        if (::fstat(descriptor_, &status) != 0) return failed("stat", path_, errno);
+        return static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE;
+    }
+
     bool bypass_cache(bool wanted) override {
         const int flags = ::fcntl(descriptor_, F_GETFL);
         if (flags < 0) return false;

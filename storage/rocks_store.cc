@@ -211,6 +211,7 @@ Result<void> RocksStore::start(StoreEvents events) {
     {
         const Lock lock(mutex_);
         events_ = std::move(events);
+        sweep_due_ = db_ != nullptr;
     }
     journal_.start(
         {[this](Lsn lsn) { on_durable(lsn); }, [this](Error error) { fatal(std::move(error)); }});

@@ -8,6 +8,8 @@
 // DIR/ballast   space to fall back on when the disk is full
 // DIR/last-commit  how far the journal has been durable (end_mark.h)
 // DIR/spare-inodes/  empty files that are removed when a start finds no free inodes
+//
+// A new file must also be added to owned_entries.cc.
 #pragma once
 
 #include "storage/ballast.h"
@@ -22,6 +24,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <set>
 #include <thread>
 
 namespace lvt::storage {
@@ -104,8 +107,6 @@ private:
     Result<void> forget_gone();
     Result<void> insist(const std::function<Result<void>()>& operation);
     bool compaction_fits(std::uint64_t cold_bytes);
-    /// Compacts a range, waiting for space. A damaged table is logged and leaves the range as is.
-    Result<void> compact(ChunkDb::Space space, ByteView lower, ByteView upper);
 
     // rocks_store_damage.cc
     /// Writes RocksDB's file CURRENT again if it is damaged and only one manifest can be meant.
@@ -126,9 +127,11 @@ private:
 
     Result<void> run_reclaimer();
     std::map<QueueUid, Reclaim> ready_reclaims();
-    void publish_floors(std::map<QueueUid, Reclaim>& ready);
-    Result<void> reclaim_messages(const std::map<QueueUid, Reclaim>& ready);
-    Result<void> reclaim_bodies();
+    void publish_floors(const std::map<QueueUid, Reclaim>& ready);
+    /// Frees the space of settled messages, and asks for another sweep if this one is incomplete.
+    Result<void> sweep();
+    /// Passes the deleted queues that have no chunks left to forget_gone().
+    Result<void> find_gone();
 
     Fs& fs_;
     StoreOptions options_;
@@ -174,10 +177,8 @@ private:
     /// Floors that reclaim() told and snapshots may not have yet. Guarded by round_.
     std::map<QueueUid, Seq> reclaimed_;
 
-    // The reclaimer's.
-    std::map<QueueUid, bool> deleted_;
-    std::uint64_t small_bytes_ = 0;
-    bool bodies_dirty_ = false;
+    /// These queues are deleted, and may still have chunks. Only the reclaimer uses this.
+    std::set<QueueUid> deleted_;
 
     mutable std::mutex mutex_;
     // Guarded by mutex_.
@@ -191,6 +192,8 @@ private:
     std::string damage_;
     /// One has found no room since the reclaimer looked.
     bool compaction_failed_ = false;
+    /// Tables may have become due since the last sweep.
+    bool sweep_due_ = false;
     /// The retirer should make the ballast larger.
     bool ballast_grows_ = false;
     Lsn applied_;

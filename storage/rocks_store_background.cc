@@ -15,10 +15,6 @@ using Space = ChunkDb::Space;
 
 /// A round is cut into writes of about this size, which bounds its memory.
 constexpr std::size_t kStepBytes = 4 << 20;
-/// A range is worth a compaction of its own from here on; smaller ones are gathered until they are together that large.
-constexpr std::uint64_t kRangeBytesMin = 1 << 20;
-constexpr std::uint64_t kGatheredBytesMax = 16 << 20;
-constexpr std::uint64_t kBodiesBytesMin = 4 << 20;
 constexpr Milliseconds kReclaimInterval{1000};
 constexpr std::chrono::milliseconds kFullDiskInterval{1000};
 /// What a compaction of RocksDB's own takes at most before it gives anything back, however much there is.
@@ -141,6 +137,8 @@ Result<void> RocksStore::run_retirer() {
         if (retired.has_error()) return retired;
         applied_ = target;
         wanted_.reset();
+        sweep_due_ = true;
+        reclaimer_wake_.notify_one();
         lock.unlock();
         {
             const std::lock_guard no_reads(recovered_mutex_);
@@ -261,7 +259,7 @@ Result<void> RocksStore::insist(const std::function<Result<void>()>& operation) 
 }
 
 /// A compaction writes all that it keeps before it removes what it has read. Where the volume could be filled by that, beside the journal at
-/// its budget and the memtables, files wait for drained ranges (compact()) or for space.
+/// its budget and the memtables, only sweep() rewrites tables, one at a time.
 bool RocksStore::compaction_fits(std::uint64_t cold_bytes) {
     if (damaged_) return false;
     const Result<std::uint64_t> free = fs_.free_bytes(options_.dir);
@@ -271,13 +269,6 @@ bool RocksStore::compaction_fits(std::uint64_t cold_bytes) {
                                  std::min(options_.journal_bytes_max, journal) +
                                  2 * options_.memtable_bytes;
     return *free >= std::min(cold_bytes, kCompactionBytesMax) + others;
-}
-
-Result<void> RocksStore::compact(Space space, ByteView lower, ByteView upper) {
-    Result<void> result = insist([&] { return cold_.load()->compact(space, lower, upper); });
-    if (result.has_value() || result.error().kind != ErrorKind::corrupt) return result;
-    note_damage(result.error());
-    return {};
 }
 
 // The reader.
@@ -361,36 +352,29 @@ Result<ColdBatch> RocksStore::find_recovered(const ColdRead& read) {
 
 Result<void> RocksStore::run_reclaimer() {
     const auto now = [] { return SystemClock().now().monotonic; };
-    Milliseconds bodies_not_before{0};
     for (;;) {
         std::map<QueueUid, Reclaim> ready;
         bool compacts = true;
         {
             Lock lock(mutex_);
-            const auto is_ready = [&] {
+            reclaimer_wake_.wait(lock, [&] {
                 ready = ready_reclaims();
-                return stopping_ || !ready.empty() || compaction_failed_;
-            };
-            if (!bodies_dirty_) {
-                reclaimer_wake_.wait(lock, is_ready);
-            } else {
-                reclaimer_wake_.wait_for(lock, bodies_not_before - now(), is_ready);
-            }
+                return stopping_ || !ready.empty() || compaction_failed_ || sweep_due_;
+            });
             if (stopping_) return {};
             // It would take what room there is, again and again.
             compacts = !std::exchange(compaction_failed_, false);
-            for (const auto& [queue, reclaim] : ready) reclaims_.erase(queue);
+            sweep_due_ = false;
+            for (const auto& [queue, reclaim] : ready) {
+                reclaims_.erase(queue);
+                if (reclaim.deleted) deleted_.insert(queue);
+            }
         }
         const Milliseconds begin = now();
-        publish_floors(ready);
-        LVT_TRY(reclaim_messages(ready));
+        if (!ready.empty()) publish_floors(ready);
+        LVT_TRY(sweep());
+        LVT_TRY(find_gone());
         cold_.load()->let_compact_itself(compacts && compaction_fits(cold_bytes()));
-        if (bodies_dirty_ && now() >= bodies_not_before) {
-            const Milliseconds start = now();
-            LVT_TRY(reclaim_bodies());
-            const Milliseconds end = now();
-            bodies_not_before = end + std::max(kReclaimInterval, (end - start) * kReclaimShare);
-        }
         const Milliseconds pause = std::max(kReclaimInterval, (now() - begin) * kReclaimShare);
         Lock lock(mutex_);
         reclaimer_wake_.wait_for(lock, pause, [this] { return stopping_; });
@@ -406,15 +390,9 @@ std::map<QueueUid, RocksStore::Reclaim> RocksStore::ready_reclaims() {
     return ready;
 }
 
-/// Gives the floors to the filter before a compaction uses it. Removes from `ready` the queues that
-/// have had no message retired since their last reclaim.
-void RocksStore::publish_floors(std::map<QueueUid, Reclaim>& ready) {
+/// Gives the floors to the filter before a sweep uses it.
+void RocksStore::publish_floors(const std::map<QueueUid, Reclaim>& ready) {
     const std::lock_guard round(round_);
-    std::erase_if(ready, [this](const auto& entry) {
-        const auto before = reclaimed_.find(entry.first);
-        return !entry.second.deleted && before != reclaimed_.end() &&
-               highest_retired(entry.first) < before->second;
-    });
     auto live = std::make_shared<LiveIndex>(*this->live());
     for (const auto& [queue, reclaim] : ready) {
         if (reclaim.deleted || live->floor_of(queue) == 0) continue;
@@ -428,63 +406,35 @@ void RocksStore::publish_floors(std::map<QueueUid, Reclaim>& ready) {
     cold_.load()->set_live(live);
 }
 
-Result<void> RocksStore::reclaim_messages(const std::map<QueueUid, Reclaim>& ready) {
-    ChunkDb& db = *cold_.load();
-    for (const auto& [queue, reclaim] : ready) {
-        const StoredLanes lanes = lanes_.get(queue);
-        bodies_dirty_ |= lanes.bodies;
-        if (reclaim.deleted) deleted_[queue] = lanes.bodies;
-        for (const StoredLanes::Lane& lane : lanes.lanes) {
-            const Bytes lower = chunk_key(queue, lane.key, 0);
-            const Bytes upper = reclaim.deleted ? lane_end_key(queue, lane.key)
-                                                : chunk_key(queue, lane.key, reclaim.floor);
-            const std::uint64_t bytes = db.bytes(Space::messages, lower, upper);
-            if (bytes < kRangeBytesMin) {
-                small_bytes_ += bytes;
-                continue;
-            }
-            LVT_TRY(compact(Space::messages, lower, upper));
-        }
+Result<void> RocksStore::sweep() {
+    const Result<bool> swept = cold_.load()->sweep();
+    if (swept.has_value() && *swept) return {};
+    if (swept.has_error()) {
+        // ChunkDb has reported a full disk to on_error, which releases ballast for the next try.
+        const ErrorKind kind = swept.error().kind;
+        if (kind != ErrorKind::corrupt && kind != ErrorKind::no_space) return swept.error();
+        if (kind == ErrorKind::corrupt) note_damage(swept.error());
     }
-    if (small_bytes_ >= kGatheredBytesMax && compaction_fits(cold_bytes())) {
-        small_bytes_ = 0;
-        LVT_TRY(compact(Space::messages, {}, {}));
-    }
-    for (auto queue = deleted_.begin(); queue != deleted_.end();) {
-        const auto cursor = db.scan(
-            Space::messages,
-            queue_key(queue->first),
-            queue_key(QueueUid{queue->first.value() + 1}));
-        cursor->seek(queue_key(queue->first));
-        const Result<void> status = cursor->status();
-        if (status.has_error() && status.error().kind != ErrorKind::corrupt) return status.error();
-        if (status.has_error()) note_damage(status.error());
-        const bool gone = status.has_value() && !cursor->valid() && !queue->second;
-        if (gone) {
-            const Lock lock(mutex_);
-            gone_.push_back(queue->first);
-        }
-        queue = gone ? deleted_.erase(queue) : std::next(queue);
-    }
+    const Lock lock(mutex_);
+    sweep_due_ = true;
     return {};
 }
 
-/// Bodies are sorted by age, not by queue: all of them are looked at, as seldom as its cost demands.
-Result<void> RocksStore::reclaim_bodies() {
+Result<void> RocksStore::find_gone() {
     ChunkDb& db = *cold_.load();
-    bodies_dirty_ = false;
-    const bool worth_it = db.bytes(Space::bodies, {}, {}) >= kBodiesBytesMin;
-    if (worth_it) LVT_TRY(compact(Space::bodies, {}, {}));
-    const auto cursor = db.scan(Space::bodies, {}, {});
-    cursor->seek({});
-    if (const Result<void> status = cursor->status(); status.has_error()) {
-        if (status.error().kind != ErrorKind::corrupt) return status.error();
-        note_damage(status.error());
-        return {};
-    }
-    // Their bodies are gone: what waits is only that their chunks are, too.
-    if (worth_it || !cursor->valid()) {
-        for (auto& [queue, bodies] : deleted_) bodies = false;
+    for (auto queue = deleted_.begin(); queue != deleted_.end();) {
+        const auto cursor =
+            db.scan(Space::messages, queue_key(*queue), queue_key(QueueUid{queue->value() + 1}));
+        cursor->seek(queue_key(*queue));
+        const Result<void> status = cursor->status();
+        if (status.has_error() && status.error().kind != ErrorKind::corrupt) return status.error();
+        if (status.has_error()) note_damage(status.error());
+        const bool gone = status.has_value() && !cursor->valid();
+        if (gone) {
+            const Lock lock(mutex_);
+            gone_.push_back(*queue);
+        }
+        queue = gone ? deleted_.erase(queue) : std::next(queue);
     }
     return {};
 }

@@ -34,3 +34,11 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     if (result == 0 && clock == CLOCK_REALTIME) time->tv_sec += ahead_s + (step_s ? *step_s : 0);
     return result;
 }
+
+/* RocksDB dates its tables with this function, which does not call the one above. */
+time_t time(time_t *out) {
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (out) *out = now.tv_sec;
+    return now.tv_sec;
+}

@@ -3,12 +3,15 @@
 import contextlib
 import os
 import shutil
+import struct
 import subprocess
+import time
 
 import pika
 
 import leveret_broker
 import raw_amqp
+import released
 import small_volume
 from cluster_nodes import Cluster, OperateCase, await_true
 from leveret_broker import LEVERET, BrokerCase, needs_own_broker
@@ -17,22 +20,22 @@ MB = 1 << 20
 BODY_BYTES = 100_000
 
 
-def publish(broker, bodies):
+def publish(broker, bodies, queue="q"):
     raw = raw_amqp.RawConnection(broker.host_port)
-    raw.declare_queue("q")
+    raw.declare_queue(queue)
     raw.confirm_select()
     for body in bodies:
-        raw.send(raw_amqp.publish_bytes("", "q", body))
+        raw.send(raw_amqp.publish_bytes("", queue, body))
         raw.expect(60, 80)
     raw.close()
 
 
-def consume(broker, count):
+def consume(broker, count, queue="q"):
     """Yields and acknowledges so many bodies."""
     raw = raw_amqp.RawConnection(broker.host_port)
     with raw.socket:
         raw.qos(10)
-        raw.consume("q")
+        raw.consume(queue)
         for _ in range(count):
             delivery = raw.read_delivery()
             yield delivery.body
@@ -120,6 +123,25 @@ class Reserve(BrokerCase):
         publish(self.broker, random_bodies(100))
         self.assertEqual(MB, ballast.stat().st_size)
 
+    def test_a_ballast_that_a_copy_has_made_sparse_is_allocated_again(self):
+        ballast = self.broker.data_dir / "ballast"
+        self.assertEqual(0, self.broker.stop())
+        with open(ballast, "wb") as file:
+            file.truncate(16 * MB)
+        self.broker.start()
+        await_true(lambda: ballast.exists() and ballast.stat().st_blocks * 512 >= 16 * MB,
+                   self.broker.log_text)
+        self.assertNotIn("occupies no blocks", self.broker.log_text())
+
+    def test_a_file_system_that_cannot_reserve_space_causes_a_warning(self):
+        if reason := small_volume.lacks():
+            self.skipTest(reason)
+        self.assertEqual(0, self.broker.stop())
+        # ramfs has no fallocate.
+        subprocess.run(["mount", "-t", "ramfs", "none", self.broker.data_dir], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", self.broker.data_dir], check=True)
+        self.broker.start().await_log("occupies no blocks")
+
 
 @needs_own_broker
 class Reclaim(BrokerCase):
@@ -139,6 +161,55 @@ class Reclaim(BrokerCase):
                 self.broker.kill()
                 self.broker.start()
             self.await_tables(lambda size: size < 5 * MB)
+
+    def test_a_backlog_that_never_empties_is_reclaimed_also_after_a_kill(self):
+        bodies = random_bodies(400)
+        publish(self.broker, bodies)
+        self.await_tables(lambda size: size > 28 * MB)
+        self.assertTrue(bodies[:200] == list(consume(self.broker, 200)))
+        self.await_tables(lambda size: size < 22 * MB)
+        self.assertTrue(bodies[200:380] == list(consume(self.broker, 180)))
+        self.broker.kill()
+        self.broker.start()
+        self.await_tables(lambda size: size < 3 * MB)
+        self.assertTrue(bodies[380:] == list(consume(self.broker, 20)))
+
+
+@needs_own_broker
+class SimulatedDays(BrokerCase):
+    """The wall clock advances by days, and each step adds a little to a backlog."""
+
+    durable = True
+    settings = ("journal.size=8MB", "store.ballast_size=1MB")
+    STEPS = 8
+
+    def new_broker(self):
+        self.step_file = self.directory / "step"
+        self.step_file.write_bytes(bytes(8))
+        self.broker_env = {**released.clock_at(int(time.time()), self.directory),
+                           "LEVERET_CLOCK_STEP": str(self.step_file)}
+        return super().new_broker()
+
+    def written_bytes(self):
+        with open(f"/proc/{self.broker.process.pid}/io", encoding="ascii") as counters:
+            return int(dict(line.split(": ") for line in counters)["wchar"])
+
+    def test_old_messages_are_not_written_again(self):
+        publish(self.broker, random_bodies(600))
+        # After a restart the backlog is not paged out again, and no flush of it is pending.
+        self.assertEqual(0, self.broker.stop())
+        self.broker.start()
+        before = self.written_bytes()
+        for step in range(1, self.STEPS + 1):
+            # The steps exceed RocksDB's default age of 30 days for a compaction.
+            with open(self.step_file, "r+b") as file:
+                file.write(struct.pack("q", step * 40 * 86_400))
+            publish(self.broker, random_bodies(25))
+        stored = self.STEPS * 25 * BODY_BYTES
+        written = self.written_bytes() - before
+        print(f"{written / stored:.1f} bytes written per byte stored")
+        # A message goes to the journal, perhaps to the scratch file, and to a table.
+        self.assertLess(written, 5 * stored)
 
 
 @needs_own_broker

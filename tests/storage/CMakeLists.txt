@@ -37,6 +37,7 @@ leveret_test(rocks_store_test
         rocks_crash_test.cc
         rocks_store_test.cc
         store_damage_test.cc
+        table_sweeper_test.cc
     LIBRARIES leveret_rocks_testing
     LABELS rocksdb
     SEEDED

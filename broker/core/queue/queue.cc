@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kCommitsMax = 64;
 constexpr std::uint64_t kReclaimedShare = 8;
+constexpr std::uint64_t kReclaimedBytesMin = 1 << 20;
 
 }  // namespace
 
@@ -34,7 +35,18 @@ std::optional<Seq> QueueEntry::take_reclaimable() {
             return kept->settled().floor();
         }
     }
-    if (!unreclaimed || kept->count() > 0) return std::nullopt;
+    if (!unreclaimed) return std::nullopt;
+    if (kept->count() > 0) {
+        if (kept->stream() != nullptr) return std::nullopt;
+        // A backlog that shrinks causes no retirement, from which the store would learn its floor.
+        const std::uint64_t bytes = kept->bytes();
+        const std::uint64_t peak = std::max(bytes, reclaimed_bytes.value_or(0));
+        const bool is_due =
+            !reclaimed_bytes || peak - bytes > std::max(kReclaimedBytesMin, peak / kReclaimedShare);
+        reclaimed_bytes = is_due ? bytes : peak;
+        if (!is_due || kept->settled().floor() == 1) return std::nullopt;
+        return kept->settled().floor();
+    }
     unreclaimed = false;
     return kept->settled().floor();
 }

@@ -90,6 +90,23 @@ TEST_F(Restart, TheSpaceOfAnEmptyQueueIsReclaimed) {
     EXPECT_EQ(floors.front(), 21u);
 }
 
+TEST_F(Restart, TheConsumedPartOfABacklogIsReclaimed) {
+    SimClient& c = client();
+    retire(c);
+    for (int i = 0; i < 15; ++i) ASSERT_TRUE(c.get(1, "other"));
+    broker.advance(Milliseconds{300});
+    std::vector<storage::Seq> floors;
+    broker.on_turn = [&](const TurnOutput& output) {
+        for (const StoreRequest& request : output.store)
+            if (const auto* const reclaim = std::get_if<ReclaimRequest>(&request))
+                floors.push_back(reclaim->floor);
+    };
+    broker.crash();
+    broker.run();
+    broker.on_turn = nullptr;
+    EXPECT_EQ(floors, std::vector<storage::Seq>{16});
+}
+
 TEST_F(Restart, AQueueKeepsDeadLettersThatArriveDuringALimitCheck) {
     SimClient& c = client();
     amqp::Table refuses;

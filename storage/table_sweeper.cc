@@ -1,0 +1,211 @@
+#include "storage/table_sweeper.h"
+
+#include "protocol/base/byte_reader.h"
+#include "protocol/base/byte_writer.h"
+#include "protocol/base/random.h"
+#include "storage/chunk.h"
+
+#include <rocksdb/sst_file_reader.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+namespace lvt::storage {
+namespace {
+
+using TableSample = TableSweeper::Sample;
+
+constexpr const char* kSamplesProperty = "leveret.samples";
+constexpr std::uint8_t kSamplesVersion = 1;
+/// A table that is not tiny has between half this number of samples and this number.
+constexpr std::size_t kTableSamplesMax = 64;
+constexpr std::uint64_t kFirstStratumBytes = 16 << 10;
+/// A table is due if one sample in this many is dead.
+constexpr std::size_t kDeadSampleShare = 4;
+
+/// Returns the message that is likely to be settled last, or an unknown one if the entry does not
+/// decode.
+Target first_witness(LiveFilterFactory::Of of, ByteView key, ByteView value) {
+    if (of == LiveFilterFactory::Of::bodies) {
+        const Result<BodyPart> part = decode_body_part(value);
+        return part.has_error() || part->targets.empty() ? Target{} : part->targets.back();
+    }
+    const std::optional<ParsedChunkKey> parsed = parse_chunk_key(key);
+    if (!parsed) return {};
+    const Result<ChunkReader> chunk = ChunkReader::open(value, parsed->lane.priority);
+    return chunk.has_error() ? Target{} : Target{parsed->queue, chunk->last()};
+}
+
+/// Divides a table into strata of equal size on disk, and takes one entry from each. The position
+/// within a stratum is random, because entries of several queues can alternate regularly.
+class TableSampler final : public rocksdb::TablePropertiesCollector {
+public:
+    explicit TableSampler(LiveFilterFactory::Of of) : of_(of) {}
+
+    const char* Name() const override { return kSamplesProperty; }
+
+    /// `file_size` is the size of the blocks before this entry's block.
+    rocksdb::Status AddUserKey(
+        const rocksdb::Slice& key, const rocksdb::Slice& value, rocksdb::EntryType,
+        rocksdb::SequenceNumber, std::uint64_t file_size) override {
+        while (next_position_ < file_size) take_previous();
+        previous_.key.assign(key.data(), key.size());
+        previous_.witness = first_witness(of_, previous_.key, {value.data(), value.size()});
+        return rocksdb::Status::OK();
+    }
+
+    rocksdb::Status Finish(rocksdb::UserCollectedProperties* properties) override {
+        // The size of the last block is not reported, and it may be the only one.
+        if (!previous_.key.empty()) samples_.push_back(previous_);
+        Bytes encoded;
+        ByteWriter out(encoded);
+        out.u8(kSamplesVersion);
+        for (const TableSample& sample : samples_) {
+            out.long_string(sample.key);
+            out.u64(sample.witness.queue.value());
+            out.u64(sample.witness.seq);
+        }
+        properties->emplace(kSamplesProperty, std::move(encoded));
+        return rocksdb::Status::OK();
+    }
+
+    rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
+
+private:
+    void take_previous() {
+        samples_.push_back(previous_);
+        if (samples_.size() == kTableSamplesMax) {
+            // Neighbouring strata are merged, and one of their two samples remains.
+            for (std::size_t i = 0; i < kTableSamplesMax / 2; ++i)
+                std::swap(samples_[i], samples_[2 * i + random_.next() % 2]);
+            samples_.resize(kTableSamplesMax / 2);
+            stratum_bytes_ *= 2;
+        }
+        next_position_ = samples_.size() * stratum_bytes_ + random_.next() % stratum_bytes_;
+    }
+
+    LiveFilterFactory::Of of_;
+    SeededRandom random_{1};
+    std::uint64_t stratum_bytes_ = kFirstStratumBytes;
+    std::uint64_t next_position_ = kFirstStratumBytes / 2;
+    TableSample previous_;
+    std::vector<TableSample> samples_;
+};
+
+class TableSamplerFactory final : public rocksdb::TablePropertiesCollectorFactory {
+public:
+    explicit TableSamplerFactory(LiveFilterFactory::Of of) : of_(of) {}
+
+    const char* Name() const override { return kSamplesProperty; }
+    rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context) override {
+        return std::make_unique<TableSampler>(of_).release();
+    }
+
+private:
+    LiveFilterFactory::Of of_;
+};
+
+/// Returns no samples if the property is missing or has another version.
+std::vector<TableSample> decode_samples(const rocksdb::UserCollectedProperties& properties) {
+    const auto found = properties.find(kSamplesProperty);
+    if (found == properties.end()) return {};
+    ByteReader in(found->second);
+    if (in.u8() != kSamplesVersion) return {};
+    std::vector<TableSample> samples;
+    while (in.ok() && !in.done()) {
+        TableSample& sample = samples.emplace_back();
+        sample.key = in.long_string();
+        sample.witness.queue = QueueUid{in.u64()};
+        sample.witness.seq = in.u64();
+    }
+    if (!in.ok()) samples.clear();
+    return samples;
+}
+
+}  // namespace
+
+std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> make_table_sampler(
+    LiveFilterFactory::Of of) {
+    return std::make_shared<TableSamplerFactory>(of);
+}
+
+rocksdb::Status TableSweeper::sweep() {
+    rocksdb::Status outcome;
+    for (const DueTable& due : find_due_tables()) {
+        rocksdb::Status status = rewrite(due.file);
+        if (status.ok()) continue;
+        // RocksDB reports a table that a compaction has replaced as an invalid argument.
+        if (status.IsAborted() || status.IsInvalidArgument()) {
+            outcome = rocksdb::Status::Aborted();
+            continue;
+        }
+        if (status.IsCorruption() || status.IsPathNotFound())
+            tables_[due.file.file_number].is_damaged = true;
+        return status;
+    }
+    return outcome;
+}
+
+std::vector<TableSweeper::DueTable> TableSweeper::find_due_tables() {
+    std::vector<rocksdb::LiveFileMetaData> files;
+    db_.GetLiveFilesMetaData(&files);
+    // The index is taken afterwards, so that it knows every queue in these tables.
+    const std::shared_ptr<const LiveIndex> live = filter_.live();
+    if (!live) return {};
+    std::map<std::uint64_t, Table> before = std::exchange(tables_, {});
+    std::vector<DueTable> due;
+    for (rocksdb::LiveFileMetaData& file : files) {
+        if (file.column_family_name != family_->GetName()) continue;
+        const auto known = before.find(file.file_number);
+        std::optional<Table> found = known == before.end() ? load(file) : std::move(known->second);
+        if (!found) continue;
+        Table& table = tables_[file.file_number] = std::move(*found);
+        if (table.is_damaged) continue;
+        for (Sample& sample : table.samples) update(sample, *live);
+        const std::size_t all = table.samples.size();
+        const auto dead =
+            static_cast<std::size_t>(std::ranges::count_if(table.samples, &Sample::is_dead));
+        const std::uint64_t live_bytes = file.size * (all - dead) / all;
+        if (dead * kDeadSampleShare >= all) due.push_back({live_bytes, std::move(file)});
+    }
+    std::ranges::sort(due, {}, &DueTable::live_bytes);
+    return due;
+}
+
+std::optional<TableSweeper::Table> TableSweeper::load(const rocksdb::LiveFileMetaData& file) const {
+    rocksdb::Options options;
+    options.env = db_.GetEnv();
+    rocksdb::SstFileReader reader(options);
+    const auto path = std::filesystem::path(file.directory) / file.relative_filename;
+    if (!reader.Open(path.string()).ok()) return std::nullopt;
+    Table table;
+    table.samples = decode_samples(reader.GetTableProperties()->user_collected_properties);
+    // Versions up to 0.4.0 wrote no samples. The keys at both ends of the table take their place.
+    if (table.samples.empty()) table.samples = {{file.smallestkey, {}}, {file.largestkey, {}}};
+    return table;
+}
+
+void TableSweeper::update(Sample& sample, const LiveIndex& live) {
+    if (sample.is_dead || live.is_live(sample.witness)) return;
+    rocksdb::ReadOptions options;
+    options.fill_cache = false;
+    Bytes value;
+    const rocksdb::Status status = db_.Get(options, family_, sample.key, &value);
+    if (!status.ok()) {
+        // A rewrite can skip a damaged block that is dead, and reports it otherwise.
+        sample.is_dead = status.IsCorruption();
+        return;
+    }
+    sample.is_dead = filter_.drops(live, sample.key, value);
+    if (!sample.is_dead) sample.witness = filter_.last_live_message(live, sample.key, value);
+}
+
+rocksdb::Status TableSweeper::rewrite(const rocksdb::LiveFileMetaData& file) {
+    // The table stays in its level, because a move would also rewrite the tables that it overlaps.
+    rocksdb::CompactionOptions options;
+    options.compression = rocksdb::kDisableCompressionOption;
+    return db_.CompactFiles(options, family_, {file.name}, file.level);
+}
+
+}  // namespace lvt::storage
