@@ -134,12 +134,12 @@ class Reserve(BrokerCase):
         self.assertNotIn("occupies no blocks", self.broker.log_text())
 
     def test_a_file_system_that_cannot_reserve_space_causes_a_warning(self):
-        if reason := small_volume.lacks():
-            self.skipTest(reason)
         self.assertEqual(0, self.broker.stop())
-        # ramfs has no fallocate.
-        subprocess.run(["mount", "-t", "ramfs", "none", self.broker.data_dir], check=True)
-        self.addCleanup(subprocess.run, ["umount", "--lazy", self.broker.data_dir], check=True)
+        library = self.directory / "no_fallocate.so"
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library,
+                        released.HERE / "no_fallocate.c"], check=True)
+        self.broker.data_dir = self.directory / "other"
+        self.broker.env = {"LD_PRELOAD": str(library)}
         self.broker.start().await_log("occupies no blocks")
 
 
