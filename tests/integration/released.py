@@ -98,8 +98,10 @@ def changes(expected, broker):
     """Returns what the broker lacks of a release's contents."""
     found = released_contents.changes(expected, broker)
     for part, module in (("links", released_links), ("keys", released_keys)):
-        if part in expected and (held := module.contents(broker)) != expected[part]:
-            found.append(f"{held} instead of {expected[part]}")
+        if part in expected:
+            held = module.contents(broker)
+            found += [f"{key}: {held[key]} instead of {was}"
+                      for key, was in expected[part].items() if held[key] != was]
     return found
 
 

@@ -21,6 +21,7 @@ RETAINED = [
         "content-type": "application/octet-stream", "user-property": ("unit", "mm")}),
     Message("state/removed", b"soon", 1, True),
     Message("state/removed", b"", 1, True)]
+KEPT_TOPICS = 2
 # Its publisher gets the PUBREC and never sends the PUBREL, so the broker must keep the packet ID.
 UNRELEASED = Message("orders/new", b"only once", 2, packet_id=77)
 IDS = [*(f"id {number}" for number in range(8)), 7, b"\xff\x00"]
@@ -97,11 +98,11 @@ def _absent_client(broker):
 
 
 def _retained(broker):
-    """A live message marks the end of the retained ones."""
+    """A live message marks their end. It is sent late, because in a cluster it can overtake."""
     with _client(broker, "", clean=True) as (client, _):
         client.subscribe({"state/#": 0})
+        found = [_shown(client.message_of(client.expect(wire.PUBLISH))) for _ in range(KEPT_TOPICS)]
         client.send(client.publish_bytes(Message("state/end", b"end")))
-        found = []
         while (message := client.message_of(client.expect(wire.PUBLISH))).retain:
             found.append(_shown(message))
         return sorted(found)
