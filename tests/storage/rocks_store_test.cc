@@ -223,8 +223,10 @@ std::size_t tables_after(std::uint64_t volume_bytes, int rounds) {
     options.segment_bytes = 32 << 10;
     options.memtable_bytes = 8 << 20;
     options.ballast_bytes = 0;
-    RocksLife life(
-        fs, options, 7, {.queues = 1, .large_one_in = 0, .settles = 0}, rocks_files_on(fs));
+    // All messages stay live, because a sweep removes dead tables on any volume.
+    const StoreModel::Mix mix{
+        .queues = 1, .large_one_in = 0, .settles = 0, .deletes_queues = false};
+    RocksLife life(fs, options, 7, mix, rocks_files_on(fs));
     EXPECT_TRUE(life.open());
     std::size_t tables = 0;
     const auto count = [&] {

@@ -120,7 +120,7 @@ Bytes StoreModel::next_commit() {
     RecordWriter out;
     ModelState state = history_.at(last_);
     for (std::uint64_t n = 1 + random_.next() % 8; n > 0; --n) {
-        if (random_.next() % 150 == 0) delete_queue(out, state);
+        if (random_.next() % 150 == 0 && mix_.deletes_queues) delete_queue(out, state);
         if (random_.next() % 10 < mix_.settles) {
             settle(out, state);
         } else {

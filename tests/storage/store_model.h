@@ -42,6 +42,7 @@ public:
         std::uint64_t large_one_in = 60;
         /// Of ten operations, how many settle.
         std::uint64_t settles = 5;
+        bool deletes_queues = true;
     };
 
     StoreModel(std::uint64_t seed, Mix mix) : random_(seed), mix_(mix) {}
