@@ -74,16 +74,17 @@ struct QueueEntry {
     std::unique_ptr<QueueRecord> replica;
     /// The store may have retired messages of the queue since it last reclaimed their space.
     bool unreclaimed = false;
-    /// This was StreamRecord::dropped_bytes() at the last reclaim of a stream in this process.
+    /// For a stream, this was StreamRecord::dropped_bytes() at its last reclaim in this process.
+    /// For another queue, it is the largest size of its record since its last reclaim.
     std::optional<std::uint64_t> reclaimed_bytes;
 
     /// Returns the owner or leader, or the shard if that has no leader.
     cluster::NodeId destination() const { return server.value() ? server : home; }
     /// Returns what this node's disk has of the queue, or null if it stores none of it.
     const QueueRecord* record() const;
-    /// If the record is empty and the queue is `unreclaimed`, clears that flag and returns the seq
-    /// below which the store can drop everything. For a stream it also returns that seq when
-    /// retention has dropped enough.
+    /// Returns the seq below which the store should now reclaim space, if any. That is due when an
+    /// `unreclaimed` queue is empty, when it is first seen with a backlog, and whenever a backlog
+    /// or a stream has lost an eighth of its size.
     std::optional<storage::Seq> take_reclaimable();
 };
 
