@@ -84,6 +84,16 @@ struct StoreHealth {
     std::string damage;
 };
 
+/// A copy of a running store has two steps, because its caller chooses where the commits end.
+struct CopyRequest {
+    /// The directory must be empty or not exist.
+    std::filesystem::path target;
+    /// The store calls this when it has copied its tables, and then waits for end_copy().
+    std::function<void()> on_tables_copied;
+    /// The store calls this once, on any thread. A copy that has failed is removed by then.
+    std::function<void(Result<void>)> done;
+};
+
 /// What the store tells. All are called from threads of the store, never from inside a call to it; the
 /// receiver posts them to the core.
 struct StoreEvents {
@@ -125,9 +135,13 @@ public:
     /// Starts the threads. After recover().
     virtual Result<void> start(StoreEvents events) = 0;
 
-    /// Copies what is durable when it begins, and may have more, into a directory that another broker can open: it is empty or does not exist.
-    /// `done` is called once, on any thread. Any thread.
-    virtual void copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) = 0;
+    /// Begins a copy that another broker can open. Nothing is retired until it is done. Any thread
+    /// may call it.
+    virtual void copy_to(CopyRequest request) = 0;
+    /// Lets the copy continue after CopyRequest::on_tables_copied. It gets the commits up to
+    /// `whole_up_to`, which must be health().durable from after that event, and the group entries of
+    /// later durable commits. Without a number the copy fails. Any thread may call it.
+    virtual void end_copy(std::optional<Lsn> /*whole_up_to*/) {}
 
     // From here on: the core's thread only. None of them blocks or waits for a disk.
 

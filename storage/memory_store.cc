@@ -41,8 +41,9 @@ JournalReader::Sources MemoryStore::sources() {
     return {commits, slices, retired_piece};
 }
 
-void MemoryStore::copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) {
-    done(Error{ErrorKind::unsupported, "there is no data to copy to " + target.string()});
+void MemoryStore::copy_to(CopyRequest request) {
+    request.done(
+        Error{ErrorKind::unsupported, "there is no data to copy to " + request.target.string()});
 }
 
 Result<void> MemoryStore::start(StoreEvents events) {

@@ -21,7 +21,7 @@ public:
 
     Result<Lsn> recover(RecoveryVisitor& visitor) override;
     Result<void> start(StoreEvents events) override;
-    void copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) override;
+    void copy_to(CopyRequest request) override;
     void append(Lsn lsn, Draft record) override;
     void read(const ColdRead& read) override;
     void follow_journal() override;

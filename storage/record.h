@@ -180,4 +180,26 @@ Result<void> for_each_entry(ByteView payload, Visit visit) {
     return for_each_entry(reader, std::move(visit));
 }
 
+/// Returns a payload with the entries for which `keeps(const RecordEntry&)` returns true, or an
+/// empty string if there are none.
+template <class Keeps>
+Result<Bytes> filter_entries(ByteView payload, Keeps keeps) {
+    Bytes kept;
+    RecordReader reader(payload);
+    LVT_TRY(for_each_entry(reader, [&](const RecordEntry& entry) -> Result<void> {
+        if (!keeps(entry)) return {};
+        // The first byte is the payload's version.
+        if (kept.empty()) kept = payload.substr(0, 1);
+        kept += payload.substr(reader.entry_begin(), reader.entry_end() - reader.entry_begin());
+        return {};
+    }));
+    return kept;
+}
+
+/// Returns the part of a commit that belongs to replicated groups, as filter_entries() does.
+inline Result<Bytes> group_entries_of(ByteView payload) {
+    return filter_entries(
+        payload, [](const RecordEntry& one) { return std::holds_alternative<GroupEntry>(one); });
+}
+
 }  // namespace lvt::storage

@@ -255,7 +255,7 @@ void RocksStore::fatal(Error error) {
     on_fatal(std::move(error));
 }
 
-void RocksStore::copy_to(Path target, std::function<void(Result<void>)> done) {
+void RocksStore::copy_to(CopyRequest request) {
     const char* refusal = nullptr;
     {
         const Lock lock(mutex_);
@@ -265,11 +265,51 @@ void RocksStore::copy_to(Path target, std::function<void(Result<void>)> done) {
             refusal = "another copy is being made";
         } else {
             const Lsn upto{appended_.load(std::memory_order_relaxed)};
-            copy_ = Copy{std::move(target), upto, std::move(done)};
-            retirer_wake_.notify_one();
+            copy_ = Copy{std::move(request), upto, {}};
+            return retirer_wake_.notify_one();
         }
     }
-    if (refusal != nullptr) done(Error{ErrorKind::invalid, refusal});
+    request.done(Error{ErrorKind::invalid, refusal});
+}
+
+void RocksStore::end_copy(std::optional<Lsn> whole_up_to) {
+    const Lock lock(mutex_);
+    if (!copy_) return;
+    const Error cancelled{ErrorKind::invalid, "the copy was cancelled"};
+    copy_->whole_up_to = whole_up_to ? Result<Lsn>(*whole_up_to) : Result<Lsn>(cancelled);
+    retirer_wake_.notify_one();
+}
+
+/// On the retirer's thread: nothing is retired meanwhile, and the journal grows.
+void RocksStore::copy(Lock& lock) {
+    const Path target = copy_->request.target;
+    lock.unlock();
+    Result<void> made;
+    try {
+        StoreCopy copy(fs_, {options_.dir, target}, [this] { return is_stopping(); });
+        made = [&]() -> Result<void> {
+            LVT_TRY(copy.begin());
+            if (db_ != nullptr) LVT_TRY(copy.add_chunks(*db_));
+            const Result<Lsn> whole_up_to = await_end_of_copy();
+            if (whole_up_to.has_error()) return whole_up_to.error();
+            LVT_TRY(copy.add_commits(journal_.log(), {applied_, *whole_up_to, journal_.durable()}));
+            return copy.finish();
+        }();
+    } catch (const std::exception& exception) {
+        made = Error{ErrorKind::io, exception.what()};
+    }
+    lock.lock();
+    const Copy over = std::move(*copy_);
+    copy_.reset();
+    lock.unlock();
+    over.request.done(std::move(made));
+}
+
+Result<Lsn> RocksStore::await_end_of_copy() {
+    copy_->request.on_tables_copied();
+    Lock lock(mutex_);
+    retirer_wake_.wait(lock, [this] { return stopping_ || copy_->whole_up_to; });
+    return copy_->whole_up_to.value_or(Error{ErrorKind::io, "the broker stops"});
 }
 
 void RocksStore::append(Lsn lsn, Draft record) {
@@ -358,7 +398,7 @@ Result<void> RocksStore::close() {
     for (std::thread* thread : {&retirer_, &reader_, &reclaimer_}) {
         if (thread->joinable()) thread->join();
     }
-    if (copy_) copy_->done(Error{ErrorKind::io, "the broker stops"});
+    if (copy_) copy_->request.done(Error{ErrorKind::io, "the broker stops"});
     copy_.reset();
     cold_ = nullptr;
     db_.reset();

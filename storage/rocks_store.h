@@ -39,7 +39,8 @@ public:
 
     Result<Lsn> recover(RecoveryVisitor& visitor) override;
     Result<void> start(StoreEvents events) override;
-    void copy_to(Path target, std::function<void(Result<void>)> done) override;
+    void copy_to(CopyRequest request) override;
+    void end_copy(std::optional<Lsn> whole_up_to) override;
     void append(Lsn lsn, Draft record) override;
     void read(const ColdRead& read) override;
     void follow_journal() override;
@@ -97,6 +98,8 @@ private:
     void retire_up_to(Lsn last);
     bool copy_is_due() const;
     void copy(Lock& lock);
+    /// Returns the argument of end_copy().
+    Result<Lsn> await_end_of_copy();
     std::optional<Lsn> next_target() const;
     bool can_retire() const;
     Result<void> retire(Lsn target, const StateSnapshot& snapshot);
@@ -202,10 +205,11 @@ private:
     std::optional<StateSnapshot> provided_;
     /// A copy that was asked for.
     struct Copy {
-        Path target;
+        CopyRequest request;
         /// Durable before it begins.
         Lsn upto;
-        std::function<void(Result<void>)> done;
+        /// This is set by end_copy().
+        std::optional<Result<Lsn>> whole_up_to;
     };
     std::optional<Copy> copy_;
     std::deque<ColdRead> reads_;

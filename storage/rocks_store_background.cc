@@ -2,7 +2,6 @@
 
 #include "protocol/base/clock.h"
 #include "storage/rocks_store.h"
-#include "storage/store_copy.h"
 
 #include <algorithm>
 #include <chrono>
@@ -151,30 +150,6 @@ Result<void> RocksStore::run_retirer() {
 }
 
 bool RocksStore::copy_is_due() const { return copy_ && copy_->upto <= journal_.durable(); }
-
-/// On the retirer's thread: nothing is retired meanwhile, and the journal grows.
-void RocksStore::copy(Lock& lock) {
-    const Path target = copy_->target;
-    lock.unlock();
-    Result<void> made;
-    try {
-        StoreCopy copy(fs_, {options_.dir, target}, [this] { return is_stopping(); });
-        made = [&]() -> Result<void> {
-            LVT_TRY(copy.begin());
-            if (db_ != nullptr) LVT_TRY(copy.add_chunks(*db_));
-            const Lsn last = journal_.durable();
-            LVT_TRY(copy.add_commits(journal_.log(), applied_, last));
-            return copy.finish(last);
-        }();
-    } catch (const std::exception& exception) {
-        made = Error{ErrorKind::io, exception.what()};
-    }
-    lock.lock();
-    const Copy over = std::move(*copy_);
-    copy_.reset();
-    lock.unlock();
-    over.done(std::move(made));
-}
 
 Result<void> RocksStore::retire(Lsn target, const StateSnapshot& snapshot) {
     LVT_TRY(write_chunks(target, snapshot));

@@ -15,6 +15,9 @@ namespace {
 constexpr const char* kLinks = "copying";
 /// This file marks the target as a copy, and holds its last commit.
 constexpr const char* kMark = "copied";
+/// This is the second line of that file after a salvage. Earlier versions read only the first.
+constexpr std::string_view kSalvagedLine = "salvaged\n";
+constexpr std::uint64_t kMarkBytesMax = 64;
 constexpr std::size_t kCopyStepBytes = 1024 * 1024;
 constexpr std::uint64_t kSegmentBytes = 64ull << 20;
 
@@ -84,25 +87,31 @@ Result<void> StoreCopy::copy_file(const Path& from, const Path& to) {
     }
 }
 
-Result<void> StoreCopy::add_commits(SegmentLog& log, Lsn after, Lsn last) {
+Result<void> StoreCopy::add_commits(SegmentLog& log, Commits commits) {
+    const Lsn after = last_ = commits.after;
     SegmentLogOptions options;
     options.dir = places_.target / "journal";
     options.segment_bytes = std::clamp(log.bytes(), std::uint64_t{1} << 20, kSegmentBytes);
     SegmentLog copy(fs_, std::move(options));
     const Result<Lsn> begun = copy.open(after, [](Lsn, ByteView) -> Result<void> { return {}; });
     if (begun.has_error()) return begun.error();
-    if (last <= after) return {};
-    LVT_TRY(log.read(after, last, [&](Lsn lsn, ByteView record) -> Result<void> {
+    if (commits.last <= after) return {};
+    LVT_TRY(log.read(after, commits.last, [&](Lsn lsn, ByteView record) -> Result<void> {
         LVT_TRY(check_cancelled());
-        const SegmentLog::Commit commit{lsn, Bytes(record)};
+        Result<Bytes> kept = lsn <= commits.whole_up_to ? Bytes(record) : group_entries_of(record);
+        if (kept.has_error()) return std::move(kept).error();
+        if (kept->empty()) return {};
+        last_ = Lsn{last_.value() + 1};
+        const SegmentLog::Commit commit{last_, std::move(*kept)};
         return copy.write({&commit, 1}, after);
     }));
+    if (last_ == after) return {};
     LVT_TRY(copy.sync());
-    return copy.write_mark(last);
+    return copy.write_mark(last_);
 }
 
-Result<void> StoreCopy::finish(Lsn last) {
-    LVT_TRY(store_file(fs_, places_.target / kMark, std::to_string(last.value()) + "\n"));
+Result<void> StoreCopy::finish() {
+    LVT_TRY(store_file(fs_, places_.target / kMark, std::to_string(last_.value()) + "\n"));
     // The FORMAT file comes last, because the directory is not a store without it.
     LVT_TRY(copy_file(places_.data_dir / "FORMAT", places_.target / "FORMAT"));
     LVT_TRY(fs_.sync_directory(places_.target));
@@ -113,7 +122,7 @@ Result<void> StoreCopy::finish(Lsn last) {
 
 Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir) {
     const Path path = data_dir / kMark;
-    const Result<std::optional<Bytes>> mark = load_file(fs, path, 64);
+    const Result<std::optional<Bytes>> mark = load_file(fs, path, kMarkBytesMax);
     if (mark.has_error()) return mark.error();
     if (!*mark) return std::optional<Lsn>();
     std::uint64_t last = 0;
@@ -122,6 +131,17 @@ Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir)
     if (error != std::errc() || end == text.data() || *end != '\n')
         return Error{ErrorKind::corrupt, path.string() + " does not hold a number"};
     return std::optional<Lsn>(Lsn{last});
+}
+
+Result<bool> StoreCopy::awaits_salvage(Fs& fs, const Path& data_dir) {
+    const Result<std::optional<Bytes>> mark = load_file(fs, data_dir / kMark, kMarkBytesMax);
+    if (mark.has_error()) return mark.error();
+    return *mark && !(*mark)->ends_with(kSalvagedLine);
+}
+
+Result<void> StoreCopy::mark_salvaged(Fs& fs, const Path& data_dir, Lsn last) {
+    const Bytes text = std::to_string(last.value()) + "\n" + Bytes(kSalvagedLine);
+    return store_file(fs, data_dir / kMark, text);
 }
 
 }  // namespace lvt::storage

@@ -19,6 +19,11 @@ public:
         /// The copy goes into this directory, which must be empty, a new volume, or not exist.
         Path target;
     };
+    struct Commits {
+        Lsn after;
+        Lsn whole_up_to;
+        Lsn last;
+    };
     /// `is_cancelled` is polled often. The destructor removes an unfinished copy.
     StoreCopy(Fs& fs, Places places, std::function<bool()> is_cancelled)
         : fs_(fs), places_(std::move(places)), is_cancelled_(std::move(is_cancelled)) {}
@@ -30,13 +35,18 @@ public:
     /// Copies the tables. It must precede add_commits(), so that nothing that is reclaimed
     /// meanwhile is missing.
     Result<void> add_chunks(ChunkDb& db);
-    /// Copies the commits in (after, last].
-    Result<void> add_commits(SegmentLog& log, Lsn after, Lsn last);
+    /// Copies the commits in (after, whole_up_to], and the group entries of those up to `last`.
+    Result<void> add_commits(SegmentLog& log, Commits commits);
     /// The copy is durable on return.
-    Result<void> finish(Lsn last);
+    Result<void> finish();
 
     /// If the directory is a copy, returns the last commit that the original node wrote.
     static Result<std::optional<Lsn>> copied_up_to(Fs& fs, const Path& data_dir);
+    /// Returns true if the directory is a copy whose group entries may hold what its other entries
+    /// lack. Every copy is one until mark_salvaged().
+    static Result<bool> awaits_salvage(Fs& fs, const Path& data_dir);
+    /// Marks the directory as a copy of the commits up to `last`, whose group entries are not needed.
+    static Result<void> mark_salvaged(Fs& fs, const Path& data_dir, Lsn last);
     /// Removes what a process that was killed during a copy has left in the store's directory.
     static void clean(const Path& data_dir);
 
@@ -47,6 +57,8 @@ private:
     Fs& fs_;
     const Places places_;
     const std::function<bool()> is_cancelled_;
+    /// This is the last commit of the copy.
+    Lsn last_;
     bool begun_ = false;
     bool finished_ = false;
 };

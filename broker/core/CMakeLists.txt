@@ -155,6 +155,7 @@ leveret_library(leveret_core CORE_HEADERS
         replication/late_acks.cc
         replication/log_salvage.cc
         replication/queue_migration.cc
+        replication/read_index.cc
         replication/shard_catch_up.cc
         replication/shard_catch_up_votes.cc
         replication/shard_entry.cc

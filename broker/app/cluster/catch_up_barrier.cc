@@ -1,12 +1,11 @@
 #include "broker/app/cluster/catch_up_barrier.h"
 
+#include "broker/core/replication/read_index.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/views/leader_balance.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
-
-#include <algorithm>
 
 namespace lvt::broker {
 namespace {
@@ -14,14 +13,6 @@ namespace {
 /// The leader is asked again after this time, because a failover may have discarded its last entry.
 constexpr Milliseconds kCatchUpAttemptTime{2000};
 constexpr int kCatchUpAttempts = 15;
-
-/// The state of one replica of a shard.
-struct ReplicaReport {
-    cluster::NodeId node;
-    bool leads = false;
-    std::uint64_t term = 0;
-    std::uint64_t last = 0;
-};
 
 /// Parses a member's reply to "shard_status" (see quorum_control.cc).
 std::optional<ReplicaReport> parse_replica_report(const MemberSaid& reply) {
@@ -38,8 +29,8 @@ std::optional<ReplicaReport> parse_replica_report(const MemberSaid& reply) {
     return ReplicaReport{
         reply.id,
         state->get_string() == "leader",
-        static_cast<std::uint64_t>(term->get_int64()),
-        static_cast<std::uint64_t>(last->get_int64())};
+        cluster::Term{static_cast<std::uint64_t>(term->get_int64())},
+        cluster::LogIndex{static_cast<std::uint64_t>(last->get_int64())}};
 }
 
 std::optional<ShardStatus> own_replica(const Core& core, cluster::NodeId shard) {
@@ -48,30 +39,14 @@ std::optional<ShardStatus> own_replica(const Core& core, cluster::NodeId shard) 
     return std::nullopt;
 }
 
-/// Returns an index that covers all entries committed before the members were asked. That is the
-/// end of the leader's log, provided that a majority of the voters knows of no later term.
-std::optional<std::uint64_t> find_read_index(
+std::optional<ReadIndex> read_index_from(
     const Core& core, cluster::NodeId shard, const std::vector<MemberSaid>& replies) {
-    std::vector<ReplicaReport> reports;
+    const std::optional<ShardStatus> own = own_replica(core, shard);
+    if (!own) return std::nullopt;
+    std::vector<ReplicaReport> reports{report_of(core.topology().node(), *own)};
     for (const MemberSaid& reply : replies)
         if (const auto report = parse_replica_report(reply)) reports.push_back(*report);
-    if (const auto own = own_replica(core, shard))
-        reports.push_back(
-            {core.topology().node(),
-             own->state == cluster::GroupState::leader,
-             own->term.value(),
-             own->last.value()});
-    std::size_t voters = 0;
-    std::size_t replied = 0;
-    for (const ShardPlace::Member& member : core.topology().shards().at(shard).members) {
-        if (member.part == ShardPart::left || !member.votes) continue;
-        ++voters;
-        if (std::ranges::find(reports, member.id, &ReplicaReport::node) != reports.end()) ++replied;
-    }
-    if (replied <= voters / 2) return std::nullopt;
-    const auto newest = std::ranges::max_element(
-        reports, {}, [](const ReplicaReport& one) { return std::pair(one.term, one.leads); });
-    return newest->leads ? std::optional(newest->last) : std::nullopt;
+    return find_read_index(core.topology().shards().at(shard), *own, reports);
 }
 
 }  // namespace
@@ -91,6 +66,12 @@ void CatchUpBarrier::wait(Done done) {
     await_definitions(wait, 2);
 }
 
+void CatchUpBarrier::wait_again(const Outcome& earlier, Done done) {
+    if (!members_.ask) return done({});
+    await_shards(
+        std::make_shared<Wait>(Wait{std::move(done), {earlier.has_definitions, earlier.lagging}}));
+}
+
 void CatchUpBarrier::await_definitions(const std::shared_ptr<Wait>& wait, int proposals) {
     thread_.administer(ChangeDefinitions{}, [this, wait, proposals](const AdminReply& reply) {
         wait->outcome.has_definitions = reply.outcome == AdminOutcome::done;
@@ -105,7 +86,9 @@ void CatchUpBarrier::await_shards(const std::shared_ptr<Wait>& wait) {
     const Topology& topology = core_.topology();
     std::set<cluster::NodeId> shards;
     topology.for_each_entry([&](const QueueEntry& queue) {
-        if (queue.shard != nullptr && queue.shard->has(topology.node())) shards.insert(queue.home);
+        if (queue.shard != nullptr && queue.shard->has(topology.node()) &&
+            !wait->outcome.lagging.contains(queue.home))
+            shards.insert(queue.home);
     });
     if (shards.empty()) return wait->done(wait->outcome);
     wait->open_shards = shards.size();
@@ -115,9 +98,12 @@ void CatchUpBarrier::await_shards(const std::shared_ptr<Wait>& wait) {
 
 void CatchUpBarrier::await_shard(
     const std::shared_ptr<Wait>& wait, cluster::NodeId shard, int attempts) {
-    const auto finish = [this, wait, shard, attempts](bool caught_up) {
-        if (!caught_up && attempts > 1) return await_shard(wait, shard, attempts - 1);
-        if (!caught_up) wait->outcome.lagging.insert(shard);
+    const auto finish = [this, wait, shard, attempts](std::optional<ReadIndex> reached) {
+        if (!reached && attempts > 1) return await_shard(wait, shard, attempts - 1);
+        if (reached)
+            wait->outcome.reached[shard] = reached->index;
+        else
+            wait->outcome.lagging.insert(shard);
         if (--wait->open_shards == 0) wait->done(wait->outcome);
     };
     const boost::json::object question{
@@ -127,13 +113,14 @@ void CatchUpBarrier::await_shard(
         boost::json::serialize(question),
         std::nullopt,
         [this, shard, finish](const std::vector<MemberSaid>& replies) {
-            const std::optional<std::uint64_t> index = find_read_index(core_, shard, replies);
-            const auto is_recorded = [this, shard, index] {
+            const std::optional<ReadIndex> index = read_index_from(core_, shard, replies);
+            const auto is_reached = [this, shard, index] {
                 const auto own = own_replica(core_, shard);
-                return index && own && !own->is_behind && !own->has_diverged &&
-                       own->recorded.value() >= *index;
+                return index && own && index->is_reached_by(*own);
             };
-            timer_.await(kCatchUpAttemptTime, is_recorded, finish);
+            timer_.await(kCatchUpAttemptTime, is_reached, [finish, index](bool reached) {
+                finish(reached ? index : std::nullopt);
+            });
         });
 }
 

@@ -1,10 +1,10 @@
-// CatchUpBarrier waits until this node's journal holds everything that the cluster had confirmed
-// when the wait began: all definitions, and the messages of this node's replicas. Confirmed
-// messages are in a shard's log at first, and reach the commits that a backup copies only later.
+// CatchUpBarrier waits until this node's journal holds everything that the cluster had committed
+// when the wait began: all definitions, and the entries of the shards that this node is a member of.
 #pragma once
 
 #include "broker/app/node/condition_timer.h"
 #include "broker/core/core.h"
+#include "broker/core/replication/log_salvage.h"
 #include "broker/management/views/members.h"
 #include "broker/net/amqp/core_thread.h"
 
@@ -22,6 +22,8 @@ public:
         bool has_definitions = true;
         /// These shards have no leader, or this node's replica has not caught up with it in time.
         std::set<cluster::NodeId> lagging;
+        /// The journal has the logs of the other shards up to these indexes.
+        LogIndexes reached = {};
     };
     using Done = std::function<void(const Outcome&)>;
 
@@ -31,6 +33,8 @@ public:
 
     /// Calls `done` once. Without a cluster it does so at once.
     void wait(Done done);
+    /// Waits again, but only for the shards, and not for those that were lagging.
+    void wait_again(const Outcome& earlier, Done done);
 
 private:
     struct Wait;

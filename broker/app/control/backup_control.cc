@@ -11,6 +11,7 @@
 #include "storage/store_copy.h"
 
 #include <algorithm>
+#include <memory>
 #include <system_error>
 #include <utility>
 
@@ -45,36 +46,18 @@ boost::json::object backup_report(
         {"incomplete_queues", std::move(incomplete)}};
 }
 
-/// Returns an empty string if the copy will hold everything that was confirmed.
+/// Requires that the outcome lacks definitions or has a lagging shard.
 std::string why_incomplete(const Topology& topology, const CatchUpBarrier::Outcome& outcome) {
     if (!outcome.has_definitions) return "this node does not reach a majority of its cluster";
-    std::string reason;
+    const QueueEntry* lagging = nullptr;
     topology.for_each_entry([&](const QueueEntry& queue) {
-        if (reason.empty() && outcome.lagging.contains(queue.home))
-            reason = fmt::format(
-                "queue '{}' in vhost '{}' has no leader, or this node's replica is lagging",
-                queue.name,
-                queue.vhost->name());
+        if (lagging == nullptr && outcome.lagging.contains(queue.home)) lagging = &queue;
     });
-    return reason;
-}
-
-/// A replica without a leader has entries that only its log holds, and some may be confirmed. This
-/// moves them into the queues of the backup, or removes the backup if it fails.
-Result<void> add_log_ends(
-    const std::filesystem::path& backup, const std::filesystem::path& data_dir,
-    cluster::NodeId node, LogSink& log) {
-    storage::PosixFs files;
-    const auto copied = storage::StoreCopy::copied_up_to(files, data_dir);
-    Result<void> salvaged =
-        copied.has_error()
-            ? Result<void>(copied.error())
-            : salvage_store(
-                  side_store_options(backup), {node, copied->value_or(storage::Lsn{})}, log);
-    const storage::OwnedEntries entries(backup);
-    (void)entries.remove({storage::EntryRole::bookkeeping});
-    if (salvaged.has_error()) (void)entries.remove({storage::EntryRole::data});
-    return salvaged;
+    if (lagging == nullptr) return "a replica on this node is lagging";
+    return fmt::format(
+        "queue '{}' in vhost '{}' has no leader, or this node's replica is lagging",
+        lagging->name,
+        lagging->vhost->name());
 }
 
 struct BackupSource {
@@ -87,25 +70,111 @@ struct BackupSource {
     std::function<storage::DurableStore*()> store;
 };
 
-/// Makes the copy, and replies when it is durable.
-void copy_backup(
-    const BackupSource& source, const std::filesystem::path& target,
-    const CatchUpBarrier::Outcome& outcome, const ControlRequest& request) {
-    const boost::json::object report = backup_report(request.topology(), outcome);
-    const auto lagging =
-        outcome.lagging.empty() ? std::nullopt : std::optional(request.topology().node());
-    // The store may reply after the verbs are gone. The loop does not run any more by then.
-    EventLoop& loop = request.node.thread.loop();
-    auto finish = [=, &loop, &log = source.log, data_dir = source.data_dir](Result<void> made) {
-        if (made.has_value() && lagging) made = add_log_ends(target, data_dir, *lagging, log);
-        if (made.has_value() && !predates_protocols(data_dir)) made = mark_protocols(target);
-        loop.post([request, report, made] {
-            if (made.has_value()) return request.reply(report);
-            request.fail(made.error().message, kExitSoftware);
+/// Backup runs one command. The store calls it on its own thread, possibly after the verbs are
+/// gone, and the core's loop does not run any more by then. So only that loop uses `source_`.
+class Backup : public std::enable_shared_from_this<Backup> {
+public:
+    Backup(BackupSource& source, std::filesystem::path target, ControlRequest request)
+        : source_(source),
+          log_(source.log),
+          loop_(request.node.thread.loop()),
+          target_(std::move(target)),
+          is_member_(request.node.members.ask != nullptr),
+          has_protocols_(!predates_protocols(source.data_dir)),
+          allows_incomplete_(request.args.contains("allow_incomplete")),
+          request_(std::move(request)) {}
+
+    /// The first wait spares the copy of the tables if the backup cannot be complete.
+    void begin() {
+        source_.barrier.wait([self = shared_from_this()](const Outcome& outcome) {
+            if (!self->accepts(outcome)) return self->reply({});
+            self->source_.store()->copy_to(
+                {self->target_,
+                 [self] { self->loop_.post([self] { self->catch_up(); }); },
+                 [self](Result<void> copied) { self->finish(std::move(copied)); }});
         });
-    };
-    source.store()->copy_to(target, std::move(finish));
-}
+    }
+
+private:
+    using Outcome = CatchUpBarrier::Outcome;
+
+    bool accepts(const Outcome& outcome) {
+        outcome_ = outcome;
+        return allows_incomplete_ || (outcome.has_definitions && outcome.lagging.empty());
+    }
+
+    /// A replica may have fallen behind while the tables were copied.
+    void catch_up() {
+        source_.barrier.wait_again(outcome_, [self = shared_from_this()](const Outcome& outcome) {
+            if (!self->accepts(outcome)) return self->source_.store()->end_copy(std::nullopt);
+            self->cut();
+        });
+    }
+
+    /// The copy of every message that is settled by now is committed, so the next wait covers it.
+    void cut() {
+        const storage::Lsn now = source_.store()->health().durable;
+        source_.barrier.wait_again(
+            outcome_, [self = shared_from_this(), now](const Outcome& outcome) {
+                self->cut_ = {now, outcome.reached};
+                self->source_.store()->end_copy(
+                    self->accepts(outcome) ? std::optional(now) : std::nullopt);
+            });
+    }
+
+    /// Runs on the store's thread. It uses `cut_` only after end_copy().
+    void finish(Result<void> made) {
+        std::set<cluster::NodeId> short_logs;
+        if (made.has_value()) {
+            made = is_member_ ? add_log_ends(short_logs) : mark_without_logs();
+            const bool is_usable = made.has_value() && (allows_incomplete_ || short_logs.empty());
+            if (is_usable && has_protocols_) made = mark_protocols(target_);
+            if (!is_usable) (void)storage::OwnedEntries(target_).remove({storage::EntryRole::data});
+        }
+        loop_.post([self = shared_from_this(), made, short_logs] {
+            self->outcome_.lagging.insert(short_logs.begin(), short_logs.end());
+            self->reply(made);
+        });
+    }
+
+    /// Moves the ends of the logs into the queues of the copy.
+    Result<void> add_log_ends(std::set<cluster::NodeId>& short_logs) const {
+        const Result<Salvaged> salvaged = salvage_store(side_store_options(target_), cut_, log_);
+        (void)storage::OwnedEntries(target_).remove({storage::EntryRole::bookkeeping});
+        if (salvaged.has_error()) return salvaged.error();
+        for (const auto& [shard, end] : cut_.ends)
+            if (salvaged->short_logs.contains(shard)) short_logs.insert(shard);
+        return {};
+    }
+
+    Result<void> mark_without_logs() const {
+        storage::PosixFs files;
+        const auto last = storage::StoreCopy::copied_up_to(files, target_);
+        if (last.has_error()) return last.error();
+        return storage::StoreCopy::mark_salvaged(files, target_, last->value_or(storage::Lsn{}));
+    }
+
+    void reply(const Result<void>& made) {
+        if (!accepts(outcome_))
+            return request_.fail(
+                why_incomplete(request_.topology(), outcome_) +
+                ", so the backup could lack confirmed data. --allow-incomplete copies what the "
+                "node has");
+        if (made.has_error()) return request_.fail(made.error().message, kExitSoftware);
+        request_.reply(backup_report(request_.topology(), outcome_));
+    }
+
+    BackupSource& source_;
+    LogSink& log_;
+    EventLoop& loop_;
+    const std::filesystem::path target_;
+    const bool is_member_;
+    const bool has_protocols_;
+    const bool allows_incomplete_;
+    const ControlRequest request_;
+    Outcome outcome_;
+    LogCut cut_;
+};
 
 void make_backup(BackupSource& source, const ControlRequest& request) {
     const std::filesystem::path target(request.text("directory"));
@@ -114,15 +183,7 @@ void make_backup(BackupSource& source, const ControlRequest& request) {
     if (is_inside(target, source.data_dir))
         return request.fail(target.string() + " lies in the data directory itself", kExitUsage);
     if (!source.store()) return request.fail("this broker runs in memory only", kExitUsage);
-    source.barrier.wait([&source, target, request](const CatchUpBarrier::Outcome& outcome) {
-        const std::string reason = why_incomplete(request.topology(), outcome);
-        if (reason.empty() || request.args.contains("allow_incomplete"))
-            return copy_backup(source, target, outcome, request);
-        request.fail(
-            reason +
-            ", so the backup could lack confirmed data. --allow-incomplete copies what "
-            "the node has");
-    });
+    std::make_shared<Backup>(source, target, request)->begin();
 }
 
 }  // namespace

@@ -1,8 +1,6 @@
 #include "broker/app/node/backup_staging.h"
 
-#include "broker/app/node/set_aside.h"
 #include "broker/app/node/store_salvage.h"
-#include "cluster/node/state_file.h"
 #include "storage/end_mark.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
@@ -74,21 +72,26 @@ Result<void> check_replaceable(
     return {};
 }
 
-/// `marked` is the folder with the file `copied`.
-Result<StoreOrigin> origin_of(
-    storage::Fs& files, const std::filesystem::path& backup, const std::filesystem::path& marked) {
-    const auto copied = storage::StoreCopy::copied_up_to(files, marked);
-    if (copied.has_error()) return copied.error();
-    const auto state = cluster::StateFile(files, backup / "cluster").load();
-    if (state.has_error()) return state.error();
-    if (*state && (*state)->cluster)
-        return StoreOrigin{(*state)->id, copied->value_or(storage::Lsn{})};
-    return StoreOrigin{{}, copied->value_or(kAllCommits)};
+/// Salvages the staged copy, and checks that its journal has all commits that the backup has had.
+Result<void> salvage_staged(
+    const std::filesystem::path& backup, const std::filesystem::path& staged, LogSink& log) {
+    storage::PosixFs files;
+    const auto mark = storage::StoreCopy::copied_up_to(files, backup);
+    if (mark.has_error()) return mark.error();
+    const auto salvaged = salvage_store(side_store_options(staged), default_cut(backup), log);
+    if (salvaged.has_error()) return salvaged.error();
+    const storage::Lsn copied = mark->value_or(kAllCommits);
+    if (copied == kAllCommits || salvaged->found >= copied) return {};
+    return Error{
+        ErrorKind::corrupt,
+        fmt::format(
+            "the journal ends with commit {}, but had {}",
+            salvaged->found.value(),
+            copied.value())};
 }
 
 Result<void> copy_and_salvage(
-    const BackupStaging& staging, const std::filesystem::path& marked,
-    const std::atomic<bool>& cancelled, LogSink& log) {
+    const BackupStaging& staging, const std::atomic<bool>& cancelled, LogSink& log) {
     discard_staged_backup(staging.data_dir);
     storage::PosixFs files;
     const std::filesystem::path& backup = staging.backup;
@@ -104,8 +107,6 @@ Result<void> copy_and_salvage(
     if (std::filesystem::exists(backup / "lock", ignored)) lock = files.lock(backup / "lock");
     // Any other error means that the directory is read-only.
     if (lock.has_error() && lock.error().kind == ErrorKind::invalid) return lock.error();
-    const Result<StoreOrigin> origin = origin_of(files, backup, marked);
-    if (origin.has_error()) return origin.error();
     const std::filesystem::path target = staging.data_dir / kStagingDirectory;
     LVT_TRY(files.make_directory(target));
     for (const char* const name : {"store", "journal"}) {
@@ -113,7 +114,7 @@ Result<void> copy_and_salvage(
         LVT_TRY(stage_directory(files, staging, name, cancelled));
     }
     LVT_TRY(stage_file(files, backup / "FORMAT", target / "FORMAT"));
-    LVT_TRY(salvage_store(side_store_options(target), *origin, log));
+    LVT_TRY(salvage_staged(backup, target, log));
     return files.sync_directory(staging.data_dir);
 }
 
@@ -121,16 +122,7 @@ Result<void> copy_and_salvage(
 
 Result<void> stage_backup(
     const BackupStaging& staging, const std::atomic<bool>& cancelled, LogSink& log) {
-    std::error_code ignored;
-    const std::filesystem::path own = staging.backup / kOwnMarkDirectory;
-    const bool is_set_aside = std::filesystem::is_directory(own, ignored);
-    Result<void> staged =
-        copy_and_salvage(staging, is_set_aside ? own : staging.backup, cancelled, log);
-    if (is_set_aside && staged.has_error() && staged.error().kind == ErrorKind::corrupt) {
-        // A hole in the journal may be one in a shard's log too.
-        log.log(LogLevel::warning, "the latest messages are left out: {}", staged.error().message);
-        staged = copy_and_salvage(staging, staging.backup, cancelled, log);
-    }
+    const Result<void> staged = copy_and_salvage(staging, cancelled, log);
     if (staged.has_value()) return {};
     discard_staged_backup(staging.data_dir);
     // The advice in a message has to name the source, since the copy is gone.

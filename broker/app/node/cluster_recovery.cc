@@ -6,7 +6,6 @@
 #include "storage/durable_file.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
-#include "storage/store_copy.h"
 
 #include <fmt/format.h>
 
@@ -33,12 +32,9 @@ cluster::NodeState sole_founder(const cluster::NodeState& old, Random& random) {
     return state;
 }
 
-Result<void> salvage_own_store(
-    cluster::NodeId node, const storage::StoreOptions& options, LogSink& log) {
-    storage::PosixFs files;
-    const auto copied = storage::StoreCopy::copied_up_to(files, options.dir);
-    if (copied.has_error()) return copied.error();
-    return salvage_store(options, {node, copied->value_or(storage::Lsn{})}, log);
+Result<void> salvage_own_store(const storage::StoreOptions& options, LogSink& log) {
+    const Result<Salvaged> salvaged = salvage_store(options, {}, log);
+    return salvaged.has_error() ? Result<void>(salvaged.error()) : Result<void>();
 }
 
 }  // namespace
@@ -50,10 +46,9 @@ Result<void> mark_cluster_recovery(const std::filesystem::path& data_dir, Recove
 }
 
 Result<void> dissolve_cluster(
-    const std::filesystem::path& data_dir, cluster::NodeId node,
-    const storage::StoreOptions& options, LogSink& log) {
+    const std::filesystem::path& data_dir, const storage::StoreOptions& options, LogSink& log) {
     LVT_TRY(mark_cluster_recovery(data_dir, RecoverFrom::own_data));
-    LVT_TRY(salvage_own_store(node, options, log));
+    LVT_TRY(salvage_own_store(options, log));
     // The rename removes both copies of the node's state at once.
     const char* const former = "cluster.former";
     const storage::OwnedEntries entries(data_dir);
@@ -80,8 +75,7 @@ Result<void> finish_cluster_recovery(
     if (loaded.has_error()) return loaded.error();
     const cluster::NodeState old = loaded->value_or(cluster::NodeState{});
     if (from_backup || old.cluster) {
-        LVT_TRY(
-            from_backup ? adopt_staged_backup(data_dir) : salvage_own_store(old.id, options, log));
+        LVT_TRY(from_backup ? adopt_staged_backup(data_dir) : salvage_own_store(options, log));
         const cluster::NodeState state = sole_founder(old, random);
         LVT_TRY(state_file.store(state.encode()));
         log.log(

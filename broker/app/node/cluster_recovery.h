@@ -5,7 +5,6 @@
 // any peer, and does it again if it is interrupted.
 #pragma once
 
-#include "cluster/raft/types.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
 #include "protocol/base/result.h"
@@ -26,10 +25,9 @@ enum class RecoverFrom : std::uint8_t { own_data, backup };
     const std::filesystem::path& data_dir, const storage::StoreOptions& options, Random& random,
     LogSink& log);
 
-/// Keeps the data of the member `node`, and removes its identity and its cluster. If this is
+/// Keeps the data of a member, and removes its identity and its cluster. If this is
 /// interrupted, the next start makes the node the only member of a new cluster.
 [[nodiscard]] Result<void> dissolve_cluster(
-    const std::filesystem::path& data_dir, cluster::NodeId node,
-    const storage::StoreOptions& options, LogSink& log);
+    const std::filesystem::path& data_dir, const storage::StoreOptions& options, LogSink& log);
 
 }  // namespace lvt::broker

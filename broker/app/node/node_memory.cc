@@ -23,9 +23,7 @@ public:
     Result<void> start(storage::StoreEvents events) override {
         return store_.start(std::move(events));
     }
-    void copy_to(std::filesystem::path target, std::function<void(Result<void>)> done) override {
-        store_.copy_to(std::move(target), std::move(done));
-    }
+    void copy_to(storage::CopyRequest request) override { store_.copy_to(std::move(request)); }
     void append(storage::Lsn lsn, storage::Draft record) override {
         store_.append(lsn, std::move(record));
         store_.sync();

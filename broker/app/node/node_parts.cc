@@ -6,6 +6,7 @@
 #include "broker/app/node/node_memory.h"
 #include "broker/app/node/node_reset.h"
 #include "broker/app/node/standalone.h"
+#include "broker/app/node/store_salvage.h"
 #include "broker/core/topology/configured_rules.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
@@ -78,6 +79,7 @@ Result<void> NodeParts::make_core(std::size_t lanes) {
     budgets = std::move(*measured);
     budgets.store.starts_small = options.is_embedded;
     LVT_TRY(finish_cluster_recovery(config.data_dir, budgets.store, random, log));
+    LVT_TRY(salvage_copy_if_due(budgets.store, log));
     if (!wants_cluster(config)) LVT_TRY(become_standalone(config.data_dir, budgets.store, log));
     core = std::make_unique<Core>(core_options(options, budgets, passwords), lanes, random, log);
     thread = std::make_unique<CoreThread>(*core, message_clock, fail);

@@ -128,9 +128,6 @@ Result<void> set_aside(
     LVT_TRY(files.make_directory(target));
     LVT_TRY(files.sync_directory(data_dir));
     (void)entries.remove(storage::kTableLossPermission);
-    // A restore needs the member's own mark to read the ends of its logs.
-    LVT_TRY(files.make_directory(target / kOwnMarkDirectory));
-    LVT_TRY(move_if_present(files, data_dir / "copied", target / kOwnMarkDirectory / "copied"));
     const auto data = entries.list({storage::EntryRole::data});
     if (data.has_error()) return data.error();
     for (const std::string& name : *data)

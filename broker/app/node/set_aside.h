@@ -13,9 +13,6 @@
 
 namespace lvt::broker {
 
-/// This folder of a set-aside directory has the file `copied` as the member had it.
-inline constexpr const char* kOwnMarkDirectory = "own";
-
 struct SetAside {
     std::filesystem::path directory;
     /// The identity of the old member. Its `cluster` is always set.

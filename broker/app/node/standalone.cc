@@ -158,7 +158,7 @@ Result<void> become_standalone(
         if (commits.has_error()) return commits.error();
         LVT_TRY(append_and_close(*store, *last, std::move(*commits), log));
     }
-    LVT_TRY(dissolve_cluster(data_dir, node, options, log));
+    LVT_TRY(dissolve_cluster(data_dir, options, log));
     log.log(
         LogLevel::warning,
         "cluster: this node was the only member of its cluster and has no peer port now, so it "

@@ -1,13 +1,12 @@
 #include "broker/app/node/store_salvage.h"
 
 #include "broker/app/node/durable_storage.h"
-#include "broker/core/replication/log_salvage.h"
+#include "broker/config/host/data_dir.h"
 #include "cluster/raft/log_record.h"
-#include "storage/durable_file.h"
 #include "storage/posix_fs.h"
+#include "storage/store_copy.h"
 
-#include <fmt/format.h>
-
+#include <algorithm>
 #include <atomic>
 #include <exception>
 
@@ -39,27 +38,34 @@ storage::StoreEvents salvage_events(std::atomic<bool>& failed, LogSink& log) {
     return events;
 }
 
-/// Appends the ends of the shard logs and an empty metadata log to the journal. Returns the last
-/// commit before that empty log.
-Result<storage::Lsn> salvage_logs(
-    const storage::StoreOptions& options, const StoreOrigin& origin, LogSink& log) {
-    LogSalvage salvage(origin.node, origin.copied, log);
-    const auto store = make_durable_store(options, log);
-    const Result<storage::Lsn> found = store->recover(salvage.visitor());
+/// A store that has recovered, and the commits that its logs yield.
+struct ReadLogs {
+    std::shared_ptr<storage::DurableStore> store;
+    Salvaged salvaged;
+    std::vector<Bytes> commits;
+
+    /// Returns the last commit after `commits` are appended.
+    storage::Lsn last() const { return storage::Lsn{salvaged.found.value() + commits.size()}; }
+    Result<void> append(LogSink& log) {
+        return append_and_close(*store, salvaged.found, std::move(commits), log);
+    }
+};
+
+Result<ReadLogs> read_logs(const storage::StoreOptions& options, const LogCut& cut, LogSink& log) {
+    LogSalvage salvage(cut);
+    auto store = make_durable_store(options, log);
+    const Result<storage::Lsn> found = store->recover(salvage);
     if (found.has_error()) return found.error();
-    if (*found < origin.copied && origin.copied != kAllCommits)
-        return Error{
-            ErrorKind::corrupt,
-            fmt::format(
-                "the journal ends with commit {}, but had {}",
-                found->value(),
-                origin.copied.value())};
     Result<std::vector<Bytes>> commits = salvage.take_commits();
     if (commits.has_error()) return commits.error();
-    const std::uint64_t last = found->value() + commits->size();
-    commits->push_back(empty_metadata_log());
-    LVT_TRY(append_and_close(*store, *found, std::move(*commits), log));
-    return storage::Lsn{last};
+    std::set<cluster::NodeId> short_logs = salvage.short_logs();
+    for (const cluster::NodeId shard : short_logs)
+        log.log(
+            LogLevel::warning,
+            "the log of shard {:016x} in {} is incomplete, so its latest messages are left out",
+            shard.value(),
+            options.dir.string());
+    return ReadLogs{std::move(store), {*found, std::move(short_logs)}, std::move(*commits)};
 }
 
 }  // namespace
@@ -84,17 +90,47 @@ storage::StoreOptions side_store_options(std::filesystem::path directory) {
     return options;
 }
 
-Result<void> salvage_store(
-    const storage::StoreOptions& options, const StoreOrigin& origin, LogSink& log) {
+LogCut default_cut(const std::filesystem::path& directory) {
+    return {.settles_up_to = belongs_to_cluster(directory) ? kAllCommits : storage::Lsn{}};
+}
+
+Result<Salvaged> salvage_store(
+    const storage::StoreOptions& options, const LogCut& cut, LogSink& log) {
     try {
-        const Result<storage::Lsn> last = salvage_logs(options, origin, log);
-        if (last.has_error()) return last.error();
+        Result<ReadLogs> logs = read_logs(options, cut, log);
+        if (logs.has_error()) return logs.error();
+        const storage::Lsn last = logs->last();
+        logs->commits.push_back(empty_metadata_log());
+        LVT_TRY(logs->append(log));
         storage::PosixFs files;
-        return storage::store_file(
-            files, options.dir / "copied", fmt::format("{}\n", last->value()));
+        LVT_TRY(storage::StoreCopy::mark_salvaged(files, options.dir, last));
+        return std::move(logs->salvaged);
     } catch (const std::exception& failure) {
         return Error{ErrorKind::io, failure.what()};
     }
+}
+
+Result<void> salvage_copy_if_due(const storage::StoreOptions& options, LogSink& log) {
+    if (options.dir.empty()) return {};
+    storage::PosixFs files;
+    const auto mark = storage::StoreCopy::copied_up_to(files, options.dir);
+    if (mark.has_error()) return mark.error();
+    const storage::Lsn copied = mark->value_or(storage::Lsn{});
+    // A member needs its logs, unless its data has been set aside.
+    if (belongs_to_cluster(options.dir) && copied != kAllCommits) return {};
+    const Result<bool> is_due = storage::StoreCopy::awaits_salvage(files, options.dir);
+    if (is_due.has_error()) return is_due.error();
+    if (!*is_due) return {};
+    Result<ReadLogs> logs = read_logs(options, default_cut(options.dir), log);
+    if (logs.has_error()) return logs.error();
+    if (logs->commits.empty()) {
+        // The mark only saves the next start this work, and a start needs no free space.
+        (void)storage::StoreCopy::mark_salvaged(files, options.dir, copied);
+        return {};
+    }
+    const storage::Lsn last = std::max(copied, logs->last());
+    LVT_TRY(logs->append(log));
+    return storage::StoreCopy::mark_salvaged(files, options.dir, last);
 }
 
 }  // namespace lvt::broker

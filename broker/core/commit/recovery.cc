@@ -41,17 +41,25 @@ std::optional<MetadataCommand> without_cluster(const MetadataCommand& command) {
 
 }  // namespace
 
-Result<void> Recovery::on_snapshot(storage::StateSnapshot snapshot) {
-    ByteReader in(snapshot.metadata);
+Result<SnapshotMetadata> decode_snapshot_metadata(ByteView bytes) {
+    ByteReader in(bytes);
     const std::uint8_t format = in.u8();
     if (format != kMetadataFormat) {
         return Error{ErrorKind::unsupported, fmt::format("metadata of version {}", format)};
     }
-    commits_.set_metadata_version(in.u64());
-    topology_.reserve_queue_uids(storage::QueueUid(in.u64()));
-    const auto commands = read_commands(in, "metadata");
+    const std::uint64_t version = in.u64();
+    const storage::QueueUid queue_uid_max(in.u64());
+    auto commands = read_commands(in, "metadata");
     if (commands.has_error()) return commands.error();
-    for (const MetadataCommand& command : *commands)
+    return SnapshotMetadata{version, queue_uid_max, std::move(*commands)};
+}
+
+Result<void> Recovery::on_snapshot(storage::StateSnapshot snapshot) {
+    const Result<SnapshotMetadata> metadata = decode_snapshot_metadata(snapshot.metadata);
+    if (metadata.has_error()) return metadata.error();
+    commits_.set_metadata_version(metadata->version);
+    topology_.reserve_queue_uids(metadata->queue_uid_max);
+    for (const MetadataCommand& command : metadata->commands)
         LVT_TRY(recover_metadata(snapshot.as_of, command));
     for (const storage::QueueState& state : snapshot.queues) {
         if (QueueRecord* const record = topology_.find_record(state.queue))

@@ -62,6 +62,16 @@ private:
     std::vector<QueueLogEntry> queue_entries_;
 };
 
+/// The contents of storage::StateSnapshot::metadata.
+struct SnapshotMetadata {
+    std::uint64_t version = 0;
+    /// No queue has ever had a higher uid.
+    storage::QueueUid queue_uid_max;
+    std::vector<MetadataCommand> commands;
+};
+/// Returns `corrupt` or `unsupported` if it cannot read the bytes.
+Result<SnapshotMetadata> decode_snapshot_metadata(ByteView bytes);
+
 /// Returns the snapshot for the next start. It has the current definitions, and the state of each
 /// queue as of the last durable commit.
 storage::StateSnapshot make_snapshot(

@@ -37,6 +37,11 @@ StreamRecord::Counts stream_part(StreamPart kind, std::uint64_t small, std::uint
 
 }  // namespace
 
+bool StreamRecord::is_offset_part(storage::Seq seq) {
+    const auto kind = static_cast<StreamPart>(seq >> kSmallBits & kKindMask);
+    return is_part(seq) && kind >= StreamPart::name;
+}
+
 void StreamRecord::append_parts(std::vector<Counts>& out, const StreamSegment& segment) {
     out.push_back(stream_part(StreamPart::segment_seqs, segment.first, segment.end));
     out.push_back(stream_part(StreamPart::segment_begin, segment.first_ms, segment.bytes));

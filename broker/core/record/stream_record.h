@@ -37,6 +37,8 @@ public:
     static constexpr std::size_t kSegmentsMax = 1024;
 
     static bool is_part(storage::Seq seq) { return seq >> kTagBit == 1; }
+    /// Returns true for the parts of a remembered offset.
+    static bool is_offset_part(storage::Seq seq);
     static void append_parts(std::vector<Counts>& out, const StreamSegment& segment);
     /// Without an offset, the parts make a record forget the name.
     static void append_parts(

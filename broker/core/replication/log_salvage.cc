@@ -1,50 +1,199 @@
 #include "broker/core/replication/log_salvage.h"
 
+#include "broker/core/api/metadata_command.h"
+#include "broker/core/commit/recovery.h"
+#include "broker/core/record/stream_record.h"
 #include "broker/core/replication/shard_entry.h"
 
 #include <algorithm>
+#include <iterator>
 
 namespace lvt::broker {
 
-LogSalvage::LogSalvage(cluster::NodeId node, storage::Lsn copied, LogSink& log)
-    : recovery_(topology_, commits_, log) {
-    topology_.set_node(node);
-    recovery_.set_copied(copied);
+using cluster::LogIndex;
+using cluster::NodeId;
+using storage::Lsn;
+
+namespace {
+
+/// Calls `visit(storage::QueueUid)` for each queue that the entry of a commit names.
+template <class Visit>
+void for_each_queue_in(const storage::RecordEntry& entry, Visit visit) {
+    std::visit(
+        [&](const auto& one) {
+            if constexpr (requires { one.targets; }) {
+                for (const storage::Target& target : one.targets) visit(target.queue);
+            } else if constexpr (requires { one.queue; }) {
+                visit(one.queue);
+            }
+        },
+        entry);
+}
+
+/// Returns false if the entry says that messages are consumed, or gives the size of the rest.
+bool keeps_all_messages(const storage::RecordEntry& entry) {
+    if (const auto* const counts = std::get_if<storage::CountsEntry>(&entry))
+        return counts->seq != storage::kBodyBytesSeq && !StreamRecord::is_offset_part(counts->seq);
+    return !std::holds_alternative<storage::SettledEntry>(entry) &&
+           !std::holds_alternative<storage::FloorEntry>(entry);
+}
+
+}  // namespace
+
+LogIndex LogSalvage::Tail::contiguous_end() const {
+    LogIndex end = applied;
+    while (entries.contains(next(end))) end = next(end);
+    return end;
+}
+
+Result<void> LogSalvage::on_snapshot(storage::StateSnapshot snapshot) {
+    const Result<SnapshotMetadata> metadata = decode_snapshot_metadata(snapshot.metadata);
+    if (metadata.has_error()) return metadata.error();
+    metadata_version_ = metadata->version;
+    for (const MetadataCommand& command : metadata->commands) note_metadata({}, command);
+    return {};
+}
+
+Result<void> LogSalvage::on_commit(Lsn lsn, ByteView record) {
+    return storage::for_each_entry(record, [&](const storage::RecordEntry& entry) -> Result<void> {
+        if (const auto* const group = std::get_if<storage::GroupEntry>(&entry))
+            return replay_group(lsn, *group);
+        for_each_queue_in(entry, [&](storage::QueueUid queue) { queue_changed_in_[queue] = lsn; });
+        const auto* const metadata = std::get_if<storage::MetadataEntry>(&entry);
+        // Version 0 is the padding of a commit that was lost.
+        if (metadata == nullptr || metadata->version == 0) return {};
+        const Result<MetadataCommand> command = decode_metadata(metadata->command);
+        if (command.has_error()) return command.error();
+        metadata_version_ = std::max(metadata_version_, metadata->version);
+        note_metadata(lsn, *command);
+        return {};
+    });
+}
+
+Result<void> LogSalvage::on_message(Lsn /*lsn*/, storage::MessageEntry& message) {
+    // No message is read, so the store needs no index of them.
+    message.targets.clear();
+    return {};
+}
+
+void LogSalvage::note_metadata(Lsn lsn, const MetadataCommand& command) {
+    const auto* const note = std::get_if<NoteApplied>(&command);
+    if (note == nullptr) return;
+    metadata_index_ = std::max(metadata_index_, note->index);
+    if (!note->is_of_shard()) return;
+    Tail& tail = tails_[note->origin];
+    tail.applied = std::max(tail.applied, LogIndex{note->number});
+    tail.entries.erase(tail.entries.begin(), tail.entries.upper_bound(tail.applied));
+    tail.changed_in = lsn;
+}
+
+Result<void> LogSalvage::replay_group(Lsn lsn, const storage::GroupEntry& group) {
+    Result<std::vector<cluster::LogItem>> items = cluster::decode_log_record(group.record);
+    if (items.has_error()) return std::move(items).error();
+    if (group.group == cluster::kMetadataGroup.value()) {
+        // A node writes an empty metadata log before it joins a cluster, and after a salvage. The
+        // shard logs before it belong to a cluster that has ended.
+        if (items->size() == 1 && std::holds_alternative<cluster::ResetItem>(items->front())) {
+            for (auto& [shard, tail] : tails_) tail = {.applied = tail.applied};
+        }
+        return {};
+    }
+    const NodeId shard{group.group};
+    tails_[shard].changed_in = lsn;
+    for (cluster::LogItem& item : *items) {
+        if (auto* const entries = std::get_if<cluster::EntriesItem>(&item))
+            add_entries(lsn, shard, std::move(*entries));
+        else if (const auto* const cut = std::get_if<cluster::SnapshotItem>(&item);
+                 cut != nullptr && cut->replaces_log)
+            install(shard, cut->snapshot);
+    }
+    return {};
+}
+
+void LogSalvage::add_entries(Lsn lsn, NodeId shard, cluster::EntriesItem item) {
+    Tail& tail = tails_[shard];
+    for (std::size_t i = 0; i < item.entries.size(); ++i) {
+        const LogIndex index{item.first.value() + i};
+        cluster::Entry& entry = item.entries[i];
+        const auto known = tail.entries.find(index);
+        // A checkpoint writes the same entries again.
+        if (index <= tail.applied ||
+            (known != tail.entries.end() && known->second.entry.term == entry.term))
+            continue;
+        tail.entries.erase(tail.entries.lower_bound(index), tail.entries.end());
+        if (index > end_of(shard)) entry.data = {};
+        tail.entries.emplace(index, StoredEntry{std::move(entry), lsn});
+    }
+}
+
+void LogSalvage::install(NodeId shard, const cluster::Snapshot& snapshot) {
+    Tail& tail = tails_[shard];
+    const auto known = tail.entries.find(snapshot.index);
+    // A checkpoint begins with the member's own snapshot, which matches its entries.
+    if (snapshot.index <= tail.applied ||
+        (known != tail.entries.end() && known->second.entry.term == snapshot.term))
+        return;
+    tail.entries.clear();
+    tail.installed = snapshot.index;
+}
+
+LogIndex LogSalvage::end_of(NodeId shard) const {
+    const auto end = cut_.ends.find(shard);
+    return end == cut_.ends.end() ? LogIndex{kAllCommits.value()} : end->second;
+}
+
+std::set<NodeId> LogSalvage::short_logs() const {
+    std::set<NodeId> out;
+    for (const auto& [shard, end] : cut_.ends)
+        if (!tails_.contains(shard)) out.insert(shard);
+    for (const auto& [shard, tail] : tails_) {
+        const LogIndex last = tail.entries.empty() ? tail.installed : tail.entries.rbegin()->first;
+        if (tail.contiguous_end() < (cut_.ends.contains(shard) ? end_of(shard) : last))
+            out.insert(shard);
+    }
+    return out;
 }
 
 Result<std::vector<Bytes>> LogSalvage::take_commits() {
     std::vector<Bytes> commits;
-    for (auto& [group, log] : recovery_.take_shard_logs()) {
-        LVT_TRY(log.finish_replay());
-        LVT_TRY(salvage(cluster::NodeId{group.value()}, log, commits));
+    for (const auto& [shard, tail] : tails_) {
+        Result<std::vector<Bytes>> of_shard = salvage(shard, tail);
+        if (of_shard.has_error()) return of_shard;
+        std::ranges::move(*of_shard, std::back_inserter(commits));
     }
     return commits;
 }
 
-Result<void> LogSalvage::salvage(
-    cluster::NodeId shard, const cluster::LogStore& log, std::vector<Bytes>& commits) {
-    const auto& marks = topology_.applied().marks;
-    const auto mark = marks.find(shard);
-    const cluster::LogIndex applied{mark == marks.end() ? 0 : mark->second.number};
-    // A replica that was still copying has a gap between its queues and its log.
-    if (applied < log.snapshot_index()) return {};
-    for (cluster::LogIndex index = next(applied); index <= log.last(); index = next(index)) {
-        if (log.at(index).type != cluster::EntryType::command) continue;
-        const ShardEntry entry(log.at(index).data);
-        const auto changes = recovery_.queue_log().read_all(entry.payload);
-        if (changes.has_error()) return changes.error();
+Result<std::vector<Bytes>> LogSalvage::salvage(NodeId shard, const Tail& tail) {
+    std::vector<Bytes> commits;
+    const LogIndex end = std::min(tail.contiguous_end(), end_of(shard));
+    bool is_outdated = false;
+    for (const auto& [index, stored] : tail.entries) {
+        if (index > end) break;
+        if (stored.entry.type != cluster::EntryType::command) continue;
+        const ShardEntry entry(stored.entry.data);
         // The entry may name a queue whose declaration this node has missed. No later queue may
-        // get that uid, and with it the messages.
+        // get that uid, and with it the messages. A move to that queue must keep its original.
         NoteApplied note{0, shard, 0, index.value(), {}};
-        for (const QueueLogEntry& change : *changes)
-            note.uid_max = std::max(note.uid_max, queue_of(change));
-        commits_.set_metadata_version(commits_.metadata_version() + 1);
+        const bool settles = stored.lsn <= cut_.settles_up_to && entry.index <= metadata_index_;
+        const auto note_queue = [&](storage::QueueUid queue) {
+            note.uid_max = std::max(note.uid_max, queue);
+            // An earlier version opens a backup without its logs, and then reuses their seqs.
+            is_outdated = is_outdated || queue_changed_in_[queue] > tail.changed_in;
+        };
+        const Result<Bytes> payload =
+            storage::filter_entries(entry.payload, [&](const storage::RecordEntry& one) {
+                for_each_queue_in(one, note_queue);
+                return settles || keeps_all_messages(one);
+            });
+        if (payload.has_error()) return payload.error();
         storage::RecordWriter record;
-        record.append(entry.payload);
-        record.metadata(commits_.metadata_version(), encode_metadata(note));
+        if (!payload->empty()) record.append(*payload);
+        record.metadata(++metadata_version_, encode_metadata(note));
         commits.push_back(record.take());
     }
-    return {};
+    if (is_outdated) commits.clear();
+    return commits;
 }
 
 }  // namespace lvt::broker

@@ -75,9 +75,12 @@ leveret_test(core_simulation_test
         failover/differential_test.cc
         failover/shard_simulation_test.cc
         methods/random_methods_test.cc
+        replication/backup_simulation_test.cc
         support/shard_clients.cc
+        support/sim_backup.cc
     LIBRARIES leveret_sim_broker leveret_rocks_testing
     SEEDED
+        BackupSimulation.EveryBackupHasAllConfirmedMessages
         CrashSimulation.LosesNothingConfirmed
         Differential.AClusterWithFailoversAnswersLikeASingleNode
         RestartSimulation.AQueueHoldsWhatItHeld
@@ -100,6 +103,7 @@ leveret_test(core_unit_test
         queue/seq_set_test.cc
         queue/ttl_history_test.cc
         replication/committed_entries_test.cc
+        replication/log_salvage_test.cc
         replication/queue_migration_test.cc
         replication/shard_placement_test.cc
         replication/shards_test.cc

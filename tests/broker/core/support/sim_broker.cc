@@ -206,7 +206,7 @@ void SimBroker::start() {
     if (options_.node.value() != 0) core_->set_node({options_.node, ++starts_});
     storage::Lsn last;
     if (options_.durable) {
-        const auto recovered = store_.recover(core_->recovery());
+        const auto recovered = store_.recover(core_->recovery(options_.copied));
         ASSERT(recovered.has_value());
         last = *recovered;
         storage::StoreEvents events;
@@ -363,6 +363,7 @@ void SimBroker::end_core_turn() {
         if (auto* append = std::get_if<AppendRequest>(&request)) {
             Bytes record = std::move(append->record).take().join();
             if (options_.on_append) options_.on_append(append->lsn, record);
+            if (on_commit) on_commit(append->lsn, record);
             store_.append(append->lsn, std::move(record));
         } else if (auto* read = std::get_if<ReadRequest>(&request)) {
             store_.read(*read);

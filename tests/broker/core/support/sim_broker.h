@@ -34,6 +34,8 @@ struct SimOptions {
     bool durable = true;
     /// storage::MemoryStore's.
     std::uint64_t journal_bytes_max = 0;
+    /// See Core::recovery().
+    storage::Lsn copied;
     /// Not 0: a node of a cluster, whose group is the test's.
     cluster::NodeId node;
     /// Told of each commit that the core makes...
@@ -168,6 +170,8 @@ public:
     std::function<GroupRecord()> checkpoint;
     /// Sees each turn's output before it is carried out.
     std::function<void(const TurnOutput&)> on_turn;
+    /// Sees each commit that goes to the store.
+    std::function<void(storage::Lsn, ByteView)> on_commit;
     /// A test may drive one more lane, which has no sockets. A start resets the next two members.
     LaneIndex inner_lane() const { return static_cast<LaneIndex>(lanes_.size()); }
     /// Gets each turn's output within the turn, and must not call the core.

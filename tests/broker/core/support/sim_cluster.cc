@@ -29,7 +29,12 @@ SimCluster::SimCluster(SimClusterOptions options)
         of_broker.journal_bytes_max = options_.journal_bytes_max;
         of_broker.node = node.id;
         of_broker.login_backend = options_.login_backend;
-        node.broker = std::make_unique<SimBroker>(of_broker);
+        std::optional<storage::MemoryStore> disk;
+        if (i == 0 && options_.restored) {
+            disk = std::move(options_.restored->disk);
+            of_broker.copied = options_.restored->copied;
+        }
+        node.broker.reset(new SimBroker(of_broker, {}, std::move(disk)));
         node.broker->others_ = [this] { return step(); };
     }
     nodes_[0].broker->core().on_leading(nodes_[0].broker->clock().now());

@@ -18,6 +18,12 @@ inline storage::QueueState without_sizes(storage::QueueState state) {
     return state;
 }
 
+/// The data of a store that no cluster owns, up to the commit `copied`.
+struct SimCopy {
+    storage::MemoryStore disk;
+    storage::Lsn copied;
+};
+
 struct SimClusterOptions {
     std::size_t nodes = 2;
     /// See SimOptions.
@@ -38,6 +44,8 @@ struct SimClusterOptions {
     CoreOptions core;
     /// See SimOptions.
     std::shared_ptr<LoginBackend> login_backend;
+    /// The first node founds the cluster with this data, as after `recover_cluster --from`.
+    std::optional<SimCopy> restored;
 };
 
 class SimCluster {
